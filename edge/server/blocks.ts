@@ -78,7 +78,12 @@ async function openBlock(
   if (view === null) return unknownTopic(call);
   if (partition >= view.partitions) return unknownPartition(topic, partition, view);
   call.consistency = await followingConsistency(call, [{ topic, partitions: [partition] }]);
-  const bounds = await services.broker.records.currentBounds(topic, [partition], call.consistency);
+  const bounds = await services.broker.records.currentBounds(
+    topic,
+    [partition],
+    call.consistency,
+    call.seen,
+  );
   if ("ok" in bounds) return bounds;
   const [{ logStartOffset, lastStableOffset }] = bounds;
   if (blockEnd <= logStartOffset)

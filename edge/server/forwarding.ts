@@ -6,7 +6,6 @@
 // Promise: decided before the body is read, so that 307 always means that nothing has happened; a streamed body is
 // carried, because fetch cannot send it twice. Left to others: carrying (the broker).
 
-import { isLocalRead } from "../../src/broker/broker.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
@@ -26,7 +25,7 @@ export const redirectAnswers: Readonly<Record<number, Answer>> = {
 export function redirectOf(call: RouteContext): HttpAnswer | null {
   const header = call.header as { readonly [headerNames.forward]?: boolean };
   if (header[headerNames.forward] !== false || call.route.redirects !== true) return null;
-  if (isLocalRead(call.consistency) || isStreamed(call)) return null;
+  if (call.consistency === "local" || isStreamed(call)) return null;
   const partition = onlyPartition(call);
   if (partition === null) return null;
   const { broker } = call.services;

@@ -73,7 +73,7 @@ async function logsOf(call: HistogramCall): Promise<readonly TimelineLog[] | Ref
   const partitions = [...new Set(call.query.partition)];
   const beyond = partitions.find((partition) => partition >= view.partitions);
   if (beyond !== undefined) return unknownPartition(topic, beyond, view);
-  const bounds = await boundsOf(services, { view, partitions, consistency });
+  const bounds = await boundsOf(services, { view, partitions, consistency, seen: call.seen });
   if ("ok" in bounds) return bounds;
   return bounds
     .filter((one) => one.highWatermark > one.logStartOffset)

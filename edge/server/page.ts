@@ -63,6 +63,7 @@ export interface PageRequest extends PageRoom {
   readonly waitMs: number;
   /** undefined: as the leaders have it. */
   readonly consistency: ReadConsistency | undefined;
+  readonly seen?: FetchRequest["seen"];
   readonly isolation: Isolation | undefined;
   readonly signal: AbortSignal;
   readonly history?: FetchRequest["history"];
@@ -167,7 +168,7 @@ function costOf({ partitions }: FetchResponse, { maxRecords, filter }: PageRoom)
 /** What `use` makes of one fetch from one position, without a wait; the bytes are borrowed. Other requests have their turn
  *  first, so it may be called in a loop. */
 export async function withFetched<T>(
-  { services, context, consistency, isolation }: RouteContext,
+  { services, context, consistency, seen, isolation }: RouteContext,
   {
     view,
     position,
@@ -184,6 +185,7 @@ export async function withFetched<T>(
     positions: [position],
     fetchBytes,
     consistency,
+    seen,
     history,
     isolation,
     ...atOnce,
@@ -314,6 +316,7 @@ function fetchRecords(
   const { view, positions, fetchBytes, minBytes, waitMs, consistency, signal } = request;
   return broker.records.fetch({
     consistency,
+    seen: request.seen,
     positions: rotate(positions, offsetOf).map(({ partition, offset }) => ({
       topic: view.name,
       topicId: view.topicId,

@@ -9,6 +9,7 @@ import {
   type Isolation,
   type PartitionBounds,
   type ReadConsistency,
+  type SeenOffsets,
   type TopicView,
 } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
@@ -76,6 +77,7 @@ export interface StartRequest {
   readonly filter: RecordFilter | null;
   /** undefined: as the leaders have it. */
   readonly consistency?: ReadConsistency | undefined;
+  readonly seen?: SeenOffsets | undefined;
   readonly isolation?: Isolation | undefined;
 }
 
@@ -108,9 +110,14 @@ export function resolveStart(
 /** In order of partition, as fresh as the caller wants them. */
 export function boundsOf(
   { broker }: Services,
-  { view, partitions, consistency }: Pick<StartRequest, "view" | "partitions" | "consistency">,
+  {
+    view,
+    partitions,
+    consistency,
+    seen,
+  }: Pick<StartRequest, "view" | "partitions" | "consistency" | "seen">,
 ) {
-  return broker.records.currentBounds(view.name, partitions, consistency);
+  return broker.records.currentBounds(view.name, partitions, consistency, seen);
 }
 
 function invalid(detail: string): Refusal {
@@ -155,18 +162,16 @@ function startAtOffset({ view, partitions }: StartRequest, offset: number): Star
 
 function startWithin(
   services: Services,
-  { view, query, partitions, otherwise, consistency, isolation }: StartRequest,
+  request: StartRequest,
   chosen: readonly PartitionBounds[] | Refusal,
 ): Start | Refusal | Promise<Start | Refusal> {
   if ("ok" in chosen) return chosen;
+  const { query, partitions, otherwise, isolation } = request;
   const all = partitions.length === 0;
   if (query.timestamp !== undefined)
-    return offsetsAt(services, view, {
-      chosen,
-      text: query.timestamp,
-      consistency,
-      isolation,
-    }).then((positions) => ("ok" in positions ? positions : { ok: true, all, positions }));
+    return offsetsAt(services, request, { chosen, text: query.timestamp }).then((positions) =>
+      "ok" in positions ? positions : { ok: true, all, positions },
+    );
   const { last } = query;
   const from = query.from ?? otherwise;
   const positions = chosen.map((bounds) => {
@@ -180,15 +185,9 @@ function startWithin(
 
 async function offsetsAt(
   services: Services,
-  view: TopicView,
-  asked: {
-    readonly chosen: readonly PartitionBounds[];
-    readonly text: string;
-    readonly consistency: ReadConsistency | undefined;
-    readonly isolation: Isolation | undefined;
-  },
+  { view, consistency, seen, isolation }: StartRequest,
+  { chosen, text }: { readonly chosen: readonly PartitionBounds[]; readonly text: string },
 ): Promise<readonly Position[] | Refusal> {
-  const { chosen, text, consistency, isolation } = asked;
   const timestamp = parseTime(text);
   if (timestamp === null)
     return invalid(`timestamp must be ms or RFC 3339, got "${text.slice(0, 80)}"`);
@@ -196,7 +195,7 @@ async function offsetsAt(
   const wanted = chosen.map(({ partition }) => ({ topic: view.name, partition, at }));
   // All who search one topic share a place in the round.
   const found = await services.steps.overPartitions(view.name, wanted, (some) =>
-    services.broker.records.listOffsets(some, { consistency, isolation }),
+    services.broker.records.listOffsets(some, { consistency, seen, isolation }),
   );
   const positions: Position[] = [];
   for (const [i, place] of found.entries()) {

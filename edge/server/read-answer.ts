@@ -212,6 +212,7 @@ export class ReadAnswer {
       decode: this.#request.decode,
       filter,
       consistency,
+      seen: this.#call.seen,
       isolation: this.#call.isolation,
       history:
         this.#endsBy === "due"

@@ -51,7 +51,7 @@ export async function readBackwards(
   const { view, end, filter, maxRecords } = request;
   const { services, consistency } = call;
   const partitions = end.positions.map(({ partition }) => partition);
-  const bounds = await boundsOf(services, { view, partitions, consistency });
+  const bounds = await boundsOf(services, { view, partitions, consistency, seen: call.seen });
   if ("ok" in bounds) return call.refuse(bounds);
   const beyond = end.positions.findIndex(({ offset }, i) => offset > bounds[i].highWatermark);
   // A replica that lags, or a leader that is deposed, cannot say that an offset is wrong.

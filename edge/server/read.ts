@@ -140,7 +140,7 @@ function readNearest(call: ReadCall): Answering {
   const { from = "earliest", offset, cursor, last, timestamp, before } = call.query;
   const isFromStart =
     from === "earliest" && (offset ?? cursor ?? last ?? timestamp ?? before) === undefined;
-  if (!isFromStart || call.consistency === "any" || !call.services.broker.cluster.spansRegions())
+  if (!isFromStart || !call.services.broker.cluster.spansRegions())
     return read(call, call.consistency);
   // Where the log starts is history too, unless it has just moved.
   return Promise.resolve(read(call, "local")).then((answer) => {
@@ -161,7 +161,7 @@ function read(call: ReadCall, consistency: ReadCall["consistency"]): Answering {
   if (filter !== null && "ok" in filter) return call.refuse(filter);
   const partitions = askedPartitions(call.partition, query.partition);
   const otherwise = "earliest";
-  const { isolation } = call;
+  const { seen, isolation } = call;
   const place = query.before === undefined ? query : placeOfBefore(query.before);
   const asked = {
     view,
@@ -170,6 +170,7 @@ function read(call: ReadCall, consistency: ReadCall["consistency"]): Answering {
     otherwise,
     filter,
     consistency,
+    seen,
     isolation,
   } as const;
   const start = resolveStart(services, asked);

@@ -244,12 +244,13 @@ async function fetchBatches(
 ): Promise<HttpAnswer> {
   const { view, positions, maxBytes, minBytes, waitMs } = wanted;
   const { name: topic, topicId } = view;
-  const { services, consistency, isolation } = call;
+  const { services, consistency, seen, isolation } = call;
   const fetched = await fetchInTurn(services, call.context, {
     minBytes,
     fetch: (again) =>
       services.broker.records.fetch({
-        ...(consistency === undefined ? {} : { consistency }),
+        consistency,
+        seen,
         positions: positions.map((position) => ({ topic, topicId, ...position, maxBytes })),
         maxBytes,
         minBytes,

@@ -10,7 +10,12 @@ import {
   type Resource,
 } from "../../src/authorize.ts";
 import { unreachable } from "../../src/assert.ts";
-import type { Isolation, ReadConsistency, SeenOffset } from "../../src/broker/broker.ts";
+import type {
+  Isolation,
+  ReadConsistency,
+  SeenOffset,
+  SeenOffsets,
+} from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
@@ -201,6 +206,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   /** Of a read; undefined: committed. */
   get isolation(): Isolation | undefined {
     return (this.query as { readonly isolation?: Isolation }).isolation;
+  }
+
+  /** Of the session: goes with `consistency` into every read of the topic. */
+  get seen(): SeenOffsets | undefined {
+    return this.session?.offsets ?? undefined;
   }
 
   /** Says how far this answer has seen the topic, or written to it, beside what the caller had seen before. null: not

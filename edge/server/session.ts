@@ -8,7 +8,6 @@
 // waited for. Left to others: the token (contract/session.ts), which each answer tells by
 // RouteContext.setSessionHeader().
 
-import { isLocalRead } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { headerNames } from "../contract/names.ts";
 import { mergeSessions, parseSession, sessionSchema, type Session } from "../contract/session.ts";
@@ -46,10 +45,13 @@ export async function openRouteBehind(
 ): Promise<RouteContext | Refusal> {
   const sessions = sessionsOf(context);
   if ("ok" in sessions) return sessions;
+  // Offsets show nothing of the metadata but the number of partitions, and a session names the last one.
+  const isAtHome = !("ok" in first) && wantsAge(first);
   const isBehind =
     sessions.length === 0
       ? lacksMetadata(services, first)
-      : showsMetadata(route) || !sessions.every((session) => knows(services, session));
+      : (showsMetadata(route) && !isAtHome) ||
+        !sessions.every((session) => knows(services, session));
   if (isBehind) {
     const caughtUp = await services.broker.cluster.catchUp();
     if (!caughtUp.ok) return caughtUp;
@@ -67,8 +69,6 @@ export async function openRouteBehind(
     call.consistency = ageMs <= call.ageMsMax ? "local" : "linearizable";
   const refusal = readsLogs(route) ? await reach(call) : null;
   if (ageMs !== null && call.consistency === "local") setAgeHeader(context, ageMs);
-  const isPromisedNothing = ageMs !== null && call.ageMsMax === undefined && call.session === null;
-  if (isPromisedNothing && services.broker.cluster.spansRegions()) call.consistency = "any";
   return refusal ?? call.lostTopic() ?? call;
 }
 
@@ -78,7 +78,7 @@ export async function followingConsistency(
   { services: { broker }, context, consistency, ageMsMax }: RouteContext,
   read: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
 ): Promise<RouteContext["consistency"]> {
-  const isLocal = isLocalRead(consistency);
+  const isLocal = consistency === "local";
   if (!isLocal && (consistency !== undefined || !broker.cluster.spansRegions())) return consistency;
   const ages = await Promise.all(
     read.map(({ topic, partitions }) => broker.records.age(topic, partitions)),
@@ -87,7 +87,7 @@ export async function followingConsistency(
   const isOld = ageMsMax === undefined ? ages.some(({ lags }) => lags) : ageMs > ageMsMax;
   if (isOld && !isLocal) return ageMsMax === undefined ? undefined : "linearizable";
   setAgeHeader(context, ageMs);
-  return isLocal ? consistency : "local";
+  return "local";
 }
 
 /** An age opens the logs and wakes their leaders, which a look at a topic or its configs must not. */

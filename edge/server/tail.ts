@@ -97,6 +97,7 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
     consistency: await followingConsistency(call, [
       { topic: view.name, partitions: call.query.partition ?? [] },
     ]),
+    seen: call.seen,
     isolation: call.isolation,
   });
   if (!start.ok) return call.refuse(start);

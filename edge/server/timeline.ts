@@ -3,7 +3,6 @@
 // Promise: a replica at this node answers what it has, the leader the rest; a record that answers several questions is
 // looked up once; other requests have their turn between two look-ups. Left to others: bounding how many are asked for.
 
-import { isLocalRead } from "../../src/broker/broker.ts";
 import type { Refusal } from "../../src/errors.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -60,22 +59,23 @@ export async function mapLogs<T extends readonly unknown[]>(
 }
 
 async function find(
-  { services, context, consistency: wanted }: RouteContext,
+  { services, context, consistency: wanted, seen }: RouteContext,
   { topic, partition, logStartOffset, highWatermark }: TimelineLog,
   at: Pick<Point, "offset"> | Pick<Point, "timestamp">,
 ): Promise<Point | Refusal> {
   const end = { offset: highWatermark, timestamp: Infinity };
   if (Math.max(logStartOffset, "offset" in at ? at.offset : 0) >= highWatermark) return end;
   await services.steps.next(context.request.address);
-  const ask = async (consistency: "local" | "any" | "leader") =>
+  const ask = async (consistency: "local" | "leader") =>
     (
       await services.broker.records.listOffsets([{ topic, partition, at }], {
         consistency,
+        seen,
         isolation: "uncommitted",
       })
     )[0];
-  let found = await ask(wanted === "any" ? wanted : "local");
-  if (!isLocalRead(wanted) && !(found.ok && found.offset >= logStartOffset))
+  let found = await ask("local");
+  if (wanted !== "local" && !(found.ok && found.offset >= logStartOffset))
     found = await ask("leader");
   if (!found.ok) return found;
   const { offset, timestamp } = found;

@@ -357,7 +357,7 @@ async function listOffsets(call: RouteContext<typeof offsetsFields>): Promise<Ht
   const found = await call.services.steps.overPartitions(
     call.context.request.address,
     wanted,
-    (some) => broker.records.listOffsets(some, consistencyOf(call)),
+    (some) => broker.records.listOffsets(some, { consistency: call.consistency, seen: call.seen }),
   );
   const items: unknown[] = [];
   const seen: SeenOffset[] = [];
@@ -371,9 +371,6 @@ async function listOffsets(call: RouteContext<typeof offsetsFields>): Promise<Ht
   call.setSessionHeader(view.topicId, seen);
   return call.json(200, { items, next: null });
 }
-
-const consistencyOf = ({ consistency }: RouteContext<typeof offsetsFields>) =>
-  consistency === undefined ? {} : { consistency };
 
 const nullable = (value: number): number | null => (value < 0 ? null : value);
 

@@ -36,7 +36,7 @@ import type { StatsVerbs } from "./stats.ts";
 import type { InTransaction, TransactionVerbs } from "./transactions.ts";
 import type { SchemaSettings } from "../cluster/topic-settings.ts";
 
-export { isLocalRead, readEnd } from "../partition/append.ts";
+export { readEnd } from "../partition/append.ts";
 export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency, Where };
 export type { ControllerStatus, LogStatus };
 
@@ -187,6 +187,9 @@ export interface SeenOffset {
   readonly offset: number;
 }
 
+/** The same, by partition of one topic. A read that brings it is answered by nobody who has less. */
+export type SeenOffsets = ReadonlyMap<number, number>;
+
 export interface FetchRequest {
   /** Kafka's client.rack; left out: the client stands beside this node. */
   readonly rack?: string;
@@ -194,6 +197,8 @@ export interface FetchRequest {
   readonly isolation?: Isolation;
   /** "leader" when left out. */
   readonly consistency?: ReadConsistency;
+  /** Only in a request of one topic, and after reach(). */
+  readonly seen?: SeenOffsets;
   /** "anywhere" when left out. */
   readonly where?: Where;
   /** Of one topic or of many, in the order in which they are filled; the first non-empty one returns at least one whole
@@ -245,7 +250,7 @@ export interface ReplicaAge {
 export type OffsetSpec =
   "earliest" | "latest" | "earliestLocal" | "latestTiered" | "earliestUntiered" | SoughtRecord;
 
-export type OffsetsQuery = Pick<FetchRequest, "consistency" | "where" | "isolation">;
+export type OffsetsQuery = Pick<FetchRequest, "consistency" | "seen" | "where" | "isolation">;
 
 export interface WantedOffset {
   readonly topic: string;
@@ -480,6 +485,7 @@ export interface RecordVerbs {
     topic: string,
     partitions?: readonly number[],
     consistency?: ReadConsistency,
+    seen?: SeenOffsets,
   ): readonly PartitionBounds[] | Refusal | Promise<readonly PartitionBounds[] | Refusal>;
 
   /** Who has written to the partition with a producer id, and is remembered. */

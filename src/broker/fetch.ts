@@ -14,7 +14,7 @@ import { Durations } from "../durations.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { AbortedTransactions } from "../partition/aborted-transactions.ts";
-import { emptyBounds, isLocalRead, readEnd, type PartitionBounds } from "../partition/append.ts";
+import { emptyBounds, readEnd, type Freshness, type PartitionBounds } from "../partition/append.ts";
 import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
@@ -68,7 +68,7 @@ export class Fetching {
     const { regions, world } = this.#parts;
     const began = world.monotonic();
     const { consistency, where } = request;
-    const isFar = regions.map.areSeveral && !isLocalRead(consistency) && where !== "here";
+    const isFar = regions.map.areSeveral && consistency !== "local" && where !== "here";
     const opening = pending.open();
     if (opening !== null) await opening;
     await (isFar ? pending.fillAtHome(regions) : pending.fill());
@@ -206,7 +206,7 @@ class PendingFetch {
     const home = this.#positions.filter(({ log }) => log?.isAtHome === true);
     const away = this.#positions.filter(({ log }) => log?.isAtHome === false);
     if (away.length > 1) await Promise.all(away.map((position) => position.skipIfAtEnd()));
-    for (const position of home) position.homeEndMin = -1;
+    for (const position of home) position.homeEndMin = position.seen;
     this.#historyAgeMs = await this.#fillWithHistory(home, regions);
     if (this.#historyAgeMs !== undefined) return;
     await Promise.all(home.map((position) => position.confirm(regions)));
@@ -277,6 +277,8 @@ class Position {
   full = false;
   /** The replica of this region is read while it reaches this offset; null: never, unless the request says so. */
   homeEndMin: number | null = null;
+  /** The end that the reader has seen before; -1: none. */
+  readonly seen: number;
   readonly #traffic: TopicTraffic | undefined;
   readonly #asked: FetchPosition;
   readonly #request: FetchRequest;
@@ -294,6 +296,7 @@ class Position {
     this.#request = request;
     this.#next = asked.offset;
     this.room = asked.maxBytes;
+    this.seen = request.seen?.get(asked.partition) ?? -1;
     this.compacted = topic?.view.compacted === true;
     this.log = topic?.log(asked.partition) ?? null;
     if (topic === null)
@@ -305,6 +308,10 @@ class Position {
   get consistency(): FetchRequest["consistency"] {
     const { homeEndMin, log } = this;
     return homeEndMin !== null && log!.has(homeEndMin) ? "local" : this.#request.consistency;
+  }
+
+  get #freshness(): Freshness {
+    return { consistency: this.consistency, endMin: this.homeEndMin ?? this.seen };
   }
 
   get #bounds(): PartitionBounds {
@@ -343,7 +350,7 @@ class Position {
     const log = this.log!;
     const { consistency } = this.#request;
     const { offset } = this.#asked;
-    const bounds = await log.currentBounds(consistency);
+    const bounds = await log.currentBounds({ consistency, endMin: this.seen });
     if ("ok" in bounds) this.refusal ??= bounds;
     else if (offset < bounds.logStartOffset) this.refusal = outOfRange(offset, bounds);
     else {
@@ -359,14 +366,14 @@ class Position {
     const bounds =
       this.refusal ??
       (await log.admits(this.#request.where)) ??
-      (await log.currentBounds(this.consistency, this.#request.isolation));
+      (await log.currentBounds(this.#freshness, this.#request.isolation));
     if ("ok" in bounds) this.refusal = bounds;
     else this.#told = latest(bounds, this.#told);
   }
 
   /** Positions are read one after another, and each read in another region is a trip. */
   async skipIfAtEnd(): Promise<void> {
-    const bounds = await this.log!.currentBounds(this.consistency);
+    const bounds = await this.log!.currentBounds(this.#freshness);
     if ("ok" in bounds) this.refusal = bounds;
     else this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
   }
@@ -438,6 +445,7 @@ class Position {
       compacted: this.compacted,
       maxBytes: Math.max(room, 1),
       consistency,
+      endMin: this.homeEndMin ?? this.seen,
       isolation,
     });
   }

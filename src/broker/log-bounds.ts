@@ -1,7 +1,14 @@
-// The bounds of one log as several replicas told them at several times, and what lies outside them.
+// The bounds of one log as several replicas told them at several times, whose word will do for a reader, and what lies
+// outside them.
 
 import { refuse, type Refusal } from "../errors.ts";
-import type { PartitionBounds } from "../partition/append.ts";
+import type { Freshness, PartitionBounds } from "../partition/append.ts";
+
+/** Bounds alone, or a read that comes with them. */
+type Told =
+  | PartitionBounds
+  | { readonly ok: true; readonly bounds: PartitionBounds; release(): void }
+  | Refusal;
 
 /** Each bound only moves on, so of two tellings the larger number is the later one. No allocation when `one` has them all. */
 export function latest(one: PartitionBounds, other: PartitionBounds): PartitionBounds {
@@ -22,6 +29,23 @@ export function latest(one: PartitionBounds, other: PartitionBounds): PartitionB
 /** A long answer may arrive after a short one that the same leader gave later. */
 export function isOlder(one: PartitionBounds, other: PartitionBounds): boolean {
   return one.leaderEpoch === other.leaderEpoch && one.highWatermark < other.highWatermark;
+}
+
+/** A leader that tells less than the reader has seen is deposed, or has not counted a second voter yet: a majority is asked. */
+export async function askLeader<Answer extends Told>(
+  { consistency, endMin = 0 }: Freshness,
+  ask: (consistency: "leader" | "linearizable") => Promise<Answer>,
+): Promise<Answer> {
+  const told = consistency === "linearizable" ? null : await ask("leader");
+  return told === null || isPassedOver(told, endMin) ? await ask("linearizable") : told;
+}
+
+/** It ends before what the reader has seen; a read is released then. */
+export function isPassedOver(told: Told, endMin: number): boolean {
+  if (!("ok" in told)) return told.highWatermark < endMin;
+  if (!told.ok || told.bounds.highWatermark >= endMin) return false;
+  told.release();
+  return true;
 }
 
 export function outOfRange(offset: number, bounds: PartitionBounds): Refusal {

@@ -14,10 +14,11 @@ import type {
   PartitionBounds,
   ReadConsistency,
   ReplicaAge,
+  SeenOffsets,
   WantedOffset,
   Where,
 } from "./broker.ts";
-import { readEnd, type PartitionBounds as LogBounds } from "../partition/append.ts";
+import { readEnd, type Freshness, type PartitionBounds as LogBounds } from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { lags } from "./regions/regions.ts";
@@ -75,6 +76,7 @@ export class Offsets {
     name: string,
     partitions: readonly number[] = [],
     consistency?: ReadConsistency,
+    seen?: SeenOffsets,
   ): readonly PartitionBounds[] | Refusal | Promise<readonly PartitionBounds[] | Refusal> {
     const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
@@ -83,13 +85,13 @@ export class Offsets {
     if (here !== null) return here;
     // Reports save calls where there are many partitions; one partition's readers share their calls.
     if ((consistency ?? "leader") !== "leader" || wanted.length === 1)
-      return askLeaders(topic, wanted, noBounds, consistency);
+      return askLeaders(topic, wanted, noBounds, { consistency, seen });
     const told = this.#parts.logs.reports(wanted.map((one) => topic.logId(one)));
     if (
       told instanceof Promise ||
-      wanted.some((one) => exactBounds(told, topic.logId(one)) === undefined)
+      wanted.some((one) => exactBounds(told, topic.logId(one), seen?.get(one)) === undefined)
     )
-      return askLeaders(topic, wanted, told);
+      return askLeaders(topic, wanted, told, { seen });
     return wanted.map((one) => boundsOf(one, told.get(topic.logId(one))!.bounds));
   }
 
@@ -174,10 +176,12 @@ function boundsOf(partition: number, bounds: LogBounds): PartitionBounds {
   return { partition, logStartOffset, highWatermark, logEndOffset, lastStableOffset };
 }
 
-/** A last stable offset below the high watermark may be that of a state which is not loaded. */
-function exactBounds(told: KnownBounds, logId: string): LogBounds | undefined {
+/** A last stable offset below the high watermark may be that of a state which is not loaded, and a leader that tells less
+ *  than was seen may be deposed. */
+function exactBounds(told: KnownBounds, logId: string, endMin = 0): LogBounds | undefined {
   const bounds = told.get(logId)?.bounds;
-  return bounds?.lastStableOffset === bounds?.highWatermark ? bounds : undefined;
+  if (bounds === undefined || bounds.highWatermark < endMin) return undefined;
+  return bounds.lastStableOffset === bounds.highWatermark ? bounds : undefined;
 }
 
 /** All bounds, or the first refusal. A leader that could not be asked in passing is looked for by the partition's log.
@@ -186,13 +190,17 @@ async function askLeaders(
   topic: Topic,
   wanted: readonly number[],
   telling: KnownBounds | Promise<KnownBounds>,
-  consistency?: ReadConsistency,
+  { consistency, seen }: OffsetsQuery,
 ): Promise<readonly PartitionBounds[] | Refusal> {
   const told = await telling;
   const found = await Promise.all(
-    wanted.map(
-      async (one) => exactBounds(told, topic.logId(one)) ?? (await askLog(topic, one, consistency)),
-    ),
+    wanted.map(async (one) => {
+      const endMin = seen?.get(one);
+      return (
+        exactBounds(told, topic.logId(one), endMin) ??
+        (await askLog(topic, one, { consistency, endMin }))
+      );
+    }),
   );
   const bounds: PartitionBounds[] = [];
   for (const [i, one] of found.entries()) {
@@ -205,39 +213,37 @@ async function askLeaders(
 async function askLog(
   topic: Topic,
   partition: number,
-  consistency?: ReadConsistency,
+  freshness: Freshness,
 ): Promise<LogBounds | Refusal> {
   const log = topic.log(partition);
   return log === null
     ? unknownPartition(topic.name, partition)
-    : await log.currentBounds(consistency);
+    : await log.currentBounds(freshness);
 }
 
 async function find(
   topic: Topic | null,
   { topic: name, partition, at }: WantedOffset,
-  { consistency, where, isolation }: OffsetsQuery,
+  { consistency, seen, where, isolation }: OffsetsQuery,
 ): Promise<Found> {
   if (topic === null) return { ...unknownTopic(name), partition };
   const log = topic.log(partition);
   if (log === null) return { ...unknownPartition(name, partition), partition };
   const refusal = await log.admits(where);
   if (refusal !== null) return { ...refusal, partition };
+  const freshness = { consistency, endMin: seen?.get(partition) };
   if (typeof at === "object") {
-    const found = await log.findRecord(at, consistency);
+    const found = await log.findRecord(at, freshness);
     if (!found.ok) return { ...found, partition };
     const known = log.bounds(consistency);
     const isShown = isolation === "uncommitted" || found.offset < known.lastStableOffset;
-    const bounds = isShown ? known : await log.currentBounds(consistency);
+    const bounds = isShown ? known : await log.currentBounds(freshness);
     if ("ok" in bounds) return { ...bounds, partition };
     const { offset, timestamp } =
       isShown || found.offset < bounds.lastStableOffset ? found : { offset: -1, timestamp: -1 };
     return { ok: true, partition, offset, timestamp, leaderEpoch: bounds.leaderEpoch };
   }
-  const bounds = await log.currentBounds(
-    consistency,
-    at === "earliest" ? "uncommitted" : isolation,
-  );
+  const bounds = await log.currentBounds(freshness, at === "earliest" ? "uncommitted" : isolation);
   if ("ok" in bounds) return { ...bounds, partition };
   const { logStartOffset, leaderEpoch, tier } = bounds;
   const offset = {

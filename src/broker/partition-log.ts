@@ -9,15 +9,15 @@
 //
 // Promise: the replica here is opened on first use, and once however many ask; while this node leads, nothing costs a
 // wait or a call. What the leader's log holds is never out of range here: a replica that lags behind brings nothing
-// yet. After the partition's end every use is refused with unknown_topic_or_partition, and whoever waited is woken.
-// Nothing here rejects.
+// yet. No reader is held to what another one has seen: each brings its own endMin. After the partition's end every use
+// is refused with unknown_topic_or_partition, and whoever waited is woken. Nothing here rejects.
 // Left to others: what the leader decides (src/partition), topics, waiting.
 
 import { refusalOf, type Refusal } from "../errors.ts";
 import {
   emptyBounds,
-  isLocalRead,
   readEnd,
+  type Freshness,
   type Isolation,
   type AppendOutcome,
   type LogFetch,
@@ -34,7 +34,7 @@ import {
 } from "../partition/reader.ts";
 import { AdvanceWatch } from "./advance-watch.ts";
 import { LeaderFinder } from "./leader-finder.ts";
-import { isOlder, outOfRange } from "./log-bounds.ts";
+import { askLeader, isOlder, isPassedOver, outOfRange } from "./log-bounds.ts";
 import type { LogParts } from "./log-parts.ts";
 import { OrderedAppends, type LogAppend } from "./ordered-appends.ts";
 import { confirmCall, leaderIn, verbs, type Verb } from "./partition-verbs.ts";
@@ -70,9 +70,6 @@ export class PartitionLog {
   #stopHearing: (() => void) | null = null;
   /** What a leader elsewhere told last. */
   #leaderBounds: PartitionBounds | null = null;
-  /** The most that has() has promised. Who has less is passed over: an empty replica that a move has put in the place of the
-   *  one that had it, a neighbour that was restarted, a leader that is deposed or has not counted a second voter yet. */
-  #shownEnd = 0;
   /** The question for the leader's bounds that leaves at the end of this turn. */
   #nextBounds: Promise<Bounds> | null = null;
 
@@ -177,8 +174,7 @@ export class PartitionLog {
     const told = this.#leaderBounds;
     const own = here?.bounds() ?? this.neighbour?.bounds ?? null;
     if (own === null) return told ?? this.#parts.peek(this.logId)?.bounds ?? emptyBounds;
-    const isLocal = isLocalRead(consistency) && own.highWatermark >= this.#endMin(consistency);
-    if (told === null || isLocal || this.isLedHere) return own;
+    if (told === null || consistency === "local" || this.isLedHere) return own;
     const isAhead =
       told.highWatermark > own.highWatermark || told.lastStableOffset > own.lastStableOffset;
     return isAhead ? told : own;
@@ -186,15 +182,15 @@ export class PartitionLog {
 
   /** As the leader tells them (with "local": as bounds()); the value itself when that is known here. Who asks
    *  "uncommitted" has no use for the last stable offset. */
-  currentBounds(consistency?: ReadConsistency, isolation?: Isolation): Bounds | Promise<Bounds> {
+  currentBounds(wanted: Freshness = {}, isolation?: Isolation): Bounds | Promise<Bounds> {
     // Alone: a partition that was never touched is as new as its first append will find it.
     if (this.here === null && this.#parts.assignments.isAlone && !this.#isOver) {
       const known = this.bounds();
       if (readEnd(known, isolation) === known.highWatermark) return known;
     }
     const opening = this.open();
-    if (opening === null) return this.#currentBounds(consistency);
-    return opening.then((refusal) => refusal ?? this.#currentBounds(consistency));
+    if (opening === null) return this.#currentBounds(wanted);
+    return opening.then((refusal) => refusal ?? this.#currentBounds(wanted));
   }
 
   /** Answers once, perhaps within this call. */
@@ -216,13 +212,13 @@ export class PartitionLog {
   /** offset -1: there is none. */
   async findRecord(
     sought: SoughtRecord,
-    consistency?: ReadConsistency,
+    { consistency, endMin = 0 }: Freshness = {},
   ): Promise<(FoundRecord & { readonly ok: true }) | Refusal> {
     const refusal = await this.open();
     if (refusal !== null) return refusal;
     const { here } = this;
     const verb = verbs.findRecord;
-    if (isLocalRead(consistency) && (await this.#boundsAtHome(consistency)) !== null) {
+    if (consistency === "local" && (await this.#boundsAtHome(endMin)) !== null) {
       const found = await (here ? verb.run(here, sought) : this.neighbour?.ask(verb, sought));
       if (found && this.here === here) return found;
     }
@@ -250,10 +246,7 @@ export class PartitionLog {
 
   /** A local read shows everything below the offset. */
   has(offset: number): boolean {
-    if (((this.here?.replica ?? this.neighbour?.bounds)?.highWatermark ?? -1) < offset)
-      return false;
-    this.#shownEnd = Math.max(this.#shownEnd, offset);
-    return true;
+    return ((this.here?.replica ?? this.neighbour?.bounds)?.highWatermark ?? -1) >= offset;
   }
 
   /** has(), after waiting for it for at most `ms`. */
@@ -348,32 +341,27 @@ export class PartitionLog {
     return null;
   }
 
-  #currentBounds(consistency?: ReadConsistency): Bounds | Promise<Bounds> {
+  #currentBounds(wanted: Freshness): Bounds | Promise<Bounds> {
     const { here } = this;
-    if (consistency === "linearizable") return this.#askBounds(requestMs, consistency);
-    if (!isLocalRead(consistency))
+    const { consistency = "leader", endMin = 0 } = wanted;
+    if (consistency === "linearizable") return this.#boundsLed(wanted);
+    if (consistency === "leader")
       return (
         this.cutOff ??
-        (here?.isConfirmedLeader === true ? here.leaderBounds() : this.#askBoundsTogether())
+        (here?.isConfirmedLeader === true ? here.leaderBounds() : this.#boundsLed(wanted))
       );
-    const home = this.#boundsAtHome(consistency);
-    if (home instanceof Promise) return home.then((late) => late ?? this.#askBoundsTogether());
-    return home ?? this.#askBoundsTogether();
+    const home = this.#boundsAtHome(endMin);
+    if (home instanceof Promise) return home.then((late) => late ?? this.#boundsLed(wanted));
+    return home ?? this.#boundsLed(wanted);
   }
 
-  /** What a replica must have for a local read. Who was promised nothing is better served with less than not at all. */
-  #endMin(consistency: ReadConsistency | undefined): number {
-    return consistency === "any" && this.here === null && this.cutOff !== null ? 0 : this.#shownEnd;
-  }
-
-  /** Of the replica that a local read uses; null: there is none that has what was promised. */
-  #boundsAtHome(consistency?: ReadConsistency): PartitionBounds | null | Promise<Bounds | null> {
+  /** Of the replica that a local read uses; null: there is none that has so much. */
+  #boundsAtHome(endMin: number): PartitionBounds | null | Promise<Bounds | null> {
     const { here } = this;
-    const shownEnd = this.#endMin(consistency);
-    if (here !== null) return here.replica.highWatermark < shownEnd ? null : here.leaderBounds();
+    if (here !== null) return this.has(endMin) ? here.leaderBounds() : null;
     const asking = this.neighbour?.ask(verbs.bounds, { consistency: "local" });
     return Promise.resolve(asking).then((near) =>
-      near?.ok === true && near.bounds.highWatermark >= shownEnd ? near.bounds : null,
+      near?.ok === true && near.bounds.highWatermark >= endMin ? near.bounds : null,
     );
   }
 
@@ -381,11 +369,8 @@ export class PartitionLog {
   #fetch(from: LogFetch): Read | Promise<Read> {
     const { here } = this;
     if (here === null)
-      return isLocalRead(from.consistency) ? this.#fetchNear(from) : this.#fetchLed(from);
-    const reading = this.#fetchWith(
-      here,
-      from.consistency === "any" ? { ...from, consistency: "local" } : from,
-    );
+      return from.consistency === "local" ? this.#fetchNear(from) : this.#fetchLed(from);
+    const reading = this.#fetchWith(here, from);
     if (!(reading instanceof Promise)) return reading;
     return reading.then((read) => {
       if (this.here === here) return read;
@@ -395,8 +380,8 @@ export class PartitionLog {
   }
 
   #fetchWith(here: Partition, from: LogFetch): Read | Promise<Read> {
-    if (from.consistency === "local" && here.replica.highWatermark >= this.#shownEnd)
-      return this.#fetchLocal(here, from);
+    if (here.replica.highWatermark < (from.endMin ?? 0)) return this.#fetchLed(from);
+    if (from.consistency === "local") return this.#fetchLocal(here, from);
     if (here.isConfirmedLeader)
       return from.consistency === "linearizable"
         ? this.#fetchLinearizable(here, from)
@@ -429,11 +414,9 @@ export class PartitionLog {
   }
 
   async #fetchNear(from: LogFetch): Promise<Read> {
-    const shownEnd = this.#endMin(from.consistency);
-    const read = await this.neighbour?.ask(verbs.fetch, { ...from, consistency: "local" });
-    const isBehind = read?.ok === true && read.bounds.highWatermark < shownEnd;
-    if (isBehind) read.release();
-    if (!read || isBehind) return await this.#fetchLed(from);
+    const { endMin = 0, ...question } = from;
+    const read = await this.neighbour?.ask(verbs.fetch, question);
+    if (!read || isPassedOver(read, endMin)) return await this.#fetchLed(from);
     const isBeyond = read.ok && from.offset > read.bounds.logEndOffset;
     return (isBeyond ? await this.#refuseBeyond(from) : null) ?? read;
   }
@@ -451,21 +434,28 @@ export class PartitionLog {
   /** The leader says how far its log reaches; what this replica has of it is read here, and the rest by the next read.
    *  So readers at every node cost their leader a few bytes a turn. */
   async #fetchCopy(from: LogFetch): Promise<Read> {
-    const bounds = await this.#currentBounds(from.consistency);
+    const bounds = await this.#currentBounds({ consistency: from.consistency });
     if ("ok" in bounds) return bounds;
     const here = from.compacted === true && !this.has(bounds.highWatermark) ? null : this.here;
     if (from.offset < bounds.logStartOffset) return outOfRange(from.offset, bounds);
     return here === null ? await this.#fetchLed(from) : await this.#read(here, from);
   }
 
-  async #fetchLed({ consistency, ...from }: LogFetch): Promise<Read> {
-    const wanted = consistency === "linearizable" ? "linearizable" : "leader";
-    const shownEnd = wanted === "leader" ? this.#shownEnd : 0;
-    const read = await this.atLeader(verbs.fetch, { ...from, consistency: wanted });
-    if (read.ok && !this.isLedHere) this.#heard(read.bounds);
-    if (!read.ok || read.bounds.highWatermark >= shownEnd) return read;
-    read.release();
-    return await this.#fetchLed({ ...from, consistency: "linearizable" });
+  #fetchLed(from: LogFetch): Promise<Read> {
+    const { offset, maxBytes, isolation } = from;
+    return askLeader(from, async (consistency) => {
+      const read = await this.atLeader(verbs.fetch, { offset, maxBytes, isolation, consistency });
+      if (read.ok && !this.isLedHere) this.#heard(read.bounds);
+      return read;
+    });
+  }
+
+  #boundsLed(wanted: Freshness): Promise<Bounds> {
+    return askLeader(wanted, (consistency) =>
+      consistency === "leader"
+        ? this.#askBoundsTogether()
+        : this.#askBounds(requestMs, consistency),
+    );
   }
 
   /** All readers of one turn of the event loop share one call. Nobody joins a call that has left: its answer may be
@@ -483,10 +473,8 @@ export class PartitionLog {
     const voting = consistency === "linearizable" ? this.#boundsAsVoter(timeoutMs) : null;
     const voted = voting && (await voting);
     if (voted !== null) return voted;
-    const shownEnd = consistency === "leader" ? this.#shownEnd : 0;
     const told = await this.atLeader(verbs.bounds, { consistency }, timeoutMs);
     if (!told.ok) return told;
-    if (told.bounds.highWatermark < shownEnd) return this.#askBounds(timeoutMs, "linearizable");
     if (!this.isLedHere) this.#heard(told.bounds);
     return told.bounds;
   }

@@ -121,7 +121,9 @@ export class PartitionServer {
   async #confirm({ head }: IncomingCall): Promise<CallResult> {
     const partition = await this.#hosted(logIdOf(head));
     if ("ok" in partition) return { head: partition };
-    const confirmed = await this.#parts.logs.log(partition.logId).currentBounds("linearizable");
+    const confirmed = await this.#parts.logs
+      .log(partition.logId)
+      .currentBounds({ consistency: "linearizable" });
     return { head: "ok" in confirmed ? confirmed : { ok: true, confirmed } };
   }
 

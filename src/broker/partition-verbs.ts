@@ -110,7 +110,7 @@ export const verbs = {
   }),
   fetch: row<LogFetch, FetchedBatches & { readonly bounds: PartitionBounds }>({
     name: "fetch",
-    question: shape<Omit<LogFetch, "compacted">>({
+    question: shape<Omit<LogFetch, "compacted" | "endMin">>({
       offset,
       maxBytes: upTo(limits.responseBytesMax),
       consistency: oneOf("leader", "linearizable", "local"),

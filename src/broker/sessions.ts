@@ -5,7 +5,8 @@
 //   the leader has less, however long it is waited for ->  session_ahead_of_log: what was acknowledged is gone
 //
 // Promise: only partitions that are read are waited for, and no longer than waitMs beyond what the leader takes to answer.
-// Left to others: the read itself; what a session looks like (edge/contract/session.ts).
+// Left to others: the read itself, which brings the offsets along (`seen`), for a replica may go back meanwhile;
+// what a session looks like (edge/contract/session.ts).
 
 import type { Controller } from "../cluster/controller.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -97,7 +98,7 @@ export class Sessions {
     if (log.isAtHome && (await log.reaches(offset, this.#regions.commitWaitMs(log)))) return "here";
     const until = this.#world.monotonic() + waitMs;
     for (let pause = pauseMs; ; pause *= 2) {
-      const bounds = await log.currentBounds("linearizable");
+      const bounds = await log.currentBounds({ consistency: "linearizable" });
       if ("ok" in bounds) return bounds;
       if (bounds.highWatermark >= offset) return "leader";
       if (this.#world.monotonic() >= until) return lost(place, offset, bounds.highWatermark);

@@ -66,8 +66,8 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
       shutdown.isOver ? stopping() : sessions.reach(topic, seen, asked),
     age: (topic, partitions) => offsets.age(topic, partitions),
     bounds: (topic, partitions) => offsets.bounds(topic, partitions),
-    currentBounds: (topic, partitions, consistency) =>
-      offsets.currentBounds(topic, partitions, consistency),
+    currentBounds: (topic, partitions, consistency, seen) =>
+      offsets.currentBounds(topic, partitions, consistency, seen),
     producers: (topic, partition, where) =>
       shutdown.whileOpen(() => offsets.producers(topic, partition, where)),
     deleteRecords: (topic, partition, before) =>

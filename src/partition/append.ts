@@ -116,12 +116,16 @@ export const emptyBounds: PartitionBounds = {
 /** Whose answer a read takes. `leader`: the leader's, up to its high watermark; a leader that was deposed and does not
  *  know it yet may answer for up to an election timeout. `local`: this node's replica, up to its own high watermark, which
  *  may lag behind (the leader's, where this node has no replica). `linearizable`: the leader's, after a majority has
- *  confirmed it. `any`: `local` for a reader without a session, who in a region that is cut off also takes a replica with less
- *  than this node has shown before; it is never sent to another node. */
-export type ReadConsistency = "leader" | "local" | "any" | "linearizable";
+ *  confirmed it. */
+export type ReadConsistency = "leader" | "local" | "linearizable";
 
-export function isLocalRead(consistency: ReadConsistency | undefined): boolean {
-  return consistency === "local" || consistency === "any";
+/** What one reader asks of whoever answers it. */
+export interface Freshness {
+  /** "leader" when left out. */
+  readonly consistency?: ReadConsistency;
+  /** The high watermark that this reader has seen. A replica that has less (a move has just made it, or it has crashed and
+   *  forgotten its last commit) is passed over for the leader, and such a leader for a majority's word. */
+  readonly endMin?: number;
 }
 
 /** Who may answer what a partition's leader decides. `here`: this node, if it leads; else not_leader_or_follower, whose
@@ -141,15 +145,13 @@ export function readEnd(
   return isolation === "uncommitted" ? bounds.highWatermark : bounds.lastStableOffset;
 }
 
-export interface LogFetch {
+export interface LogFetch extends Freshness {
   /** The records of a replica that lags must not be continued at the leader, whose tombstones for them may be gone. */
   readonly compacted?: boolean;
   /** "committed" when left out. */
   readonly isolation?: Isolation;
   readonly offset: number;
   readonly maxBytes: number;
-  /** "leader" when left out. */
-  readonly consistency?: ReadConsistency;
 }
 
 export type AppendOutcome = AppendedBatch | Refusal;

@@ -55,6 +55,7 @@ function damagedFollower(boundsHere = bounds): {
     leads: false,
     replica: { highWatermark: 1, role: { leaderId: 2 } },
     bounds: () => boundsHere,
+    leaderBounds: () => boundsHere,
     fetch: () => refuse("storage_damaged", "row 7 is damaged"),
     onAdvance: () => () => undefined,
   };
@@ -145,11 +146,17 @@ test("a read asks the leader when a move has put an empty replica here meanwhile
   expect(await world.until(reading)).toMatchObject({ batches: [expect.anything()] });
 });
 
-test("a leader that tells less than a session was promised here is asked for a majority's word", async () => {
-  const { log, world } = damagedFollower();
-  Object.assign(log.here!.replica, { highWatermark: confirmed.highWatermark });
-  expect(log.has(confirmed.highWatermark)).toBe(true);
-  expect(await world.until(Promise.resolve(log.currentBounds()))).toEqual(confirmed);
-  const read = await world.until(Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 })));
-  expect(read).toMatchObject({ bounds: confirmed });
-});
+test.each(["leader", "local"] as const)(
+  "a replica and a leader that have less than a reader has seen are passed over, for that reader alone (%p)",
+  async (consistency) => {
+    const { log, world } = damagedFollower();
+    log.here!.fetch = () => nothing;
+    const wanted = { consistency, endMin: confirmed.highWatermark };
+    const both = [wanted, { consistency }].map(async (one) => await log.currentBounds(one));
+    expect(await world.until(Promise.all(both))).toEqual([confirmed, bounds]);
+    const read = await world.until(
+      Promise.resolve(log.fetch({ ...wanted, offset: 0, maxBytes: 1_000 })),
+    );
+    expect(read).toMatchObject({ bounds: confirmed });
+  },
+);

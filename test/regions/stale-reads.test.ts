@@ -235,20 +235,16 @@ test("the session of plain records covers the end of the transaction that was op
   expect(json.records.map(({ value }) => value)).toEqual(["z", "z", "x"]);
 });
 
-test("in a cut, a read without a session gets what a neighbour has that forgot its last commit", async () => {
-  const { ask, write, world, cluster } = await openDoors();
-  await write(3);
+test("a leader's report that has less than a session does not say where the last records begin", async () => {
+  const { ask, write, world, cluster, topicId } = await openDoors(2);
+  await write(1);
+  const { logs } = cluster.node(2).broker.forMonitoring;
+  const before = await cluster.until(
+    Promise.resolve(logs.reports([`${topicId}/0`, `${topicId}/1`])),
+  );
+  const session = { "rivulet-session": (await write(3)).headers.get("rivulet-session")! };
   await world.run(500);
-  const session = { "rivulet-session": (await ask(4, records)).headers.get("rivulet-session")! };
-  cluster.network.cutOff("us");
-  cluster.node(2).crash();
-  await cluster.until(cluster.node(2).start());
-  await world.run(5_000);
-  for (const path of ["records", "records?offset=0", "records?last=1", "offsets?at=0"]) {
-    const line = `GET /v1/topics/t/${path}`;
-    expect((await ask(4, line, { ...session, ...at("local") })).status).toBe(503);
-    expect((await ask(4, line, at("local"))).status).toBe(200);
-  }
-  const { json } = await ask(4, records, at("local"));
-  expect(json).toMatchObject({ partitions: [{ nextOffset: 0, highWatermark: 0 }] });
+  using _ = spyOn(logs, "reports").mockReturnValue(before);
+  const { json } = await ask(2, `${records}?last=1`, session);
+  expect(json.records.map(({ offset }) => offset)).toEqual([3]);
 });

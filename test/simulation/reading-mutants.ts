@@ -84,14 +84,14 @@ export const readingMutants: readonly Mutant[] = [
   {
     ...moving,
     id: "at home: an empty neighbour tells a session where the log ends",
-    find: " && near.bounds.highWatermark >= shownEnd",
+    find: " && near.bounds.highWatermark >= endMin",
     replace: "",
   },
   {
-    ...moving,
+    file: "src/broker/log-bounds.ts",
     id: "at home: a leader that has less than a session is believed",
     test: "test/broker/partition-log.test.ts",
-    find: "told.bounds.highWatermark < shownEnd",
+    find: "isPassedOver(told, endMin)",
     replace: "false",
   },
   {
@@ -116,11 +116,18 @@ export const readingMutants: readonly Mutant[] = [
     replace: "",
   },
   {
-    id: "at home: a read without a session is held to what others were shown",
-    file: "edge/server/session.ts",
+    id: "at home: a read leaves its session behind",
+    file: "src/broker/fetch.ts",
+    test: "test/regions/forgotten-commit.test.ts",
+    find: "request.seen?.get(asked.partition) ?? -1",
+    replace: "-1",
+  },
+  {
+    id: "at home: a leader's report that has less than a session is believed",
+    file: "src/broker/offsets.ts",
     test: "test/regions/stale-reads.test.ts",
-    find: 'call.consistency = "any"',
-    replace: 'call.consistency = "local"',
+    find: " || bounds.highWatermark < endMin",
+    replace: "",
   },
   {
     id: "at home: a cut leaves the last commits in memory",

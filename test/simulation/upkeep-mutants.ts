@@ -114,9 +114,9 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "upkeep: a session is read at a replica that a move has just created",
     file: "src/broker/partition-log.ts",
-    find: "Math.max(this.#shownEnd, offset)",
-    replace: "0",
-    test: "test/regions/moving-reads.test.ts",
+    find: "here.replica.highWatermark < (from.endMin ?? 0)",
+    replace: "false",
+    test: "test/broker/partition-log.test.ts",
   },
   {
     id: "upkeep: a drained node and a leaving one pass the leadership back and forth",
