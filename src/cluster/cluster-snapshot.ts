@@ -75,6 +75,7 @@ interface PackedMove {
   readonly readers?: readonly number[];
   readonly sole?: readonly number[];
   readonly unharmed?: readonly number[];
+  readonly retained?: readonly number[];
 }
 type PackedDeleted = Omit<DeletedTopic, "quorums"> & Partial<DeletedTopic>;
 
@@ -132,6 +133,7 @@ const columns: {
     readers: 2,
     sole: 2,
     unharmed: 2,
+    retained: 3,
   },
   deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2, quorums: 3 },
 };
@@ -290,7 +292,15 @@ export function topicRow(topic: TopicState, at = everything): Packed {
 function moveRow([partition, move]: readonly [number, Reassignment], at: At): Packed {
   const lists = [move.initial, move.removing, move.readers, move.sole, move.unharmed];
   const [initial, removing, readers, sole, unharmed] = lists.map(flatAssignment);
-  return pack("move", { ...move, partition, initial, removing, readers, sole, unharmed }, at);
+  const flat = {
+    initial,
+    removing,
+    readers,
+    sole,
+    unharmed,
+    retained: flatAssignment(move.retained),
+  };
+  return pack("move", { ...move, partition, ...flat }, at);
 }
 
 function unpackTopic(packed: Packed): TopicState {
@@ -318,7 +328,8 @@ function unpackMove(packed: Packed): [number, Reassignment] {
   const [initial, removing, readers, sole, unharmed] = lists.map((flat) =>
     assignmentOf(flat ?? []),
   );
-  return [partition, { ...move, initial, removing, readers, sole, unharmed }];
+  const retained = assignmentOf(move.retained ?? []);
+  return [partition, { ...move, initial, removing, readers, sole, unharmed, retained }];
 }
 
 function unpackDeleted(packed: Packed): DeletedTopic {

@@ -23,7 +23,7 @@ import {
 import { SecurityState, type SecurityData } from "./security-state.ts";
 import { collisionKey } from "./topic-names.ts";
 import { changeConfigs, type ConfigValues } from "./topic-settings.ts";
-import { confirm, reassign, replace, replicasOf, type TopicState } from "./topic-state.ts";
+import { confirm, reassign, release, replace, replicasOf, type TopicState } from "./topic-state.ts";
 import { refuseMirrored, refuseRevision } from "./topic-owner.ts";
 
 export type { NodeState } from "./node-registry.ts";
@@ -232,8 +232,9 @@ export class ClusterState {
         return this.#assign(command);
       case "replaceReplica":
         return this.#replaceReplica(command);
+      case "releaseReplicas":
       case "confirmReplicas":
-        return this.#confirm(command);
+        return this.#advanceMove(command);
       case "alterConfigs":
         return this.#alterConfigs(command);
       case "alterPlacement":
@@ -453,7 +454,10 @@ export class ClusterState {
       const stranger = [...nodes, ...readers].find((nodeId) => !this.nodes.has(nodeId));
       if (stranger !== undefined) return placedOnRemoved(before.name, stranger);
     }
-    const changed = reassign(before, command, () => this.#nextIncarnation++);
+    const changed = reassign(before, command, {
+      fresh: () => this.#nextIncarnation++,
+      retains: this.#level.level >= commandRows.releaseReplicas.since,
+    });
     return changed.ok ? this.#replace(before, changed.topic) : changed;
   }
 
@@ -464,10 +468,11 @@ export class ClusterState {
     return topic === null ? unchanged : this.#replace(before, topic);
   }
 
-  #confirm(command: Command & { kind: "confirmReplicas" }): Applied {
+  #advanceMove(command: Command & { kind: "releaseReplicas" | "confirmReplicas" }): Applied {
     const before = this.#byId.get(command.topicId);
     if (before === undefined) return unknownTopic(command.topicId);
-    const topic = confirm(before, command);
+    const topic =
+      command.kind === "releaseReplicas" ? release(before, command) : confirm(before, command);
     if (topic === null) return unchanged;
     return "ok" in topic ? topic : this.#replace(before, topic);
   }

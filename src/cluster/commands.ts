@@ -161,7 +161,8 @@ export type Command =
       readonly topicId: string;
       readonly changes: readonly ReassignedPartition[];
     }
-  /** A replica is damaged: the same node gets another. Changes nothing when that one is replaced already. */
+  /** A replica is damaged: the same node gets another, or if it is leaving, it is released. Changes nothing when that one is
+   *  replaced already. */
   | {
       readonly kind: "replaceReplica";
       readonly topicId: string;
@@ -169,6 +170,15 @@ export type Command =
       readonly replica: ReplicaIdentity;
       /** Its disk is gone: it must not be created again, even if it is leaving. */
       readonly lost?: boolean;
+    }
+  /** The log's leader is about to remove these replicas from its configuration: no cancel takes them back from now on. */
+  | {
+      readonly kind: "releaseReplicas";
+      readonly topicId: string;
+      readonly partition: number;
+      /** The move's revision that the leader works toward; refused when it is another by now. */
+      readonly revision: number;
+      readonly replicas: Assignment;
     }
   /** The log's leader tells the configuration that is applied there, none under way: replicas outside the assignment
    *  and outside of this are gone for good, and their data may die. */
@@ -231,6 +241,7 @@ export const commandRows: {
   addPartitions: { since: 2, repeatable: false },
   assignReplicas: { since: 2, repeatable: false },
   replaceReplica: { since: 2, repeatable: true },
+  releaseReplicas: { since: 3, repeatable: true },
   confirmReplicas: { since: 2, repeatable: true },
   alterConfigs: { since: 2, repeatable: true },
   alterPlacement: { since: 2, repeatable: true },
@@ -299,6 +310,8 @@ function flatten(command: Command): object {
     case "createTopic":
     case "addPartitions":
       return { ...command, assignments: command.assignments.map(flatAssignment) };
+    case "releaseReplicas":
+      return { ...command, replicas: flatAssignment(command.replicas) };
     case "confirmReplicas": {
       const { voters, learners } = command;
       return { ...command, voters: flatAssignment(voters), learners: flatAssignment(learners) };
@@ -315,6 +328,8 @@ function unflatten(flat: Flat): Command {
       const assignments = (flat.assignments as number[][]).map(assignmentOf);
       return { ...flat, assignments } as unknown as Command;
     }
+    case "releaseReplicas":
+      return { ...flat, replicas: assignmentOf(flat.replicas as number[]) } as unknown as Command;
     case "confirmReplicas": {
       const voters = assignmentOf(flat.voters as number[]);
       const learners = assignmentOf(flat.learners as number[]);

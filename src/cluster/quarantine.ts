@@ -32,7 +32,7 @@ import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts
 import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
 import { verdictOn, votersOf, type LogCopy, type Verdict } from "./replica-verdict.ts";
-import { includes, replicasOf } from "./topic-state.ts";
+import { includes, mayStay } from "./topic-state.ts";
 
 /** Between two rounds while something is in doubt. */
 const pauseMs = 250;
@@ -310,8 +310,8 @@ export class Quarantine {
   async #replace(logId: string, replica: ReplicaIdentity): Promise<void> {
     const { controller } = this.#parts;
     const place = placeOf(logId)!;
-    const assigned = replicasOf(controller.state.topicById(place.topicId), place.partition);
-    if (!includes(assigned, replica)) return;
+    const topic = controller.state.topicById(place.topicId);
+    if (!includes(mayStay(topic, place.partition), replica)) return;
     await this.#submit({ kind: "replaceReplica", ...place, replica });
   }
 

@@ -7,8 +7,9 @@
 //                                             controller is told, so that the data of those that left may die
 //     it moves, and nobody leads it       --> woken, so that somebody does
 //
-// Promise: one change a log at a time; what is wanted is read anew before each step; data dies only where isGone()
-// says so. Nothing happens for logs that are as they should be: the tick costs a look at the logs led here. Left to
+// Promise: one change a log at a time; what is wanted is read anew before each step; a retained replica stays a member until the
+// controller has released it; data dies only where isGone() says so.
+// Nothing happens for logs that are as they should be: the tick costs a look at the logs led here. Left to
 // others: what is wanted (planner.ts), how a replica is opened (the owner of the logs).
 
 import { unreachable } from "../assert.ts";
@@ -28,11 +29,11 @@ import {
   type ReconfigurationView,
 } from "./reconfiguration-step.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
-import { sparesOf, SpareWatch } from "./spare-replicas.ts";
 import {
   confirm,
   includes,
   isSame,
+  mayStay,
   replicasOf,
   type Reassignment,
   type TopicState,
@@ -81,7 +82,8 @@ export interface ReconcilerParts {
 interface Goal {
   readonly target: ReconfigurationView["target"];
   readonly oneANode: boolean;
-  readonly spares: readonly ReplicaIdentity[];
+  /** null: the controller's own log. */
+  readonly moving: Moving | null;
 }
 
 interface Moving {
@@ -93,7 +95,6 @@ interface Moving {
 export class Reconciler {
   readonly #parts: ReconcilerParts;
   readonly #leaderships: Leaderships;
-  readonly #spares = new SpareWatch();
   /** Logs to look at. */
   readonly #waiting = new Set<string>();
   readonly #busy = new Set<string>();
@@ -165,7 +166,7 @@ export class Reconciler {
     const place = placeOf(logId);
     const topic = place === null ? null : controller.state.topicById(place.topicId);
     const assigned = replicasOf(topic, place?.partition ?? 0);
-    if (place === null || !includes(assigned, replica)) return;
+    if (place === null || !includes(mayStay(topic, place.partition), replica)) return;
     // Those that leave wait for it, and have the records until then, unless it may vote alone already.
     const { removing = [], sole = [] } = topic?.moves.get(place.partition) ?? {};
     const others = [...assigned, ...(includes(sole, replica) ? [] : removing)];
@@ -292,10 +293,8 @@ export class Reconciler {
     while (!this.#closed && replica.ready && world.monotonic() < end) {
       const goal = this.#goal(replica.logId);
       if (goal === null) return;
-      const { identity: self, members } = replica;
-      const spares = this.#spares.fit(replica, goal.spares, { floor, now: world.monotonic() });
-      const progress = replica.progress();
-      const step = nextStep({ ...goal, self, members, progress, floor, spares });
+      const step = await this.#nextStep(replica, goal, floor);
+      if (step === null) return;
       // Renewed at each look, it would outrun a replica that keeps up from afar, or with a slow disk.
       const isAwaited = step.kind === "wait" && world.monotonic() - floorAt < caughtUpMsMax;
       if (!isAwaited) [floor, floorAt] = [replica.commitIndex, world.monotonic()];
@@ -316,6 +315,34 @@ export class Reconciler {
       if (!goesOn) return;
       pause = lookMs.first;
     }
+  }
+
+  /** The step toward that goal, once the retained replicas that it removes are released; null: they are not. A cancel that comes
+   *  after the release does not change the step: the new voters take their places first, so that there are never fewer. */
+  async #nextStep(
+    replica: Replica,
+    goal: Goal,
+    floor: number,
+  ): Promise<ReconfigurationStep | null> {
+    const { identity: self, members } = replica;
+    const step = nextStep({ ...goal, self, members, progress: replica.progress(), floor });
+    // A leader that is not informed takes no change: it asks for the step again.
+    const isDue = step.kind === "change" && this.#isInformed(replica);
+    if (!isDue || goal.moving === null) return step;
+    const { topic, partition, move } = goal.moving;
+    const staying = [...step.target.voters, ...step.target.learners];
+    const replicas = [...members.voters, ...members.learners].filter(
+      (one) => includes(move.retained, one) && !includes(staying, one),
+    );
+    if (replicas.length === 0) return step;
+    const { controller } = this.#parts;
+    if (!controller.reachesLeader) return null;
+    const place = { topicId: topic.topicId, partition, revision: move.revision };
+    const released = await controller.submit({ kind: "releaseReplicas", ...place, replicas });
+    if (!released.ok || !replica.ready) return null;
+    const retained = move.retained.filter((one) => !includes(replicas, one));
+    const moving = { topic, partition, move: { ...move, retained } };
+    return await this.#nextStep(replica, { ...goal, moving }, floor);
   }
 
   /** An earlier leader may have known a later assignment, and reported that replicas of the one known here have left. Taken
@@ -370,13 +397,13 @@ export class Reconciler {
     const { controller, isRecovering } = this.#parts;
     if (logId === controllerLogId) {
       if (controller.alone && isRecovering?.() === true) return null;
-      return { target: controller.state.controllerTarget(), oneANode: false, spares: [] };
+      return { target: controller.state.controllerTarget(), oneANode: false, moving: null };
     }
     const moving = this.#moving(logId);
     if (moving === null) return null;
     const { topic, partition, move } = moving;
     const target = { voters: topic.assignments[partition], learners: move.readers };
-    return { target, oneANode: true, spares: sparesOf(controller.state, topic, partition) };
+    return { target, oneANode: true, moving };
   }
 
   /** null: the log was never moved, so that it is what it was created as. */

@@ -1,12 +1,12 @@
 // The next step of a log's configuration toward its wanted one, as its leader sees it.
 //
-//   replicas that make room on their   --> one after the other, so that the log never lies on fewer disks than it must;
-//   nodes for their successors             where there is a spare replica, that votes meanwhile
+//   replicas that make room on their   --> one after the other, so that the log never lies on fewer disks than it must
+//   nodes for their successors
 //   wanted replicas that are missing   --> learners
 //   all wanted voters caught up        --> one joint change: wanted voters in, all others out
 //   the leader itself is not wanted    --> hands over to one that stays, which goes on
 //
-// Promise: pure. Voters change only to the wanted ones or spares, in one step (but for a leader that has nobody to hand over to:
+// Promise: pure. Voters change only to the wanted ones, in one step (but for a leader that has nobody to hand over to:
 // it stays for one step more, and not in the controller's log, where two or four voters would come about); a voter is
 // added only when it has all records that the leader had a moment ago, and leaves only when most of those that stay are
 // heard and have them; a step that was done is followed by another or by none: it ends. Safety does not depend on it: Raft's
@@ -31,8 +31,6 @@ export interface ReconfigurationView {
   /** A replica that makes room for another one on its own node leaves first: a node holds one replica of a partition's
    *  log. (The controller's log has an odd number of voters at all times: there it leaves when the other votes.) */
   readonly oneANode: boolean;
-  /** Members that are not wanted, nor is another on their nodes, and that may vote for a while (spare-replicas.ts). */
-  readonly spares: readonly ReplicaIdentity[];
 }
 
 export type ReconfigurationStep =
@@ -49,15 +47,14 @@ export type ReconfigurationStep =
 type Replicas = readonly ReplicaIdentity[];
 
 export function nextStep(given: ReconfigurationView): ReconfigurationStep {
-  const interim = withSpares(given);
-  const view = { ...given, target: inTurn({ ...given, target: interim }) };
+  const view = { ...given, target: inTurn(given) };
   const { members, target } = view;
   if (members.joint) return { kind: "wait", behind: [], active: true };
   const step: ReconfigurationStep =
     makeRoom(view) ??
     addLearners(members, target) ??
     catchUp(view) ??
-    handOver(view, [...given.target.voters, ...interim.voters]) ??
+    handOver(view, given.target.voters) ??
     (isEqual(members, target) ? { kind: "done" } : { kind: "change", target });
   return step.kind === "change" ? (keepCopies(step.target.voters, view) ?? step) : step;
 }
@@ -73,21 +70,6 @@ function keepCopies(voters: Replicas, view: ReconfigurationView): Reconfiguratio
   if (behind.length * 2 < voters.length) return null;
   const active = behind.some((replica) => progressOf(view.progress, replica)?.active === true);
   return { kind: "wait", behind, active };
-}
-
-/** The target, but for spares in the places of replicas whose nodes still hold a former voter. That one leaves in the change
- *  that gives the spare its vote, and what remains is an ordinary move. A sole voter takes no spare: after a restore its learners
- *  may have records that it has lost, and only the wanted ones are replaced for that (quarantine.ts). */
-function withSpares({ members, target, progress, spares }: ReconfigurationView): MembersTarget {
-  if (members.voters.length === 1) return target;
-  const free = [...members.voters, ...members.learners].filter((one) => includes(spares, one));
-  const voters = target.voters.map((wanted) => {
-    const former = members.voters.find(({ nodeId }) => nodeId === wanted.nodeId);
-    if (former === undefined || isSame(former, wanted)) return wanted;
-    // One that has forgotten what it acknowledged must not vote a moment longer.
-    return progressOf(progress, former)?.damaged === true ? wanted : (free.shift() ?? wanted);
-  });
-  return { voters, learners: target.learners };
 }
 
 /** The target, but for former replicas that keep their places until others have come: of three copies of which two are to

@@ -5,11 +5,16 @@
 //   assigned  where the replicas shall lie; the log's leader changes the configuration until it is so
 //   readers   learners that stay learners: a copy for a region without a voter. One may become a voter, never the reverse
 //   removing  out of the assignment, but maybe still in the log's configuration: their data stays
+//   retained  those of `removing` that the log's leader must not remove yet: it asks for their release when the move can end
 //   (gone)    the leader has told that the configuration holds them no more: their data may die
 //
-// Promise: pure; a TopicState is replaced, never changed. An identity never comes back into an assignment: a node that
-// leaves and returns gets a fresh incarnation. The exception is a sole voter whose move was cancelled before it left.
+// Promise: pure; a TopicState is replaced, never changed. An identity that was released never comes back into an assignment:
+// its node gets a fresh incarnation. The exception is a sole voter whose move was cancelled before it left.
 // Left to others: which nodes to choose (placement.ts), changing configurations (reconciler.ts).
+//
+// December 2026: taking back any replica that was still `removing` lost records. A leader may have removed it by then, and a
+// restored node created it again, as an empty learner, under a name with which it had voted. Now the controller's log decides
+// which came first, the cancel or the release.
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -50,6 +55,9 @@ export interface Reassignment {
   readonly initial: Assignment;
   /** Not assigned any more, and perhaps still in the log's configuration. */
   readonly removing: readonly ReplicaIdentity[];
+  /** Of `removing`, those that a move back to their nodes takes back. Invariant: no leader has begun to remove one of them,
+   *  none was called damaged, and each is its node's newest. */
+  readonly retained: Assignment;
   /** Counts the changes of the assignment, from 1. */
   readonly revision: number;
   /** The log's leader has told that its configuration is the assignment. */
@@ -77,14 +85,19 @@ export function replicasOf(topic: TopicState | null, partition: number): Assignm
     : [...(topic.assignments[partition] ?? []), ...readersOf(topic, partition)];
 }
 
+/** The replicas that are wanted, or may be again: whoever finds one of them damaged must tell the controller. */
+export function mayStay(topic: TopicState | null, partition: number): Assignment {
+  return [...replicasOf(topic, partition), ...(topic?.moves.get(partition)?.retained ?? [])];
+}
+
 type Changed = { readonly ok: true; readonly topic: TopicState } | Refusal;
 type Fresh = () => number;
 
-/** The topic after the command; null where nothing changes. `fresh` gives the next incarnation. */
+/** The topic after the command. `fresh` gives the next incarnation. `retains`: the cluster's level has releaseReplicas. */
 export function reassign(
   topic: TopicState,
   command: Command & { kind: "assignReplicas" },
-  fresh: Fresh,
+  { fresh, retains }: { readonly fresh: Fresh; readonly retains: boolean },
 ): Changed {
   for (const change of command.changes) {
     const fault = reassignFault(topic, change);
@@ -94,12 +107,13 @@ export function reassign(
   const moves = new Map(topic.moves);
   const changed = { ...topic, assignments, moves };
   for (const { partition, nodes, readers } of command.changes) {
-    const before = replicasOf(changed, partition);
-    const on = (nodeId: number): ReplicaIdentity =>
-      before.find((replica) => replica.nodeId === nodeId) ?? { nodeId, incarnation: fresh() };
-    const voters = nodes.map(on);
+    const among = (known: Assignment) => (nodeId: number) =>
+      known.find((replica) => replica.nodeId === nodeId) ?? { nodeId, incarnation: fresh() };
+    const voters = nodes.map(among(mayStay(changed, partition)));
     const kept = readersOf(changed, partition).filter((reader) => !includes(voters, reader));
-    moves.set(partition, moved(changed, partition, { voters, readers: readers?.map(on) ?? kept }));
+    const learners = readers?.map(among(replicasOf(changed, partition))) ?? kept;
+    const move = moved(changed, partition, { voters, readers: learners });
+    moves.set(partition, retains ? move : { ...move, retained: [] });
     assignments[partition] = voters;
   }
   return { ok: true, topic: { ...topic, assignments, moves: inOrder(moves) } };
@@ -112,8 +126,11 @@ export function replace(
   fresh: Fresh,
 ): TopicState | null {
   const { partition, replica } = command;
-  if (!includes(replicasOf(topic, partition), replica))
-    return command.lost === true ? replaceLeaving(topic, command, fresh) : null;
+  if (!includes(replicasOf(topic, partition), replica)) {
+    const released = without(topic, partition, [replica]);
+    if (command.lost !== true) return released;
+    return replaceLeaving(released ?? topic, command, fresh) ?? released;
+  }
   const [voters, readers] = [topic.assignments[partition], readersOf(topic, partition)].map(
     (some) =>
       some.map((one) =>
@@ -149,6 +166,33 @@ function harmed(move: Reassignment, nodeId: number): Reassignment {
 export const succeeds = (newer: ReplicaIdentity, older: ReplicaIdentity): boolean =>
   newer.nodeId === older.nodeId && newer.incarnation > older.incarnation;
 
+/** null: none of them is retained any more. */
+export function release(
+  topic: TopicState,
+  command: Command & { kind: "releaseReplicas" },
+): TopicState | Refusal | null {
+  return revisionFault(topic, command) ?? without(topic, command.partition, command.replicas);
+}
+
+/** The topic where these are not retained; null: none was. */
+function without(topic: TopicState, partition: number, released: Assignment): TopicState | null {
+  const move = topic.moves.get(partition);
+  if (move === undefined || !released.some((one) => includes(move.retained, one))) return null;
+  const retained = move.retained.filter((one) => !includes(released, one));
+  return withMove(topic, partition, { ...move, retained });
+}
+
+function revisionFault(
+  topic: TopicState,
+  { kind, partition, revision }: Command & { kind: "confirmReplicas" | "releaseReplicas" },
+): Refusal | null {
+  const current = topic.moves.get(partition)?.revision ?? 0;
+  if (current === revision) return null;
+  const action = kind === "confirmReplicas" ? "confirm" : "release";
+  const detail = `Cannot ${action} replicas of ${topic.name}-${partition}: revision must be ${current}, got ${revision}`;
+  return refuse("precondition_failed", detail);
+}
+
 /** null: the leader tells nothing new. */
 export function confirm(
   topic: TopicState,
@@ -157,10 +201,8 @@ export function confirm(
   const { partition, revision, voters, learners } = command;
   const move = topic.moves.get(partition);
   if (move === undefined) return null;
-  if (move.revision !== revision) {
-    const detail = `Cannot confirm replicas of ${topic.name}-${partition}: revision must be ${move.revision}, got ${revision}`;
-    return refuse("precondition_failed", detail);
-  }
+  const fault = revisionFault(topic, command);
+  if (fault !== null) return fault;
   const [voter] = voters;
   if (voters.length === 1 && !includes([...replicasOf(topic, partition), ...move.removing], voter))
     return withMove(topic, partition, takenBack(move, voter));
@@ -185,7 +227,8 @@ export function confirm(
   const isKnown = settled === move.settled && grown === move.grown && sameSet(sole, move.sole);
   if (isKnown && removing.length === move.removing.length) return null;
   const moves = new Map(topic.moves);
-  moves.set(partition, { ...move, removing, settled, grown, sole });
+  const retained = move.retained.filter((replica) => includes(removing, replica));
+  moves.set(partition, { ...move, removing, retained, settled, grown, sole });
   return { ...topic, moves: inOrder(moves) };
 }
 
@@ -224,15 +267,17 @@ function moved(
   { voters, readers }: { readonly voters: Assignment; readonly readers: Assignment },
 ): Reassignment {
   const [before, move] = [topic.assignments[partition], topic.moves.get(partition)];
-  const dropped = replicasOf(topic, partition).filter(
-    (one) => !includes([...voters, ...readers], one),
-  );
+  const wanted = [...voters, ...readers];
+  const known = [...(move?.removing ?? []), ...replicasOf(topic, partition)];
   const sole = move?.sole ?? [];
   const wasSole = before.length === 1 && !sameSet(before, voters) && !includes(sole, before[0]);
   return {
     initial: move?.initial ?? before,
     unharmed: move?.unharmed ?? before,
-    removing: [...(move?.removing ?? []), ...dropped],
+    removing: known.filter((one) => !includes(wanted, one)),
+    retained: [...(move?.retained ?? []), ...before].filter(
+      (one) => !wanted.some(({ nodeId }) => nodeId === one.nodeId),
+    ),
     revision: (move?.revision ?? 0) + 1,
     // Another order alone moves nothing.
     settled:

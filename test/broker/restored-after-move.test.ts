@@ -1,8 +1,10 @@
-// A folder comes back from before a move. Where the move was cancelled, the node must not get its former identity back: the
-// quarantine would admit that one empty, under the name with which it has voted.
+// A folder comes back from before a move. Where the move was cancelled too late, the node must not get its former identity back:
+// the quarantine would admit that one empty, under the name with which it has voted.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
+import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import { refuse } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -62,6 +64,33 @@ test("one of two voters that is restored empty does not elect a voter that misse
   must(await scene.move([1, 4]));
   await scene.settled();
   await expectNoElection(scene);
+}, 60_000);
+
+test("a learner that was to leave is not taken back with records that its restored sole voter has lost", async () => {
+  const { cluster, node, move } = await formed([4]);
+  const topic = () => cluster.node(1).broker.controller.state.topic("t")!;
+  await cluster.world.run(1_000);
+  const copy = node.store.copy();
+  const change = Reflect.get(HostedReplica.prototype, "changeMembers");
+  // Node 2 becomes a learner, and the partition's members stay so.
+  using _ = spyOn(HostedReplica.prototype, "changeMembers").mockImplementation(function (
+    this: HostedReplica,
+    target,
+  ) {
+    const goes = !this.logId.startsWith(topic().topicId) || target.learners[0]?.nodeId === 2;
+    return goes ? change.call(this, target) : Promise.resolve(refuse("node_unreachable", "Later"));
+  });
+  must(await move([2]));
+  const [ahead] = topic().assignments[0];
+  must(await cluster.until(cluster.append(1, "t", ["b"])));
+  await cluster.world.run(2_000);
+  node.crash();
+  must(await move([3]));
+  node.store = copy;
+  await cluster.until(node.start());
+  must(await cluster.until(cluster.append(1, "t", ["c"], { timeoutMs: 10_000 })));
+  must(await move([2]));
+  expect(topic().assignments[0]).not.toContainEqual(ahead);
 }, 60_000);
 
 type Scene = Awaited<ReturnType<typeof formed>>;

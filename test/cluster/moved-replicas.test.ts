@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { initialMembersOf, isGone } from "../../src/cluster/initial-members.ts";
-import type { ClusterState } from "../../src/cluster/cluster-state.ts";
+import { ClusterState } from "../../src/cluster/cluster-state.ts";
 import type { Assignment, Command } from "../../src/cluster/commands.ts";
+import { firstLevel } from "../../src/levels.ts";
 import { clusterOf, do_, id } from "./states.ts";
 
 const create = (assignment: Assignment): Command => ({
@@ -15,8 +16,9 @@ const two = [
   { nodeId: 1, incarnation: 1 },
   { nodeId: 2, incarnation: 1 },
 ];
-function moved(): ClusterState {
-  const state = clusterOf([null, null, null]);
+function moved(level = 2): ClusterState {
+  const data = clusterOf([null, null, null]).data();
+  const state = ClusterState.of({ ...data, level: { ...firstLevel, level, held: false } });
   do_(state, create(two));
   const changes = [{ partition: 0, nodes: [1, 3], expected: [1, 2] }];
   do_(state, { kind: "assignReplicas", topicId: id(1), changes });
@@ -91,4 +93,39 @@ test("another order alone moves nothing", () => {
   do_(state, { kind: "assignReplicas", topicId: id(1), changes });
   expect(state.topic("a")?.assignments[0]).toEqual([two[1], two[0]]);
   expect(state.unsettled).toBe(0);
+});
+
+const place = { topicId: id(1), partition: 0 };
+const release: Command = { kind: "releaseReplicas", ...place, revision: 1, replicas: [two[1]] };
+const damage: Command = { kind: "replaceReplica", ...place, replica: two[1] };
+const assign = (nodes: number[], expected: number[], readers: number[] = []): Command => ({
+  kind: "assignReplicas",
+  topicId: id(1),
+  changes: [{ partition: 0, nodes, expected, readers }],
+});
+
+test.each<[string, number, Command[], number]>([
+  ["takes the replica back that was to leave", 3, [], 1],
+  ["does so after a report that still names it", 3, [confirm(1, two)], 1],
+  ["does so after a detour", 3, [assign([3], [1, 3]), assign([1, 3], [3])], 1],
+  ["makes a new replica after the release", 3, [release], 5],
+  ["makes a new replica if the former is damaged", 3, [damage], 5],
+  ["makes a new replica if the former is lost", 3, [{ ...damage, lost: true }], 6],
+  ["makes a new replica if the former has left", 3, [confirm(1, [two[0], three])], 5],
+  ["promotes a reader that its node was given", 3, [assign([1, 3], [1, 3], [2])], 5],
+  ["makes a new replica in level 2, whose leaders ask for no release", 2, [], 5],
+])("a cancel %s", (_, level, commands, incarnation) => {
+  const state = moved(level);
+  for (const command of commands) do_(state, command);
+  do_(state, assign([1, 2], [1, 3]));
+  const { assignments, moves } = state.topic("a")!;
+  expect(assignments[0]).toEqual([two[0], { nodeId: 2, incarnation }]);
+  expect(moves.get(0)!.removing).not.toContainEqual(assignments[0][1]);
+  expect(moves.get(0)!.retained.filter(({ nodeId }) => nodeId !== 3)).toEqual([]);
+});
+
+test("a release that the cancel has overtaken is refused", () => {
+  const state = moved(3);
+  do_(state, assign([1, 2], [1, 3]));
+  expect(state.apply(release, 0)).toMatchObject({ ok: false, code: "precondition_failed" });
 });

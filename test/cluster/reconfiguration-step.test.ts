@@ -23,8 +23,6 @@ function viewOf(of: {
   readonly silent?: string;
   /** Their nodes live, and they take no part. */
   readonly mute?: string;
-  readonly damaged?: string;
-  readonly spares?: string;
   readonly oneANode?: boolean;
 }): ReconfigurationView {
   const voters = all(of.voters);
@@ -37,7 +35,7 @@ function viewOf(of: {
     snapshotAgeMs: Infinity,
     active: !includes(all(of.silent ?? ""), identity),
     follows: !includes(all(of.mute ?? ""), identity),
-    damaged: includes(all(of.damaged ?? ""), identity),
+    damaged: false,
     full: false,
   }));
   return {
@@ -47,7 +45,6 @@ function viewOf(of: {
     target: { voters: all(of.target), learners: all(of.targetLearners ?? "") },
     floor: 1,
     oneANode: of.oneANode ?? true,
-    spares: all(of.spares ?? ""),
   };
 }
 
@@ -160,31 +157,6 @@ const table: readonly [string, Parameters<typeof viewOf>[0], object][] = [
     { voters: "1 2 3", target: "1 2' 3'", mute: "3" },
     change("1 2"),
   ],
-  [
-    "a replica does not make room while a spare catches up",
-    { voters: "1 2 3", learners: "4", target: "1 2 3'", spares: "4", behind: "3 4" },
-    { kind: "wait", behind: all("4"), active: true },
-  ],
-  [
-    "it leaves in the change that gives the spare its vote",
-    { voters: "1 2 3", learners: "4", target: "1 2 3'", spares: "4" },
-    change("1 2 4"),
-  ],
-  [
-    "a spare that votes already stays",
-    { voters: "1 2 3", learners: "4", target: "1 2' 4", spares: "3" },
-    change("1 3 4"),
-  ],
-  [
-    "a replica that has forgotten records waits for no spare",
-    { voters: "1 2 3", learners: "4", target: "1 2 3'", spares: "4", behind: "4", damaged: "3" },
-    change("1 2", "4"),
-  ],
-  [
-    "a sole voter takes no spare",
-    { voters: "1", learners: "4", target: "1' 2", spares: "4" },
-    change("1", "2"),
-  ],
   ["the only replica never makes room", { voters: "1", target: "1'", self: "1" }, { kind: "done" }],
   [
     "until another one has its records",
@@ -236,7 +208,6 @@ class Group {
   voters: Replicas;
   learners: Replicas;
   leader: ReplicaIdentity;
-  usesSpares = false;
   constructor(voters: Replicas, learners: Replicas, leader: number) {
     this.voters = voters;
     this.learners = learners;
@@ -256,18 +227,14 @@ class Group {
       full: false,
     }));
     const members = { voters, learners, joint: false };
-    return { self, members, progress, target, oneANode, floor: 1, spares: this.spares(target) };
+    return { self, members, progress, target, oneANode, floor: 1 };
   }
-  spares({ voters, learners }: ReconfigurationView["target"]): Replicas {
-    const members = [...this.voters, ...this.learners];
-    return this.usesSpares ? others(members, [...voters, ...learners]) : [];
-  }
-  /** A voter must have been a member, and is a former or a wanted one, or a spare. */
+  /** A voter must have been a member, and is a former or a wanted one. */
   change(next: ReconfigurationView["target"], target: ReconfigurationView["target"]): void {
     expect(next.voters.length).toBeGreaterThan(0);
     const members = [...this.voters, ...this.learners];
     for (const voter of next.voters) expect(includes(members, voter)).toBe(true);
-    const known = [...this.voters, ...target.voters, ...this.spares(target)];
+    const known = [...this.voters, ...target.voters];
     for (const voter of next.voters) expect(includes(known, voter)).toBe(true);
     ({ voters: this.voters, learners: this.learners } = next);
     if (!includes(this.voters, this.leader)) [this.leader] = this.voters;
@@ -283,19 +250,13 @@ test("from any members every step leads on, to exactly what is wanted", () => {
     fc.record({ voters: replicas(1, 5), extra: replicas(0, 2), leader: fc.nat(5) }),
     fc.record({ wanted: replicas(1, 5), extra: replicas(0, 3) }),
     fc.boolean(),
-    fc.boolean(),
-    (from, { wanted, extra }, oneANode, usesSpares) => {
+    (from, { wanted, extra }, oneANode) => {
       const target = { voters: wanted, learners: others(extra, wanted) };
       const all = [...target.voters, ...target.learners];
       const group = new Group(from.voters, others(from.extra, from.voters), from.leader);
-      group.usesSpares = oneANode && usesSpares;
       for (let steps = 0; ; steps += 1) {
         expect(steps).toBeLessThan(20);
         const step = nextStep(group.view(target, oneANode));
-        // The only copy lies on the only node that is wanted: the metadata takes it back.
-        const [only, ...more] = group.voters;
-        const isHome = more.length === 0 && all.length === 1 && only.nodeId === all[0].nodeId;
-        if (step.kind === "done" && isHome && !isSame(only, all[0])) return;
         if (step.kind === "done") break;
         if (step.kind === "wait") {
           // Nobody would be left: each voter makes room for another replica on its node.
@@ -314,28 +275,4 @@ test("from any members every step leads on, to exactly what is wanted", () => {
     },
   );
   fc.assert(property, { numRuns: 500 });
-});
-
-test("a move that goes back while its learners are there never has fewer voters", () => {
-  const nodes = fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7, 8, 9, 10], { minLength: 10 });
-  const count = fc.integer({ min: 2, max: 5 });
-  const property = fc.property(nodes, count, fc.nat(4), fc.nat(4), (ids, size, more, leader) => {
-    const moved = 1 + (more % size);
-    const first = ids.map((nodeId) => ({ nodeId, incarnation: 1 }));
-    const group = new Group(first.slice(0, size), first.slice(size, size + moved), leader);
-    group.usesSpares = true;
-    const voters = group.voters.map((it, at) => (at < moved ? { ...it, incarnation: 9 } : it));
-    const target = { voters, learners: [] };
-    for (let steps = 0; ; steps += 1) {
-      expect(steps).toBeLessThan(20);
-      const step = nextStep(group.view(target, true));
-      if (step.kind === "done") break;
-      if (step.kind === "change") group.change(step.target, target);
-      if (step.kind === "handOver")
-        group.leader = group.voters.find(({ nodeId }) => nodeId === step.toNode)!;
-      expect(group.voters.length).toBeGreaterThanOrEqual(size);
-    }
-    expect(sorted(group.voters)).toEqual(sorted(voters));
-  });
-  fc.assert(property, { numRuns: 200 });
 });

@@ -99,6 +99,7 @@ const commands: Samples = {
     changes: [{ partition: 0, nodes: [2], expected: [1, 2], readers: [] }],
   },
   replaceReplica: { topicId, partition: 1, replica: replicas[1], lost: true },
+  releaseReplicas: { topicId, partition: 1, revision: 1, replicas },
   confirmReplicas: { topicId, partition: 1, revision: 1, voters: replicas, learners: replicas },
   setControllerVoters: { voters: [1], expected: [1] },
   replaceControllerReplica: { nodeId: 2, incarnation: 2, quarantined: true },

@@ -4,7 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 
 import { logIdOf } from "../../src/cluster/initial-members.ts";
 import { idsOf } from "../../src/cluster/layout.ts";
-import { stalledMsMax } from "../../src/cluster/spare-replicas.ts";
+import { sameSet } from "../../src/cluster/topic-state.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { granted, refuse } from "../../src/errors.ts";
@@ -45,9 +45,15 @@ function formed(site: Site, replicas: number[]) {
   for (const machine of site.machines) machine.kill();
   check();
   const settle = () => demand(site, "it ends", () => broker().controller.state.unsettled === 0);
-  /** Each new set of voters from now on, as "124". */
+  const assigned = () => broker().controller.state.topic("t")!.assignments[0];
+  /** Each set of voters from now on, as "124". */
   const watch = () => {
-    const seen = new Set<string>();
+    const first = assigned();
+    const seen = new Set([
+      idsOf(first)
+        .toSorted((a, b) => a - b)
+        .join(""),
+    ]);
     const end = afterChanges(logIdOf(place), ({ voters }) => {
       seen.add(
         idsOf(voters)
@@ -55,37 +61,54 @@ function formed(site: Site, replicas: number[]) {
           .join(""),
       );
     });
-    return { seen, ...end };
+    /** The move has ended with the replicas from before, and no others have ever voted. */
+    const expectUntouched = () => {
+      settle();
+      expect(seen.size).toBe(1);
+      expect(sameSet(assigned(), first)).toBe(true);
+      check();
+    };
+    return { seen, expectUntouched, ...end };
   };
-  return { scene, place, broker, check, move, settle, watch };
+  return { scene, place, broker, check, move, settle, assigned, watch };
 }
 
 test.each([
-  ["a follower", [1, 2, 3], [1, 2, 4], ["123", "124"]],
-  ["the leader", [3, 1, 2], [1, 2, 4], ["123", "124"]],
-  ["one of two", [1, 2], [1, 4], ["12", "14"]],
+  ["a follower", [1, 2, 3], [1, 2, 4]],
+  ["the leader", [3, 1, 2], [1, 2, 4]],
+  ["one of two", [1, 2], [1, 4]],
+  ["both of two", [1, 2], [3, 4]],
 ])(
-  "a cancelled move of %s never leaves fewer voters",
-  (_, before, away, expected) => {
+  "a cancelled move of %s leaves the voters as they were",
+  (_, before, away) => {
     using site = new Site(1);
-    const { broker, check, move, settle, watch } = formed(site, before);
+    const { move, watch } = formed(site, before);
     using voters = watch();
     move(away);
     site.run(500);
     move(null);
-    settle();
-    expect([...voters.seen]).toEqual(expected);
-    expect(idsOf(broker().controller.state.topic("t")!.assignments[0])).toContainAllValues(before);
-    check();
+    voters.expectUntouched();
   },
   60_000,
 );
 
+test("so does a cancel before the copy has begun", () => {
+  using site = new Site(1);
+  const { move, watch } = formed(site, [1, 2, 3]);
+  using voters = watch();
+  const refusal = refuse("not_leader_or_follower", "Not now");
+  const idle = spyOn(HostedReplica.prototype, "changeMembers").mockResolvedValue(refusal);
+  move([1, 2, 4]);
+  move(null);
+  idle.mockRestore();
+  voters.expectUntouched();
+}, 60_000);
+
 test.each(["before", "after"])(
-  "a cancel ends though the move's target dies %s it",
+  "so does a cancel if the move's target dies %s it",
   (when) => {
     using site = new Site(1);
-    const { check, move, settle, watch } = formed(site, [1, 2, 3]);
+    const { move, watch } = formed(site, [1, 2, 3]);
     using voters = watch();
     move([1, 2, 4]);
     site.run(300);
@@ -93,32 +116,91 @@ test.each(["before", "after"])(
     site.machines[3].kill();
     site.run(2_000);
     if (when === "before") move(null);
-    settle();
-    expect([...voters.seen]).toEqual(["123", "12"]);
-    check();
+    voters.expectUntouched();
   },
   60_000,
 );
 
-test("a cancel ends though the move's target runs and never catches up", () => {
+test("so does a cancel if the move's target runs and never catches up", () => {
   using site = new Site(1);
-  const { broker, check, move, settle, watch } = formed(site, [1, 2, 3]);
+  const { move, assigned, watch } = formed(site, [1, 2, 3]);
   const receive = Reflect.get(HostedReplica.prototype, "receive");
   using voters = watch();
   move([1, 2, 4]);
-  const deaf = raftIdOf(broker().controller.state.topic("t")!.assignments[0][2]);
+  const deaf = raftIdOf(assigned()[2]);
   using _ = spyOn(HostedReplica.prototype, "receive").mockImplementation(function (
     this: HostedReplica,
     message,
   ) {
     if (message.from !== deaf) receive.call(this, message);
   });
-  site.run(300);
+  site.run(35_000);
   move(null);
-  site.run(stalledMsMax - 1_000);
-  expect([...voters.seen]).toEqual(["123"]);
+  voters.expectUntouched();
+}, 60_000);
+
+/** Moves from 1, 2, 3 to 1, 2, 4, and back just before or after the leader's request to release node 3's replica. */
+function cancelAtRelease(site: Site, whole: ReturnType<typeof formed>, when: "before" | "after") {
+  const { place, broker, move } = whole;
+  const cancel = () => broker().cluster.reassign([{ ...place, nodes: [1, 2, 3] }]);
+  let isCancelled = false;
+  const spies = site.brokers.map(({ controller }) => {
+    const submit = controller.submit.bind(controller);
+    return spyOn(controller, "submit").mockImplementation(async (command) => {
+      if (command.kind !== "releaseReplicas" || isCancelled) return await submit(command);
+      if (when === "before") await cancel();
+      const applied = await submit(command);
+      if (when === "after") await cancel();
+      isCancelled = true;
+      return applied;
+    });
+  });
+  move([1, 2, 4]);
+  demand(site, "it is cancelled", () => isCancelled);
+  for (const spy of spies) spy.mockRestore();
+}
+
+test("so does a cancel that overtakes the leader's request to end the move", () => {
+  using site = new Site(1);
+  const whole = formed(site, [1, 2, 3]);
+  using voters = whole.watch();
+  cancelAtRelease(site, whole, "before");
+  voters.expectUntouched();
+}, 60_000);
+
+test("a cancel right after that request is a new move, in which the finished copy votes", () => {
+  using site = new Site(1);
+  const whole = formed(site, [1, 2, 3]);
+  const [, , released] = whole.assigned();
+  using voters = whole.watch();
+  cancelAtRelease(site, whole, "after");
+  whole.settle();
+  expect([...voters.seen]).toEqual(["123", "124"]);
+  expect(idsOf(whole.assigned())).toEqual([1, 2, 3]);
+  expect(whole.assigned()).not.toContainEqual(released);
+  whole.check();
+}, 60_000);
+
+test("a replica that is found damaged while it is leaving is not taken back", () => {
+  using site = new Site(1);
+  const { broker, check, move, settle, assigned } = formed(site, [1, 2, 3]);
+  const [, , leaving] = assigned();
+  move([1, 2, 4]);
+  site.machines[3].kill();
+  const progress = Reflect.get(HostedReplica.prototype, "progress");
+  const damage = spyOn(HostedReplica.prototype, "progress").mockImplementation(function (
+    this: HostedReplica,
+  ) {
+    const isOfTopic = this.logId.startsWith(broker().controller.state.topic("t")!.topicId);
+    return progress
+      .call(this)
+      .map((one) => ({ ...one, damaged: isOfTopic && one.identity.nodeId === 3 }));
+  });
+  site.run(16_000);
+  damage.mockRestore();
+  move(null);
+  expect(assigned()).not.toContainEqual(leaving);
   settle();
-  expect([...voters.seen]).toEqual(["123", "12"]);
   check();
 }, 60_000);
 

@@ -438,7 +438,7 @@ export class SimulatedNode {
     placement.settled(members, this.#parts.nodeIds());
     const progress = replica.progress();
     const { target } = placement;
-    const step = nextStep({ self, members, progress, target, floor, oneANode: true, spares: [] });
+    const step = nextStep({ self, members, progress, target, floor, oneANode: true });
     if (step.kind === "handOver") void replica.transferLeadership(step.toNode);
     if (step.kind !== "change") return;
     this.#busy.add(logId);
