@@ -3,6 +3,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 
+import { Controller } from "../../src/cluster/controller.ts";
 import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { refuse } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
@@ -79,6 +80,15 @@ test("a learner that was to leave is not taken back with records that its restor
   ) {
     const goes = !this.logId.startsWith(topic().topicId) || target.learners[0]?.nodeId === 2;
     return goes ? change.call(this, target) : Promise.resolve(refuse("node_unreachable", "Later"));
+  });
+  // Nor does the leader get to release it, or to report that it has left.
+  const submit = Reflect.get(Controller.prototype, "submit");
+  using _submit = spyOn(Controller.prototype, "submit").mockImplementation(function (
+    this: Controller,
+    command,
+  ) {
+    const goes = command.kind !== "releaseReplicas" && command.kind !== "confirmReplicas";
+    return goes ? submit.call(this, command) : Promise.resolve(refuse("node_unreachable", "Later"));
   });
   must(await move([2]));
   const [ahead] = topic().assignments[0];

@@ -96,7 +96,7 @@ test("another order alone moves nothing", () => {
 });
 
 const place = { topicId: id(1), partition: 0 };
-const release: Command = { kind: "releaseReplicas", ...place, revision: 1, replicas: [two[1]] };
+const release = { kind: "releaseReplicas", ...place, revision: 1, replicas: [two[1]] } as const;
 const damage: Command = { kind: "replaceReplica", ...place, replica: two[1] };
 const assign = (nodes: number[], expected: number[], readers: number[] = []): Command => ({
   kind: "assignReplicas",
@@ -128,4 +128,20 @@ test("a release that the cancel has overtaken is refused", () => {
   const state = moved(3);
   do_(state, assign([1, 2], [1, 3]));
   expect(state.apply(release, 0)).toMatchObject({ ok: false, code: "precondition_failed" });
+});
+
+test("a sole voter that was released and has not left stays when its move is cancelled", () => {
+  const state = moved(3);
+  do_(state, assign([3], [1, 3]));
+  do_(state, { ...release, revision: 2, replicas: two });
+  do_(state, assign([1], [3]));
+  expect(state.topic("a")!.assignments[0]).not.toEqual([two[0]]);
+  do_(state, confirm(3, [two[0]]));
+  expect(state.topic("a")!.assignments[0]).toEqual([two[0]]);
+});
+
+test("a first voter whose node has been given a successor is still created, for the first election", () => {
+  const state = moved();
+  do_(state, assign([1, 2], [1, 3]));
+  expect(initialMembersOf(state, logId, 2)).toEqual({ incarnation: 1, voters: two });
 });

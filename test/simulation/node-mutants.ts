@@ -347,7 +347,7 @@ export const nodeMutants: readonly Mutant[] = [
     file: "src/cluster/initial-members.ts",
     find: "move?.unharmed ?? []",
     replace: "[]",
-    test: recovery,
+    test: "test/cluster/moved-replicas.test.ts",
   },
   {
     id: "being used repeats an election that was lost",

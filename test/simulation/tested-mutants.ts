@@ -476,7 +476,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     file: "src/cluster/topic-state.ts",
     find: "voters[0].nodeId === assigned[0].nodeId",
     replace: "false",
-    test: "test/broker/replaced-replicas.test.ts",
+    test: "test/cluster/moved-replicas.test.ts",
   },
   {
     id: "a sole voter serves before its metadata is current",

@@ -36,7 +36,12 @@ export function cancelMove(scene: Scene, random: Stream, fault: (() => void) | n
   const away = [...coming, ...random.some(before, before.length)].slice(0, before.length);
   const move = (nodes: readonly number[]): boolean =>
     site.await(cluster.reassign([{ ...place, nodes }]))?.[0].ok === true;
-  const when = random.pick(["at once", "begun", "ending", fault === null ? "begun" : "in the fault"]);
+  const when = random.pick([
+    "at once",
+    "begun",
+    "ending",
+    fault === null ? "begun" : "in the fault",
+  ]);
   // A reader may get its vote in the first change.
   const hasReaders = readersOf(controller.state.topic(unmovedTopic)!, place.partition).length > 0;
   const cancelled = Promise.withResolvers<void>();
