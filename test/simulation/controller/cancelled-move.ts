@@ -66,7 +66,7 @@ export function cancelMove(scene: Scene, random: Stream, fault: (() => void) | n
     return site.run(4_300);
   }
   if (when === "ending") site.run(random.below(200));
-  const target = site.machines.slice(1).find(({ broker }) => broker?.nodeId === coming[0]);
+  const target = site.machines.slice(1).find(({ nodeId }) => nodeId === coming[0]);
   if (when !== "ending" && fault === null && random.below(2) === 0) target?.kill();
   site.waitFor(() => move(before), 10_000);
   const isTakenBack = sameSet(assigned(), first);
