@@ -546,14 +546,21 @@ export const shapes = {
     additionalProperties: false,
   },
   Redirect: answer({ leader: nodeIdSchema, location: text }),
-  Ready: answer({
-    ready: { type: "boolean" },
-    reason: textOrNull,
-    warnings: {
-      ...listOf(text),
-      description: "What somebody should look after though the node works, such as a wrong clock",
+  Ready: answer(
+    {
+      ready: { type: "boolean" },
+      reason: textOrNull,
+      warnings: {
+        ...listOf(text),
+        description: "What somebody should look after though the node works, such as a wrong clock",
+      },
+      storageFull: {
+        type: "boolean",
+        description: "Only while it is so: the node takes no records until its disk has room",
+      },
     },
-  }),
+    ["storageFull"],
+  ),
   PeerPort: answer({
     clusterId: text,
     nodes: { type: "array", items: answer({ peer: { type: ["string", "null"] } }) },

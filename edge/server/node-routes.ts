@@ -152,7 +152,8 @@ function isReady(call: RouteContext, purpose = "writes"): HttpAnswer {
         reason: why && (refusing?.detail ?? "DESCRIBE on the cluster is needed to see why"),
         warnings: [],
       };
-  return call.json(ready ? 200 : 503, { ready, ...told });
+  const full = all.storageFull ? { storageFull: true } : {};
+  return call.json(ready ? 200 : 503, { ready, ...told, ...full });
 }
 
 let text: string | null = null;

@@ -9,6 +9,8 @@ export interface BrokerStatus {
   readonly ready: boolean;
   /** It answers local reads, with a majority or without. */
   readonly readyForReads: boolean;
+  /** It takes no records until its disk has room. */
+  readonly storageFull: boolean;
   readonly region: string | null;
   /** Why the node is not ready, or null. */
   readonly reason: string | null;

@@ -182,6 +182,7 @@ export class LocalBroker implements Broker {
       version,
       term: controller.term,
       ready: reason === null,
+      storageFull: this.#parts.journal.healthState === "full",
       readyForReads: this.#unreadable() === null && !controller.state.removedNodes.has(nodeId),
       region: this.#parts.logs.regions.map.own,
       reason,

@@ -18,6 +18,10 @@ const readyMsMax = 60_000;
 const lookMs = 200;
 /** Of intact partitions. */
 const namesMax = 20;
+const afterwards =
+  "Each partition named here, intact or not, goes on with one copy until the others are made anew, and its offsets jump by two billion.";
+const diskFull =
+  "The recovery was accepted and goes on, but this node's disk is full: it takes no records until you make room. Do not run the command again";
 
 interface BestCopy {
   readonly node: number | null;
@@ -96,13 +100,15 @@ function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly
     ...(whole.length === 0
       ? []
       : ["", `Intact, with their majority and every committed record: ${names}${more}`]),
+    "",
+    afterwards,
   ];
 }
 
 function rowOf(name: string, { node, nextOffset, lastTimestamp }: BestCopy): readonly string[] {
   if (node === null) return [name, "NONE", "-", "-", "all: it goes on empty"];
   const age = lastTimestamp === null ? null : systemWorld.now() - lastTimestamp;
-  const last = age === null ? "never written" : `${timeText(Math.max(0, age))} ago`;
+  const last = age === null ? "this copy is empty" : `${timeText(Math.max(0, age))} ago`;
   const since = lastTimestamp === null ? "all" : `after ${new Date(lastTimestamp).toISOString()}`;
   return [name, `node ${node}`, String(nextOffset), last, since];
 }
@@ -123,6 +129,7 @@ async function untilRecovered(client: Client, terminal: Terminal): Promise<void>
     const ready = await client.ask("/readyz", { accept: [503] }).catch(() => null);
     const told = isObject(ready?.json) ? ready.json : {};
     if (told.ready === true) return;
+    if (told.storageFull === true) throw new Failure(diskFull);
     if (systemWorld.monotonic() <= end) continue;
     const why = typeof told.reason === "string" ? told.reason : "its log tells why";
     throw new Failure(`The recovery was accepted, but the node is not ready yet: ${why}`);

@@ -4,41 +4,12 @@
 // (node/refused-folder.ts). Promise: the recovery is refused before anything has changed, and only where that copy certainly does
 // not name the survivor. A person gives it up, by stopping it: it may have records that nobody else has.
 
-import { Fault, refuse, type Refusal } from "../errors.ts";
-import { entryKinds, type Journal } from "../journal/journal.ts";
-import { logIndex } from "../quantities.ts";
-import { decodeCommand } from "./commands.ts";
-import type { Controller } from "./controller.ts";
+import { refuse, type Refusal } from "../errors.ts";
+import type { ClusterState } from "./cluster-state.ts";
 
-/** No node of a higher id is named by the metadata here, committed or not. Null: that is not known. Cost: reads what is not applied. */
-export async function lastNodeIdOf(
-  controller: Controller,
-  journal: Journal,
-): Promise<number | null> {
-  if (controller.isBeingReplaced) return null;
-  const { state, replica, levels } = controller;
-  let last = Math.max(0, ...state.nodes.keys(), ...state.removedNodes.keys());
-  const endIndex = logIndex(replica.lastIndex + 1);
-  const bounds = { replica: replica.number, endIndex, maxBytes: Infinity, dataOnly: false };
-  try {
-    for (let index = logIndex(replica.appliedIndex + 1); index < endIndex;) {
-      const page = await journal.read({ ...bounds, from: { index } });
-      const metas = page.entries.flatMap(({ kind, meta }) =>
-        kind === entryKinds.command ? [Uint8Array.from(meta!)] : [],
-      );
-      page.release();
-      if (page.entries.length === 0) return null;
-      index = logIndex(index + page.entries.length);
-      for (const command of metas.map((meta) => decodeCommand(meta, levels))) {
-        if (command.kind === "joinNode") last += 1;
-        if (command.kind === "registerNode") last = Math.max(last, command.nodeId);
-      }
-    }
-  } catch (error) {
-    if (error instanceof Fault) return null;
-    throw error;
-  }
-  return last;
+/** No node of a higher id is named there. */
+export function lastNodeIdOf({ nodes, removedNodes }: ClusterState): number {
+  return Math.max(0, ...nodes.keys(), ...removedNodes.keys());
 }
 
 /** Null: the copy may name all survivors. */

@@ -27,6 +27,8 @@ export interface RecoveryOrder {
   readonly alone: readonly (readonly [logId: string, incarnation: number])[];
   /** Of the controller's holder: the replicas that stay, by log; null: another node has the controller. */
   readonly stay: Readonly<Record<string, ReplicaIdentity>> | null;
+  /** Of the holder: the highest incarnation of the metadata's replicas on the survivors; left out by older programs. */
+  readonly used?: number;
   /** Of the others: the incarnation of the metadata's replica here, which stands aside. */
   readonly aside?: number;
   /** Of a notice: the nodes that take part. Left out once it is called off. */
@@ -35,6 +37,15 @@ export interface RecoveryOrder {
   readonly othersStay?: true;
   /** The first half is done. */
   readonly obeyed?: true;
+}
+
+/** The metadata's replica here was replaced after the survey: this node has gone on under a leader that the recovery gave up. The
+ *  order names replicas that are no more, and the recovered cluster would give out incarnations that are in use here. */
+export function isOutdated({ alone, aside, obeyed }: RecoveryOrder, journal: Journal): boolean {
+  const told = new Map(alone).get(controllerLogId) ?? aside;
+  if (told === undefined || obeyed === true) return false;
+  const here = [...journal.replicas()].findLast(({ logId }) => logId === controllerLogId);
+  return (here?.incarnation ?? 0) !== told;
 }
 
 /** The host is not open yet. `metadataLost`: the command that each partition gets when the metadata is recovered too. */
@@ -61,7 +72,7 @@ export async function obeyOrder(
 
 /** Resolves when the metadata here tells what became of every replica. Rejects with Fault where the controller refuses. */
 export async function endOrder(order: RecoveryOrder, controller: Controller): Promise<void> {
-  const { othersStay, stay, aside = 0 } = order;
+  const { othersStay, stay, aside = 0, used = 0 } = order;
   if (othersStay === true) return;
   if (stay === null) return await replaced(controller, aside);
   const { state, replica: own } = controller;
@@ -72,9 +83,21 @@ export async function endOrder(order: RecoveryOrder, controller: Controller): Pr
   const replace = (place: LogPlace) => replaceBeside(controller, place, stay[logIdOf(place)]);
   for (let at = 0; at < places.length; at += partitionsAtOnce)
     await Promise.all(places.slice(at, at + partitionsAtOnce).map(replace));
-  for (const { nodeId, controllerIncarnation: incarnation } of state.nodes.values())
-    if (nodeId !== own.identity.nodeId)
-      granted(await controller.submit({ kind: "replaceControllerReplica", nodeId, incarnation }));
+  for (const nodeId of state.nodes.keys())
+    if (nodeId !== own.identity.nodeId) await replaceMetadata(controller, { nodeId, used });
+}
+
+/** A leader that is lost may have given out incarnations of which the metadata here knows nothing, and a node takes only a later
+ *  one for a successor. Each command counts one up. */
+async function replaceMetadata(
+  controller: Controller,
+  { nodeId, used }: { readonly nodeId: number; readonly used: number },
+): Promise<void> {
+  const current = () => controller.state.nodes.get(nodeId)?.controllerIncarnation ?? Infinity;
+  do {
+    const command = { kind: "replaceControllerReplica", nodeId, incarnation: current() } as const;
+    granted(await controller.submit(command));
+  } while (current() <= used);
 }
 
 /** The replicas of the metadata are replaced last, and hear nothing before that (reconciler.ts). */

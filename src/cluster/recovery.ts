@@ -1,17 +1,24 @@
-// Going on without a majority that is lost for good: which copies are the best left, and what each survivor has to do.
+// Going on without a majority that is lost for good. A person asks for it, with the cluster's id: what was answered and lies on
+// lost nodes alone is gone. It is a two-phase commit among the survivors, under a ballot as in Paxos: the recovery number.
 //
-//   every survivor halts its replicas and tells its copies --> the best of each log --> orders: "you are its only voter"
-//       --> each survivor writes down a notice of its order, and stays halted until it knows the outcome
-//       --> each starts anew by its order (node/recovering.ts): when the command tells it to, or when another one that has
-//           done so calls. The first that does decides it; without one, the survivors call it off
-//       --> the one with the controller replaces all other replicas: they begin with nothing, as learners
+//   survey    each survivor halts its replicas, then tells its copies; the best of each log is to be its only voter
+//   prepare   each writes down a notice of its order, unless it knows of a higher number, and stays halted until it knows the outcome
+//   decide    the holder of the best metadata writes down its order, if that notice is still its latest. This one write is the recovery
+//   obey      the others start anew by their orders (recovery-order.ts), when the command or a node that has obeyed says so
+//   end       the holder replaces all other replicas: they begin with nothing, as learners
 //
-// A person asks for it, with the cluster's id: what was answered and lies on lost nodes alone is gone. The cluster goes
-// on under a raised recovery number, which is part of its name between nodes: a node that returns without it is not let
-// in before it has begun anew. The number is the time in ms, so that no two attempts share one. While the controller has a leader only partitions can be lost, by damage or with removed
-// nodes (lost-majority.ts): the best copy of each becomes its only voter, and its others are replaced. Promise: refused
-// where nothing is lost for good, while a member with a replica of the partition is silent, and while another command is at work
-// among the nodes that answer: two sole voters of one log would both take writes. Left to others: carrying out an order.
+// The number becomes part of the cluster's name between nodes, and the highest name wins. What follows from that:
+//
+//   - Of two commands that share a running survivor, the later notice stops the earlier decision, or is refused.
+//   - Nobody bears a name whose holder has not decided: a command that broke off before can neither lead nor stop anybody.
+//   - After the decision a crash only delays: each step is on the disk, and may be done again. Before it, the command may be given again.
+//   - A node that is called by a higher name obeys its notice of it. Without one, or if its metadata's replica is no longer the one
+//     that it told of, it sets its data aside and joins anew: it never votes with what it had.
+//
+// While the controller has a leader only partitions can be lost, by damage or with removed nodes (lost-majority.ts): the best copy
+// of each becomes its only voter, and its others are replaced. That is refused while a member with a replica of the partition is
+// silent, or another command is at work among the nodes that answer: two sole voters of one log would both take writes.
+// Left to others: a survivor's notices, and how its doubt ends (node/survivor.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { decodeConfiguration } from "../consensus/configuration.ts";
@@ -25,6 +32,7 @@ import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { bestOf, isIntact, isLost, type Candidate } from "./lost-majority.ts";
 import { lastNodeIdOf, lateSurvivorRefusal } from "./late-survivor.ts";
+import { latestState } from "./latest-state.ts";
 import { sameNumbers } from "./node-registry.ts";
 import { hasLostVote } from "./quarantine.ts";
 import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
@@ -32,6 +40,8 @@ import { refreshMetadata } from "./refresh-metadata.ts";
 import type { Reassignment } from "./topic-state.ts";
 
 const askMs = 5_000;
+/** The last digits of a recovery number are its node's. */
+const numbersPerRound = 1_000;
 const verbs = {
   copies: "recovery-copies",
   halt: "recovery-halt",
@@ -77,7 +87,8 @@ interface Copies {
   readonly isLed?: true;
   /** It carries out a recovery of partitions, or is about to restart by an order; left out by older programs. */
   readonly isBusy?: boolean;
-  /** Logs that its metadata names and of which it has no copy; left out where it is led, and by older programs. */
+  /** Logs that its metadata names, committed or not, and of which it has no copy; left out where it is led, and by older
+   *  programs. */
   readonly elsewhere?: readonly string[];
 }
 
@@ -99,7 +110,9 @@ export interface Survivor {
   expect(order: RecoveryOrder): void;
   /** Number of the latest recovery of which it has a notice; 0: of none. */
   readonly latestNotice: number;
-  /** Writes the order down and starts the node anew. Throws Fault where it has withdrawn, or stops. */
+  /** Writes the order down, for the next start. Throws Fault where it has withdrawn, or stops. */
+  accept(order: RecoveryOrder): void;
+  /** accept(), unless that is done, and starts the node anew. */
   obey(order: RecoveryOrder): void;
 }
 
@@ -186,12 +199,16 @@ export class Recovery {
     const { plan, told } = found;
     if (!plan.controller?.best || !sameNumbers(plan.survivors, survivors))
       return changedMeanwhile("the cluster");
-    const later = [...told.values()].map(({ recovery }) => recovery + 1);
-    const orders = clusterOrders(plan, told, Math.max(...later, Math.floor(world.now())));
-    survivor.expect(orders.get(nodeId)!);
+    const orders = clusterOrders(plan, told, nextNumber(told, { nodeId, now: world.now() }));
+    const own = orders.get(nodeId)!;
+    survivor.expect(own);
     for (const to of others) await this.#tell(to, verbs.notice, orders.get(to));
-    await Promise.allSettled(others.map((to) => this.#tell(to, verbs.order, orders.get(to))));
-    survivor.obey(orders.get(nodeId)!);
+    const holder = plan.controller.best.replica.nodeId;
+    const order = (to: number) => this.#tell(to, verbs.order, orders.get(to));
+    if (holder === nodeId) survivor.accept(own);
+    else await order(holder);
+    await Promise.allSettled(others.filter((to) => to !== holder).map(order));
+    survivor.obey(own);
     return plan;
   }
 
@@ -200,9 +217,11 @@ export class Recovery {
     if (this.#isBusy) return underWay;
     this.#isOrdering = true;
     try {
-      if (!(await this.#isStillLost(plan))) return changedMeanwhile("a partition");
-      const { nodeId, recovery } = this.#parts;
-      const stay = keptOf(plan.partitions, nodeId);
+      const { controller, nodeId, recovery } = this.#parts;
+      // A partition without a copy begins there, whichever node is asked.
+      const home = controller.leaderId;
+      if (!(await this.#isStillLost(plan, home))) return changedMeanwhile("a partition");
+      const stay = keptOf(plan.partitions, home);
       const orders = partitionOrders(plan, stay, recovery);
       await this.#replaceOthers(stay);
       for (const [to, order] of orders) if (to !== nodeId) await this.#tell(to, verbs.order, order);
@@ -238,19 +257,19 @@ export class Recovery {
 
   /** Nodes are asked one after another, so a log whose leader changes its voters meanwhile can look lost once.
    *  And another command may end meanwhile, which only the metadata shows. */
-  async #isStillLost({ partitions }: RecoveryPlan): Promise<boolean> {
-    const { controller, nodeId } = this.#parts;
+  async #isStillLost({ partitions, survivors }: RecoveryPlan, home: number): Promise<boolean> {
+    const { controller } = this.#parts;
     if (!(await refreshMetadata(controller))) return false;
     const moves = partitions.map(({ logId }) => moveOf(controller.state, logId));
     const again = await this.plan();
     if (!again.ok || again.controller !== null || !(await refreshMetadata(controller)))
       return false;
-    const [before, now] = [keptOf(partitions, nodeId), keptOf(again.partitions, nodeId)];
+    const [before, now] = [keptOf(partitions, home), keptOf(again.partitions, home)];
     const holds = ({ logId }: RecoveryRow, n: number): boolean =>
       now[logId]?.nodeId === before[logId].nodeId &&
       now[logId].incarnation === before[logId].incarnation &&
       moveOf(controller.state, logId) === moves[n];
-    return partitions.every(holds);
+    return controller.leaderId === home && survivors.includes(home) && partitions.every(holds);
   }
 
   /** Entries tell changes of voters, not their outcome: a copy that followed the new sole voter would apply them to the voters
@@ -321,8 +340,10 @@ export class Recovery {
     const { controller, journal } = this.#parts;
     const own = { recovery: this.#latest, copies: this.#copiesHere(), isBusy: this.#isBusy };
     if (controller.reachesLeader) return { ...own, isLed: true };
-    const elsewhere = logIdsOf(controller.state).filter((logId) => !own.copies.has(logId));
-    return { ...own, elsewhere, lastNodeId: await lastNodeIdOf(controller, journal) };
+    const latest = await latestState(controller, journal);
+    const named = logIdsOf(latest ?? controller.state);
+    const elsewhere = named.filter((logId) => !own.copies.has(logId));
+    return { ...own, elsewhere, lastNodeId: latest && lastNodeIdOf(latest) };
   }
 
   /** Null: it is gone, starting or stopping, and so no survivor. */
@@ -436,7 +457,9 @@ function isLostForGood(
   const behind = [...told]
     .filter(([nodeId, { copies }]) => !copies.has(logId) && isHolder(nodeId))
     .map(([nodeId]) => nodeId);
-  return isLost(copiesOf(told, logId), new Set([...silent, ...behind]));
+  const copies = copiesOf(told, logId);
+  const voters = new Set(copies.flatMap((copy) => copy.voters.flat().map(({ nodeId }) => nodeId)));
+  return isLost(copies, new Set([...silent.intersection(voters), ...behind]));
 }
 
 function moveOf(state: Controller["state"], logId: string): Reassignment | undefined {
@@ -489,6 +512,14 @@ type Orders = ReadonlyMap<number, RecoveryOrder>;
 /** The replicas that go on, by log id. */
 type Kept = Readonly<Record<string, ReplicaIdentity>>;
 
+/** Above all that the survivors know of, and by the clock above those that they do not. No two nodes choose the same: two holders
+ *  would lead under one name. */
+function nextNumber(told: Told, of: { readonly nodeId: number; readonly now: number }): number {
+  const highest = Math.max(of.now, ...[...told.values()].map(({ recovery }) => recovery));
+  const round = Math.floor(highest / numbersPerRound) + 1;
+  return round * numbersPerRound + (of.nodeId % numbersPerRound);
+}
+
 function clusterOrders(
   { controller, partitions }: RecoveryPlan,
   told: Told,
@@ -496,11 +527,14 @@ function clusterOrders(
 ): Orders {
   const stay = keptOf([controller!, ...partitions], controller!.best!.replica.nodeId);
   const orders = new Map<number, RecoveryOrder>();
+  const used = Math.max(
+    ...copiesOf(told, controllerLogId).map(({ replica }) => replica.incarnation),
+  );
   for (const [nodeId, { copies }] of told) {
     const own = { recovery, survivors: [...told.keys()], alone: keptOn(nodeId, stay) };
     const aside = copies.get(controllerLogId)?.replica.incarnation ?? 0;
     const leads = stay[controllerLogId].nodeId === nodeId;
-    orders.set(nodeId, leads ? { ...own, stay } : { ...own, stay: null, aside });
+    orders.set(nodeId, leads ? { ...own, stay, used } : { ...own, stay: null, aside });
   }
   return orders;
 }

@@ -32,7 +32,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { settingsOrFault } from "../cluster/broker-settings.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { Host } from "../consensus/host.ts";
-import { obeyOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
+import { isOutdated, obeyOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { createSuccessor } from "../consensus/successor-replica.ts";
 import { Fault } from "../errors.ts";
@@ -74,7 +74,7 @@ import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
 import { setAsideIn } from "./set-aside.ts";
-import { orderObeyed, takeOrder } from "./recovering.ts";
+import { leftBehind, orderObeyed, takeOrder } from "./recovering.ts";
 import { openStorage, peek, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
 export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
@@ -387,6 +387,10 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   tellDamage(journal, log);
   const { nodeId } = identity;
   if (order !== null && dir !== null) {
+    if (isOutdated(order, journal)) {
+      await journal.close();
+      throw leftBehind(order.recovery, "it has followed another leader since its notice");
+    }
     const { forgetKnownCount } = await import("../broker/idempotent-placement.ts");
     const { savedStateOf } = await import("../broker/saved-state.ts");
     await obeyOrder(order, { journal, nodeId }, { metadataLost: forgetKnownCount(), savedStateOf });

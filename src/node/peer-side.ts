@@ -38,6 +38,7 @@ import { PeerEventRouter } from "./peer-event-router.ts";
 import { peerMetrics } from "./peer-metrics.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
+import { leftBehind } from "./recovering.ts";
 import { forgottenMember, readRefusal, unlessKeyLost, writeRefusal } from "./refused-folder.ts";
 import { SurvivingNode, type SurvivingNodeParts } from "./survivor.ts";
 
@@ -255,8 +256,7 @@ export class PeerSide {
     if (recovery === null) return this.founding?.called(from, cluster);
     if (recovery <= (this.#identity.recovery ?? 0)) return;
     if (this.survivor?.follow(recovery, from) === true) return;
-    const detail = `The cluster went on without this node (node ${from} says so): what it alone has is set aside`;
-    const why = new Fault("wrong_cluster", detail, { members: { recovery } });
+    const why = leftBehind(recovery, `node ${from} says so`);
     this.leftBehind = why;
     this.end({ why, next: "renew" });
   }
@@ -523,7 +523,9 @@ export class PeerSide {
     if (!isKnown && asker.unproven !== null) return asker.unproven;
     const owner = this.#owner;
     if (owner === null) return starting;
-    if (!isAddressChange(request)) return await owner.join(request);
+    // The end of a recovery would replace the replicas that the node has just been given.
+    if (!isAddressChange(request))
+      return this.survivor?.isRecovering === true ? starting : await owner.join(request);
     if (request.memberOf === nameOfCluster(this.#identity)) return this.#introduce(request, asker);
     const fault = addressChangeFault(request, owner.state());
     return (

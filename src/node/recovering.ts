@@ -8,6 +8,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
+import { Fault } from "../errors.ts";
 import { syncFolder } from "../journal/file-sync.ts";
 import { becomeMember, readOrNull, writeWhole, type Identity } from "./data-folder.ts";
 
@@ -53,6 +54,12 @@ export function takeOrder(
     identity: becomeMember(dir, { ...identity, clusterId, recovery: order.recovery }),
     order,
   };
+}
+
+/** Why a node begins anew, in the cluster of that recovery. */
+export function leftBehind(recovery: number, why: string): Fault {
+  const detail = `The cluster went on without this node (${why}): what it alone has is set aside`;
+  return new Fault("wrong_cluster", detail, { members: { recovery } });
 }
 
 /** The first half is done: a crash from now on does not repeat it. */

@@ -1,6 +1,6 @@
 // This node's part in the recovery of its cluster (cluster/recovery.ts), while it runs and over its restart.
 //
-//   halt --> expect: the notice is on the disk --> obey: the order is on the disk --> restart --> end: the order is forgotten
+//   halt --> expect: the notice is on the disk --> accept: the order is on the disk --> obey: restart --> end: the order is forgotten
 //
 // Promise: a node obeys when the running command tells it to, or when a survivor calls that has obeyed, however long it was down
 // or cut off. It never decides so by itself: the nodes that counted as lost may be back by then, and have taken writes. Until it
@@ -66,7 +66,7 @@ export class SurvivingNode implements Survivor {
   #latest: number;
   /** The recovery whose order it would take. Not on the disk, so a restart withdraws too. */
   #expected: number | null = null;
-  #obeyed: RecoveryOrder | null = null;
+  #accepted: number | null = null;
   /** The folder may belong to the next start by now. */
   #closed = false;
 
@@ -199,24 +199,26 @@ export class SurvivingNode implements Survivor {
     this.#callOff((one) => one.recovery > recovery && one.survivors?.includes(nodeId) === true);
     // Of two recoveries at once each would be obeyed by some.
     const isOvertaken = (this.#inDoubt?.recovery ?? 0) > recovery;
-    if (!isOvertaken) this.#restartBy(notice);
+    if (isOvertaken) return true;
+    this.#expected = recovery;
+    this.obey(notice);
     return true;
   }
 
-  obey(order: RecoveryOrder): void {
+  accept(order: RecoveryOrder): void {
     const isWhole = order.othersStay !== true;
-    if (isWhole && this.#obeyed?.recovery === order.recovery) return;
+    if (isWhole && this.#accepted === order.recovery) return;
     if (this.#closed) throw stopping;
     if (isWhole && order.recovery !== this.#expected) throw brokenOff;
-    this.#restartBy(order);
+    writeOrder(this.#parts.dir, order);
+    this.#accepted = order.recovery;
+    // The order of this start must not be forgotten in the new one's place.
+    this.#closed = true;
   }
 
   /** The answer to who asked for it leaves before the restart. */
-  #restartBy(order: RecoveryOrder): void {
-    writeOrder(this.#parts.dir, order);
-    this.#obeyed = order;
-    // The order of this start must not be forgotten in the new one's place.
-    this.#closed = true;
+  obey(order: RecoveryOrder): void {
+    this.accept(order);
     this.#parts.restart(
       new Fault("shutting_down", "The cluster goes on without those that it lost"),
     );

@@ -93,6 +93,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       halt: () => undefined,
       expect: () => undefined,
       latestNotice: 0,
+      accept: () => undefined,
       obey: (given: RecoveryOrder) => void (this.order = given),
     };
     const broker = await createBroker({

@@ -42,6 +42,20 @@ test("a partition without a copy goes on empty, on one node though the command i
     });
 });
 
+test("a silent node without a replica is not waited for, and its own command chooses the same node", async () => {
+  const cluster = await withoutCopy();
+  cluster.network.cut(2, 3);
+  await cluster.world.run(5_000);
+  const outcomes = await cluster.until(Promise.all([recover(cluster, 2), recover(cluster, 3)]));
+  expect(outcomes.some(({ ok }) => ok)).toBe(true);
+  expect(ordered(cluster).map(({ nodeId }) => nodeId)).toEqual([1]);
+  cluster.network.heal();
+  await restart(cluster, ordered(cluster));
+  expect(await cluster.until(cluster.append(3, "t", ["a"]), 60_000)).toMatchObject({
+    baseOffset: offsetsPassedOver,
+  });
+});
+
 test.each([0, 5])("of two commands %d ms apart at most one gives an order", async (ms) => {
   const cluster = await withoutCopy();
   const first = recover(cluster, 2);

@@ -125,6 +125,7 @@ test("a survivor whose disk is full recovers, serves reads, and takes writes whe
   expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a"]);
   const refused = await cluster.until(cluster.append(1, "t", ["b"]), 60_000);
   expect(refused).toMatchObject({ code: "storage_full" });
+  expect(node.broker.status().storageFull).toBe(true);
   disk.capacityBytes = Infinity;
   await cluster.eventually("room", () => node.journal.healthState !== "full");
   const written = await cluster.until(cluster.append(1, "t", ["b"]));

@@ -44,6 +44,25 @@ test("a node that does not get ready says why, and that the recovery was accepte
   expect(err).toContain("was accepted, but the node is not ready yet: storage is full");
 });
 
+test("a node whose disk is full is not waited for", async () => {
+  let looks = 0;
+  using door = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ url }) {
+      if (!url.endsWith("/readyz"))
+        return Response.json({ clusterId: "c", nodes: [1], controller: null, partitions: [] });
+      looks += 1;
+      return Response.json({ ready: looks > 1, storageFull: true }, { status: 503 });
+    },
+  });
+  const { code, err } = await runLine(
+    `cluster recover --accept-loss --cluster-id c --url ${door.url.origin}`,
+  );
+  expect({ code, looks }).toEqual({ code: 1, looks: 1 });
+  expect(err).toContain("was accepted and goes on, but this node's disk is full");
+});
+
 test("intact partitions are named apart from those that may have lost writes", async () => {
   const copy = { node: 1, nextOffset: 7, lastTimestamp: 1 };
   const partitions = [true, false].map((intact, partition) => ({
@@ -60,6 +79,7 @@ test("intact partitions are named apart from those that may have lost writes", a
   const { err } = await runLine(`cluster recover --url ${door.url.origin}`);
   expect(err.match(/^t-\d/gm)).toEqual(["t-1"]);
   expect(err).toMatch(/^Intact.*: t-0$/m);
+  expect(err).toMatch(/intact or not.*one copy.*offsets jump/);
 });
 
 test("the user's partitions are named before the node's own", async () => {

@@ -4,7 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import * as lateSurvivor from "../../src/cluster/late-survivor.ts";
+import * as latest from "../../src/cluster/latest-state.ts";
 import { idsOf } from "../../src/cluster/layout.ts";
 import { Recovery } from "../../src/cluster/recovery.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
@@ -287,11 +287,11 @@ test("a survivor whose disk is slow does not count as lost", () => {
   const { node, write, lose, recover, check } = formed(site, 4, [4]);
   expect(site.await(write(4))).toHaveProperty("offset");
   lose([2, 3]);
-  const { lastNodeIdOf } = lateSurvivor;
+  const { latestState } = latest;
   const slow = node(4).broker!.controller;
-  using read = spyOn(lateSurvivor, "lastNodeIdOf").mockImplementation(async (of, journal) => {
+  using read = spyOn(latest, "latestState").mockImplementation(async (of, journal) => {
     if (of === slow) await site.time.sleep(6_000);
-    return await lastNodeIdOf(of, journal);
+    return await latestState(of, journal);
   });
   const detail = expect.stringContaining("node 4 is running");
   expect(site.await(recover(1))).toMatchObject({ ok: false, detail });

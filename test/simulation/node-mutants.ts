@@ -4,6 +4,7 @@
 import type { Mutant } from "./mutant-list.ts";
 
 const recovery = "test/simulation/recovery.test.ts";
+const secondRecovery = "test/simulation/second-recovery.test.ts";
 
 export const nodeMutants: readonly Mutant[] = [
   {
@@ -86,8 +87,15 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "a replica that its node has not heard of counts as lost",
     file: "src/cluster/recovery.ts",
-    find: "[...silent, ...behind]",
-    replace: "silent",
+    find: "(voters), ...behind]",
+    replace: "(voters)]",
+    test: "test/broker/partition-recovery.test.ts",
+  },
+  {
+    id: "a partition without a copy begins on the node that is asked",
+    file: "src/cluster/recovery.ts",
+    find: "const stay = keptOf(plan.partitions, home);",
+    replace: "const stay = keptOf(plan.partitions, nodeId);",
     test: "test/broker/partition-recovery.test.ts",
   },
   {
@@ -227,7 +235,7 @@ export const nodeMutants: readonly Mutant[] = [
     id: "survivors finish a recovery whose command broke off",
     file: "src/node/survivor.ts",
     find: "this.#callOff((one) => one === notice);",
-    replace: "return this.#restartBy(notice);",
+    replace: "return void this.follow(notice.recovery, 0);",
     test: recovery,
   },
   {
@@ -287,11 +295,11 @@ export const nodeMutants: readonly Mutant[] = [
     test: recovery,
   },
   {
-    id: "two tries of a recovery share its number",
+    id: "a recovery loses to an earlier one that it does not know of",
     file: "src/cluster/recovery.ts",
-    find: ", Math.floor(world.now())",
-    replace: "",
-    test: recovery,
+    find: "Math.max(of.now, ",
+    replace: "Math.max(",
+    test: secondRecovery,
   },
   {
     id: "a survivor creates replicas before the recovery has ended",
@@ -438,21 +446,63 @@ export const nodeMutants: readonly Mutant[] = [
     file: "src/cluster/controller.ts",
     find: "access?.survivor?.isHalted === true",
     replace: "false",
-    test: "test/simulation/second-recovery.test.ts",
+    test: secondRecovery,
   },
   {
     id: "recovery: a replacement of the metadata that began before the halt goes on",
     file: "src/cluster/controller.ts",
     find: "if (mayBeChosen()) return;",
     replace: "",
-    test: "test/simulation/second-recovery.test.ts",
+    test: secondRecovery,
   },
   {
     id: "returned: a survivor is unknown though uncommitted metadata names it",
-    file: "src/cluster/late-survivor.ts",
-    find: "last += 1",
-    replace: "last += 0",
+    file: "src/cluster/recovery.ts",
+    find: "lastNodeIdOf(latest)",
+    replace: "lastNodeIdOf(controller.state)",
     test: recovery,
+  },
+  {
+    id: "decision: survivors obey though the holder has not decided",
+    file: "src/cluster/recovery.ts",
+    find: "else await order(holder);",
+    replace: "else await order(holder).catch(() => undefined);",
+    test: secondRecovery,
+  },
+  {
+    id: "decision: two nodes choose one number",
+    file: "src/cluster/recovery.ts",
+    find: " + (of.nodeId % numbersPerRound)",
+    replace: "",
+    test: secondRecovery,
+  },
+  {
+    id: "decision: a survivor obeys an order that names a former replica",
+    file: "src/node/node.ts",
+    find: "if (isOutdated(order, journal)) {",
+    replace: "if (false) {",
+    test: secondRecovery,
+  },
+  {
+    id: "decision: the holder gives out an incarnation that is in use",
+    file: "src/cluster/recovery-order.ts",
+    find: "while (current() <= used)",
+    replace: "while (false)",
+    test: secondRecovery,
+  },
+  {
+    id: "decision: a node joins before the holder has replaced all replicas",
+    file: "src/node/peer-side.ts",
+    find: "this.survivor?.isRecovering === true ? starting : ",
+    replace: "",
+    test: secondRecovery,
+  },
+  {
+    id: "decision: a topic of the uncommitted metadata is left out",
+    file: "src/cluster/recovery.ts",
+    find: "logIdsOf(latest ?? controller.state)",
+    replace: "logIdsOf(controller.state)",
+    test: "test/simulation/recovery-without-copy.test.ts",
   },
   {
     id: "returned: a replaced machine takes its name back by old metadata",

@@ -36,3 +36,20 @@ test.each([
   },
   60_000,
 );
+
+test("so does one that only the uncommitted end of the survivor's metadata names", () => {
+  using site = new Site(1);
+  const { node, lose, recover, check } = formed(site, 3, [1]);
+  const { controller } = node(1).broker!;
+  node(2).kill();
+  node(3).kill();
+  const assignments = [[2, 3].map((nodeId) => ({ nodeId, incarnation: 1 }))];
+  const topic = { name: "late", topicId: "00000000-0000-4000-8000-000000000001", configs: {} };
+  void controller.submit({ kind: "createTopic", ...topic, assignments, explicitFactor: true });
+  lose([]);
+  expect(controller.state.names).toEqual(["t"]);
+  site.await(recover(1));
+  site.run(5_000);
+  expect(node(1).broker!.controller.state.names).toContain("late");
+  check();
+}, 60_000);

@@ -5,6 +5,8 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
 import * as lateSurvivor from "../../src/cluster/late-survivor.ts";
+import * as latest from "../../src/cluster/latest-state.ts";
+import { Fault } from "../../src/errors.ts";
 import { silentLog } from "../../src/node/logs.ts";
 import { writeOrder } from "../../src/node/recovering.ts";
 import { forgetRefusal } from "../../src/node/refused-folder.ts";
@@ -24,6 +26,15 @@ function intercept(site: Site, { nodeId }: Machine, verb: string, act: (to: numb
     (to, lane, packet) =>
       (Buffer.from(packet.head).includes(verb) && act(to)) || send(to, lane, packet),
   );
+}
+
+/** They die when all notices are written, just before the holder would decide the recovery. */
+function dieBeforeDeciding(...machines: Machine[]): void {
+  const accept = spyOn(SurvivingNode.prototype, "accept").mockImplementation(() => {
+    accept.mockRestore();
+    for (const machine of machines) machine.kill();
+    throw new Fault("shutting_down", "It was killed");
+  });
 }
 
 /** Of seven nodes, with a record on 1, 6 and 7: nodes 1 and 2 obey a recovery, 6 and 7 are cut off with their notices. */
@@ -123,7 +134,7 @@ test("survivors that all have their notice call off a recovery whose orders neve
   const { node, write, lose, recover, check } = formed(site, 6, [2, 6, 1]);
   site.await(write(2));
   lose([3, 4, 5]);
-  intercept(site, node(1), "recovery-order", () => (node(1).kill(), true));
+  dieBeforeDeciding(node(1));
   void recover(1);
   site.run(2_000);
   node(1).start();
@@ -145,8 +156,8 @@ test.each([
     const { node, write, lose, recover, check } = formed(site, 6, [2, 6]);
     site.await(write(2));
     lose([3, 4, 5]);
-    const isLast = (to: number) => verb === "recovery-order" || to === 6;
-    intercept(site, node(1), verb, (to) => isLast(to) && (node(1).kill(), true));
+    if (verb === "recovery-order") dieBeforeDeciding(node(1));
+    else intercept(site, node(1), verb, (to) => to === 6 && (node(1).kill(), true));
     void recover(1);
     site.run(2_000);
     if (verb === "recovery-order") for (const nodeId of [3, 4, 5]) node(nodeId).start();
@@ -330,7 +341,7 @@ test("a command that broke off does not give up what the lost nodes acknowledge 
   using site = new Site(1);
   const { node, write, lose, recover, check } = formed(site, 5, [3, 4, 5]);
   lose([3, 4, 5]);
-  intercept(site, node(1), "recovery-order", () => (node(1).kill(), node(2).kill(), true));
+  dieBeforeDeciding(node(1), node(2));
   void recover(1);
   site.run(2_000);
   for (const nodeId of [3, 4, 5]) node(nodeId).start();
@@ -411,8 +422,15 @@ test("an order that comes after the survivors have called it off is not obeyed",
   const { node, write, lose, recover, check } = formed(site, 6, [2, 6]);
   site.await(write(2));
   lose([3, 4, 5]);
-  // The command waits five seconds for orders that never arrive, while node 2 restarts and asks.
-  intercept(site, node(1), "recovery-order", () => true);
+  // The answer to the last notice is four seconds late, while node 2 restarts and asks.
+  const transport = site.network.at(6)!;
+  const send = transport.send.bind(transport);
+  const late = spyOn(transport, "send").mockImplementation((to, lane, packet) => {
+    if (to !== 1 || !node(6).hasNotice) return send(to, lane, packet);
+    late.mockRestore();
+    site.time.after(4_000, () => send(to, lane, packet));
+    return true;
+  });
   site.time.after(200, () => (node(2).kill(), node(2).start()));
   expect(site.await(recover(1))).toMatchObject({ ok: false });
   site.run(35_000);
@@ -424,7 +442,7 @@ test("a folder that was copied with its notice comes back, though its node canno
   using site = new Site(1);
   const { node, write, lose, recover, check } = formed(site, 5, [1, 2, 3]);
   lose([3, 4, 5]);
-  intercept(site, node(1), "recovery-order", () => (node(1).kill(), true));
+  dieBeforeDeciding(node(1));
   void recover(1);
   site.run(1_000);
   node(2).backUp();
@@ -544,7 +562,13 @@ test("a node that only the uncommitted end of the best metadata names does not c
   node(3).kill();
   const peer = { host: "memory", port: 4 };
   const levels = controller.levels.range;
-  void controller.submit({ kind: "joinNode", requestId: "late", version: "0.1.0", levels, peer });
+  void controller.submit({
+    kind: "joinNode",
+    requestId: "request-late",
+    version: "0.1.0",
+    levels,
+    peer,
+  });
   lose([]);
   expect(controller.state.nodes.has(4)).toBe(false);
   using judged = spyOn(lateSurvivor, "lateSurvivorRefusal");
@@ -556,7 +580,7 @@ test("a node that was recovered with metadata older than a survivor says how to 
   using site = new Site(1);
   const { node, late, write, recover, check } = withLateSurvivor(site);
   // As an older program, it cannot tell whom its metadata names.
-  using _ = spyOn(lateSurvivor, "lastNodeIdOf").mockResolvedValue(null);
+  using _ = spyOn(latest, "latestState").mockResolvedValue(null);
   expect(site.await(recover(1))).toMatchObject({ survivors: [1, 4] });
   site.run(20_000);
   expect(node(1).failure?.message).toContain("keep this folder: stop node 4, delete refused.txt");

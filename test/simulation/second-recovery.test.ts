@@ -1,8 +1,14 @@
 // A second `cluster recover`, given while the node that the first one chose is away. Whole nodes in virtual time.
 
 import { expect, spyOn, test } from "bun:test";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 
+import type { RecoveryOrder } from "../../src/cluster/recovery-order.ts";
+import { Fault } from "../../src/errors.ts";
+import { SurvivingNode } from "../../src/node/survivor.ts";
 import { formed } from "./controller/formed.ts";
+import { rivalRecoveries } from "./controller/rival-recoveries.ts";
 import { Site } from "./controller/site.ts";
 import { demand } from "./controller/upkeep.ts";
 
@@ -44,5 +50,115 @@ test.each(["unheard of", "under way"])(
     expect(other.broker?.controller.state.names).toContain("t");
     check();
   },
+  60_000,
+);
+
+/** Nodes 1, 2 and 6 of six survive; node 1 is chosen by a recovery and dies. A second one, given at node `asked`, chooses node
+ *  6's copies. The orders that `isLost` names never arrive. */
+function recoveredTwice(site: Site, asked: number, isLost: (order: RecoveryOrder) => boolean) {
+  const cluster = formed(site, 6, [1, 6, 3]);
+  const { node, write, lose, recover } = cluster;
+  site.await(write(1));
+  // Node 2's metadata falls behind.
+  site.network.isolate(2);
+  site.await(node(1).broker!.controller.submit({ kind: "pauseRebalance", paused: false }));
+  site.run(100);
+  for (const nodeId of [3, 4, 5]) node(nodeId).kill();
+  site.run(6_000);
+  site.network.heal();
+  site.run(3_000);
+  site.await(recover(1));
+  lose([1]);
+  demand(site, "they have restarted", () => [2, 6].every((one) => node(one).broker !== null));
+  site.run(3_000);
+  const accept = Reflect.get(SurvivingNode.prototype, "accept");
+  using _ = spyOn(SurvivingNode.prototype, "accept").mockImplementation(function (
+    this: SurvivingNode,
+    order,
+  ) {
+    if (isLost(order)) throw new Fault("request_timed_out", "It never came");
+    accept.call(this, order);
+  });
+  const first = node(6).recovery;
+  site.await(recover(asked));
+  return { ...cluster, first };
+}
+
+test.each([2, 6])(
+  "a recovery at node %d whose holder never got its order stops nobody, and takes nothing that was written since",
+  (asked) => {
+    using site = new Site(1);
+    const { node, write, lose, check, first } = recoveredTwice(
+      site,
+      asked,
+      ({ stay }) => stay !== null,
+    );
+    lose([2]);
+    node(1).start();
+    site.run(45_000);
+    expect(site.await(write(1))).toHaveProperty("offset");
+    check();
+    expect(node(2).recovery).toBe(first);
+  },
+  60_000,
+);
+
+test("a survivor that has followed the first recovery's leader since its notice joins the second anew", () => {
+  using site = new Site(1);
+  const { node, lose, check, first } = recoveredTwice(site, 6, ({ stay }) => stay === null);
+  lose([6]);
+  node(1).start();
+  demand(site, "it follows", () => (site.run(1_000), node(2).broker!.controller.reachesLeader));
+  site.run(5_000);
+  check();
+  expect(node(2).recovery).toBeGreaterThan(first);
+  expect(readdirSync(join(site.dir, "2"))).toContain("set-aside");
+}, 60_000);
+
+test("a second recovery gives no survivor the incarnation that the first has given it", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [1, 2, 3]);
+  site.await(write(1));
+  lose([3, 4, 5]);
+  site.await(recover(1));
+  lose([1]);
+  site.network.cut(1, 2);
+  node(1).start();
+  // It dies again when node 6 has begun anew, and has nothing yet.
+  site.time.runUntil(() => node(6).broker?.controller.replica.lastIndex === 0, 30_000);
+  const given = node(6).broker!.controller.replica.identity.incarnation;
+  lose([1]);
+  expect(site.await(recover(2))).toMatchObject({ survivors: [2, 6] });
+  site.run(15_000);
+  expect(node(6).broker?.controller.replica.identity.incarnation).toBeGreaterThan(given);
+  expect(node(6).hasOrder).toBe(false);
+  check();
+}, 60_000);
+
+test.each([
+  [2, 1, 0],
+  [1, 2, 2_000],
+])(
+  "of commands on survivors that do not reach each other, node %d's wins over node %d's of %d ms before",
+  (winner, loser, ms) => {
+    using site = new Site(1);
+    const { node, write, lose, recover, check } = formed(site, 4, [1, 2, 3]);
+    site.await(write(1));
+    site.network.cut(1, 2);
+    lose([3, 4]);
+    void recover(loser);
+    site.run(ms);
+    site.await(recover(winner));
+    site.run(3_000);
+    expect(node(winner).recovery).toBeGreaterThan(node(loser).recovery);
+    check();
+  },
+  60_000,
+);
+
+// In 12 a node that is left behind asks to join while the holder still replaces replicas.
+test.each([1, 2, 3, 12])(
+  "commands, crashes and returns in any order end with one recovery: seed %d",
+  (seed) => rivalRecoveries(seed),
   60_000,
 );
