@@ -439,7 +439,7 @@ export const nodeMutants: readonly Mutant[] = [
     file: "src/cluster/late-survivor.ts",
     find: "late.length === 0",
     replace: "true",
-    test: recovery,
+    test: "test/simulation/late-survivor.test.ts",
   },
   {
     id: "recovery: a halted survivor gives up the metadata that its order names",
@@ -460,7 +460,7 @@ export const nodeMutants: readonly Mutant[] = [
     file: "src/cluster/recovery.ts",
     find: "lastNodeIdOf(latest)",
     replace: "lastNodeIdOf(controller.state)",
-    test: recovery,
+    test: "test/simulation/late-survivor.test.ts",
   },
   {
     id: "decision: survivors obey though the holder has not decided",
