@@ -35,6 +35,9 @@ interface Status extends Mirror, WithGroups {
 
 type Takeover = Pick<Mirror, "completeAt"> & WithGroups & { readonly topics: readonly string[] };
 
+const notMovedBack =
+  "were not moved back, and may skip records. Unless they have read them here, stop their members and run\n" +
+  "rivulet groups reset GROUP --topic TOPIC --partition N --to OFFSET";
 const lookMs = 200;
 /** Five minutes at least. */
 const looksMax = 1_500;
@@ -88,8 +91,12 @@ function statusLines(status: Status): readonly string[] {
       : ["No topic yet: it must match, and the mirror's key must be allowed to read it."]),
     ...(status.topics.some(({ state }) => state !== "owned") ? [completeText(status)] : []),
     ...aheadLines(
-      status,
+      aheadIn(status, ({ state }) => state !== "owned"),
       "These groups may be further here than at the source. A switch or promotion moves them back, unless they have members here:",
+    ),
+    ...aheadLines(
+      aheadIn(status, ({ state }) => state === "owned"),
+      `At the last switch these groups ${notMovedBack}`,
     ),
     ...problemLines(status),
   ];
@@ -109,7 +116,7 @@ export async function switchMirror(call: Invocation): Promise<number> {
       if (!said.has(line)) call.terminal.say(line);
       said.add(line);
     }
-    if (left.length === 0) return await tellSwitched(call, status, topics.length);
+    if (left.length === 0) return await tellSwitched(call, status, topics);
     await call.terminal.pause(lookMs);
   }
   throw new Failure(
@@ -117,8 +124,10 @@ export async function switchMirror(call: Invocation): Promise<number> {
   );
 }
 
-/** Exit code 1 if a topic is still read-only here. */
-async function tellSwitched(call: Invocation, status: Status, count: number): Promise<number> {
+/** Exit code 1 if a topic is still read-only here, or a group may skip records. */
+async function tellSwitched(call: Invocation, status: Status, taken: readonly string[]): Promise<number> {
+  const count = taken.length;
+  const ahead = aheadIn(status, ({ topic }) => taken.includes(topic));
   const left = status.topics.filter(({ state }) => state !== "owned").map(({ topic }) => topic);
   const lines = [
     `Took over ${plural(count, "topic")}. ${status.from[0]} mirrors this cluster now.`,
@@ -126,9 +135,10 @@ async function tellSwitched(call: Invocation, status: Status, count: number): Pr
       ? [`A switch runs at the new owner. To hand topics back: --url ${status.from[0]}`]
       : []),
     ...(left.length > 0 ? [`Not taken over, and read-only here: ${left.join(", ")}`] : []),
+    ...aheadLines(ahead, `These groups ${notMovedBack}`),
   ];
   await tell(call, status, lines.join("\n"));
-  return left.length === 0 ? 0 : 1;
+  return left.length + ahead.length === 0 ? 0 : 1;
 }
 
 /** Exit code 1 if a group may skip records. */
@@ -140,11 +150,7 @@ export async function promoteMirror(call: Invocation): Promise<number> {
     );
   }
   const taken = await takeOver(call, "promote");
-  const ahead = aheadLines(
-    taken,
-    "These groups were not moved back, and may skip records. Unless they have read them here, stop their members and run\n" +
-      "rivulet groups reset GROUP --topic TOPIC --partition N --to OFFSET",
-  );
+  const ahead = aheadLines(taken.groupsAhead ?? [], `These groups ${notMovedBack}`);
   const took = `Took over ${plural(taken.topics.length, "topic")}. ${completeText(taken)}`;
   await tell(call, taken, [took, ...ahead].join("\n"));
   return ahead.length === 0 ? 0 : 1;
@@ -209,7 +215,12 @@ const problemLines = ({ problems }: Mirror): string[] =>
     ({ topic, detail }) => `Problem${topic === null ? "" : ` with ${topic}`}: ${detail}`,
   );
 
-function aheadLines({ groupsAhead = [] }: WithGroups, heading: string): readonly string[] {
+function aheadIn({ topics, groupsAhead = [] }: Status, isMeant: (topic: Status["topics"][number]) => boolean) {
+  const names = new Set(topics.filter(isMeant).map(({ topic }) => topic));
+  return groupsAhead.filter(({ topic }) => names.has(topic));
+}
+
+function aheadLines(groupsAhead: NonNullable<WithGroups["groupsAhead"]>, heading: string): readonly string[] {
   const rows = groupsAhead.map(({ groupId, topic, partition, sourceOffset }) => [
     groupId,
     topic,

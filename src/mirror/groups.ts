@@ -7,10 +7,11 @@
 // takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
 
 import { Fault, granted } from "../errors.ts";
+import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import type { Answer } from "./protocol.ts";
 import { checkSameOwners, endsOf, mapBounded, type MirrorParts } from "./site.ts";
-import type { GroupOffset } from "./tables.ts";
+import type { Ahead, GroupOffset } from "./tables.ts";
 
 type Offsets = Answer<"clients">["groups"][number]["offsets"];
 type Place = Pick<GroupOffset, "topic" | "partition">;
@@ -147,11 +148,16 @@ export function adviceFor(groupIds: readonly string[]): string {
  *  nothing may hold up a promotion. */
 export async function moveBack(
   parts: MirrorParts,
-  ahead: readonly GroupOffset[],
+  noted: readonly Ahead[],
 ): Promise<GroupOffset[]> {
+  const { state } = parts.broker.controller;
+  // In a topic that is owned here already, the group has gone on since.
+  const ahead = noted.flatMap(({ leftIn: _, ...one }) =>
+    isMirrored(state.topic(one.topic)!) ? one : [],
+  );
   const copies = new Map<string, NonNullable<ReturnType<Copies["get"]>>>();
   await mapBounded([...new Set(ahead.map(({ topic }) => topic))], async (name) => {
-    const topic = parts.broker.controller.state.topic(name);
+    const topic = state.topic(name);
     const ends = await endsOf(parts, name);
     if (topic !== null && ends !== null) copies.set(name, { topic, ends, isDue: true });
   });

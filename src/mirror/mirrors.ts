@@ -86,7 +86,7 @@ export class Mirrors {
       ...summary,
       ...("ok" in told && { problems: [{ topic: null, detail: told.detail }] }),
       topics,
-      groupsAhead: aheadOf(this.#parts, name),
+      groupsAhead: aheadOf(this.#parts, name).map(({ leftIn: _, ...group }) => group),
     };
   }
 

@@ -5,7 +5,7 @@ import type { TopicState } from "../cluster/topic-state.ts";
 import { isCompared, lagOf } from "./history.ts";
 import type { SourceTopic } from "./protocol.ts";
 import { endsOf, mapBounded, topicsOf, type MirrorParts } from "./site.ts";
-import { reportTable, type GroupOffset, type Mirror } from "./tables.ts";
+import { reportTable, type Ahead, type Mirror } from "./tables.ts";
 
 export function summaryOf(
   { security }: MirrorParts,
@@ -15,13 +15,17 @@ export function summaryOf(
   return { name, from: from.urls, clusterId, pattern: topics, acls, completeAt, problems };
 }
 
-/** Of the offsets that are `known`, or else of the last report's, those in topics that are still mirrored. */
+/** Of the offsets that are `known`, or else of the last report's, those in topics that are still mirrored, and those that
+ *  a topic's last switch has left. */
 export function aheadOf(
   { broker, security }: MirrorParts,
   mirror: string,
   known = security.rows(reportTable).get(mirror)?.ahead ?? [],
-): GroupOffset[] {
-  return known.filter(({ topic }) => broker.controller.state.topic(topic)?.owner?.other);
+): Ahead[] {
+  return known.filter(({ topic, leftIn }) => {
+    const owner = broker.controller.state.topic(topic)?.owner;
+    return leftIn === undefined ? owner?.other : owner !== undefined && owner.epoch <= leftIn;
+  });
 }
 
 /** `told`: by the source just now. A lag is null where a side does not tell, or the topic is owned here. */

@@ -26,7 +26,7 @@ import {
 import { matcherOf } from "./source.ts";
 import { stallOf } from "./stalls.ts";
 import { aheadOf } from "./status.ts";
-import { mirrorTable, reportTable, type GroupOffset, type Problem } from "./tables.ts";
+import { mirrorTable, reportTable, type Ahead, type Problem } from "./tables.ts";
 
 const everyMs = { round: 1_000, roundOfSwitch: 100, clients: 5_000, report: 60_000 } as const;
 const near = { offsets: 1_000, rounds: 10 } as const;
@@ -114,6 +114,9 @@ export class Supervisor {
     this.#noteProgress({ at, topics }, copies);
     const due = [...copies.values()].filter(({ isDue }) => isDue);
     await this.#copyClients(copies);
+    // Whoever sees a topic owned here must also see which groups were left ahead.
+    const isLast = due.some(({ isReleased }) => isReleased);
+    if (isLast && !isNoted(this.#ahead(), aheadOf(link, mirror.name))) await this.#report();
     await mapBounded(due, (copy) => this.#attempt(copy.topic.name, () => this.#switch(copy)));
     if (mirror.back === null) return;
     const from = unsealed(link, mirror.back);
@@ -137,25 +140,32 @@ export class Supervisor {
         { copies, footholds: this.#footholds },
         told,
       );
-      this.#clients = { problems, ahead: [...ahead, ...kept] };
+      const noted = ahead.map((one): Ahead => {
+        const { topic, isReleased } = copies.get(one.topic)!;
+        return isReleased ? { ...one, leftIn: topic.owner!.epoch + 1 } : one;
+      });
+      this.#clients = { problems, ahead: [...noted, ...kept] };
       this.#clientsDue = world.monotonic() + everyMs.clients;
     }
     for (const detail of this.#clients?.problems.slice(0, groupProblemsMax) ?? [])
       this.#problems.push({ topic: null, detail });
   }
 
-  /** Groups are put in their places before the release, so that one which cannot be holds up the switch, and not the writers. */
+  /** Groups are put in their places before the release, so that one which cannot be holds up the switch, and not the writers.
+   *  Behind it none is waited for: a group can be reset later, while a write that is refused may never come again. */
   async #switch({ topic, isReleased }: Copy): Promise<void> {
+    const link = this.#link;
     const ahead = this.#ahead().filter((one) => one.topic === topic.name);
-    if (ahead.length > 0) {
-      const who = isReleased ? "Nobody takes writes, and the" : "The";
-      throw conflict(`${who} switch waits: ${adviceFor(ahead.map(({ groupId }) => groupId))}`);
-    }
-    if (isReleased) await takeOver(this.#link, topic);
-    else await askRelease(this.#link, topic, topic.owner!.epoch + 1);
+    if (isReleased) {
+      if (ahead.length > 0)
+        link.warn("Groups may skip records after a switch", { groupsAhead: ahead });
+      await takeOver(link, topic);
+    } else if (ahead.length > 0)
+      throw conflict(`The switch waits: ${adviceFor(ahead.map(({ groupId }) => groupId))}`);
+    else await askRelease(link, topic, topic.owner!.epoch + 1);
   }
 
-  #ahead(): GroupOffset[] {
+  #ahead(): Ahead[] {
     return aheadOf(this.#link, this.#link.mirror.name, this.#clients?.ahead);
   }
 
@@ -283,7 +293,7 @@ export class Supervisor {
       warn("A mirror has a problem", { mirror: mirror.name, ...problems[0] });
   }
 
-  #aheadToReport(): GroupOffset[] {
+  #aheadToReport(): Ahead[] {
     if (this.#link.broker.levels.refusal("groups in a mirror's report", 3) !== null) return [];
     const all = this.#ahead();
     let chars = 0;
@@ -302,7 +312,7 @@ export class Supervisor {
 }
 
 /** An offset that is noted too low repeats records, and skips none. */
-function isNoted(ahead: readonly GroupOffset[], noted: readonly GroupOffset[]): boolean {
+function isNoted(ahead: readonly Ahead[], noted: readonly Ahead[]): boolean {
   const offsets = new Map(noted.map((one) => [keyOf(one), one.sourceOffset]));
   return (
     ahead.length === noted.length &&
@@ -310,7 +320,7 @@ function isNoted(ahead: readonly GroupOffset[], noted: readonly GroupOffset[]): 
   );
 }
 
-const keyOf = ({ groupId, topic, partition }: GroupOffset) => `${topic}/${partition}/${groupId}`;
+const keyOf = ({ groupId, topic, partition, leftIn }: Ahead) => `${topic}/${partition}/${leftIn}/${groupId}`;
 
 const isShorter = ({ ends }: SourceTopic, before?: Copy): boolean =>
   ends !== null && before !== undefined && lagOf(ends, before) > 0;

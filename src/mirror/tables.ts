@@ -43,6 +43,11 @@ export interface GroupOffset {
   readonly sourceOffset: number;
 }
 
+export interface Ahead extends GroupOffset {
+  /** The owner epoch of a switch that goes on although members keep the group ahead. It is named until that epoch ends. */
+  readonly leftIn?: number;
+}
+
 /** Why a partition's copy gets nothing. It holds while the copy ends at that offset. */
 export interface Stall {
   readonly topicId: string;
@@ -56,7 +61,7 @@ export interface Report {
   readonly completeAt: number | null;
   readonly problems: readonly Problem[];
   /** Of groups that are further here, or have members and no offset: for a promotion, which cannot ask. Since level 3. */
-  readonly ahead?: readonly GroupOffset[];
+  readonly ahead?: readonly Ahead[];
 }
 
 export const mirrorTable = table<Mirror>("mirrors");

@@ -23,6 +23,15 @@ async function heartbeat({ cluster, broker }: Site, memberEpoch: number): Promis
 const trySwitch = (site: Site) =>
   site.cluster.until(site.mirrors.switchOver("m", site.endpoint).catch(refusalOf));
 const problemOf = (site: Site) => site.mirrors.list()[0].problems.at(0)?.detail;
+const aheadOf = (sourceOffset: number) =>
+  ({ groupId: "g", kind: "consumer", topic: "t", partition: 0, sourceOffset }) as const;
+
+async function restart(site: Site): Promise<void> {
+  const { cluster } = site;
+  site.kill(cluster.node(1));
+  await cluster.world.until(site.start(cluster.node(1)));
+  await cluster.world.run(3_000);
+}
 
 /** The source has given t up, and the target still lacks its last record, until `lostVerb` is cleared. */
 async function released(sourceOffset: number) {
@@ -85,18 +94,35 @@ test("a member that joins behind the release and reads on holds up nothing", asy
   sites.lostVerb = "";
   await world.run(3_000);
   expect([await write(b, "d"), await committed(b)]).toEqual([3, 2]);
+  expect((await world.until(b.mirrors.status("m"))).groupsAhead).toEqual([]);
 });
 
-test("a group that is reset at the source behind the release is waited for", async () => {
+test("a group that is reset at the source behind the release stops no writer, and is named until the next takeover", async () => {
   const { sites, world, a, b } = await released(1);
+  const named = async () => (await world.until(b.mirrors.status("m"))).groupsAhead;
   await heartbeat(b, 0);
   await commit(a, 0);
   sites.lostVerb = "";
-  await world.run(5_000);
-  expect(problemOf(b)).toMatch(/^Nobody takes writes, and the switch waits: .*: g\./);
-  await heartbeat(b, -1);
   await b.cluster.eventually("the takeover", () => b.owner!.other === null);
-  expect(await committed(b)).toBe(0);
+  // The node dies before its round ends.
+  await restart(b);
+  expect(await write(b, "d")).toBe(3);
+  await heartbeat(b, -1);
+  await world.run(7_000);
+  expect([await named(), await committed(b)]).toEqual([[aheadOf(0)], 1]);
+  const { groupsAhead } = await world.until(b.mirrors.promote("m", b.endpoint));
+  expect([groupsAhead, await committed(b)]).toEqual([[], 1]);
+  await switchTo(a);
+  expect(await named()).toEqual([]);
+});
+
+test("a group that reads on behind the release stops no writer when the controller changes", async () => {
+  const { sites, world, b } = await released(1);
+  await commit(b, 2, { memberId: "m", generation: await heartbeat(b, 0) });
+  await restart(b);
+  sites.lostVerb = "";
+  await world.run(5_000);
+  expect([await write(b, "d"), await committed(b)]).toEqual([3, 2]);
 });
 
 test("a switch back is refused for a group that has stayed at the old owner", async () => {
@@ -120,13 +146,9 @@ test.each([
     await commit(a, 1);
     await world.run(7_000);
     a.isCutOff = true;
-    b.kill(b.cluster.node(1));
-    await world.until(b.start(b.cluster.node(1)));
-    await world.run(3_000);
+    await restart(b);
     if (hasMembers) await heartbeat(b, 0);
-    const ahead = [
-      { groupId: "g", kind: "consumer", topic: "t", partition: 0, sourceOffset: 1 } as const,
-    ];
+    const ahead = [aheadOf(1)];
     expect((await world.until(b.mirrors.status("m"))).groupsAhead).toEqual(ahead);
     const { groupsAhead } = await world.until(b.mirrors.promote("m", b.endpoint));
     expect([groupsAhead, await committed(b)]).toEqual(hasMembers ? [ahead, 2] : [[], 1]);
