@@ -1,7 +1,7 @@
 // Why copies stand still, from the partitions' leaders, which know it, to the supervisor, which reports it.
 //
 // Promise: a failure that passes at the next try is not written, and a node writes once in five seconds at most. What a dead node
-// has left behind is not told once the copy has moved. Before level 3 only the log has it.
+// has left behind is not told once the copy has moved, or another node has a newer reason. Before level 3 only the log has it.
 
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
@@ -59,7 +59,7 @@ export class Stalls {
     await changeRows(this.#link, [
       mirrorTable.replace(mirror.name, mirror, mirror),
       stalls.length > 0
-        ? stallTable.put(key, { mirror: mirror.name, stalls })
+        ? stallTable.put(key, { mirror: mirror.name, at: world.now(), stalls })
         : stallTable.remove(key),
     ]).catch(refusalOf);
   }
@@ -70,7 +70,8 @@ export function stallOf(
   { security }: MirrorParts,
   copy: { topic: TopicState; ends: readonly number[]; sourceEnds: readonly number[] | null },
 ): string | null {
-  for (const { stalls } of security.rows(stallTable).values())
+  const newestFirst = [...security.rows(stallTable).values()].sort((a, b) => b.at - a.at);
+  for (const { stalls } of newestFirst)
     for (const { topicId, partition, offset, detail } of stalls)
       if (
         topicId === copy.topic.topicId &&

@@ -66,8 +66,8 @@ export interface Report {
 
 export const mirrorTable = table<Mirror>("mirrors");
 export const reportTable = table<Report>("mirrorReports");
-/** Under "mirror/node": what the partitions' leaders know, for the supervisor's report. */
-export const stallTable = table<{ readonly mirror: string; readonly stalls: readonly Stall[] }>(
+/** Under "mirror/node": what the partitions' leaders know, for the supervisor's report. `at`: ms since the epoch. */
+export const stallTable = table<{ readonly mirror: string; readonly at: number; readonly stalls: readonly Stall[] }>(
   "mirrorStalls",
 );
 /** Under the ACL's own key: those that a mirror added, and may remove. */

@@ -5,7 +5,7 @@ import { limits } from "../../src/limits.ts";
 import { copyAcls } from "../../src/mirror/acls.ts";
 import { follow, type Link } from "../../src/mirror/ownership.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
-import { changeOwner, logOf, setSeals } from "../../src/mirror/site.ts";
+import { changeOwner, changeRows, logOf, setSeals } from "../../src/mirror/site.ts";
 import { mirrorTable, stallTable } from "../../src/mirror/tables.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { encodeCommand } from "../../src/partition/entry-meta.ts";
@@ -281,6 +281,18 @@ test("the status tells why a partition stands still, whichever node leads it, un
   for (const check of checks) check.mockRestore();
   await world.run(8_000);
   expect([b.mirrors.list()[0].problems, b.security.rows(stallTable).size]).toEqual([[], 0]);
+});
+
+test("the reason that a dead node has left behind does not hide its successor's", async () => {
+  const { sites, world, a, b } = await mirrored();
+  const stalls = [{ topicId: stateOf(b).topicId, partition: 0, offset: 2, detail: "Disk full" }];
+  const row = { mirror: "m", at: world.now(), stalls };
+  await world.until(changeRows(partsOf(b), [stallTable.put("m/0", row)]));
+  sites.lostVerb = "fetch";
+  await world.run(2_000);
+  await write(a, "c");
+  await world.run(8_000);
+  expect(b.mirrors.list()[0].problems[0].detail).toMatch(/at offset 2: No answer/);
 });
 
 function isLedByController(site: Site, partition: number): boolean {

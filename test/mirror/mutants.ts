@@ -34,6 +34,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["ACLs late", "mirror/acls", "!parts.broker.controller.leads", "false"],
   ["ACLs late", "mirror/acls", "mirrorTable.replace(mirror, parts.mirror, parts.mirror),", ""],
   ["stands still", "mirror/puller", "void this.#stalls.write();", ""],
+  ["left behind", "mirror/stalls", "b.at - a.at", "0"],
   ["silent store", "mirror/source", "tier.silence = refusal", "void 0"],
   ["holds up no other", "mirror/clients", "!lastingCodes.has(code)", "true"],
   ["just now", "mirror/clients", "!lastingCodes.has(code)", "false"],
