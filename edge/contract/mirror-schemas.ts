@@ -54,7 +54,8 @@ export const mirrorShapes = {
     ),
     groupsAhead: {
       ...groupsAhead,
-      description: "Further here than at the source, or with members here and no offset. In a topic that is owned here: was so at its last switch, and may skip records",
+      description:
+        "Further here than at the source, or with members here and no offset. In a topic that is owned here: was so at its last switch, and may skip records",
     },
   }),
   MirrorSwitch: request({ back: endpoint }, ["back"]),

@@ -125,7 +125,11 @@ export async function switchMirror(call: Invocation): Promise<number> {
 }
 
 /** Exit code 1 if a topic is still read-only here, or a group may skip records. */
-async function tellSwitched(call: Invocation, status: Status, taken: readonly string[]): Promise<number> {
+async function tellSwitched(
+  call: Invocation,
+  status: Status,
+  taken: readonly string[],
+): Promise<number> {
   const count = taken.length;
   const ahead = aheadIn(status, ({ topic }) => taken.includes(topic));
   const left = status.topics.filter(({ state }) => state !== "owned").map(({ topic }) => topic);
@@ -215,12 +219,18 @@ const problemLines = ({ problems }: Mirror): string[] =>
     ({ topic, detail }) => `Problem${topic === null ? "" : ` with ${topic}`}: ${detail}`,
   );
 
-function aheadIn({ topics, groupsAhead = [] }: Status, isMeant: (topic: Status["topics"][number]) => boolean) {
+function aheadIn(
+  { topics, groupsAhead = [] }: Status,
+  isMeant: (topic: Status["topics"][number]) => boolean,
+) {
   const names = new Set(topics.filter(isMeant).map(({ topic }) => topic));
   return groupsAhead.filter(({ topic }) => names.has(topic));
 }
 
-function aheadLines(groupsAhead: NonNullable<WithGroups["groupsAhead"]>, heading: string): readonly string[] {
+function aheadLines(
+  groupsAhead: NonNullable<WithGroups["groupsAhead"]>,
+  heading: string,
+): readonly string[] {
   const rows = groupsAhead.map(({ groupId, topic, partition, sourceOffset }) => [
     groupId,
     topic,

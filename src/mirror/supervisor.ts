@@ -320,7 +320,8 @@ function isNoted(ahead: readonly Ahead[], noted: readonly Ahead[]): boolean {
   );
 }
 
-const keyOf = ({ groupId, topic, partition, leftIn }: Ahead) => `${topic}/${partition}/${leftIn}/${groupId}`;
+const keyOf = ({ groupId, topic, partition, leftIn }: Ahead) =>
+  `${topic}/${partition}/${leftIn}/${groupId}`;
 
 const isShorter = ({ ends }: SourceTopic, before?: Copy): boolean =>
   ends !== null && before !== undefined && lagOf(ends, before) > 0;

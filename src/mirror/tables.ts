@@ -67,9 +67,11 @@ export interface Report {
 export const mirrorTable = table<Mirror>("mirrors");
 export const reportTable = table<Report>("mirrorReports");
 /** Under "mirror/node": what the partitions' leaders know, for the supervisor's report. `at`: ms since the epoch. */
-export const stallTable = table<{ readonly mirror: string; readonly at: number; readonly stalls: readonly Stall[] }>(
-  "mirrorStalls",
-);
+export const stallTable = table<{
+  readonly mirror: string;
+  readonly at: number;
+  readonly stalls: readonly Stall[];
+}>("mirrorStalls");
 /** Under the ACL's own key: those that a mirror added, and may remove. */
 export const mirroredAclTable = table<{ readonly mirror: string; readonly acl: Acl }>(
   "mirroredAcls",

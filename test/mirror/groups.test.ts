@@ -2,6 +2,7 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { granted, refusalOf } from "../../src/errors.ts";
+import { reportTable } from "../../src/mirror/tables.ts";
 import type { Site } from "./sites.ts";
 import { commit, committed, mirrored, stateOf, switchTo, write } from "./two-sites.ts";
 
@@ -102,9 +103,14 @@ test("a group that is reset at the source behind the release stops no writer, an
   const named = async () => (await world.until(b.mirrors.status("m"))).groupsAhead;
   await heartbeat(b, 0);
   await commit(a, 0);
+  let isNotedFirst = false;
+  b.security.onChange(() => {
+    const [noted] = b.security.rows(reportTable).get("m")?.ahead ?? [];
+    isNotedFirst ||= noted?.leftIn === 1 && b.owner!.other !== null;
+  });
   sites.lostVerb = "";
   await b.cluster.eventually("the takeover", () => b.owner!.other === null);
-  // The node dies before its round ends.
+  expect(isNotedFirst).toBe(true);
   await restart(b);
   expect(await write(b, "d")).toBe(3);
   await heartbeat(b, -1);
