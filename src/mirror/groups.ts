@@ -11,7 +11,7 @@ import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import type { Answer } from "./protocol.ts";
 import { checkSameOwners, endsOf, mapBounded, type MirrorParts } from "./site.ts";
-import type { Ahead, GroupOffset } from "./tables.ts";
+import type { GroupOffset } from "./tables.ts";
 
 type Offsets = Answer<"clients">["groups"][number]["offsets"];
 type Place = Pick<GroupOffset, "topic" | "partition">;
@@ -148,13 +148,11 @@ export function adviceFor(groupIds: readonly string[]): string {
  *  nothing may hold up a promotion. */
 export async function moveBack(
   parts: MirrorParts,
-  noted: readonly Ahead[],
+  noted: readonly GroupOffset[],
 ): Promise<GroupOffset[]> {
   const { state } = parts.broker.controller;
   // In a topic that is owned here already, the group has gone on since.
-  const ahead = noted.flatMap(({ leftIn: _, ...one }) =>
-    isMirrored(state.topic(one.topic)!) ? one : [],
-  );
+  const ahead = noted.filter((one) => isMirrored(state.topic(one.topic)!));
   const copies = new Map<string, NonNullable<ReturnType<Copies["get"]>>>();
   await mapBounded([...new Set(ahead.map(({ topic }) => topic))], async (name) => {
     const topic = state.topic(name);

@@ -40,7 +40,7 @@ import {
   type Asked,
 } from "./source.ts";
 import { stallRemovals } from "./stalls.ts";
-import { aheadOf, summaryOf, topicStatuses } from "./status.ts";
+import { groupsAheadOf, summaryOf, topicStatuses } from "./status.ts";
 import { Supervisor } from "./supervisor.ts";
 import { mirrorTable, reportTable, type Endpoint, type Mirror, type NewMirror } from "./tables.ts";
 
@@ -86,7 +86,7 @@ export class Mirrors {
       ...summary,
       ...("ok" in told && { problems: [{ topic: null, detail: told.detail }] }),
       topics,
-      groupsAhead: aheadOf(this.#parts, name).map(({ leftIn: _, ...group }) => group),
+      groupsAhead: groupsAheadOf(this.#parts, name),
     };
   }
 
@@ -146,7 +146,7 @@ export class Mirrors {
     granted(await parts.broker.cluster.catchUp());
     const mirror = parts.security.rows(mirrorTable).get(name);
     if (mirror === undefined && topicsOf(parts, name).length === 0) throw unknownMirror(name);
-    const groupsAhead = await moveBack(parts, aheadOf(parts, name));
+    const groupsAhead = await moveBack(parts, groupsAheadOf(parts, name));
     if (groupsAhead.length > 0)
       parts.warn("Groups may skip records after a promotion", { mirror: name, groupsAhead });
     const begun = await this.#want(name, "promote");

@@ -5,7 +5,7 @@ import type { TopicState } from "../cluster/topic-state.ts";
 import { isCompared, lagOf } from "./history.ts";
 import type { SourceTopic } from "./protocol.ts";
 import { endsOf, mapBounded, topicsOf, type MirrorParts } from "./site.ts";
-import { reportTable, type Ahead, type Mirror } from "./tables.ts";
+import { reportTable, type Ahead, type GroupOffset, type Mirror } from "./tables.ts";
 
 export function summaryOf(
   { security }: MirrorParts,
@@ -27,6 +27,12 @@ export function aheadOf(
     return leftIn === undefined ? owner?.other : owner !== undefined && owner.epoch <= leftIn;
   });
 }
+
+/** Those of the last report, as callers are told of them. */
+export const groupsAheadOf = (parts: MirrorParts, mirror: string): GroupOffset[] =>
+  aheadOf(parts, mirror).map(({ groupId, kind, topic, partition, sourceOffset }) => {
+    return { groupId, kind, topic, partition, sourceOffset };
+  });
 
 /** `told`: by the source just now. A lag is null where a side does not tell, or the topic is owned here. */
 export function topicStatuses(parts: MirrorParts, mirror: string, told: readonly SourceTopic[]) {

@@ -24,7 +24,9 @@ async function readAll(node: SecureNode) {
   const values: string[] = [];
   const committed = new Promise((done) => consumer.on(consumer.events.END_BATCH_PROCESS, done));
   await consumer.subscribe({ topic: "t", fromBeginning: true });
-  await consumer.run({ eachMessage: async ({ message }) => void values.push(`${message.value}`) });
+  await consumer.run({
+    eachMessage: async ({ message }) => void values.push(String(message.value)),
+  });
   await committed;
   await consumer.commitOffsets([{ topic: "t", partition: 0, offset: "3" }]);
   return { values, [Symbol.asyncDispose]: () => consumer.disconnect() };

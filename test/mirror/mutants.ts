@@ -28,7 +28,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["is named until", "mirror/groups", "?? Infinity) <= one.offset", "?? Infinity) < Infinity"],
   ["reads on", "mirror/groups", "?? Infinity) <= one.offset", "?? Infinity) < 0"],
   ["copy's log start", "mirror/groups", "floor: one.logStartOffset", "floor: 0"],
-  ["a promotion moves", "mirror/mirrors", "moveBack(parts, aheadOf(parts, name))", "[]"],
+  ["a promotion moves", "mirror/mirrors", "moveBack(parts, groupsAheadOf(parts, name))", "[]"],
   ["is a queue's", "mirror/clients", '"group_id_not_found",', ""],
   ["ACLs late", "mirror/acls", "await checkSameOwners(parts, topics);", ""],
   ["ACLs late", "mirror/acls", "!parts.broker.controller.leads", "false"],
