@@ -56,7 +56,7 @@ export const limits = {
   /** Large bodies that are read, checked and written at once: each takes about five times its size. */
   workedBytesMax: 32 * MiB,
   /** While memory is very short: what waits for HTTP's callers, and as much of bodies that wait to be read. */
-  shortBytesMax: 24 * MiB,
+  shortBytesMax: 18 * MiB,
   /** Records that are made into pages at once, as they are stored: each takes about as much. */
   pagedBytesMax: 8 * MiB,
   /** Stored bytes that one filtered read looks through before it answers with a cursor. */

@@ -1,5 +1,8 @@
 // A bound on how many tasks are under way at once. The others begin in the order in which they came.
 
+/** Not a closure: that would keep a task's outcome for as long as the task keeps its place. */
+const ignore = (): void => undefined;
+
 export class Semaphore {
   readonly #waiting: (() => void)[] = [];
   #free: number;
@@ -28,7 +31,7 @@ export class Semaphore {
         const outcome = task();
         resolve(outcome);
         return leave(outcome);
-      }).catch(() => undefined);
+      }).catch(ignore);
     });
   }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { Semaphore } from "../src/semaphore.ts";
+import { nextTurn, systemWorld } from "../src/world.ts";
 
 test("tasks beyond the bound begin in order, when others have ended or failed", async () => {
   const semaphore = new Semaphore(2);
@@ -13,4 +14,22 @@ test("tasks beyond the bound begin in order, when others have ended or failed", 
   tasks[2].resolve("third");
   expect(await outcomes[2]).toBe("third");
   expect(begun).toEqual([0, 1, 2, 3]);
+});
+
+test("a task that keeps its place after its end does not keep its outcome", async () => {
+  const semaphore = new Semaphore(50);
+  const rest = Promise.withResolvers<void>();
+  const outcomes: WeakRef<object>[] = [];
+  for (let i = 0; i < 50; i += 1) {
+    const ended = semaphore.runUntil(
+      async () => ({}),
+      () => rest.promise,
+    );
+    outcomes.push(new WeakRef(await ended));
+  }
+  await nextTurn(systemWorld);
+  Bun.gc(true);
+  // The collector takes what is left on the stack for references.
+  expect(outcomes.filter((outcome) => outcome.deref() !== undefined).length).toBeLessThan(10);
+  rest.resolve();
 });

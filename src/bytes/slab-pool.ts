@@ -15,12 +15,12 @@ import type { Slice, SlabPool, SliceUse } from "./slab.ts";
 export interface SlabPoolOptions {
   /** Bytes of a slab; a larger request gets a slab of its own. */
   readonly slabBytes?: number;
-  /** Bytes of free slabs kept for the next load. */
-  readonly freeBytesMax?: number;
+  /** Bytes of free slabs kept for the next load. Asked whenever a slab becomes free. */
+  readonly freeBytesMax?: () => number;
 }
 
 const defaultSlabBytes = 1024 * 1024;
-const defaultFreeBytesMax = 16 * 1024 * 1024;
+export const usualFreeBytesMax = 16 * 1024 * 1024;
 /** Slices begin at multiples of 8, so that a Worker may lay any typed array over one. */
 const alignment = 8;
 
@@ -28,7 +28,7 @@ const alignment = 8;
 export function createSlabPool(options: SlabPoolOptions = {}): SlabPool {
   return new Pool(
     options.slabBytes ?? defaultSlabBytes,
-    options.freeBytesMax ?? defaultFreeBytesMax,
+    options.freeBytesMax ?? (() => usualFreeBytesMax),
   );
 }
 
@@ -85,7 +85,7 @@ class CountedSlice implements Slice {
 
 class Pool implements SlabPool {
   readonly #slabBytes: number;
-  readonly #freeBytesMax: number;
+  readonly #freeBytesMax: () => number;
   readonly #slabs = new Map<number, Slab>();
   readonly #free: Slab[] = [];
   readonly #current: Record<SliceUse, Slab | null> = { request: null, cache: null };
@@ -93,7 +93,7 @@ class Pool implements SlabPool {
   #bytesInUse = 0;
   #bytesAllocated = 0;
 
-  constructor(slabBytes: number, freeBytesMax: number) {
+  constructor(slabBytes: number, freeBytesMax: () => number) {
     assert(
       slabBytes > 0 && slabBytes % alignment === 0,
       `Slab must be a multiple of 8, got ${slabBytes}`,
@@ -157,13 +157,13 @@ class Pool implements SlabPool {
   }
 
   #retire(slab: Slab): void {
-    const keep =
-      slab.buffer.byteLength === this.#slabBytes &&
-      (this.#free.length + 1) * this.#slabBytes <= this.#freeBytesMax;
-    if (keep) {
-      this.#free.push(slab);
-      return;
-    }
+    if (slab.buffer.byteLength === this.#slabBytes) this.#free.push(slab);
+    else this.#letGo(slab);
+    while (this.#free.length * this.#slabBytes > this.#freeBytesMax())
+      this.#letGo(this.#free.pop()!);
+  }
+
+  #letGo(slab: Slab): void {
     this.#slabs.delete(slab.number);
     this.#bytesAllocated -= slab.buffer.byteLength;
   }

@@ -29,7 +29,7 @@ import {
   type Offset,
   type Term,
 } from "../quantities.ts";
-import { shortageOf, sleep, type World } from "../world.ts";
+import { cacheLimit, sleep, type World } from "../world.ts";
 import { checkpointRows } from "./checkpoint.ts";
 import { Compactor } from "./compactor.ts";
 import type { Disk } from "./disk.ts";
@@ -101,8 +101,7 @@ class OpenJournal implements Journal {
     const { disk, segments } = store;
     const settings = journalSettings(options);
     const { table } = recovered;
-    const cacheBytesMax = () => settings.cacheBytesMax / (shortageOf(world) > 0 ? 4 : 1);
-    const cache = new TailCache(slabs, cacheBytesMax);
+    const cache = new TailCache(slabs, cacheLimit(world, settings.cacheBytesMax));
     const wal = new Wal({ world, disk, durability: settings.durability }, recovered);
     const onDamage = (log: ReplicaLog, range: DamagedRange) => this.#onDamage(log, range);
     this.#world = world;

@@ -4,7 +4,7 @@
 // collector's own (../launcher/collector.ts).
 //
 // Why stages: collections that this thread waits for were the p99 of every other caller, so they are the last resort.
-// Before it comes a shortage: the journal's cache shrinks and long work rests, so that the collector keeps up by itself.
+// Before it comes a shortage: caches shrink and long work rests, so that the collector keeps up by itself.
 // Promise: a process that is large by its own needs, and cuts nobody off, is never short. Nothing runs unless the process has grown by
 // a stage's `growthBytes` since that last ran, and at most one stage in a turn of the event loop. Elsewhere than on Bun nothing is done.
 
@@ -41,10 +41,10 @@ const stages: readonly Stage[] = [
  *  At 3 less is held for callers, and whoever is cut off by that does not count (../sockets/crowd.ts). So after half a minute it
  *  falls to 2, which shows whether the crowd is still there; long work rests meanwhile. */
 const shortages = [
-  { shortage: 1, aboveBytes: 345e6, sinceMs: 30_000, forMs: 30_000 },
-  { shortage: 2, aboveBytes: 390e6, sinceMs: 60_000, forMs: 3_000 },
-  { shortage: 3, aboveBytes: 390e6, sinceMs: 30_000, forMs: 3_000 },
-  { shortage: 3, aboveBytes: 440e6, sinceMs: 60_000, forMs: 3_000 },
+  { shortage: 1, aboveBytes: 300e6, sinceMs: 30_000, forMs: 30_000 },
+  { shortage: 2, aboveBytes: 345e6, sinceMs: 60_000, forMs: 3_000 },
+  { shortage: 3, aboveBytes: 345e6, sinceMs: 30_000, forMs: 3_000 },
+  { shortage: 3, aboveBytes: 400e6, sinceMs: 60_000, forMs: 3_000 },
 ] as const;
 
 /** How often it is looked, from how many bytes on: a crowd of callers brings a gigabyte a second. */

@@ -2,7 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { createSlabPool, privateSlice } from "../../src/bytes/slab-pool.ts";
 import type { Slice } from "../../src/bytes/slab.ts";
 
-const pool = (slabBytes = 64, freeBytesMax = 128) => createSlabPool({ slabBytes, freeBytesMax });
+const pool = (slabBytes = 64, freeBytesMax = 128) =>
+  createSlabPool({ slabBytes, freeBytesMax: () => freeBytesMax });
 
 describe("createSlabPool()", () => {
   test("an unused pool holds nothing", () => {
@@ -63,6 +64,17 @@ describe("createSlabPool()", () => {
     for (const slice of held) slice.release();
     expect(slabs.bytesAllocated).toBeLessThanOrEqual(192);
     expect(slabs.bytesInUse).toBe(0);
+  });
+
+  test("a bound that sinks takes the free slabs with it, when the next one becomes free", () => {
+    let bound = 640;
+    const slabs = createSlabPool({ slabBytes: 64, freeBytesMax: () => bound });
+    const [first, ...others] = Array.from({ length: 10 }, () => slabs.allocate(64));
+    for (const slice of others) slice.release();
+    expect(slabs.bytesAllocated).toBe(640);
+    bound = 64;
+    first.release();
+    expect(slabs.bytesAllocated).toBe(128);
   });
 
   test("an empty slice is a slice", () => {

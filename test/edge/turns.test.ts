@@ -83,7 +83,7 @@ test("while memory is very short fewer have a turn at once, and less may wait", 
   let shortage = 3;
   const world = { ...systemWorld, memoryShortage: () => shortage };
   const turns = new Turns(limits.workedBytesMax, { world });
-  const size = { bytes: 5e6, heldBytes: 10e6 };
+  const size = { bytes: 5e6, heldBytes: 0.4 * limits.shortBytesMax };
   expect(turns.now("a", size.bytes)).not.toBeNull();
   expect(turns.now("a", size.bytes)).toBeNull();
   const [first, second] = [1, 2, 3].map(() => turns.take("a", size));

@@ -70,7 +70,7 @@ test("memory is short only while callers are cut off, and stays so for a while",
 
 test("half a minute after the last caller was cut off, they get their room back, and long work still rests", () => {
   const world = new StillWorld();
-  let bytes = 420e6;
+  let bytes = 380e6;
   using watch = watchMemory(world, { bytes: () => bytes, dropped: () => 1, collect() {} });
   const after = (ms: number): number => (world.advance(ms), watch.shortage());
   expect([after(29_000), after(5_000)]).toEqual([3, 2]);
