@@ -217,10 +217,48 @@ function rank({ name, leader, lostAt, members, gap }: WatchedLog): number {
   return gap === null ? 4 : 3;
 }
 
-/** One event as a line of words. */
-export function eventLine(event: WatchEvent, clocks: Clocks): string {
-  return `${clockText(clocks, event.at)}  ${wordsOf(event)}`;
+/** Partitions of one topic that get a line each when the same befalls them. */
+const namedMax = 3;
+
+/** The events of one look in words: a line each, or one for many partitions of a topic. */
+export function eventLines(events: readonly WatchEvent[], clocks: Clocks): readonly string[] {
+  const alike = Map.groupBy(events, (event) =>
+    "group" in event ? `${event.kind} ${isSameLeader(event)} ${topicOf(event)}` : event,
+  );
+  return [...alike.values()]
+    .flatMap((some) =>
+      some.length > namedMax
+        ? { last: some.at(-1)!, words: summaryOf(some) }
+        : some.map((last) => ({ last, words: wordsOf(last) })),
+    )
+    .sort((a, b) => events.indexOf(a.last) - events.indexOf(b.last))
+    .map(({ last, words }) => `${clockText(clocks, last.at)}  ${words}`);
 }
+
+const topicOf = ({ group }: { readonly group: string }): string => group.replace(/-\d+$/, "");
+
+/** Then it may have led all the time, and only have been slow to answer. */
+const isSameLeader = (event: WatchEvent): boolean =>
+  event.kind === "leader" && event.from === event.to;
+
+/** `events`: of one kind and topic. */
+function summaryOf(events: readonly WatchEvent[]): string {
+  const lost = events.filter((event) => event.kind === "leaderLost");
+  const led = events.filter((event) => event.kind === "leader");
+  const [first] = events.filter((event) => "group" in event);
+  const what = `${events.length} partitions of ${topicOf(first)}`;
+  if (lost.length > 0)
+    return `${what} have no leader that answers (${nodesText(lost.map(({ from }) => from))} led them)`;
+  if (led.length === 0) return `${what} have moved`;
+  const longest = gapText(led.reduce((a, b) => (b.ms > a.ms ? b : a)));
+  const leaders = nodesText(led.map(({ to }) => to));
+  return isSameLeader(first)
+    ? `${what} are led by ${leaders} as before; no answer for ${longest} at most`
+    : `${what} are led by ${leaders}; nobody led them for ${longest} at most`;
+}
+
+const nodesText = (nodeIds: readonly number[]): string =>
+  replicasText({ voters: [...new Set(nodeIds)].sort((a, b) => a - b), learners: [] });
 
 function wordsOf(event: WatchEvent): string {
   switch (event.kind) {
@@ -235,11 +273,13 @@ function wordsOf(event: WatchEvent): string {
     case "nodeGone":
       return `node ${event.nodeId} was removed`;
     case "leaderLost":
-      return `${event.group} has no leader (node ${event.from} led it)`;
+      return `${event.group} has no leader that answers (node ${event.from} led it)`;
     case "moved":
       return `${event.group} is on ${replicasText(event.to)}; it was on ${replicasText(event.from)}`;
     case "leader":
-      return `${event.group} is led by node ${event.to} in term ${event.term}; nobody led it for ${gapText(event)}`;
+      return isSameLeader(event)
+        ? `${event.group} is led by node ${event.to} as before, in term ${event.term}; no answer for ${gapText(event)}`
+        : `${event.group} is led by node ${event.to} in term ${event.term}; nobody led it for ${gapText(event)}`;
     default:
       return unreachable(event);
   }

@@ -16,7 +16,7 @@ import type { Invocation } from "./commands.ts";
 import { isLocalKey } from "./credential.ts";
 import type { Terminal } from "./terminal.ts";
 import { lookMs, WatchModel, type WatchEvent } from "./watch-model.ts";
-import { eventLine, tableOf, type Clocks } from "./watch-view.ts";
+import { eventLines, tableOf, type Clocks } from "./watch-view.ts";
 
 /** How long one node may take to answer for itself, and what the leaders know. */
 const patience = { own: 1_000, leaders: 3_000 } as const;
@@ -186,13 +186,15 @@ class Lines {
           `${tableOf(model, clocks, { columns: 1_000, rows: 100 }).join("\n")}\n`,
         );
     }
-    for (const event of model.takeEvents())
-      await this.#terminal.out(`${this.#text(event, clocks)}\n`);
+    const events = model.takeEvents();
+    const lines = this.#json
+      ? events.map((event) => jsonLine(event, clocks))
+      : eventLines(events, clocks);
+    for (const line of lines) await this.#terminal.out(`${line}\n`);
   }
+}
 
-  #text(event: WatchEvent, clocks: Clocks): string {
-    if (!this.#json) return eventLine(event, clocks);
-    const time = new Date(clocks.wallMs - (clocks.at - event.at)).toISOString();
-    return JSON.stringify({ time, ...event, at: undefined });
-  }
+function jsonLine(event: WatchEvent, clocks: Clocks): string {
+  const time = new Date(clocks.wallMs - (clocks.at - event.at)).toISOString();
+  return JSON.stringify({ time, ...event, at: undefined });
 }

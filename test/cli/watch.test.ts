@@ -8,7 +8,7 @@ import type {
   PartitionsAnswer,
 } from "../../src/cli/cluster-answers.ts";
 import { WatchModel, type WatchEvent } from "../../src/cli/watch-model.ts";
-import { eventLine, tableOf } from "../../src/cli/watch-view.ts";
+import { eventLines, tableOf } from "../../src/cli/watch-view.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { runLine } from "./memory-terminal.ts";
 
@@ -106,7 +106,7 @@ describe("a watcher", () => {
       [member(1), member(3)],
     ])
       for (const nodeId of [1, 2, 1]) say(nodeId, nodeId === 1 ? members : before);
-    const lines = cluster.model.takeEvents().map((one) => eventLine(one, { at: 0, wallMs: 0 }));
+    const lines = eventLines(cluster.model.takeEvents(), { at: 0, wallMs: 0 });
     expect(lines.map((line) => line.split("  ")[1])).toEqual([
       "orders-0 is on nodes 1, 2, 3 (learner); it was on nodes 1, 2",
       "orders-0 is on nodes 1, 3; it was on nodes 1, 2, 3 (learner)",
@@ -327,11 +327,33 @@ describe("a watcher", () => {
     }
     cluster.look();
     const clocks = { at: cluster.at, wallMs: 0 };
-    expect(cluster.events.map((event) => eventLine(event, clocks).slice(14))).toEqual([
+    expect(eventLines(cluster.events, clocks).map((line) => line.slice(14))).toEqual([
       "node 4 has joined",
       "node 3 was removed",
     ]);
   });
+});
+
+test("many partitions of a topic get one line, and a slow leader is not called missing", () => {
+  const many = [0, 1, 2, 3].map((partition) => ({ group: `a-1-${partition}`, from: 1, at: 0 }));
+  const led = { kind: "leader", term: 4, ms: 600, ownMs: 0 } as const;
+  const lines = eventLines(
+    [
+      ...many.map((one, i) => ({ ...one, kind: "leaderLost" as const, from: 1 + (i % 2) })),
+      { kind: "leaderLost", at: 0, group: "b-0", from: 1 },
+      ...many.map((one, i) => ({ ...one, ...led, to: 3, ms: 600 + 100 * i })),
+      { ...led, at: 0, group: "b-0", from: 1, to: 1 },
+      ...many.map((one) => ({ ...one, ...led, to: 1 })),
+    ],
+    { at: 0, wallMs: 0 },
+  );
+  expect(lines.map((line) => line.slice(14))).toEqual([
+    "4 partitions of a-1 have no leader that answers (nodes 1, 2 led them)",
+    "b-0 has no leader that answers (node 1 led it)",
+    "4 partitions of a-1 are led by node 3; nobody led them for 0.90 s at most",
+    "b-0 is led by node 1 as before, in term 4; no answer for 0.60 s",
+    "4 partitions of a-1 are led by node 1 as before; no answer for 0.60 s at most",
+  ]);
 });
 
 const pause = () => new Promise<void>((resolve) => setTimeout(resolve, 5));
