@@ -119,10 +119,11 @@ export class PartitionLog {
     const { regions, assignments } = this.#parts;
     if (regions?.cutOff.isAnyLost !== true) return null;
     const voters = this.here?.replica.members.voters ?? [];
-    return regions.cutOff.refusal(
-      voters.length > 0 ? voters : assignments.settled(this.logId),
-      this.finder.known() ?? 0,
-    );
+    return regions.cutOff.refusal({
+      voters: voters.length > 0 ? voters : assignments.settled(this.logId),
+      leaderId: this.finder.known() ?? 0,
+      isAtHome: this.isAtHome,
+    });
   }
 
   /** The topic was deleted. */

@@ -166,6 +166,17 @@ test.each([
   },
 );
 
+test("a topic that lies only in a lost region says so, and no local read is advised", async () => {
+  const { ask, world, cluster } = await openDoors();
+  await ask(1, "POST /v1/topics", {}, { name: "far", configs: { "placement.only": "ap" } });
+  await world.run(1_000);
+  cluster.network.cutOff("ap");
+  await world.run(3_000);
+  const { json } = await ask(2, "GET /v1/topics/far/records", at("local"));
+  expect(json["detail"]).toContain("all voters of this log are there");
+  expect(json["detail"]).not.toContain("local");
+});
+
 test("a region that has recovered is not cut off, also at a node without a replica", async () => {
   const cluster = await BrokerCluster.of(4, { regions: ["eu", "us", "ap", "us"] });
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));

@@ -18,6 +18,14 @@ interface CutOffParts {
   readonly map: RegionMap;
 }
 
+interface Log {
+  readonly voters: readonly { readonly nodeId: number }[];
+  /** 0: none is known. */
+  readonly leaderId: number;
+  /** This region has a replica. */
+  readonly isAtHome: boolean;
+}
+
 /** One wait for a majority. */
 interface Wait {
   readonly check: () => Refusal | null;
@@ -61,7 +69,7 @@ export class CutOff {
   }
 
   /** null: a majority of the voters may be reached, or a leader in another region, which may reach more than this node. */
-  refusal(voters: readonly { readonly nodeId: number }[], leaderId: number): Refusal | null {
+  refusal({ voters, leaderId, isAtHome }: Log): Refusal | null {
     if (!this.isAnyLost) return null;
     const { map } = this.#parts;
     const leading = map.of(leaderId) ?? map.own;
@@ -72,17 +80,20 @@ export class CutOff {
     const names = [...new Set(lost.map(String))].sort().join(" and ");
     // Silence does not tell a cut from a death, nor whether the other side goes on.
     const detail =
-      `Region ${map.own} has not reached ${names} for ${Math.round(sinceMs / 1_000)} s, and too few replicas are left for a majority. ` +
-      "If the line is cut, ask in another region; if nodes are down (rivulet cluster status), start them. " +
-      "Rivulet-Consistency: local reads what is here";
+      `Region ${map.own} has not reached ${names} for ${Math.round(sinceMs / 1_000)} s, and ` +
+      (lost.length === voters.length
+        ? "all voters of this log are there. "
+        : "too few replicas are left for a majority. ") +
+      "If the line is cut, ask in another region; if nodes are down (rivulet cluster status), start them" +
+      (isAtHome ? ". Rivulet-Consistency: local, without a session, reads what is here" : "");
     return refuse("region_cut_off", detail, {
       retryAfterMs: 1_000,
       members: { region: map.own, sinceMs },
     });
   }
 
-  of(replica: Replica): Refusal | null {
-    return this.refusal(replica.members.voters, replica.role.leaderId);
+  of({ members, role }: Replica): Refusal | null {
+    return this.refusal({ voters: members.voters, leaderId: role.leaderId, isAtHome: true });
   }
 
   /** The work's result, or the refusal of `check` before or during it. Work that has begun goes on, so its `sideEffects`
