@@ -10,6 +10,7 @@ import {
   topicFault,
   type ClusterPlacement,
 } from "../cluster/placement-faults.ts";
+import { votersWarnings } from "../cluster/voters.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { machineOf } from "../cluster/regions.ts";
 import { changeConfigs, describeConfigs } from "../cluster/topic-settings.ts";
@@ -71,6 +72,6 @@ function describe(state: ClusterState, shows: (topic: string) => boolean): Clust
       nodes: idsOf(nodes),
     })),
     faults: faults.slice(0, faultsMax),
-    warnings: labelWarnings(state),
+    warnings: [...labelWarnings(state), ...votersWarnings(state)],
   };
 }

@@ -13,6 +13,7 @@ import type { Rebalancer } from "../cluster/rebalancer.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import type { Recovery } from "../cluster/recovery.ts";
 import type { ReadModel } from "../cluster/read-model.ts";
+import { votersWarnings } from "../cluster/voters.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
@@ -257,13 +258,14 @@ export class LocalBroker implements Broker {
   }
 
   #warnings(): readonly string[] {
-    const { host, journal, logs } = this.#parts;
+    const { host, journal, logs, controller } = this.#parts;
     const { fault } = host.clock;
     const clock = fault === null ? [] : [`${fault}: nothing expires by it`];
     return [
       ...clock,
       ...damageWarning(journal),
       ...leaderlessWarning(logs.leaderless()),
+      ...votersWarnings(controller.state),
       ...this.#shares.warnings(),
     ];
   }

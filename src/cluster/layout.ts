@@ -149,6 +149,15 @@ export class Layout {
     );
   }
 
+  /** The region whose loss would leave these voters without a majority, though the rules want it survived: any where they
+   *  spread, any but the home region where there is one. null: there is none. */
+  fatalRegion(voters: readonly NodeState[]): string | null {
+    if (!this.spreads && this.home === null) return null;
+    const isFatal = (region: string | null): boolean =>
+      region !== this.home && countIn(voters, region) * 2 >= voters.length;
+    return voters.map(({ region }) => regionOf(region)).find(isFatal) ?? null;
+  }
+
   /** 0: one more voter in the node's region is right. */
   #misfit({ region }: NodeState, chosen: readonly NodeState[], minority: number): number {
     if (this.spreads) return Math.max(0, countIn(chosen, region) + 1 - Math.max(1, minority));

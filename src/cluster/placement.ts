@@ -51,7 +51,7 @@ export interface PlacementWish extends Pick<PlacementView, "tripMs"> {
   readonly factor: number;
   /** The topic's overrides. At least one node must be within its placement.only. */
   readonly configs?: ConfigValues;
-  /** Nodes that are down as far as the proposer knows: chosen only when the others do not suffice. */
+  /** Nodes that are down as far as the proposer knows: chosen only when the others do not suffice, also to survive a region. */
   readonly avoid?: ReadonlySet<number>;
 }
 
@@ -158,13 +158,22 @@ class Plan {
 
   /** Node ids of a new partition's voters. */
   add(layout: Layout, size: number): readonly number[] {
-    const chosen = layout.choose({
-      size,
-      current: [],
-      among: layout.nodes,
-      avoid: this.#silent,
-      weight: (node, others) => this.#weight(layout, node, others),
-    });
+    const choose = (avoid: ReadonlySet<number>) =>
+      layout.choose({
+        size,
+        current: [],
+        among: layout.nodes,
+        avoid,
+        weight: (node, others) => [
+          Number(this.#silent.has(node.nodeId)),
+          ...this.#weight(layout, node, others),
+        ],
+      });
+    const isSafe = (nodes: readonly NodeState[]): boolean =>
+      layout.fatalRegion(nodes) === null && hasMajority(idsOf(nodes), this.#silent);
+    const heard = choose(this.#silent);
+    // A silent region gets its voter all the same: with two in another one, that one alone would acknowledge writes.
+    const chosen = isSafe(heard) ? heard : ([choose(nobody)].find(isSafe) ?? heard);
     const voters = this.#leaderFirst(layout, chosen);
     this.#count(voters, 1);
     return voters;

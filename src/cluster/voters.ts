@@ -6,6 +6,9 @@
 // They lie like the voters of a topic under the cluster's defaults (layout.ts), but placement.only does not bind them: every
 // node has the metadata. There are five only where the home region has five machines, or five survive any region.
 //
+// Silence never costs the survival of a region: a line heals, and another region may burn before it does. With eu cut off,
+// 2 + 2 + 1 keeps one silent voter there rather than become 3 + 2, until eu is drained, removed or absent (absences.ts).
+//
 // Promise: pure; 1, 3 or 5, never 2 or 4 (an even number waits for more nodes and survives no more of them); a voter
 // stays one unless it leaves, is down for long while another could take its place, stands in the wrong region, or fewer are wanted; only nodes that
 // are up become voters, so that one that never came keeps nobody waiting. Left to others: getting there by one joint
@@ -14,7 +17,7 @@
 import type { Members } from "../consensus/replica.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import { sameNumbers } from "./node-registry.ts";
-import { hasMajority, idsOf, Layout, machinesIn } from "./layout.ts";
+import { countIn, hasMajority, idsOf, Layout, machinesIn, type Choice } from "./layout.ts";
 
 export interface VotersView {
   /** Nodes that have been silent for long. */
@@ -38,26 +41,33 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
   const among = layout.nodes.filter(
     ({ nodeId }) => current.includes(nodeId) || !view.silent.has(nodeId),
   );
-  const choose = (avoid: ReadonlySet<number>) =>
+  const size = Math.min(controllerSize(state), votersWanted(machinesIn(among)));
+  const choose = (how: Partial<Choice>) =>
     layout.choose({
-      size: Math.min(controllerSize(state), votersWanted(machinesIn(among))),
+      size,
       current,
       among,
-      avoid,
       weight: ({ nodeId, region }, others) => [
         Number(nodeId !== view.leader),
         Number(view.silent.has(nodeId)),
         others.filter((other) => other.region === region).length,
       ],
+      ...how,
     });
-  const best = idsOf(choose(view.down));
+  const withoutDown = { avoid: view.down };
+  const downWhereNeeded = { current: current.filter((nodeId) => !view.down.has(nodeId)) };
+  // The best first. Three that run survive as many further deaths as five of which one is down.
+  const choices = [withoutDown, downWhereNeeded].flatMap((how) =>
+    [size, Math.min(size, 3)].map((size) => choose({ ...how, size })),
+  );
+  const best = idsOf(choices.find((voters) => layout.fatalRegion(voters) === null) ?? choices[0]);
   const allStay = layout.among(current).length === current.length;
   // Voters that turn out to share a machine are still better than a single one.
   if (allStay && best.length === 1 && current.length > 1) return null;
   const isAble = hasMajority(best, view.silent);
   // One that leaves cannot wait: after a recovery most voters are silent for good.
   if (!isAble && allStay) return null;
-  const voters = isAble ? best : idsOf(choose(view.silent));
+  const voters = isAble ? best : idsOf(choose({ avoid: view.silent }));
   return voters.length === 0 || sameNumbers(voters, current) ? null : voters.sort((a, b) => a - b);
 }
 
@@ -69,6 +79,17 @@ export function isFormed(state: ClusterState, { voters, joint }: Members): boole
     sameNumbers(idsOf(voters), state.controllerVoters) &&
     votersPlan(state, allUp) === null
   );
+}
+
+/** A sentence if the loss of a region that the controller should survive would stop it. Cost: the nodes. */
+export function votersWarnings(state: ClusterState): readonly string[] {
+  const voters = state.controllerVoters.flatMap((nodeId) => state.nodes.get(nodeId) ?? []);
+  const region = layoutOf(state).fatalRegion(voters);
+  if (region === null) return [];
+  return [
+    `The metadata does not survive the loss of ${region}, which has ${countIn(voters, region)} of the controller's ${voters.length} voters: ` +
+      "other regions have too few nodes in service (rivulet cluster status)",
+  ];
 }
 
 /** How many voters the controller has when all nodes are up. */

@@ -6,7 +6,7 @@ import { idsOf, Layout } from "../../src/cluster/layout.ts";
 import { rulesFault, labelWarnings, topicFault } from "../../src/cluster/placement-faults.ts";
 import { place, reassignments } from "../../src/cluster/placement.ts";
 import { ReadDemand } from "../../src/cluster/read-demand.ts";
-import { votersPlan } from "../../src/cluster/voters.ts";
+import { votersPlan, votersWarnings } from "../../src/cluster/voters.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { clusterOf, do_, id, join } from "./states.ts";
 
@@ -132,6 +132,73 @@ test("no rule moves a partition or the controller to voters of whom most are sil
   const state = at("a a a b c");
   do_(state, { kind: "setControllerVoters", voters: [1, 2, 3, 4, 5], expected: [1] });
   expect(votersPlan(state, { down: new Set(), silent: new Set([4, 5]), leader: 1 })).toBeNull();
+});
+
+/** A cluster whose controller's voters follow each plan. */
+function voting(nodes: string) {
+  const state = at(nodes);
+  const plan = (down: readonly number[], silent = down): string => {
+    const leader = [...state.nodes.keys()].find((nodeId) => !silent.includes(nodeId))!;
+    const view = { down: new Set(down), silent: new Set(silent), leader };
+    const [voters, expected] = [votersPlan(state, view), state.controllerVoters];
+    if (voters !== null) do_(state, { kind: "setControllerVoters", voters, expected });
+    expect(votersPlan(state, view)).toBeNull();
+    const marked = (nodeId: number) => labels(state, [nodeId]) + (down.includes(nodeId) ? "!" : "");
+    return state.controllerVoters.map(marked).sort().join(" ");
+  };
+  plan([]);
+  return { state, plan };
+}
+
+test.each([
+  // nodes, those that are down; the controller's voters, "!": down
+  ["a a a b b b c c c", [1, 2, 3], "a! b b c c"],
+  ["a a a b b b c c c", [7, 8, 9], "a a b b c!"],
+  ["a a a b b b c c c", [1], "a a b b c"],
+  ["a a a b b b c c c", [1, 2], "a b b c c"],
+  ["a a b b c c d d", [1, 2], "b b c c d"],
+  ["a a a b b c", [4], "a b c"],
+  ["a a a b c", [4], "a b! c"],
+  ["a a a b c", [1], "a b c"],
+  ["a a a b b b", [1], "a a b"],
+  ["a a b b", [1], "a a! b"],
+])("on %p with %j down the controller's voters are %p", (nodes, down, voters) => {
+  expect(voting(nodes).plan(down)).toBe(voters);
+});
+
+test("whoever falls silent, the controller's voters survive the regions that they did", () => {
+  const regions = fc.array(fc.constantFrom("a", "b", "c", "d"), { minLength: 3, maxLength: 10 });
+  const some = fc.uniqueArray(fc.integer({ min: 2, max: 10 }), { maxLength: 4 });
+  fc.assert(
+    fc.property(regions, fc.array(fc.tuple(some, some)), (nodes, steps) => {
+      const { state, plan } = voting(nodes.join(" "));
+      fc.pre(votersWarnings(state).length === 0);
+      for (const [down, silent] of steps) {
+        plan(down, [...down, ...silent]);
+        expect(votersWarnings(state)).toEqual([]);
+      }
+    }),
+    { numRuns: 300 },
+  );
+});
+
+test("a drained region gives up its last vote, and the price is told", () => {
+  const { state, plan } = voting("a a a b b b c c c");
+  for (const nodeId of [1, 2, 3]) do_(state, { kind: "markNode", nodeId, maintenance: "drain" });
+  expect(plan([1, 2, 3])).toBe("b b c");
+  expect(votersWarnings(state).join()).toStartWith(
+    "The metadata does not survive the loss of b, which has 2 of the controller's 3 voters",
+  );
+});
+
+test.each([
+  ["a a b b c c", [1, 2], "b c a"],
+  ["a a b b c c d d", [1, 2], "b c d"],
+  ["a a b b c c", [1, 2, 3, 4], "c c a"],
+])("on %p with %j silent a new partition lies in %p", (nodes, silent, voters) => {
+  const state = at(nodes);
+  const [placed] = place(state, { partitions: 1, factor: 3, avoid: new Set(silent) });
+  expect(labels(state, idsOf(placed))).toBe(voters);
 });
 
 test("while the first region of placement.leader is down, the next one is preferred", () => {

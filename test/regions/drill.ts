@@ -12,7 +12,7 @@ import { seededRandom } from "../durability/seeded-random.ts";
 import { checkHistory } from "../nemesis/checker.ts";
 import { checkTail } from "../nemesis/mixed-checker.ts";
 import { readLog, Workload } from "../nemesis/workload.ts";
-import { regions, type Region } from "../simulation/distances.ts";
+import { regionOfNode, regions, type Region } from "../simulation/distances.ts";
 import { createTopic, enterRegions, net, run, startNodes, until, User } from "./sites.ts";
 
 const { values: options } = parseArgs({
@@ -62,13 +62,18 @@ async function tellStory(): Promise<void> {
     "status: eu is cut off": () => stateOf("eu") === "cut off",
     "SDK: eu is told region_cut_off": () => eu.toldAt(cutAt) !== undefined,
     "SDK: us and ap write on": () => us.wroteSince(cutAt) && ap.wroteSince(cutAt),
-    "SDK: eu reads what it has, and is told that it is 10 s old": () => ageAt(eu) > 10_000,
+    "SDK: eu reads what it has, and is told that it is 35 s old": () => ageAt(eu) > 35_000,
   });
+  // After 30 s the controller has looked for other voters.
+  const moves = watch.lines.filter((event) => event.kind === "moved");
+  const voters = moves.findLast(({ group }) => group === "controller")?.to.voters;
+  if (voters !== undefined && !voters.map(regionOfNode).includes("eu"))
+    throw new Error(`The controller's voters are ${voters.join()}: none is in eu`);
   const burntAt = net("burn", "ap");
   await act("ap burns down", burntAt, {
     "status: ap is down, eu and us are cut off": () =>
       regions.map(stateOf).join() === "cut off,cut off,down",
-    "status: orders has no leader": () => leaderless() === partitions,
+    "status: orders has no leader": () => leaderless("orders") === partitions,
     "SDK: us is told region_cut_off": () => us.toldAt(burntAt) !== undefined,
     "SDK: us reads what it has, and is told that it is 5 s old": () => ageAt(us) > 5_000,
   });
@@ -81,7 +86,8 @@ async function tellStory(): Promise<void> {
   const healedAt = net("heal", "eu");
   await act("eu is connected again", healedAt, {
     "status: eu and us are up, ap is down": () => regions.map(stateOf).join() === "up,up,down",
-    "status: orders is led": () => leaderless() === 0,
+    "status: orders and the controller are led": () =>
+      leaderless("orders") + leaderless("controller") === 0,
     "SDK: eu and us write": () => eu.wroteSince(healedAt) && us.wroteSince(healedAt),
     "SDK: their reads are fresh": () => Math.max(ageAt(eu), ageAt(us)) < 1_000,
     "SDK: each writes through its own region": () =>
@@ -152,12 +158,11 @@ function stateOf(region: Region): string {
   return events.findLast((event) => event.region === region)?.state ?? "up";
 }
 
-/** Partitions of orders. */
-function leaderless(): number {
+/** Logs whose names begin so. */
+function leaderless(name: string): number {
   const events = watch.lines.filter((event) => "group" in event);
   const newest = [...new Map(events.map(({ group, kind }) => [group, kind]))];
-  return newest.filter(([group, kind]) => group.startsWith("orders") && kind === "leaderLost")
-    .length;
+  return newest.filter(([group, kind]) => group.startsWith(name) && kind === "leaderLost").length;
 }
 
 function ageAt(user: User): number {

@@ -39,6 +39,20 @@ export const placementMutants: readonly Mutant[] = [
     test: "test/cluster/layout.test.ts",
   },
   {
+    id: "placement: a silent region loses its last vote in the controller",
+    file: "src/cluster/voters.ts",
+    find: "[withoutDown, downWhereNeeded]",
+    replace: "[withoutDown]",
+    test: "test/cluster/layout.test.ts",
+  },
+  {
+    id: "placement: a new partition leaves a silent region out",
+    file: "src/cluster/placement.ts",
+    find: "[choose(nobody)]",
+    replace: "[heard]",
+    test: "test/cluster/layout.test.ts",
+  },
+  {
     id: "placement: a lost voter of the controller cannot leave",
     file: "src/cluster/voters.ts",
     find: " && allStay",

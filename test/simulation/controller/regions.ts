@@ -4,6 +4,7 @@
 // That is asked of a topic that the cluster has placed itself, and of the metadata.
 
 import type { LocalBroker } from "../../../src/broker/local-broker.ts";
+import { least } from "../../../src/cluster/layout.ts";
 import type { Stream } from "../../world/random.ts";
 import { Violation } from "../cluster/violation.ts";
 import { regions } from "../distances.ts";
@@ -21,6 +22,24 @@ export function cutRegion(scene: Scene, random: Stream): void {
   checkOthers(scene, cut);
   if (site.await(Promise.all(inside))?.every((outcome) => "ok" in outcome) !== true)
     throw new Violation("cut off", `${cut.region} does not refuse a write`);
+}
+
+/** The cut lasts until the controller has looked for other voters. At its end the region with most of them vanishes. */
+export function cutInTurn(scene: Scene, random: Stream): void {
+  const { site, clients } = scene;
+  const cut = cutOne(scene, random);
+  if (cut === null) return;
+  clients.pauseMs = 2_000;
+  site.run(random.between(31_000, 40_000));
+  const others = site.machines.filter(({ region }) => region !== cut.region);
+  const { controllerVoters } = others[0].broker!.controller.state;
+  const voting = others.filter(({ nodeId }) => controllerVoters.includes(nodeId));
+  const byRegion = Map.groupBy(voting, ({ region }) => region!);
+  const [region] = least([...byRegion], ([, machines]) => [-machines.length]);
+  site.trace(`${cut.region} is back, ${region} vanishes`);
+  site.network.heal();
+  site.network.cutOff(region);
+  checkOthers(scene, { ...cut, region });
 }
 
 /** Its machines come back empty. */

@@ -15,7 +15,7 @@ import { recreate } from "./recreation.ts";
 import { Ledger } from "./ledger.ts";
 import { impatience, upkeep } from "./upkeep.ts";
 import { describe, heal, recover, type Scene } from "./operator.ts";
-import { burnRegion, cutRegion } from "./regions.ts";
+import { burnRegion, cutInTurn, cutRegion } from "./regions.ts";
 import { changeRules } from "./rules.ts";
 import { Site } from "./site.ts";
 
@@ -23,7 +23,7 @@ const episodesPerSeed = 4;
 const nodesMax = { plain: 5, regions: 7 };
 
 const anywhere = { kill, partition, cutLeader, join, remove, restore, loseDisk, loseMajority };
-const episodes = { ...anywhere, cutRegion, burnRegion };
+const episodes = { ...anywhere, cutRegion, cutInTurn, burnRegion };
 /** Drawn only by name. */
 const named = {
   ...upkeep,
