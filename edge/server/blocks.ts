@@ -6,7 +6,6 @@
 // Promise: an answer that says `immutable` has the same bytes at every node, and no header names the node. One that cannot be
 // finished breaks off, so that no cache keeps it.
 
-import { anonymous, callerOf } from "../../src/authorize.ts";
 import type { FetchedPartition, TopicView } from "../../src/broker/broker.ts";
 import { encodeUtf8All, utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { Fault, refuse, type Refusal } from "../../src/errors.ts";
@@ -199,11 +198,8 @@ function headersOf(
   { span, firstTimestamp }: BlockReader,
 ): Record<string, string> {
   const { name, topicId, retentionMs } = span.view;
-  // From no address: a right that is bound to the cache's own is not everybody's.
-  const isPublic = services.security.allows(callerOf(anonymous, ""), "read", {
-    type: "topic",
-    name,
-  });
+  // A cache serves every address alike.
+  const isPublic = services.security.allowsEverybody("read", { type: "topic", name });
   const ageMs = Math.max(0, services.world.now() - (firstTimestamp ?? Infinity));
   const leftSeconds = Math.min(
     yearSeconds,

@@ -87,6 +87,11 @@ export class AclMatcher {
     );
   }
 
+  /** Those that the principal's ACLs name, "*" among them. Cost: its ACLs. */
+  hostsOf(principal: string): ReadonlySet<string> {
+    return new Set(this.#rulesOf(principal).flatMap(({ all }) => all.map(({ host }) => host)));
+  }
+
   #match(who: Who, action: Action, { type, name }: Required<Target>) {
     if (isSuperUser(who.principal)) return { allowed: true, rule: "super user" };
     const host = canonicalHost(who.host);

@@ -6,7 +6,7 @@
 // Promise: decided by what this node knows, without a question to another; with auth off a question costs one
 // comparison. Left to others: taking a credential out of a request (each door), putting it together (node/security.ts).
 
-import type { Action, Caller, Credential, Resource, ResourceType } from "../authorize.ts";
+import { anonymous, callerOf, type Action, type Caller, type Credential, type Resource, type ResourceType } from "../authorize.ts";
 import { sizeRefusal, type RowChange, type Table } from "../cluster/security-state.ts";
 import { auditTopic } from "../cluster/topic-names.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -198,6 +198,13 @@ export class Security {
   allows(caller: Caller, action: Action, resource: Resource): boolean {
     if (!this.enforces(action, resource) || resource.type === "public") return true;
     return this.#decide(caller, action, resource).allowed;
+  }
+
+  /** Whether a caller without a credential may, from whichever address. Not audited. */
+  allowsEverybody(action: Action, resource: Resource): boolean {
+    // "" stands for all that no ACL names.
+    const hosts = ["", ...this.#acls.hostsOf(anonymous.principal)];
+    return hosts.every((host) => this.allows(callerOf(anonymous, host), action, resource));
   }
 
   /** Whether the caller may do it to some resource of the type. Audited. */

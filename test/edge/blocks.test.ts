@@ -1,7 +1,9 @@
 // Blocks for CDNs: where they end, and who may keep them for how long.
 
 import { afterAll, expect, test } from "bun:test";
-import { startSecureNode } from "../security/secure-node.ts";
+import { addAcls } from "../../src/security/acls.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { aclOf, startSecureNode } from "../security/secure-node.ts";
 import { openDoor } from "./harness.ts";
 
 const node = await openDoor();
@@ -74,4 +76,9 @@ test("a block is public only where anybody may read the topic", async () => {
   expect(await cache()).toStartWith("private");
   await secure.allow("ANONYMOUS", "read", "topic", "t");
   expect(await cache()).toStartWith("public");
+  const fromOneHost = { ...aclOf("ANONYMOUS", "read", "topic", "t"), host: "192.0.2.1" };
+  await addAcls(secure.security, theNode, [fromOneHost]);
+  expect(await cache()).toStartWith("public");
+  await addAcls(secure.security, theNode, [{ ...fromOneHost, permission: "deny" }]);
+  expect(await cache()).toStartWith("private");
 }, 60_000);
