@@ -1,5 +1,6 @@
 // acks=all-regions: behind the commit, the leader waits until one replica in each region of the partition has the append on its
-// disk. Learners count, and so does a region whose replica is assigned and not there yet.
+// disk. Learners count, and so does a region whose replica is assigned and not there yet, or that placement.readers
+// wants and that has none so far.
 //
 // Promise: a repeated append waits like the first; whoever is refused here hears sideEffects unknown, for the append is
 // committed. Left to others: the append (partition).
@@ -48,7 +49,7 @@ export async function appendInAllRegions(
 /** Node ids by region; nodes without one are left out. */
 function regionsOf({ members, logId }: Replica, assignments: Assignments): Map<string, number[]> {
   const replicas = [...members.voters, ...members.learners, ...assignments.of(logId)];
-  const nodes = new Set(replicas.map(({ nodeId }) => nodeId));
+  const nodes = new Set([...replicas, ...assignments.possibleReaders(logId)].map(({ nodeId }) => nodeId));
   const regions = Map.groupBy(nodes, (nodeId) => assignments.regionOf(nodeId));
   regions.delete("");
   return regions;

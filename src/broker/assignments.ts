@@ -4,7 +4,9 @@
 // created and removed (cluster/), what the log's own configuration says by now (consensus).
 
 import { initialMembersOf, isGone, placeOf } from "../cluster/initial-members.ts";
+import type { NodeState } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
+import { defaultFactorMax, Layout } from "../cluster/layout.ts";
 import type { Quarantine } from "../cluster/quarantine.ts";
 import type { Survivor } from "../cluster/recovery.ts";
 import { regionOf } from "../cluster/regions.ts";
@@ -64,6 +66,17 @@ export class Assignments {
     return place === null
       ? []
       : replicasOf(this.#metadata.state.topicById(place.topicId), place.partition);
+  }
+
+  /** All nodes of the regions in which placement.readers wants a replica, also silent ones, but none that is drained. */
+  possibleReaders(logId: string): readonly NodeState[] {
+    const { state } = this.#metadata;
+    const topic = state.topicById(placeOf(logId)?.topicId ?? "");
+    if (topic === null || this.of(logId).length < defaultFactorMax) return [];
+    const { nodes, readerRegions } = Layout.of(state, topic.configs);
+    return nodes.filter(
+      ({ region, maintenance }) => maintenance !== "drain" && readerRegions.includes(regionOf(region) ?? ""),
+    );
   }
 
   /** The log is there, or was: asking again later would tell nothing else. */

@@ -46,6 +46,8 @@ export class Layout {
   readonly spreads: boolean;
   /** The region, of several, that keeps the voters together; null: none does. */
   readonly home: string | null;
+  /** Those that placement.readers asks for; none with `auto`, where the demand decides. */
+  readonly readerRegions: readonly string[];
   /** Of placement.leader, those that have a node. */
   readonly #named: readonly string[];
 
@@ -61,6 +63,8 @@ export class Layout {
         region === null ? [] : [[region, machinesIn(nodes)]],
       ),
     );
+    const { readers } = rules;
+    this.readerRegions = readers === "all" ? [...this.regions.keys()] : readers === "auto" ? [] : readers;
     this.#named = rules.leader.filter((region) => this.regions.has(region));
     // Labels are given one restart after the other: nothing moves by half of the picture.
     const regions = byRegion.has(null) ? 1 : this.regions.size;

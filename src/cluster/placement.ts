@@ -207,10 +207,9 @@ class Plan {
     return this.#layouts.get(key)!;
   }
 
-  #readIn({ rules, regions }: Layout, topic: TopicState, partition: number): readonly string[] {
+  #readIn({ rules, regions, readerRegions }: Layout, topic: TopicState, partition: number): readonly string[] {
     if (regions.size === 0) return [];
-    if (rules.readers !== "auto")
-      return rules.readers === "all" ? [...regions.keys()] : rules.readers;
+    if (rules.readers !== "auto") return readerRegions;
     const having = readersOf(topic, partition).flatMap(
       ({ nodeId }) => this.#regionOf(nodeId) ?? [],
     );

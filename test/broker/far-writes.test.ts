@@ -110,3 +110,30 @@ test("acks=all-regions waits for every region, also when it is repeated", async 
     reached,
   });
 });
+
+test("acks=all-regions waits for a region that placement.readers wants, unless it is drained", async () => {
+  const cluster = await BrokerCluster.of(5, {
+    regions: ["eu", "eu", "eu", "us", "ap"],
+    roundTripMs: tripMs,
+  });
+  const { topics, records, cluster: admin } = cluster.broker(1);
+  const configs = { "placement.survive": "machine", "placement.readers": "all" };
+  const createAndWrite = async (name: string) => {
+    must(await cluster.until(topics.create({ name, partitions: 1, configs })));
+    return await write(name);
+  };
+  const write = async (name: string) => {
+    const request = produce(name, batchOf("v"), { acks: "all-regions", timeoutMs: 20_000 });
+    return (await cluster.until(Promise.resolve(records.produce(request)), 30_000))[0];
+  };
+  await cluster.world.run(2_000);
+  expect(await createAndWrite("new")).toMatchObject({ reached: ["ap", "eu", "us"] });
+  cluster.network.cutOff("ap");
+  await cluster.world.run(3_000);
+  expect(await createAndWrite("cut")).toMatchObject({
+    code: "request_timed_out",
+    members: { reached: ["eu", "us"], missing: ["ap"] },
+  });
+  must(await cluster.until(admin.setMaintenance(5, "drain")));
+  expect(await write("cut")).toMatchObject({ reached: ["eu", "us"] });
+}, 60_000);
