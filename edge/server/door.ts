@@ -62,6 +62,7 @@ import { readRoutes } from "./read.ts";
 import { registryPath } from "./registry/path.ts";
 import { withTopicIds, type Route, type RouteFinder } from "./route.ts";
 import { openRouteBehind, wantsMore } from "./session.ts";
+import { readConfirmed } from "./whole-topic.ts";
 import type { DoorOptions, Services } from "./services.ts";
 import { manyTopicsRoute } from "./many-topics/route.ts";
 import { tailRoutes } from "./tail.ts";
@@ -345,7 +346,7 @@ function handle(call: RouteContext | Refusal, told: (outcome: Outcome) => HttpAn
     if ("ok" in call) return told({ refused: call });
     const answered =
       redirectOf(call) ??
-      (call.services.security.quotas.isEmpty ? call.route.handle(call) : handleThrottled(call));
+      (call.confirmsMetadata ? readConfirmed(call, runHandler) : runHandler(call));
     if (!(answered instanceof Promise)) return told({ response: answered });
     return answered.then(
       (response) => told({ response }),
@@ -354,6 +355,10 @@ function handle(call: RouteContext | Refusal, told: (outcome: Outcome) => HttpAn
   } catch (thrown) {
     return told({ thrown });
   }
+}
+
+function runHandler(call: RouteContext): Answering {
+  return call.services.security.quotas.isEmpty ? call.route.handle(call) : handleThrottled(call);
 }
 
 const stopping = refuse(

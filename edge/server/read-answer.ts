@@ -24,6 +24,7 @@ import type { RecordFilter } from "./record-filter.ts";
 import { endTurn, setAgeHeader } from "./request-context.ts";
 import { oneLine, type ShownAs } from "./record-text.ts";
 import { payDebt } from "./throttling.ts";
+import { metadataAgeMs } from "./whole-topic.ts";
 
 /** Text of a page. */
 const pageBytes = 131_072;
@@ -175,7 +176,8 @@ export class ReadAnswer {
       this.#call.charge("consumer_byte_rate", isWhole ? page.bytes : page.scannedBytes);
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
-        if (page.historyAgeMs !== undefined) setAgeHeader(context, page.historyAgeMs);
+        if (page.historyAgeMs !== undefined)
+          setAgeHeader(context, Math.max(page.historyAgeMs, metadataAgeMs(this.#call)));
         const texts = this.#textsOf(page);
         if (over) texts.push(this.#end());
         return { ok: true, texts, over };

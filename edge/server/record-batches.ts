@@ -42,6 +42,7 @@ import type { RouteContext } from "./route-context.ts";
 import { storedBytes } from "./filter-ahead.ts";
 import { produce } from "./traces.ts";
 import { topicForWrite } from "./topic-for-write.ts";
+import { metadataAgeMs } from "./whole-topic.ts";
 
 /** What the write's headers and query ask for, whatever its body is. */
 export interface BatchesPlan {
@@ -261,7 +262,8 @@ async function fetchBatches(
       }),
   });
   if ("ok" in fetched) return call.refuse(fetched);
-  if (fetched.historyAgeMs !== undefined) setAgeHeader(call.context, fetched.historyAgeMs);
+  if (fetched.historyAgeMs !== undefined)
+    setAgeHeader(call.context, Math.max(fetched.historyAgeMs, metadataAgeMs(call)));
   call.charge("consumer_byte_rate", storedBytes(fetched));
   try {
     const lapsed = call.lapsed();

@@ -87,6 +87,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   consistency: ReadConsistency | undefined;
   /** Of `bounded`: how old a local answer may be, ms. session.ts makes a consistency of it. */
   readonly ageMsMax: number | undefined;
+  /** It is answered by readConfirmed(); session.ts decides. */
+  confirmsMetadata = false;
   /** What the caller has seen of the topic, by the session that it brought. */
   session: Session | null = null;
 

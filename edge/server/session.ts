@@ -3,6 +3,7 @@
 //   metadata   what is committed comes first, where the answer shows it, or names what is not known here
 //   records    reads of partitions that the session knows wait for them, or ask a majority (broker.reach())
 //   age        `local` and `bounded` find out how old the replicas of this region are
+//   the whole  a read that names no partitions needs metadata that is as fresh as its records (whole-topic.ts)
 //
 // Promise: a topic that was made through another node is waited for, never 404; only partitions that are read are
 // waited for. Left to others: the token (contract/session.ts), which each answer tells by
@@ -16,6 +17,7 @@ import type { Route } from "./route.ts";
 import type { Services } from "./services.ts";
 import { faultsOf } from "./validate.ts";
 import { setAgeHeader, type RequestContext } from "./request-context.ts";
+import { metadataAgeMs, partitionsOf, readsWholeTopic } from "./whole-topic.ts";
 
 /** Whether openRouteBehind() may come to more. Cost: three look-ups. */
 export function wantsMore(
@@ -24,7 +26,10 @@ export function wantsMore(
   call: RouteContext | Refusal,
 ): boolean {
   if (context.headers[headerNames.session] !== undefined) return true;
-  return lacksMetadata(services, call) || (!("ok" in call) && wantsAge(call));
+  return (
+    lacksMetadata(services, call) ||
+    (!("ok" in call) && (wantsAge(call) || wantsConfirmation(call)))
+  );
 }
 
 function lacksMetadata(services: Services, call: RouteContext | Refusal): boolean {
@@ -34,7 +39,9 @@ function lacksMetadata(services: Services, call: RouteContext | Refusal): boolea
   if (topic === "" || consistency === "local") return false;
   const view = services.broker.topics.named(topic);
   // Writes look for their topic themselves, for they may have to create it.
-  return view === null ? route.action !== "write" : partition >= view.partitions;
+  if (view === null) return route.action !== "write";
+  if (!readsLogs(route)) return partition >= view.partitions;
+  return partitionsOf(call).some((one) => one >= view.partitions);
 }
 
 /** The call of a route, once this node has what is wanted; or why it cannot be answered. */
@@ -48,10 +55,8 @@ export async function openRouteBehind(
   // Offsets show nothing of the metadata but the number of partitions, and a session names the last one.
   const isAtHome = !("ok" in first) && wantsAge(first);
   const isBehind =
-    sessions.length === 0
-      ? lacksMetadata(services, first)
-      : (showsMetadata(route) && !isAtHome) ||
-        !sessions.every((session) => knows(services, session));
+    lacksMetadata(services, first) ||
+    sessions.some((session) => (showsMetadata(route) && !isAtHome) || !knows(services, session));
   if (isBehind) {
     const caughtUp = await services.broker.cluster.catchUp();
     if (!caughtUp.ok) return caughtUp;
@@ -62,11 +67,15 @@ export async function openRouteBehind(
   for (const session of sessions)
     if (session.topicId === topicId) call.session = mergeSessions(call.session, session);
   const ageMs = wantsAge(call)
-    ? (await services.broker.records.age(call.topic, partitionsOf(call))).ms
+    ? Math.max(
+        metadataAgeMs(call),
+        (await services.broker.records.age(call.topic, partitionsOf(call))).ms,
+      )
     : null;
   // Not "leader": one that was deposed during a long pause would answer with less than the bound promises.
   if (ageMs !== null && call.ageMsMax !== undefined)
     call.consistency = ageMs <= call.ageMsMax ? "local" : "linearizable";
+  call.confirmsMetadata = !isBehind && wantsConfirmation(call);
   const refusal = readsLogs(route) ? await reach(call) : null;
   if (ageMs !== null && call.consistency === "local") setAgeHeader(context, ageMs);
   return refusal ?? call.lostTopic() ?? call;
@@ -75,15 +84,20 @@ export async function openRouteBehind(
 /** For tails and polls, which come back for what they miss: among regions `local`, unless the replicas lag while their
  *  leaders can be asked. */
 export async function followingConsistency(
-  { services: { broker }, context, consistency, ageMsMax }: RouteContext,
+  call: RouteContext,
   read: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
 ): Promise<RouteContext["consistency"]> {
+  const { context, consistency, ageMsMax } = call;
+  const { broker } = call.services;
   const isLocal = consistency === "local";
   if (!isLocal && (consistency !== undefined || !broker.cluster.spansRegions())) return consistency;
+  const metadataMs = read.some(({ partitions }) => partitions.length === 0)
+    ? metadataAgeMs(call)
+    : 0;
   const ages = await Promise.all(
     read.map(({ topic, partitions }) => broker.records.age(topic, partitions)),
   );
-  const ageMs = Math.max(0, ...ages.map(({ ms }) => ms));
+  const ageMs = Math.max(metadataMs, ...ages.map(({ ms }) => ms));
   const isOld = ageMsMax === undefined ? ages.some(({ lags }) => lags) : ageMs > ageMsMax;
   if (isOld && !isLocal) return ageMsMax === undefined ? undefined : "linearizable";
   setAgeHeader(context, ageMs);
@@ -94,6 +108,11 @@ export async function followingConsistency(
 function wantsAge({ route, topic, consistency, ageMsMax }: RouteContext): boolean {
   if (consistency !== "local" && ageMsMax === undefined) return false;
   return readsLogs(route) && topic !== "";
+}
+
+function wantsConfirmation(call: RouteContext): boolean {
+  if (call.consistency !== "linearizable") return false;
+  return readsLogs(call.route) && call.topic !== "" && readsWholeTopic(call);
 }
 
 /** Records or offsets. A topic's description must come also while one of its partitions has no leader. */
@@ -135,11 +154,4 @@ async function reach(call: RouteContext): Promise<Refusal | null> {
   if (typeof reads === "object") return reads;
   call.consistency = reads;
   return null;
-}
-
-/** Those that are asked for by path or query; none: all. */
-function partitionsOf({ partition, query }: RouteContext): readonly number[] {
-  if (partition >= 0) return [partition];
-  const { partition: asked = [] } = query as { readonly partition?: readonly number[] };
-  return asked;
 }

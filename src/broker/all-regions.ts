@@ -49,7 +49,9 @@ export async function appendInAllRegions(
 /** Node ids by region; nodes without one are left out. */
 function regionsOf({ members, logId }: Replica, assignments: Assignments): Map<string, number[]> {
   const replicas = [...members.voters, ...members.learners, ...assignments.of(logId)];
-  const nodes = new Set([...replicas, ...assignments.possibleReaders(logId)].map(({ nodeId }) => nodeId));
+  const nodes = new Set(
+    [...replicas, ...assignments.possibleReaders(logId)].map(({ nodeId }) => nodeId),
+  );
   const regions = Map.groupBy(nodes, (nodeId) => assignments.regionOf(nodeId));
   regions.delete("");
   return regions;

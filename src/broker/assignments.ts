@@ -75,7 +75,8 @@ export class Assignments {
     if (topic === null || this.of(logId).length < defaultFactorMax) return [];
     const { nodes, readerRegions } = Layout.of(state, topic.configs);
     return nodes.filter(
-      ({ region, maintenance }) => maintenance !== "drain" && readerRegions.includes(regionOf(region) ?? ""),
+      ({ region, maintenance }) =>
+        maintenance !== "drain" && readerRegions.includes(regionOf(region) ?? ""),
     );
   }
 

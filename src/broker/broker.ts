@@ -545,6 +545,8 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   /** Once it resolves with ok, this node knows all of the cluster's metadata that was committed before the call.
    *  Refuses as reads do where no majority can be reached. */
   catchUp(): Promise<{ readonly ok: true } | Refusal>;
+  /** This node has the metadata that was committed so long ago, ms; Infinity: not known. No wait. */
+  metadataAgeMs(): number;
 
   /** Hands a log's leadership to one of its voters; settles once that node leads. Refuses: invalid_request (no voter
    *  there), unknown_topic_or_partition, not_leader_or_follower, request_timed_out. */

@@ -70,6 +70,13 @@ export class Sessions {
     return this.#following;
   }
 
+  /** As a replica's age (regions/marks.ts). */
+  metadataAgeMs(): number {
+    const { alone, isBeingReplaced, replica } = this.#controller;
+    if (isBeingReplaced) return Infinity;
+    return alone ? 0 : this.#regions.marks.ageMs([replica]);
+  }
+
   /** How a read must be done to see everything below the offsets: as it was asked for, or linearizable. The value itself
    *  when the replicas here have it all. */
   reach(

@@ -97,6 +97,7 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
     status: (of) => cluster.status(of),
     replicas: () => replicaCounts(host, topics),
     catchUp: () => shutdown.whileOpen(() => sessions.catchUp()),
+    metadataAgeMs: () => sessions.metadataAgeMs(),
     transferLeadership: (of, toNode) =>
       shutdown.whileOpen(() => cluster.transferLeadership(of, toNode)),
     reassignments: () => reassignments.underWay(),

@@ -64,7 +64,8 @@ export class Layout {
       ),
     );
     const { readers } = rules;
-    this.readerRegions = readers === "all" ? [...this.regions.keys()] : readers === "auto" ? [] : readers;
+    this.readerRegions =
+      readers === "all" ? [...this.regions.keys()] : readers === "auto" ? [] : readers;
     this.#named = rules.leader.filter((region) => this.regions.has(region));
     // Labels are given one restart after the other: nothing moves by half of the picture.
     const regions = byRegion.has(null) ? 1 : this.regions.size;

@@ -207,7 +207,11 @@ class Plan {
     return this.#layouts.get(key)!;
   }
 
-  #readIn({ rules, regions, readerRegions }: Layout, topic: TopicState, partition: number): readonly string[] {
+  #readIn(
+    { rules, regions, readerRegions }: Layout,
+    topic: TopicState,
+    partition: number,
+  ): readonly string[] {
     if (regions.size === 0) return [];
     if (rules.readers !== "auto") return readerRegions;
     const having = readersOf(topic, partition).flatMap(

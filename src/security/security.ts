@@ -6,7 +6,15 @@
 // Promise: decided by what this node knows, without a question to another; with auth off a question costs one
 // comparison. Left to others: taking a credential out of a request (each door), putting it together (node/security.ts).
 
-import { anonymous, callerOf, type Action, type Caller, type Credential, type Resource, type ResourceType } from "../authorize.ts";
+import {
+  anonymous,
+  callerOf,
+  type Action,
+  type Caller,
+  type Credential,
+  type Resource,
+  type ResourceType,
+} from "../authorize.ts";
 import { sizeRefusal, type RowChange, type Table } from "../cluster/security-state.ts";
 import { auditTopic } from "../cluster/topic-names.ts";
 import { refuse, type Refusal } from "../errors.ts";

@@ -51,7 +51,8 @@ describe.each([
   test("reads linearizably in one trip where it can be the second voter", async () => {
     const { ask, write } = await openDoors(2, { "replica.second.voter.enable": "true" });
     await write(3);
-    const { trips, json } = await ask(node, records, at("linearizable"));
+    const named = `${records}?partition=0&partition=1`;
+    const { trips, json } = await ask(node, named, at("linearizable"));
     expect([trips, json.records.length]).toEqual([1, 3]);
   });
 

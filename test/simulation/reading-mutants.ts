@@ -136,4 +136,18 @@ export const readingMutants: readonly Mutant[] = [
     find: "lostCount > this.#lostCount",
     replace: "false",
   },
+  {
+    id: "at home: a whole topic is as fresh as its known partitions",
+    file: "edge/server/whole-topic.ts",
+    test: "test/regions/whole-topic.test.ts",
+    find: "call.services.broker.cluster.metadataAgeMs()",
+    replace: "0",
+  },
+  {
+    id: "at home: a topic that has changed is not read again",
+    file: "edge/server/whole-topic.ts",
+    test: "test/regions/whole-topic.test.ts",
+    find: " && isSame",
+    replace: "",
+  },
 ];

@@ -87,6 +87,8 @@ export class TopicChoice {
     granted(tooMany(views) ?? {});
     const asked = views.map(({ name }) => ({ topic: name, partitions: [] }));
     const consistency = await followingConsistency(call, asked);
+    // The topics may have grown.
+    if (consistency === "linearizable") granted(await cluster.catchUp());
     const starts = views.map(async (view) => {
       const subject = this.#subjectOf(view);
       const query: StartQuery =

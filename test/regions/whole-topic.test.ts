@@ -1,0 +1,94 @@
+// A read that names no partitions must not take the partitions that its node knows for all there are.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+// Loading it takes real time, in which virtual time would run on.
+import "../../edge/server/many-topics/answer.ts";
+import { must } from "../broker/harness.ts";
+import { at, openDoors } from "./doors.ts";
+
+setDefaultTimeout(60_000);
+const topic = "GET /v1/topics/g";
+
+/** Topic "g" has one record, and its only replica is on that node. */
+async function openWithTopicAt(nodeId: number) {
+  const doors = await openDoors();
+  const { cluster, ask, world } = doors;
+  const add = async (partition: number, value: string) => {
+    const body = { records: [{ key: "k", value, partition }] };
+    expect((await ask(1, "POST /v1/topics/g/records", {}, body)).status).toBe(200);
+  };
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "g", replicas: [[nodeId]] })));
+  await add(0, "old");
+  await world.run(3_000);
+  const grow = async () => {
+    must(await cluster.until(cluster.broker(1).topics.addPartitions("g", 2, { replicas: [[1]] })));
+    await add(1, "new");
+  };
+  return { ...doors, add, grow };
+}
+
+test("in a cut only reads that name their partitions are fresh", async () => {
+  const { ask, cluster, world, grow, add } = await openWithTopicAt(3);
+  await add(0, "old");
+  const { cursor } = (await ask(3, `${topic}/records?partition=0`)).json;
+  cluster.network.cutOff("ap");
+  await world.run(4_000);
+  await grow();
+  await world.run(4_000);
+  const whole = ["", "?last=1", "?key=k", "?before=latest", "?waitMs=100"]
+    .map((query) => `${topic}/records${query}`)
+    .concat(`${topic}/offsets?at=latest`, `${topic}/histogram`);
+  const named = ["records?partition=0", `records?cursor=${cursor}`, "partitions/0/records"];
+  for (const level of ["bounded=1s", "linearizable"]) {
+    for (const line of [...whole, "HEAD /v1/topics/g/tail", "HEAD /v1/tail?topic=g"])
+      expect([line, (await ask(3, line, at(level))).status]).toEqual([line, 503]);
+    for (const path of named)
+      expect([path, (await ask(3, `${topic}/${path}`, at(level))).status]).toEqual([path, 200]);
+    expect((await ask(3, `${topic}/records?partition=1`, at(level))).status).toBe(503);
+  }
+  for (const level of ["local", "bounded=1m"])
+    for (const line of whole)
+      expect(Number((await ask(3, line, at(level))).age)).toBeWithin(8_000, 12_000);
+  expect((await ask(3, `${topic}/records`)).status).toBe(200);
+});
+
+test.each([
+  ["", "linearizable"],
+  ["?last=1", "linearizable"],
+  ["?waitMs=9000", "linearizable"],
+  ["", "bounded=1s"],
+])("a node that hears late of a new partition shows it to a read%s, %s", async (query, level) => {
+  const { ask, cluster, world, grow } = await openWithTopicAt(4);
+  const { diskMs } = cluster.node(4);
+  diskMs.append = 3_500;
+  await grow();
+  diskMs.append = 1;
+  await world.run(1_100);
+  expect(cluster.broker(4).topics.named("g")?.partitions).toBe(1);
+  const { json } = await ask(4, `${topic}/records${query}`, at(level));
+  expect(json.records.map(({ value }) => String(value)).sort()).toEqual(["new", "old"]);
+});
+
+test("a node that hears late of a topic's deletion does not show it", async () => {
+  const { ask, cluster } = await openWithTopicAt(4);
+  cluster.node(4).diskMs.append = 2_500;
+  void cluster.broker(1).topics.delete("g");
+  await cluster.eventually("it is deleted", () => cluster.broker(1).topics.named("g") === null);
+  cluster.node(4).diskMs.append = 1;
+  expect(cluster.broker(4).topics.named("g")).not.toBeNull();
+  expect((await ask(4, `${topic}/records`, at("linearizable"))).status).toBe(404);
+});
+
+test("the controller is asked while the leaders are, and only for linearizable", async () => {
+  const { ask, write, world } = await openDoors();
+  await write(1);
+  await ask(2, "GET /v1/topics/t/records", at("local"));
+  await world.run(500);
+  const tripsOf = async (query: string, level: string) =>
+    (await ask(2, `GET /v1/topics/t/records${query}`, at(level))).trips;
+  for (const level of ["local", "bounded=1s", "leader", "linearizable"])
+    expect([level, await tripsOf("", level)]).toEqual([
+      level,
+      await tripsOf("?partition=0", level),
+    ]);
+});
