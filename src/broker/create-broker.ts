@@ -42,7 +42,7 @@ import { Fault, type Refusal } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { LargeBatches } from "../partition/large-batches.ts";
-import { Partitions } from "../partition/partitions.ts";
+import { Partitions, type PartitionsOptions } from "../partition/partitions.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { Peer } from "../transport/transport.ts";
 import { TransactionMetrics } from "../transactions/metrics.ts";
@@ -116,7 +116,7 @@ export interface PeerAccess extends FolderCheck, Pick<ControllerAccess, "wantedI
   readonly doubt?: () => Promise<Refusal | null>;
 }
 
-interface Needs {
+interface Needs extends Pick<PartitionsOptions, "onAbortedAtLoss"> {
   readonly world: World;
   readonly journal: Journal;
   readonly host: ReplicaHost;

@@ -50,6 +50,7 @@ export class Applier {
   #generation = 0;
   /** The damaged entry at which a replay ended last; 0: none. */
   #unreadable = logIndex(0);
+  #hasPassedOver = false;
 
   constructor(parts: ApplierParts) {
     this.#parts = parts;
@@ -71,6 +72,11 @@ export class Applier {
     return this.loaded || (this.#restored && this.#unreadable === this.#applied + 1);
   }
 
+  /** A replay of this run went on without damaged entries: the state is not that of a replica which has them. */
+  get hasPassedOver(): boolean {
+    return this.#hasPassedOver;
+  }
+
   /** Committed entries, in order. Left alone while the machine is behind them: load() reads them from the journal. Those
    *  that a leader's snapshot held are passed over. */
   feed(entries: readonly LogEntry[]): void {
@@ -88,6 +94,7 @@ export class Applier {
   restart(): void {
     this.#generation += 1;
     this.#restored = false;
+    this.#hasPassedOver = false;
   }
 
   /** Restores and replays until the machine has seen everything committed. Rejects with storage_damaged. */
@@ -226,6 +233,7 @@ export class Applier {
     // What committed meanwhile may have been fed from memory.
     if (generation !== this.#generation || this.#applied >= index) return;
     if (typeof nextOffset === "number") machine.passOver?.(nextOffset);
+    this.#hasPassedOver = true;
     this.#applied = index;
   }
 

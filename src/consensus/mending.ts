@@ -4,8 +4,9 @@
 //                       nobody has them, or for too long nobody answers --> the replica is damaged, and is replaced
 //
 // Meanwhile the replica goes on, also as leader, as it did before anybody noticed: it never sends or serves what it cannot
-// read. A small log, and one whose replay needs the entries, is replaced at once. But only a leader replaces, and where every
-// copy is damaged somewhere there is none: so a damaged replica that stays without a leader is mended after all.
+// read. A small log, and one whose replay needs the entries or went on without them, is replaced at once. But only a leader
+// replaces, and where every copy is damaged somewhere there is none: so a damaged replica that stays without a leader is mended
+// after all.
 //
 // Promise: one attempt at a time for a log; after a failed one only that last resort. Left to others: which ranges can be
 // mended, and whether the blocks are this log's (journal/log-copies.ts).
@@ -31,7 +32,7 @@ const leaderlessMsMax = 15_000;
 
 /** What is needed of an open log (durable-log.ts). */
 interface OpenLog {
-  readonly feed: { readonly applied: number };
+  readonly feed: { readonly applied: number; readonly hasPassedOver: boolean };
   readonly configurations: { peersOf(raftId: number): number[] };
 }
 
@@ -68,6 +69,8 @@ export class Mending {
     const found = damageOf(this.#parts, replica);
     const attempt = this.#attempts.get(log);
     if (found?.votes !== true || attempt === "failed") return found;
+    // The entries would come back, but not the transactions that the state has aborted for their loss.
+    if (log.feed.hasPassedOver) return found;
     const { damage, snapshotIndex } = journal.state(replica);
     // A replay cannot wait for them.
     const applied = Math.max(snapshotIndex, log.feed.applied);

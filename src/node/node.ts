@@ -40,6 +40,7 @@ import type { Jobs } from "../jobs/job.ts";
 import { closeStore } from "../journal/store.ts";
 import type { Journal } from "../journal/journal.ts";
 import { Levels, type Program } from "../levels.ts";
+import type { OnAbortedAtLoss } from "../partition/aborted-transactions.ts";
 import type { AuthOptions } from "../security/auth-mode.ts";
 import type { Security } from "../security/security.ts";
 import type { NodeKey } from "../node-key.ts";
@@ -437,7 +438,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
     };
     const access = peers === null ? {} : { access: seatOf(peers, host, parts) };
     const needs = { world, journal, host, slabs, options: brokerOptions, ...access };
-    const broker = await createBroker(needs);
+    const broker = await createBroker({ ...needs, onAbortedAtLoss: tellAborted(parts.log) });
     begun.broker = broker;
     peers?.follow(ownerOf(broker));
     return broker;
@@ -536,6 +537,17 @@ function tellDamage(journal: Journal, log: Log): void {
   }
   const { detail } = journal.health();
   if (detail !== "") log.write("warn", "The journal has something to say", { detail });
+}
+
+function tellAborted(log: Log): OnAbortedAtLoss {
+  const message = "A transaction that was open where records are lost counts as aborted";
+  return (logId, { producerId, firstOffset: fromOffset, markerOffset }) =>
+    log.write("error", message, {
+      log: logId,
+      producerId,
+      fromOffset,
+      nextOffset: markerOffset + 1,
+    });
 }
 
 function tellClock(fault: string | null, log: Log): void {

@@ -15,6 +15,10 @@ export interface AbortedTransaction {
   readonly markerOffset: number;
 }
 
+/** Hears of a transaction that counts as aborted because entries are lost, the last of them at `markerOffset`. Each replay
+ *  over them tells it again. */
+export type OnAbortedAtLoss = (logId: string, aborted: AbortedTransaction) => void;
+
 export class AbortedTransactions {
   readonly #all: AbortedTransaction[] = [];
   readonly #byProducer = new Map<number, AbortedTransaction[]>();

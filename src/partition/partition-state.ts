@@ -31,8 +31,6 @@ const abortedKept = 10_000;
 /** What an object of the manifest takes in a snapshot, about. */
 const tierObjectBytes = 200;
 
-const nobody: readonly number[] = [];
-
 /** `offset`: where the log ended when it was set. */
 type PlacedSeal = Seal & { readonly offset: number };
 const firstSeal: PlacedSeal = { ...neverSealed, offset: 0 };
@@ -69,6 +67,12 @@ export class PartitionState {
   #markersEnd = 0;
   #manifest: Manifest | null = null;
   #seal = firstSeal;
+  readonly #onAbortedAtLoss: ((aborted: AbortedTransaction) => void) | undefined;
+
+  /** `onAbortedAtLoss` hears of each transaction that passOver() ends. */
+  constructor(onAbortedAtLoss?: (aborted: AbortedTransaction) => void) {
+    this.#onAbortedAtLoss = onAbortedAtLoss;
+  }
 
   get seal(): PlacedSeal {
     return this.#seal;
@@ -110,17 +114,17 @@ export class PartitionState {
   }
 
   /** Entries are lost that held the offsets before this one, and perhaps markers. Every open transaction is aborted: else it
-   *  would end as its producer's next one does. Answers their producers. */
-  passOver(nextOffset: number): readonly number[] {
-    const open = this.producers.endOpen();
-    for (const aborted of abortedAt(nextOffset - 1, open)) this.#addAborted(aborted);
-    if (open.size > 0) this.#markersEnd = Math.max(this.#markersEnd, nextOffset);
-    return [...open.keys()];
+   *  would end as its producer's next one does. */
+  passOver(nextOffset: number): void {
+    for (const aborted of abortedAt(nextOffset - 1, this.producers.endOpen())) {
+      this.#addAborted(aborted);
+      this.#markersEnd = Math.max(this.#markersEnd, nextOffset);
+      this.#onAbortedAtLoss?.(aborted);
+    }
   }
 
-  /** One committed entry. Answers as passOver() where it stands for lost ones. Cost: the number of batches plus receipts;
-   *  nothing per record. */
-  apply(entry: LogEntry): readonly number[] {
+  /** One committed entry. Cost: the number of batches plus receipts; nothing per record. */
+  apply(entry: LogEntry): void {
     assert(entry.time >= this.#time, () => `Entry time ran back: ${this.#time} to ${entry.time}`);
     this.#time = entry.time;
     if (this.#appliedEnd === 0) this.#forgetFrom(entry.baseOffset);
@@ -132,7 +136,7 @@ export class PartitionState {
     if (entry.kind === entryKinds.logStart) this.#applyLogStart(logStartOf(entry).offset);
     this.#appliedEnd = entry.baseOffset + entry.offsetCount;
     const isLoss = entry.offsetCount > 0 && entry.batch !== null && isLossAt(entry.batch.bytes, 0);
-    return isLoss ? this.passOver(this.#appliedEnd) : nobody;
+    if (isLoss) this.passOver(this.#appliedEnd);
   }
 
   /** Owned by the caller. Cost: a copy of the columns. */

@@ -24,6 +24,7 @@ import { limits } from "../limits.ts";
 import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quantities.ts";
 import { stampLogAppendTime } from "../records/batch-layout.ts";
 import { buildControlBatch, controlBatchBytes } from "../records/control-batch.ts";
+import type { OnAbortedAtLoss } from "./aborted-transactions.ts";
 import type {
   AppendOutcome,
   AppendRequest,
@@ -73,6 +74,7 @@ export interface PartitionOptions {
   /** Unpacks what takes long; left out: all is unpacked here. */
   readonly large?: LargeBatches;
   readonly tier?: TierAccess;
+  readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
 
 /** How long a read waits for a majority's word that this node leads, ms. */
@@ -96,7 +98,7 @@ export function createPartition(
   options: PartitionOptions,
   initialMembers?: InitialMembers,
 ): Partition {
-  const machine = new PartitionMachine(options.records);
+  const machine = new PartitionMachine(options);
   const replica = options.host.create(options.logId, machine, initialMembers);
   return new Partition(options, machine, replica);
 }
@@ -104,7 +106,7 @@ export function createPartition(
 /** A partition that the journal holds. Cost: O(1) unless its tail was left uncommitted. Rejects with a Fault
  *  storage_damaged when acknowledged entries are gone. */
 export async function openPartition(options: PartitionOptions): Promise<Partition> {
-  const machine = new PartitionMachine(options.records);
+  const machine = new PartitionMachine(options);
   const replica = await options.host.open(options.logId, machine);
   return new Partition(options, machine, replica);
 }
@@ -484,7 +486,7 @@ export class Partition {
 
 /** The half that the host sees. */
 class PartitionMachine implements StateMachine {
-  readonly state = new PartitionState();
+  readonly state: PartitionState;
   readonly records: RecordMachine | null;
   readonly #wakes = new Set<() => void>();
   #partition: Partition | null = null;
@@ -494,8 +496,12 @@ class PartitionMachine implements StateMachine {
   #seenLogStart = 0;
   #seenStable = 0;
 
-  constructor(records: RecordMachine | null = null) {
-    this.records = records;
+  constructor({ records, logId, onAbortedAtLoss }: PartitionOptions) {
+    this.records = records ?? null;
+    this.state = new PartitionState((aborted) => {
+      records?.abort(aborted.producerId);
+      onAbortedAtLoss?.(logId, aborted);
+    });
   }
 
   /** A replay may have begun before, and the replica may lead: open() resolves a few steps before its caller goes on,
@@ -522,7 +528,7 @@ class PartitionMachine implements StateMachine {
 
   apply(entries: readonly LogEntry[]): void {
     for (const entry of entries) {
-      for (const producerId of this.state.apply(entry)) this.records?.abort(producerId);
+      this.state.apply(entry);
       if (entry.kind === entryKinds.data) this.records?.apply(entry);
       this.#appender?.applied(entry);
     }
@@ -530,7 +536,7 @@ class PartitionMachine implements StateMachine {
   }
 
   passOver(nextOffset: number): void {
-    for (const producerId of this.state.passOver(nextOffset)) this.records?.abort(producerId);
+    this.state.passOver(nextOffset);
     this.#noticeAdvance();
   }
 

@@ -7,6 +7,7 @@ import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
+import type { OnAbortedAtLoss } from "./aborted-transactions.ts";
 import type { PartitionBounds } from "./append.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { createPartition, openPartition, type Keep, type Partition } from "./partition.ts";
@@ -23,6 +24,7 @@ export interface PartitionsOptions {
   /** replica.lag.time.max.ms. */
   readonly lagMsMax: number;
   readonly large?: LargeBatches;
+  readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
 
 export interface OpenOptions {

@@ -88,6 +88,13 @@ export const transactionMutants: readonly Mutant[] = [
     test: "test/transactions/recovery.test.ts",
   },
   {
+    id: "transactions: a replica is mended whose replay has aborted them",
+    file: "src/consensus/mending.ts",
+    find: "if (log.feed.hasPassedOver) return found;",
+    replace: "",
+    test: "test/transactions/recovery.test.ts",
+  },
+  {
     id: "transactions: a new replica is not told what stands for a loss",
     file: "src/journal/lost-entries.ts",
     find: "if (entry.batch !== null) markAsLoss(entry.batch.bytes);",

@@ -6,6 +6,7 @@ import { expect, test } from "bun:test";
 import { int64At } from "../../src/bytes/big-endian.ts";
 import type { FetchedPartition } from "../../src/broker/broker.ts";
 import { visibleBatches } from "../../src/broker/fetch.ts";
+import { granted } from "../../src/errors.ts";
 import { lostMarkers, markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
@@ -164,7 +165,7 @@ async function withLostMarker(state: "saved behind it" | "saved before it" | "no
     }
     return [pages.flatMap(asKafkaReads), pages.flatMap(visibleBatches).flatMap(valuesIn)];
   };
-  return { restart, move, read };
+  return { node, restart, move, read };
 }
 
 test.each(["saved behind it", "none"] as const)(
@@ -180,13 +181,52 @@ test.each(["saved behind it", "none"] as const)(
 test.each(["saved before it", "none"] as const)(
   "a sole voter's replay ends a transaction as aborted whose marker it has lost: state %s",
   async (state) => {
-    const { restart, read } = await withLostMarker(state);
+    const { node, restart, read } = await withLostMarker(state);
     await restart();
     expect(await read(1, 2)).toEqual([[], []]);
     expect(await read(3, 5)).toEqual([["committed"], ["committed"]]);
+    expect(node.abortedAtLoss).toMatchObject([{ firstOffset: 1, markerOffset: 2 }]);
   },
   60_000,
 );
+
+test("what a sole voter's replay has aborted comes back if its learner has the lost entries", async () => {
+  const cluster = await BrokerCluster.of(2);
+  const [learner, node] = cluster.nodes;
+  const { broker } = learner;
+  const done = async (step: Promise<Answer>) => must(await cluster.until(step, 60_000));
+  Object.assign(cluster.journal, { cacheBytesMax: 0, mendedLogBytesMin: 0 });
+  must(await cluster.until(broker.topics.create({ name: topic, replicas: [[2]] })));
+  const logId = `${broker.topics.named(topic)!.topicId}/0`;
+  const writer = new Writer((ask) => ask(broker), { transactionalId: "w", version: 2 });
+  await done(writer.init());
+  await done(writer.send("committed"));
+  await done(cluster.append(1, topic, ["damaged"]));
+  const { number: log, lastIndex: index } = node.host.replica(logId)!;
+  await done(writer.end("commit"));
+  await cluster.world.run(1_000);
+  void broker.cluster.reassign([{ topic, partition: 0, nodes: [2, 1] }]);
+  while (learner.host.replica(logId)?.nextOffset !== 3) await cluster.world.run(1);
+  expect(node.store.flip({ log, index })).toBe(true);
+  node.crash();
+  await cluster.until(node.start());
+  await cluster.eventually("the replay", () => node.abortedAtLoss.length > 0);
+  const isWhole = () => [...node.journal.replicas()].every(({ damage }) => damage.length === 0);
+  await cluster.eventually(
+    "the repair",
+    () => isWhole() && node.host.replica(logId)?.members.voters.length === 2,
+  );
+  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+  const leader = cluster.leaderOf(topic)!;
+  if (leader !== node) await done(leader.host.replica(logId)!.transferLeadership(2));
+  await cluster.eventually("its lead", () => node.host.replica(logId)!.ready);
+
+  const positions = [{ topic, partition: 0, offset: 0, maxBytes: 1 }];
+  const request = { positions, maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
+  const fetched = await cluster.until(node.broker.records.fetch(request));
+  if ("ok" in fetched) throw new Error(fetched.detail);
+  expect(asKafkaReads(granted(fetched.partitions[0]))).toEqual(["committed"]);
+}, 60_000);
 
 test("a lost marker aborts where the state has forgotten aborts that came behind the log's end", () => {
   const state = new PartitionState();
