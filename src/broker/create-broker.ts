@@ -42,7 +42,8 @@ import { Fault, type Refusal } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { LargeBatches } from "../partition/large-batches.ts";
-import { Partitions, type PartitionsOptions } from "../partition/partitions.ts";
+import type { OnAbortedAtLoss } from "../partition/aborted-transactions.ts";
+import { Partitions } from "../partition/partitions.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { Peer } from "../transport/transport.ts";
 import { TransactionMetrics } from "../transactions/metrics.ts";
@@ -116,11 +117,14 @@ export interface PeerAccess extends FolderCheck, Pick<ControllerAccess, "wantedI
   readonly doubt?: () => Promise<Refusal | null>;
 }
 
-interface Needs extends Pick<PartitionsOptions, "onAbortedAtLoss"> {
+export type { OnAbortedAtLoss };
+
+interface Needs {
   readonly world: World;
   readonly journal: Journal;
   readonly host: ReplicaHost;
   readonly options: BrokerOptions;
+  readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
 
 /** The broker over an open journal and host, both of which it closes at the end. Without `access` this node is alone: a

@@ -40,7 +40,6 @@ import type { Jobs } from "../jobs/job.ts";
 import { closeStore } from "../journal/store.ts";
 import type { Journal } from "../journal/journal.ts";
 import { Levels, type Program } from "../levels.ts";
-import type { OnAbortedAtLoss } from "../partition/aborted-transactions.ts";
 import type { AuthOptions } from "../security/auth-mode.ts";
 import type { Security } from "../security/security.ts";
 import type { NodeKey } from "../node-key.ts";
@@ -49,6 +48,7 @@ import { cacheLimit, systemWorld, withWallClock, type World } from "../world.ts"
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
+import { tellAborted, tellDamage } from "./damage-lines.ts";
 import {
   becomeMember,
   withClusterId,
@@ -528,28 +528,6 @@ async function resumeJoin(journal: Journal, { identity, joined }: Membership): P
 }
 
 /** Damage that stops no start must not go unsaid. */
-function tellDamage(journal: Journal, log: Log): void {
-  for (const { logId, damage } of journal.replicas()) {
-    for (const { index, baseOffset, detail } of damage) {
-      const place = { log: logId, index, offset: baseOffset };
-      log.write("error", "Stored data is damaged", { ...place, detail });
-    }
-  }
-  const { detail } = journal.health();
-  if (detail !== "") log.write("warn", "The journal has something to say", { detail });
-}
-
-function tellAborted(log: Log): OnAbortedAtLoss {
-  const message = "A transaction that was open where records are lost counts as aborted";
-  return (logId, { producerId, firstOffset: fromOffset, markerOffset }) =>
-    log.write("error", message, {
-      log: logId,
-      producerId,
-      fromOffset,
-      nextOffset: markerOffset + 1,
-    });
-}
-
 function tellClock(fault: string | null, log: Log): void {
   if (fault === null) log.write("info", "The clock is right again");
   else log.write("warn", "The clock is wrong: nothing expires by it", { detail: fault });

@@ -1,0 +1,27 @@
+// What the node's log says of damaged data, and of the transactions that it costs.
+
+import type { OnAbortedAtLoss } from "../broker/create-broker.ts";
+import type { Journal } from "../journal/journal.ts";
+import type { Log } from "./logs.ts";
+
+export function tellDamage(journal: Journal, log: Log): void {
+  for (const { logId, damage } of journal.replicas()) {
+    for (const { index, baseOffset, detail } of damage) {
+      const place = { log: logId, index, offset: baseOffset };
+      log.write("error", "Stored data is damaged", { ...place, detail });
+    }
+  }
+  const { detail } = journal.health();
+  if (detail !== "") log.write("warn", "The journal has something to say", { detail });
+}
+
+export function tellAborted(log: Log): OnAbortedAtLoss {
+  const message = "A transaction that was open where records are lost counts as aborted";
+  return (logId, { producerId, firstOffset: fromOffset, markerOffset }) =>
+    log.write("error", message, {
+      log: logId,
+      producerId,
+      fromOffset,
+      nextOffset: markerOffset + 1,
+    });
+}
