@@ -4,6 +4,7 @@ import type { OnAbortedAtLoss } from "../broker/create-broker.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Log } from "./logs.ts";
 
+/** Damage that stops no start must not go unsaid. */
 export function tellDamage(journal: Journal, log: Log): void {
   for (const { logId, damage } of journal.replicas()) {
     for (const { index, baseOffset, detail } of damage) {

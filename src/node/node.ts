@@ -527,7 +527,6 @@ async function resumeJoin(journal: Journal, { identity, joined }: Membership): P
   await createSuccessor(journal, { logId: "controller", incarnation });
 }
 
-/** Damage that stops no start must not go unsaid. */
 function tellClock(fault: string | null, log: Log): void {
   if (fault === null) log.write("info", "The clock is right again");
   else log.write("warn", "The clock is wrong: nothing expires by it", { detail: fault });
