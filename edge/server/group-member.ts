@@ -429,7 +429,9 @@ export async function offsetFault(
   wanted: readonly { readonly topic: string; readonly partition: number; readonly next: number }[],
 ): Promise<Refusal | null> {
   for (const { topic, partition, next } of wanted) {
-    const bounds = await services.broker.records.currentBounds(topic, [partition]);
+    // The member may have read it at a replica that is ahead of the leader's word.
+    const seen = new Map([[partition, next]]);
+    const bounds = await services.broker.records.currentBounds(topic, [partition], "leader", seen);
     if ("ok" in bounds) return bounds;
     if (bounds.length === 0)
       return refuse("unknown_topic_or_partition", `Topic ${topic} has no partition ${partition}`);

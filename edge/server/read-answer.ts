@@ -9,7 +9,7 @@
 // was sent, also after an error. An object is whole JSON whatever happens: what fails on the way ends it where it is.
 // Lines without the last one say that the rest is unknown.
 
-import type { ReadConsistency, TopicView } from "../../src/broker/broker.ts";
+import type { ReadConsistency, SeenOffsets, TopicView } from "../../src/broker/broker.ts";
 import { encodeUtf8All, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, refusalOf, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -214,7 +214,7 @@ export class ReadAnswer {
       decode: this.#request.decode,
       filter,
       consistency,
-      seen: this.#call.seen,
+      seen: this.#seen,
       isolation: this.#call.isolation,
       history:
         this.#endsBy === "due"
@@ -223,6 +223,16 @@ export class ReadAnswer {
       signal: this.wait.signal,
       isLeft: () => this.#cancelled,
     });
+  }
+
+  /** Nobody confirms the pages of a local answer, so they are held to the ends that it began with: a replica that has gone back
+   *  meanwhile would end it early, as if that were all. */
+  get #seen(): SeenOffsets | undefined {
+    const { seen } = this.#call;
+    if (this.#ends === null || this.#request.consistency !== "local") return seen;
+    return new Map(
+      Array.from(this.#ends, ([one, end]) => [one, Math.max(end, seen?.get(one) ?? 0)]),
+    );
   }
 
   /** It is full, has looked through its share, or the end is reached; there it waits on for the first record unless it

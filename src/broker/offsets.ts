@@ -81,7 +81,7 @@ export class Offsets {
     const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
     const wanted = wantedOf(topic, partitions);
-    const here = consistency === "linearizable" ? null : boundsLedHere(topic, wanted);
+    const here = consistency === "linearizable" ? null : boundsLedHere(topic, wanted, seen);
     if (here !== null) return here;
     // Reports save calls where there are many partitions; one partition's readers share their calls.
     if ((consistency ?? "leader") !== "leader" || wanted.length === 1)
@@ -89,7 +89,7 @@ export class Offsets {
     const told = this.#parts.logs.reports(wanted.map((one) => topic.logId(one)));
     if (
       told instanceof Promise ||
-      wanted.some((one) => exactBounds(told, topic.logId(one), seen?.get(one)) === undefined)
+      wanted.some((one) => !willDo(told.get(topic.logId(one))?.bounds, seen?.get(one)))
     )
       return askLeaders(topic, wanted, told, { seen });
     return wanted.map((one) => boundsOf(one, told.get(topic.logId(one))!.bounds));
@@ -160,12 +160,16 @@ function wantedOf(topic: Topic, partitions: readonly number[]): readonly number[
   return [...new Set(partitions)].filter((one) => one < count).sort((a, b) => a - b);
 }
 
-/** null: one of them is not led here, or has a last stable offset that may not be exact. */
-function boundsLedHere(topic: Topic, wanted: readonly number[]): readonly PartitionBounds[] | null {
+/** null: one of them is not led here, or its bounds will not do. */
+function boundsLedHere(
+  topic: Topic,
+  wanted: readonly number[],
+  seen?: SeenOffsets,
+): readonly PartitionBounds[] | null {
   const all: PartitionBounds[] = [];
   for (const partition of wanted) {
     const bounds = topic.ledLog(partition)?.bounds();
-    if (bounds === undefined || bounds.lastStableOffset < bounds.highWatermark) return null;
+    if (!willDo(bounds, seen?.get(partition))) return null;
     all.push(boundsOf(partition, bounds));
   }
   return all;
@@ -178,10 +182,9 @@ function boundsOf(partition: number, bounds: LogBounds): PartitionBounds {
 
 /** A last stable offset below the high watermark may be that of a state which is not loaded, and a leader that tells less
  *  than was seen may be deposed. */
-function exactBounds(told: KnownBounds, logId: string, endMin = 0): LogBounds | undefined {
-  const bounds = told.get(logId)?.bounds;
-  if (bounds === undefined || bounds.highWatermark < endMin) return undefined;
-  return bounds.lastStableOffset === bounds.highWatermark ? bounds : undefined;
+function willDo(bounds: LogBounds | undefined, endMin = 0): bounds is LogBounds {
+  if (bounds === undefined || bounds.highWatermark < endMin) return false;
+  return bounds.lastStableOffset === bounds.highWatermark;
 }
 
 /** All bounds, or the first refusal. A leader that could not be asked in passing is looked for by the partition's log.
@@ -196,10 +199,8 @@ async function askLeaders(
   const found = await Promise.all(
     wanted.map(async (one) => {
       const endMin = seen?.get(one);
-      return (
-        exactBounds(told, topic.logId(one), endMin) ??
-        (await askLog(topic, one, { consistency, endMin }))
-      );
+      const bounds = told.get(topic.logId(one))?.bounds;
+      return willDo(bounds, endMin) ? bounds : await askLog(topic, one, { consistency, endMin });
     }),
   );
   const bounds: PartitionBounds[] = [];

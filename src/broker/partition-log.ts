@@ -223,11 +223,16 @@ export class PartitionLog {
       const found = await (here ? verb.run(here, sought) : this.neighbour?.ask(verb, sought));
       if (found && this.here === here) return found;
     }
-    if (consistency === "linearizable") {
-      const bounds = await this.#askBounds(requestMs, consistency);
-      if ("ok" in bounds) return bounds;
+    if (consistency !== "linearizable") {
+      const found = await this.atLeader(verb, sought);
+      if (!found.ok || found.offset >= 0 || endMin === 0) return found;
     }
-    return await this.atLeader(verb, sought);
+    // "There is none" counts from a leader that has it all. Not #boundsLed(): a second voter's word leaves the leader behind.
+    const bounds = await askLeader({ consistency, endMin }, async (level) => {
+      const told = await this.atLeader(verbs.bounds, { consistency: level });
+      return told.ok ? told.bounds : told;
+    });
+    return "ok" in bounds ? bounds : await this.atLeader(verb, sought);
   }
 
   /** Whether a request may go on that only `where` may answer: null, or a refusal that names the leader. */
@@ -349,7 +354,7 @@ export class PartitionLog {
     if (consistency === "leader")
       return (
         this.cutOff ??
-        (here?.isConfirmedLeader === true ? here.leaderBounds() : this.#boundsLed(wanted))
+        (this.isLedHere && this.has(endMin) ? here!.leaderBounds() : this.#boundsLed(wanted))
       );
     const home = this.#boundsAtHome(endMin);
     if (home instanceof Promise) return home.then((late) => late ?? this.#boundsLed(wanted));

@@ -130,6 +130,20 @@ export const readingMutants: readonly Mutant[] = [
     replace: "",
   },
   {
+    id: "at home: a leader that lacks a session's record says that there is none",
+    file: "src/broker/partition-log.ts",
+    test: "test/regions/floors.test.ts",
+    find: " || endMin === 0",
+    replace: " || true",
+  },
+  {
+    id: "at home: a leader believes itself, though it has less than was seen",
+    file: "src/broker/partition-log.ts",
+    test: "test/regions/floors.test.ts",
+    find: "this.isLedHere && this.has(endMin)",
+    replace: "this.isLedHere",
+  },
+  {
     id: "at home: a cut leaves the last commits in memory",
     file: "src/broker/regions/regions.ts",
     test: "test/regions/stale-reads.test.ts",
