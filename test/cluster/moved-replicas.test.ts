@@ -130,6 +130,22 @@ test("a release that the cancel has overtaken is refused", () => {
   expect(state.apply(release, 0)).toMatchObject({ ok: false, code: "precondition_failed" });
 });
 
+test("a late release of an earlier move leaves the same replica retained in a later one", () => {
+  const state = moved(3);
+  do_(state, assign([1, 2], [1, 3]));
+  do_(state, assign([1, 3], [1, 2]));
+  expect(state.apply(release, 0)).toMatchObject({ ok: false, code: "precondition_failed" });
+  expect(state.topic("a")!.moves.get(0)!.retained).toEqual([two[1]]);
+});
+
+test("a replica that began to leave in level 2 is not retained by a further move in level 3", () => {
+  const data = moved(2).data();
+  const state = ClusterState.of({ ...data, level: { ...data.level, level: 3 } });
+  do_(state, assign([3], [1, 3]));
+  do_(state, assign([1, 2], [3]));
+  expect(state.topic("a")!.assignments[0]).toEqual([two[0], { nodeId: 2, incarnation: 5 }]);
+});
+
 test("a sole voter that was released and has not left stays when its move is cancelled", () => {
   const state = moved(3);
   do_(state, assign([3], [1, 3]));

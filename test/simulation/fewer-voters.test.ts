@@ -139,6 +139,40 @@ test("so does a cancel if the move's target runs and never catches up", () => {
   voters.expectUntouched();
 }, 60_000);
 
+test("so does a cancel if the disk of the move's target is full", () => {
+  using site = new Site(1);
+  const { broker, move, settle, watch } = formed(site, [1, 2, 3]);
+  using voters = watch();
+  site.machines[3].leaveRoom(1_000_000);
+  move([1, 2, 4]);
+  site.run(10_000);
+  expect(site.await(broker().cluster.reassignments())).toMatchObject([
+    { adding: [4], removing: [3] },
+  ]);
+  move(null);
+  settle();
+  expect(site.await(broker().cluster.reassignments())).toEqual([]);
+  site.machines[3].leaveRoom(Infinity);
+  voters.expectUntouched();
+}, 60_000);
+
+test("so does the planner, which turns a move around whose target is outside placement.only by now", () => {
+  using site = new Site(1);
+  site.hasRegions = true;
+  const { place, broker, move, assigned, watch } = formed(site, [2, 3]);
+  using voters = watch();
+  move([2, 4]);
+  site.run(500);
+  const changes = { "placement.only": `${site.machines[1].region},${site.machines[2].region}` };
+  granted(
+    site.await(
+      broker().controller.submit({ kind: "alterConfigs", topicId: place.topicId, changes }),
+    )!,
+  );
+  demand(site, "it turns around", () => !idsOf(assigned()).includes(4));
+  voters.expectUntouched();
+}, 60_000);
+
 /** Moves from 1, 2, 3 to 1, 2, 4, and back just before or after the leader's request to release node 3's replica. */
 function cancelAtRelease(site: Site, whole: ReturnType<typeof formed>, when: "before" | "after") {
   const { place, broker, move } = whole;
@@ -180,6 +214,37 @@ test("a cancel right after that request is a new move, in which the finished cop
   expect(whole.assigned()).not.toContainEqual(released);
   whole.check();
 }, 60_000);
+
+test.each([
+  ["leader", 1],
+  ["target", 4],
+])(
+  "a move whose %s dies right after the release is cancelled, and writes go on without that node",
+  (_, dead) => {
+    using site = new Site(1);
+    const { scene, place, broker, check, move, settle, assigned } = formed(site, [1, 2, 3]);
+    const [, , released] = assigned();
+    const { controller } = site.brokers[0];
+    const submit = controller.submit.bind(controller);
+    using _lost = spyOn(controller, "submit").mockImplementation(async (command) => {
+      const applied = await submit(command);
+      if (command.kind !== "releaseReplicas" || !idsOf(assigned()).includes(4)) return applied;
+      const changes = [{ partition: 0, nodes: [1, 2, 3], expected: [1, 2, 4] }];
+      await submit({ kind: "assignReplicas", topicId: place.topicId, changes });
+      site.time.after(0, () => site.machines[dead - 1].kill());
+      return refuse("node_unreachable", "Lost");
+    });
+    move([1, 2, 4]);
+    demand(site, "it dies", () => !site.machines[dead - 1].isOn);
+    site.run(10_000);
+    expect(site.await(scene.clients.write(broker(), place))).toHaveProperty("offset");
+    check();
+    settle();
+    expect(idsOf(assigned())).toEqual([1, 2, 3]);
+    expect(assigned()).not.toContainEqual(released);
+  },
+  60_000,
+);
 
 test("a replica that is found damaged while it is leaving is not taken back", () => {
   using site = new Site(1);
