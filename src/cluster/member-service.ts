@@ -3,12 +3,14 @@
 //   join    a fresh node id, a learner of the controller's log; what was to be raised is raised by the planner
 //   renew   a member that lost what it held joins as itself: each of its replicas is replaced by a new one, which takes
 //           everything from the others. A new folder at a silent member's address is such a member: its disk was replaced
+//   repeat  a request that has made a member comes again: its answer was lost, or the folder is a copy from that moment, and
+//           the member has voted since. Nobody can tell which, so it is a restored node: the same id, in quarantine.ts
 //   remove  drained first: its replicas move away, then it is removed. A node that is down is removed likewise, when others
 //           have all that it has and no deletion waits for it (deleted-topics.ts)
 //
-// Promise: nothing that exists on one node alone is given up unless it is forced; the last node and the controller's
-// majority stay; a node of another cluster is refused. Left to others: carrying the question (the transport's peer
-// port), moving what there is (planner.ts, reconciler.ts).
+// Promise: no answer names an incarnation that an earlier process was given; nothing that exists on one node alone is given
+// up unless it is forced; the last node and the controller's majority stay; a node of another cluster is refused. Left to
+// others: carrying the question (the transport's peer port), moving what there is (planner.ts, reconciler.ts).
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { Peer } from "../transport/transport.ts";
@@ -65,13 +67,20 @@ export class MemberService {
     if (!cut.ok) return cut;
     const former = this.#former(request, renews ?? replaces);
     if (former !== null)
-      return this.#regionFault(former, request) ?? (await this.#renew(former, request, isCurrent));
+      return (
+        replacedFault(former, request) ??
+        this.#regionFault(former, request) ??
+        (await this.#renew(former, request, isCurrent))
+      );
     const applied = await controller.submit(admissionOf(request));
     if (!applied.ok) return applied;
     const { state } = controller;
     const node = state.nodeOfRequest(request.requestId);
     if (node === null || node.removedAt !== null)
       return refuse("policy_violation", "Cannot join: the node was removed again at once");
+    const isNew = applied.change.kind === "nodeChanged" && applied.change.before === null;
+    // The metadata here was behind. The next try is taken for the repetition that it is.
+    if (!isNew) return refuse("not_leader_or_follower", "Cannot join: the request came before");
     return this.#welcome(node);
   }
 
@@ -79,17 +88,16 @@ export class MemberService {
   #former({ requestId, peer }: JoinRequest, renews: number | null): NodeState | null {
     const { state } = this.#parts.controller;
     if (renews !== null) return state.nodes.get(renews) ?? null;
-    if (state.nodeOfRequest(requestId) !== null) return null;
+    const known = state.nodeOfRequest(requestId);
+    if (known !== null) return state.nodes.get(known.nodeId) ?? null;
     return [...state.nodes.values()].find((node) => isAt(node, peer)) ?? null;
   }
 
   /** The controller's replica comes last: a node whose metadata names that one knows of all others too, and makes none
    *  anew that has voted before. */
   async #renew(
-    { nodeId, controllerIncarnation }: NodeState,
-    { holds, ...told }: Pick<JoinRequest, "holds" | "key" | "peer">,
-    isCurrent: boolean,
-  ): Promise<JoinAnswer> {
+  former: NodeState, request: JoinRequest, isCurrent: boolean): Promise<JoinAnswer> {
+    const { nodeId, controllerIncarnation } = former;
     const { controller, reachable } = this.#parts;
     const what = `Cannot take node ${nodeId} in anew`;
     if (nodeId === this.#parts.nodeId || reachable(nodeId))
@@ -97,18 +105,20 @@ export class MemberService {
         "node_unreachable",
         `${what}: it is heard still. If this is another node, give it an address of its own: --peer, --advertise-peer`,
       );
-    const sole = holds === true ? this.#soleNames(nodeId) : null;
+    const sole = request.holds === true ? this.#soleNames(nodeId) : null;
     if (sole !== null) {
       const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else. Restore it from a copy; or give it up: rivulet cluster remove ${nodeId} --force, then start with an empty folder`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
     if (!isCurrent)
       return refuse("not_leader_or_follower", `${what}: no majority of the cluster answers`);
-    for (const command of newMachine(controller.state, nodeId, told)) {
+    for (const command of newMachine(controller.state, nodeId, request)) {
       const outcome = await controller.submit(command);
       if (!outcome.ok) return outcome;
     }
-    const commands = replacements(controller.state, nodeId);
+    // After a lost answer, replacing would leave partitions of one or two voters without a majority, though nothing is lost.
+    const quarantined = isRepeated(former, request);
+    const commands = quarantined ? [] : replacements(controller.state, nodeId);
     for (let at = 0; at < commands.length; at += replacedAtOnce) {
       const page = commands.slice(at, at + replacedAtOnce);
       const outcomes = await Promise.all(page.map((command) => controller.submit(command)));
@@ -120,6 +130,7 @@ export class MemberService {
       kind: "replaceControllerReplica",
       nodeId,
       incarnation,
+      quarantined,
     });
     if (!replaced.ok) return replaced;
     const node = controller.state.nodes.get(nodeId);
@@ -238,6 +249,21 @@ export class MemberService {
       const timer = world.setTimer(removeMsMax, () => over(false));
     });
   }
+}
+
+/** The request is the one by which the member first joined. */
+const isRepeated = (
+  node: NodeState,
+  { requestId, renews = null, replaces = null }: JoinRequest,
+): boolean => node.requestId === requestId && (renews ?? replaces) === null;
+
+/** An old folder of a replaced machine must not take the node from its successor while that is down. */
+function replacedFault(node: NodeState, request: JoinRequest): Refusal | null {
+  const { nodeId, key } = node;
+  const isOther = key !== null && key !== request.key && !isAt(node, request.peer);
+  if (!isOther || !isRepeated(node, request)) return null;
+  const detail = `Cannot join as node ${nodeId}: another machine has replaced it. Start again to join as a new node`;
+  return refuse("policy_violation", detail, { members: { nodeId, final: true } });
 }
 
 /** A new disk has a new key, and perhaps a new address. None when the member has both already. */

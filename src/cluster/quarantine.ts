@@ -8,6 +8,8 @@
 //                    --> each replica is admitted or replaced                 done again after a crash
 //                    --> endQuarantine                                        committed last
 //
+// A first join that is repeated enters at the second step, without a warning (member-service.ts).
+//
 // Why that is enough: the metadata names a replica before it enters a configuration and until it has left it, so whatever
 // was committed with this node's help is on a node that is asked. A stored voter among three or more was marked damaged by
 // the warning itself. It is kept here only if the log may have shrunk to two voters, which cannot replace it without its vote.
