@@ -97,6 +97,7 @@ function restoreFrom(beginning: string, step: number): boolean {
   // The metadata's leader goes down too: it would notice that its follower has less than it had.
   const nodes = [port === 1 ? 2 : 1, port, 4];
   const [holder, victim, lagging] = nodes.map((one) => site.machines[one - 1]);
+  demand(site, "all vote", () => holder.broker!.controller.state.controllerVoters.length === 5);
   site.await(holder.broker!.topics.create({ name: "t", replicas: [nodes] }));
   heal(scene, { mayRecover: false });
   if (again !== undefined) {
@@ -120,7 +121,7 @@ function restoreFrom(beginning: string, step: number): boolean {
   victim.replaceFolder(snapshot.copy);
   site.network.heal();
   victim.start();
-  site.run(4_000);
+  demand(site, "it serves, or stops", () => victim.broker !== null || !victim.isOn);
   expect(write(lagging), `step ${step}`).not.toHaveProperty("offset");
   heal(scene, { mayRecover: false });
   expect(Math.min(...incarnations()), `step ${step}`).toBeGreaterThan(newest);
