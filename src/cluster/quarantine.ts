@@ -13,6 +13,7 @@
 // Why that is enough: the metadata names a replica before it enters a configuration and until it has left it, so whatever
 // was committed with this node's help is on a node that is asked. A stored voter among three or more was marked damaged by
 // the warning itself. It is kept here only if the log may have shrunk to two voters, which cannot replace it without its vote.
+// Without that mark it is kept here if it has a successor: peers remember only the last disk, which may have had less than this one.
 //
 // Until the peers have answered, such replicas stay closed too. And a warning may never come. So after every start a sole
 // voter, which needs nobody to acknowledge, also waits for current metadata, and one or two voters are compared if that names
@@ -55,6 +56,8 @@ interface Candidate {
   readonly own: LogCopy;
   /** Null: it would be created. */
   readonly stored: ReplicaState | null;
+  /** The metadata names a later replica on this node. */
+  readonly hasSuccessor: boolean;
   /** Assigned or leaving, on other members. */
   readonly others: readonly ReplicaIdentity[];
   /** The log's voters; null: they are being changed. */
@@ -184,13 +187,14 @@ export class Quarantine {
     }
   }
 
-  #isInDoubt({ own, stored, others }: Candidate): boolean {
+  #isInDoubt({ own, stored, hasSuccessor, others }: Candidate): boolean {
     const voters = votersOf(own.configuration.state);
     const votes = voters.includes(own.raftId);
     if (votes && voters.length <= 2) return others.some((one) => !voters.includes(raftIdOf(one)));
     // Not while others are named. One of them may be a former voter that missed its removal, and this replica would elect it.
     // And a learner would get its vote first, in a joint change that the mark stops. Then it takes `cluster recover`.
     if (votes && hasLostVote(stored) && others.length === 1) return this.#hasLost;
+    if (votes && hasSuccessor && !hasLostVote(stored)) return this.#hasLost;
     if (!this.#hasLost || (votes && stored !== null && own.lastIndex > 0)) return false;
     // Both come from one counter: a later one was assigned after the loss.
     const { controller } = this.#parts;
@@ -339,7 +343,7 @@ export class Quarantine {
     const empty = { raftId, lastTerm: 0, lastIndex: 0, configuration };
     const own = stored === null ? empty : copyOf(stored, nodeId);
     const settled = move?.settled === false ? null : assignments[partition];
-    return { logId, own, stored, others, settled };
+    return { logId, own, stored, hasSuccessor: own.raftId < raftId, others, settled };
   }
 
   #storedOf(logId: string): ReplicaState | null {

@@ -122,7 +122,8 @@ function restoreFrom(beginning: string, step: number): boolean {
   site.network.heal();
   victim.start();
   demand(site, "it serves, or stops", () => victim.broker !== null || !victim.isOn);
-  expect(write(lagging), `step ${step}`).not.toHaveProperty("offset");
+  for (let tries = 0; tries < 2; tries += 1)
+    expect(write(lagging), `step ${step}`).not.toHaveProperty("offset");
   heal(scene, { mayRecover: false });
   expect(Math.min(...incarnations()), `step ${step}`).toBeGreaterThan(newest);
   return true;
@@ -136,6 +137,39 @@ test.each(Object.keys(beginnings))(
     expect(steps).toBeGreaterThan(5);
   },
   300_000,
+);
+
+test.each(["--replace", "a renewal", "an older copy"])(
+  "a folder that is put back after %s elects nobody, though peers remember only the smaller disk that followed it",
+  (beginning) => {
+    using site = new Site(1);
+    const { node, write, check } = formed(site, 5, [1, 3, 4]);
+    const [holder, victim] = [node(1), node(3)];
+    victim.backUp();
+    const older = victim.copies.at(-1)!;
+    for (let n = 0; n < 100; n += 1) site.await(write(1));
+    site.run(500);
+    victim.backUp();
+    const copy = victim.copies.at(-1)!;
+    site.network.isolate(4, [1, 3]);
+    expect(site.await(write(1))).toHaveProperty("offset");
+    site.run(500);
+    holder.kill();
+    if (beginning === "an older copy") victim.replaceFolder(older);
+    else beginnings[beginning].again!(victim);
+    site.network.heal();
+    site.run(3_000);
+    victim.start();
+    serves(site, victim);
+    site.run(2_000);
+    victim.replaceFolder(copy);
+    victim.start();
+    serves(site, victim);
+    for (let tries = 0; tries < 3; tries += 1)
+      expect(site.await(write(4))).not.toHaveProperty("offset");
+    check();
+  },
+  60_000,
 );
 
 test("a join whose answer was lost gives the same node id, and the partitions that were placed there meanwhile", () => {

@@ -105,6 +105,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: "test/simulation/copied-folders.test.ts",
   },
   {
+    id: "a voter that has a successor comes back with its folder, and votes",
+    file: "src/cluster/quarantine.ts",
+    find: "votes && hasSuccessor",
+    replace: "false",
+    test: "test/simulation/copied-folders.test.ts",
+  },
+  {
     id: "upkeep: a node is renewed by old metadata",
     file: "src/cluster/member-service.ts",
     find: "await refreshMetadata(controller)",
