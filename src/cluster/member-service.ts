@@ -95,8 +95,7 @@ export class MemberService {
 
   /** The controller's replica comes last: a node whose metadata names that one knows of all others too, and makes none
    *  anew that has voted before. */
-  async #renew(
-  former: NodeState, request: JoinRequest, isCurrent: boolean): Promise<JoinAnswer> {
+  async #renew(former: NodeState, request: JoinRequest, isCurrent: boolean): Promise<JoinAnswer> {
     const { nodeId, controllerIncarnation } = former;
     const { controller, reachable } = this.#parts;
     const what = `Cannot take node ${nodeId} in anew`;
