@@ -12,7 +12,7 @@ import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { committedBatches } from "../mirror/committed-batches.ts";
-import { abortedAt, AbortedTransactions } from "../partition/aborted-transactions.ts";
+import { AbortedTransactions, endAtLoss } from "../partition/aborted-transactions.ts";
 import {
   baseOffsetAt,
   field,
@@ -21,7 +21,8 @@ import {
   recordCountAt,
   stampBatch,
 } from "../records/batch-layout.ts";
-import { isControlAt, isLossAt, markerAt, isTransactionData } from "../records/control-batch.ts";
+import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
+import { isLossAt } from "../records/loss-batch.ts";
 import type { Archive } from "./archive.ts";
 import { splitBatches } from "./batches.ts";
 import type { Cluster } from "./cluster-client.ts";
@@ -121,22 +122,19 @@ export class PartitionCopy {
   async #uncommittedIn(range: Range): Promise<AbortedTransactions> {
     const found = new AbortedTransactions();
     const firstOffsets = new Map<number, number>();
-    const abortAll = (offset: number): void => {
-      for (const aborted of abortedAt(offset, firstOffsets)) found.add(aborted);
-      firstOffsets.clear();
-    };
     for await (const { batches } of this.#pages(range, "uncommitted"))
       for (const batch of batches) {
         const [producerId, offset] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
         const firstOffset = firstOffsets.get(producerId);
         if (isTransactionData(batch)) firstOffsets.set(producerId, firstOffset ?? offset);
-        if (isLossAt(batch, 0)) abortAll(offset);
+        if (isLossAt(batch, 0)) for (const one of endAtLoss(batch, firstOffsets)) found.add(one);
         if (!isControlAt(batch, 0) || recordCountAt(batch, 0) === 0) continue;
         if (firstOffset !== undefined && markerAt(batch, 0).type === "abort")
           found.add({ producerId, firstOffset, markerOffset: offset });
         firstOffsets.delete(producerId);
       }
-    abortAll(Infinity);
+    for (const [producerId, firstOffset] of firstOffsets)
+      found.add({ producerId, firstOffset, markerOffset: Infinity });
     return found;
   }
 

@@ -10,7 +10,6 @@
 // core asks again then, and not at once for ever. Left to others: the bulk lane.
 
 import type { Journal, ReadResult } from "../journal/journal.ts";
-import { inPlaceOfLost } from "../journal/lost-entries.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
@@ -104,6 +103,9 @@ interface Fetched {
   readonly page: ReadResult;
 }
 
+/** A page in place of entries that cannot be read; null: there is none. */
+export type FillIn = (range: Pick<EntriesWanted, "lo" | "end">) => Promise<ReadResult | null>;
+
 /** The reads of one replica, for the time of one core. */
 export class CatchUpReads {
   readonly #catchUp: CatchUp;
@@ -111,8 +113,7 @@ export class CatchUpReads {
   readonly #world: World;
   /** A page for this follower is here, or the attempt is over. Called outside of any call of the core. */
   readonly #onFetched: (to: number) => void;
-  /** Nobody else has what is lost here. */
-  readonly #isSoleVoter: () => boolean;
+  readonly #fillIn: FillIn;
   /** By follower. */
   readonly #fetched = new Map<number, Fetched>();
   readonly #isThrottled: (to: number) => boolean;
@@ -129,14 +130,14 @@ export class CatchUpReads {
       readonly isThrottled?: (to: number) => boolean;
     },
     onFetched: (to: number) => void,
-    isSoleVoter: () => boolean,
+    fillIn: FillIn,
   ) {
     this.#catchUp = of.catchUp;
     this.#journal = of.journal;
     this.#world = of.world;
     this.#isThrottled = of.isThrottled ?? (() => false);
     this.#onFetched = onFetched;
-    this.#isSoleVoter = isSoleVoter;
+    this.#fillIn = fillIn;
   }
 
   /** The page's caller releases it. */
@@ -193,7 +194,7 @@ export class CatchUpReads {
 
   async #fetch(wanted: EntriesWanted): Promise<void> {
     if (this.#ended) return;
-    const page = await readForFollower(this.#journal, wanted, this.#isSoleVoter);
+    const page = await readForFollower(this.#journal, wanted, this.#fillIn);
     if (this.#ended) {
       page?.release();
       return;
@@ -214,13 +215,12 @@ export class CatchUpReads {
 export async function readForFollower(
   journal: Journal,
   { replica, lo, end, maxBytes }: Omit<EntriesWanted, "to">,
-  isSoleVoter: () => boolean,
+  fillIn?: FillIn,
 ): Promise<ReadResult | null> {
   const range = { from: { index: logIndex(lo) }, endIndex: logIndex(end) };
   try {
     return await journal.read({ replica, ...range, maxBytes, dataOnly: false });
   } catch {
-    if (!isSoleVoter()) return null;
+    return (await fillIn?.({ lo, end }).catch(() => null)) ?? null;
   }
-  return await inPlaceOfLost(journal, replica, { lo, end }).catch(() => null);
 }

@@ -20,10 +20,13 @@ import type {
   HardState,
   LogEntry,
   LogStart,
+  ReadResult,
+  ReplicaDamage,
   ReplicaState,
   ReplicaWrite,
   StatePart,
 } from "../journal/journal.ts";
+import { inPlaceOfLost, type Outcomes } from "../journal/lost-entries.ts";
 import {
   logIndex,
   offset,
@@ -136,6 +139,24 @@ export class DurableLog {
   /** Nobody else has to have what is lost here. */
   get isSoleVoter(): boolean {
     return this.configurations.isSoleVoter(this.#parts.raftId);
+  }
+
+  /** What a sole voter sends in place of lost entries; null: it is none, or has lost none at `lo`. Rejects where the journal
+   *  or the machine cannot tell yet. */
+  async fillIn(range: { readonly lo: number; readonly end: number }): Promise<ReadResult | null> {
+    if (!this.isSoleVoter) return null;
+    const { context, number } = this.#parts;
+    const outcomesAt = (lost: ReplicaDamage) => this.#outcomesAt(lost);
+    return await inPlaceOfLost(context.journal, number, { ...range, outcomesAt });
+  }
+
+  async #outcomesAt({ lastIndex, baseOffset }: ReplicaDamage): Promise<Outcomes | null> {
+    const { context, machine } = this.#parts;
+    if (machine.outcomesAt === undefined || !context.levels.writes("loss batch", 3)) return null;
+    await this.feed.load();
+    if (this.feed.applied < lastIndex!)
+      throw new Fault("storage_damaged", `Cannot fill in entry ${lastIndex}: it is not committed`);
+    return machine.outcomesAt(baseOffset!);
   }
 
   /** The time of the next entry, ms. */

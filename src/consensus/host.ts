@@ -150,6 +150,7 @@ export class Host implements ReplicaHost {
       world,
       clock,
       journal,
+      levels,
       quota: new AppendQuota(journal),
       schedule: new SnapshotSchedule(),
       sender,

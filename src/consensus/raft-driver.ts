@@ -238,7 +238,7 @@ export class RaftDriver {
       reads: new CatchUpReads(
         { ...context, isThrottled: (to) => this.#isThrottled(to) },
         (to) => this.inTurn((node) => storage.fetched(to, node)),
-        () => log.isSoleVoter,
+        (range) => log.fillIn(range),
       ),
       refusesRecords: (to, lastIndex) => this.#refusesRecords(to, lastIndex),
       snapshot: () => this.#takeSnapshot(),

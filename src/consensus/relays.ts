@@ -65,7 +65,7 @@ export class Relays {
       const replica = this.#holder(order);
       if (replica === null) break;
       const wanted = { replica, lo, end, maxBytes };
-      const page = await readForFollower(this.#parts.journal, wanted, () => false);
+      const page = await readForFollower(this.#parts.journal, wanted);
       if (page !== null) pages.push(page);
       if (page === null || page.entries.length === 0) break;
       lo += page.entries.length;

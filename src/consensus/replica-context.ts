@@ -2,6 +2,7 @@
 
 import type { RawNode } from "../../raft/index.ts";
 import type { Journal } from "../journal/journal.ts";
+import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
 import type { AppendQuota } from "./append-quota.ts";
 import type { CatchUp } from "./catch-up.ts";
@@ -28,6 +29,7 @@ export interface ReplicaContext {
   /** For the time of entries. */
   readonly clock: AgreedClock;
   readonly journal: Journal;
+  readonly levels: Levels;
   readonly quota: AppendQuota;
   readonly schedule: SnapshotSchedule;
   readonly sender: MessageSender;

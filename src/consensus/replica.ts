@@ -6,6 +6,7 @@
 
 import type { Fault, Refusal } from "../errors.ts";
 import type { EntryKind, LogEntry, LogStart } from "../journal/journal.ts";
+import type { Outcomes } from "../journal/lost-entries.ts";
 import type { Levels } from "../levels.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
 import type { Slice } from "../bytes/slab.ts";
@@ -111,6 +112,9 @@ export interface StateMachine {
   apply(entries: readonly LogEntry[]): void;
   /** A sole voter's replay passes over damaged entries, which held records up to before this offset. May come repeatedly. */
   passOver?(nextOffset: number): void;
+  /** How the transactions end that are open before this offset, where a sole voter has lost entries. The machine has applied
+   *  those, or passed over them. */
+  outcomesAt?(offset: number): Outcomes;
   /** The state at the last applied entry, frozen: its parts, of at most limits.statePartBytesMax, are made when they
    *  are asked for, while further entries are applied. Walked once. (state-parts.ts has both for a state of one piece.)
    *  */

@@ -63,7 +63,7 @@ export class SnapshotSource {
   async #read(index: number): Promise<void> {
     this.#reading = true;
     const wanted = { replica: this.#replica, lo: index, end: index + 1, maxBytes: 1 };
-    const page = await readForFollower(this.#journal, wanted, () => this.#log.isSoleVoter);
+    const page = await readForFollower(this.#journal, wanted, (range) => this.#log.fillIn(range));
     this.#reading = false;
     const entry = page?.entries[0];
     if (entry !== undefined) this.#first = { index, baseOffset: entry.baseOffset };

@@ -20,6 +20,7 @@ import type { RecordMachine } from "../partition/record-machine.ts";
 import { batchBytes, buildBatch } from "../records/batch-builder.ts";
 import { baseOffsetAt, batchBytesAt, field } from "../records/batch-layout.ts";
 import { isControlAt, markerAt } from "../records/control-batch.ts";
+import { isLossAt } from "../records/loss-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import type { World } from "../world.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -138,8 +139,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     this.#cutWhenLong();
   }
 
-  abort(producerId: number): void {
-    this.#states.commit(this.#changesOf({ producerId, type: "abort" }));
+  end(outcome: Outcome): void {
+    this.#states.commit(this.#changesOf(outcome));
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -340,6 +341,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   #applyBatch(bytes: Uint8Array, at: number): void {
     if (!isControlAt(bytes, at))
       return this.#applyRecords(this.#states, recordsIn(bytes, at), baseOffsetAt(bytes, at));
+    if (isLossAt(bytes, at)) return;
     const producerId = int64At(bytes, at + field.producerId);
     this.#states.commit(this.#changesOf({ producerId, ...markerAt(bytes, at) }));
   }

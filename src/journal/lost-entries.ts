@@ -3,10 +3,11 @@
 //
 //   lost    41 | 42 | 43        sent    41: a batch without records, over the offsets of all three | 42, 43: nothing
 //
-// Readers pass over such a batch, as over what compaction leaves, but it aborts the transactions that are open there
-// (isLossAt). Promise: terms and offsets are those of the log. Left to others: whether somebody
-// else has the entries (consensus), telling people of the loss.
+// Readers pass over such a batch, as over what compaction leaves. The last offset may be a loss batch's, which says how open
+// transactions end (loss-batch.ts). Promise: terms and offsets are those of the log. Left to others: whether somebody else has
+// the entries (consensus), telling people of the loss.
 
+import { joinBytes } from "../bytes/join.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { Fault } from "../errors.ts";
 import {
@@ -20,31 +21,41 @@ import {
 import { logIndex, offset, type LocalReplicaId } from "../quantities.ts";
 import { writeEmptyBatch } from "../records/batch-builder.ts";
 import { batchHeaderBytes, stampBatch } from "../records/batch-layout.ts";
-import { markAsLoss } from "../records/control-batch.ts";
+import { lossBatch, type Outcomes } from "../records/loss-batch.ts";
 import { cleanedBlock, type Block } from "./block.ts";
 import type { DamagedRange } from "./replica-log.ts";
+
+export type { Outcomes };
+
+type Offsets = Pick<DamagedRange, "firstOffset" | "nextOffset">;
 
 /** Entries that one page stands for. */
 const entriesMax = 1_000;
 
-/** A page from `lo` on, below `end`; null: no entry is lost there. Rejects as the journal's read. */
+export interface LostPage {
+  readonly lo: number;
+  readonly end: number;
+  /** Of the transactions that are open where that loss begins; null: nothing is said of them. */
+  readonly outcomesAt: (lost: ReplicaDamage) => Promise<Outcomes | null>;
+}
+
+/** A page from `lo` on, below `end`; null: no entry is lost there. Rejects as the journal's read, and as `outcomesAt`. */
 export async function inPlaceOfLost(
   journal: Journal,
   replica: LocalReplicaId,
-  { lo, end }: { readonly lo: number; readonly end: number },
+  { lo, end, outcomesAt }: LostPage,
 ): Promise<ReadResult | null> {
   const state = journal.state(replica);
   const lost = damageAt(state, lo);
   if (lost === undefined) return null;
   const { nextOffset, time } = await whatFollows(journal, state, lost);
+  const outcomes = await outcomesAt(lost);
   const count = Math.min(lost.lastIndex! + 1, end, lo + entriesMax) - lo;
   const entries = Array.from({ length: count }, (_, i): LogEntry => {
     const index = logIndex(lo + i);
     const firstOffset = index === lost.index ? lost.baseOffset! : nextOffset;
     const place = { index, term: journal.term(replica, index)!, baseOffset: offset(firstOffset) };
-    const entry = emptyEntry({ ...place, offsetCount: nextOffset - firstOffset, time });
-    if (entry.batch !== null) markAsLoss(entry.batch.bytes);
-    return entry;
+    return emptyEntry({ ...place, offsetCount: nextOffset - firstOffset, time }, outcomes);
   });
   return { entries, release: () => undefined };
 }
@@ -98,14 +109,16 @@ async function placeAt(
   }
 }
 
-/** An entry that takes its offsets and has no record. Its batch is private memory. */
+/** An entry that takes its offsets and has no record for a reader. Its batch is private memory. */
 export function emptyEntry(
   place: Pick<LogEntry, "index" | "term" | "baseOffset" | "offsetCount" | "time">,
+  outcomes: Outcomes | null = null,
 ): LogEntry {
   const { term, baseOffset, offsetCount } = place;
   const nothing = { maxTimestamp: -1, meta: null };
   if (offsetCount === 0) return { ...place, ...nothing, kind: entryKinds.noop, batch: null };
-  const bytes = emptyBatch({ firstOffset: baseOffset, nextOffset: baseOffset + offsetCount }, term);
+  const over = { firstOffset: baseOffset, nextOffset: baseOffset + offsetCount };
+  const bytes = outcomes === null ? emptyBatch(over, term) : endingWithLoss(over, term, outcomes);
   return { ...place, ...nothing, kind: entryKinds.data, batch: privateSlice(bytes) };
 }
 
@@ -115,10 +128,19 @@ export function blockInPlaceOf(lost: DamagedRange, last: Pick<LogEntry, "term" |
   return cleanedBlock({ ...lost, ...last, maxTimestamp: -1 }, batches);
 }
 
-function emptyBatch(
-  over: Pick<DamagedRange, "firstOffset" | "nextOffset">,
+/** The record takes the last offset: clients go on behind the last record that they have seen. */
+function endingWithLoss(
+  { firstOffset, nextOffset }: Offsets,
   leaderEpoch: number,
+  outcomes: Outcomes,
 ): Uint8Array {
+  const [loss, baseOffset] = [lossBatch(outcomes), nextOffset - 1];
+  stampBatch(loss, 0, { baseOffset, leaderEpoch });
+  if (baseOffset === firstOffset) return loss;
+  return joinBytes([emptyBatch({ firstOffset, nextOffset: baseOffset }, leaderEpoch), loss]);
+}
+
+function emptyBatch(over: Offsets, leaderEpoch: number): Uint8Array {
   const bytes = new Uint8Array(batchHeaderBytes);
   // A batch counts its offsets in 31 bits; a cleaned block may stand for more.
   const baseOffset = Math.max(over.firstOffset, over.nextOffset - (2 ** 31 - 1));

@@ -8,6 +8,7 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { baseOffsetAt, field } from "../records/batch-layout.ts";
 import { isTransactionData } from "../records/control-batch.ts";
+import { endedAtLoss } from "../records/loss-batch.ts";
 
 export interface AbortedTransaction {
   readonly producerId: number;
@@ -15,7 +16,7 @@ export interface AbortedTransaction {
   readonly markerOffset: number;
 }
 
-/** Hears of a transaction that counts as aborted because entries are lost, the last of them at `markerOffset`. Each replay
+/** Hears of a transaction that is taken for aborted where entries are lost, the last of them at `markerOffset`. Each replay
  *  over them tells it again. */
 export type OnAbortedAtLoss = (logId: string, aborted: AbortedTransaction) => void;
 
@@ -45,6 +46,14 @@ export class AbortedTransactions {
     const own = this.#byProducer.get(aborted.producerId);
     if (own === undefined) this.#byProducer.set(aborted.producerId, [aborted]);
     else own.push(aborted);
+  }
+
+  /** Those of the producer that begin at or behind the offset were not aborted after all. */
+  withdraw(producerId: number, offset: number): void {
+    const own = this.#byProducer.get(producerId) ?? [];
+    while (own.length > 0 && own.at(-1)!.firstOffset >= offset)
+      this.#all.splice(this.#all.lastIndexOf(own.pop()!), 1);
+    if (own.length === 0) this.#byProducer.delete(producerId);
   }
 
   /** Forgets those whose marker lies before the offset. */
@@ -81,10 +90,11 @@ export class AbortedTransactions {
   }
 }
 
-/** All that are open, as aborted at that offset. `open`: first offsets by producer id. */
-export function abortedAt(
-  markerOffset: number,
-  open: ReadonlyMap<number, number>,
-): AbortedTransaction[] {
-  return [...open].map(([producerId, firstOffset]) => ({ producerId, firstOffset, markerOffset }));
+/** Takes out of `open`, first offsets by producer id, what the loss batch ends. Answers those that it aborts. */
+export function endAtLoss(batch: Uint8Array, open: Map<number, number>): AbortedTransaction[] {
+  const markerOffset = baseOffsetAt(batch, 0);
+  return endedAtLoss(batch, open).flatMap(({ producerId, firstOffset, type }) => {
+    open.delete(producerId);
+    return type === "abort" ? { producerId, firstOffset, markerOffset } : [];
+  });
 }

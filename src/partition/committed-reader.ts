@@ -12,8 +12,9 @@ import type { Replica } from "../consensus/replica.ts";
 import { refusalOf, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
-import { isControlAt, isLossAt, markerAt, isTransactionData } from "../records/control-batch.ts";
-import { abortedAt, AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
+import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
+import { isLossAt } from "../records/loss-batch.ts";
+import { AbortedTransactions, endAtLoss, type AbortedTransaction } from "./aborted-transactions.ts";
 import type { LogFetch } from "./append.ts";
 import type { PartitionState } from "./partition-state.ts";
 import type { FetchedBatches, Reader } from "./reader.ts";
@@ -100,8 +101,7 @@ export class CommittedReader {
         const [producerId, at] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
         const firstOffset = open.get(producerId);
         if (isLossAt(batch, 0)) {
-          found.push(...abortedAt(at, open));
-          open.clear();
+          found.push(...endAtLoss(batch, open));
         } else if (firstOffset === undefined) {
           if (at < end && isTransactionData(batch)) open.set(producerId, at);
         } else if (isControlAt(batch, 0)) {

@@ -1,7 +1,7 @@
 // The state of one partition as a pure function of its log: fence token, producers, transactions, idempotency keys.
 //
 // Promise: state(log) == live state, whoever applies and in whatever pages: apply() reads nothing but the entry, and
-// time is the entry's own. The snapshot is canonical: equal states give equal bytes. Bounded by limits.ts.
+// time is the entry's own (a replay over damage apart: passOver()). The snapshot is canonical: equal states give equal bytes. Bounded by limits.ts.
 // Left to others: positions (high watermark and log start are the replica's), proposals in flight (pending-state.ts).
 
 import { unpack } from "msgpackr/unpack";
@@ -13,14 +13,23 @@ import { packApart } from "../bytes/pack-apart.ts";
 import { logStartOf } from "../consensus/payload.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry } from "../journal/journal.ts";
-import { batchBytesAt, field, inspectBatch, type BatchHeader } from "../records/batch-layout.ts";
-import { isLossAt, markerAt } from "../records/control-batch.ts";
-import { abortedAt, AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
+import {
+  batchBytesAt,
+  field,
+  inspectBatch,
+  nextOffsetAt,
+  type BatchHeader,
+} from "../records/batch-layout.ts";
+import { markerAt } from "../records/control-batch.ts";
+import { endedAtLoss, isLossAt, otherProducers, staysOpen } from "../records/loss-batch.ts";
+import type { EndedAtLoss, Outcomes } from "../records/loss-batch.ts";
+import { AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
 import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
 import { changeManifest, followLocalStart, logStartWith, type Manifest } from "./tier-manifest.ts";
 import { tieredEnd } from "./tier-manifest.ts";
+import { isOpenIn, noSerial } from "./transaction-rules.ts";
 import { neverSealed, rankOf, type Seal } from "./seal.ts";
 
 /** A partition that never saw a transaction is saved as programs without them read it. */
@@ -56,6 +65,9 @@ interface PartitionSnapshot {
   };
 }
 
+/** Hears of each transaction that ends without a marker, at the last of the lost offsets. */
+type OnEndedAtLoss = (ended: EndedAtLoss & AbortedTransaction) => void;
+
 export class PartitionState {
   readonly producers = new ProducerTable();
   readonly keys = new KeyTable();
@@ -67,11 +79,12 @@ export class PartitionState {
   #markersEnd = 0;
   #manifest: Manifest | null = null;
   #seal = firstSeal;
-  readonly #onAbortedAtLoss: ((aborted: AbortedTransaction) => void) | undefined;
+  /** What passOver() has aborted, by producer id, until its next marker. In no snapshot: what is forgotten stays aborted. */
+  readonly #doubted = new Map<number, { readonly epoch: number; readonly firstOffset: number }>();
+  readonly #onEndedAtLoss: OnEndedAtLoss | undefined;
 
-  /** `onAbortedAtLoss` hears of each transaction that passOver() ends. */
-  constructor(onAbortedAtLoss?: (aborted: AbortedTransaction) => void) {
-    this.#onAbortedAtLoss = onAbortedAtLoss;
+  constructor(onEndedAtLoss?: OnEndedAtLoss) {
+    this.#onEndedAtLoss = onEndedAtLoss;
   }
 
   get seal(): PlacedSeal {
@@ -113,14 +126,27 @@ export class PartitionState {
     return this.#time;
   }
 
-  /** Entries are lost that held the offsets before this one, and perhaps markers. Every open transaction is aborted: else it
-   *  would end as its producer's next one does. */
+  /** Entries are lost that held the offsets before this one, and perhaps markers, and this state has never seen them. Every
+   *  open transaction is aborted: else it would end as its producer's next one does. */
   passOver(nextOffset: number): void {
-    for (const aborted of abortedAt(nextOffset - 1, this.producers.endOpen())) {
-      this.#addAborted(aborted);
-      this.#markersEnd = Math.max(this.#markersEnd, nextOffset);
-      this.#onAbortedAtLoss?.(aborted);
+    for (const [producerId, firstOffset] of this.producers.open) {
+      const { epoch } = this.producers.get(producerId)!;
+      if (this.#doubted.get(producerId)?.epoch !== epoch)
+        this.#doubted.set(producerId, { epoch, firstOffset });
+      this.#endAtLoss({ producerId, firstOffset, type: "abort" }, nextOffset);
     }
+  }
+
+  /** How the transactions end that are open before this offset, which the state has passed. It remembers no commits: what is
+   *  neither aborted nor open was committed, unless aborts behind the offset are forgotten. */
+  outcomesAt(offset: number): Outcomes {
+    const outcomes = new Map<number, number>();
+    if (this.#aborted.completeFrom > offset) outcomes.set(otherProducers, offset);
+    for (const { producerId, firstOffset, markerOffset } of this.#aborted.all)
+      if (firstOffset < offset) outcomes.set(producerId, markerOffset);
+    for (const [producerId, firstOffset] of this.producers.open)
+      if (firstOffset < offset) outcomes.set(producerId, staysOpen);
+    return outcomes;
   }
 
   /** One committed entry. Cost: the number of batches plus receipts; nothing per record. */
@@ -135,8 +161,6 @@ export class PartitionState {
     if (entry.kind === entryKinds.data) this.#applyData(entry);
     if (entry.kind === entryKinds.logStart) this.#applyLogStart(logStartOf(entry).offset);
     this.#appliedEnd = entry.baseOffset + entry.offsetCount;
-    const isLoss = entry.offsetCount > 0 && entry.batch !== null && isLossAt(entry.batch.bytes, 0);
-    if (isLoss) this.passOver(this.#appliedEnd);
   }
 
   /** Owned by the caller. Cost: a copy of the columns. */
@@ -213,6 +237,7 @@ export class PartitionState {
   }
 
   #restoreTransactions({ transactions }: PartitionSnapshot): void {
+    this.#doubted.clear();
     this.#appliedEnd = 0;
     this.#markersEnd = transactions === undefined ? 0 : Infinity;
     this.#aborted = new AbortedTransactions([], transactions?.completeFrom);
@@ -253,6 +278,7 @@ export class PartitionState {
     const bytes = entry.batch?.bytes;
     if (bytes === undefined) return;
     for (let at = 0, markers = 0; at < bytes.length; at += batchBytesAt(bytes, at)) {
+      if (isLossAt(bytes, at)) this.#applyLoss(bytes.subarray(at));
       if (!hasProducer(bytes, at)) continue;
       const header = inspectBatch(bytes, at);
       assert(header.ok, () => `Entry ${entry.index} holds no batch at ${at}`);
@@ -260,8 +286,34 @@ export class PartitionState {
       const marker = control ? { ...markerAt(bytes, at), serial: serials[markers++] } : undefined;
       if (control) this.#markersEnd = baseOffset + 1;
       if (marker?.type === "abort") this.#abort(header);
+      if (marker?.type === "commit" && marker.serial !== noSerial) this.#commitDoubted(header);
+      if (control) this.#doubted.delete(header.producerId);
       this.producers.apply(header, { baseOffset, maxTimestamp, time: entry.time, marker });
     }
+  }
+
+  #applyLoss(batch: Uint8Array): void {
+    for (const ended of endedAtLoss(batch, this.producers.open))
+      this.#endAtLoss(ended, nextOffsetAt(batch, 0));
+  }
+
+  #endAtLoss(ended: EndedAtLoss, nextOffset: number): void {
+    const { producerId, firstOffset, type } = ended;
+    const markerOffset = nextOffset - 1;
+    this.producers.end(producerId);
+    if (type === "abort") this.#addAborted({ producerId, firstOffset, markerOffset });
+    this.#markersEnd = Math.max(this.#markersEnd, nextOffset);
+    this.#onEndedAtLoss?.({ ...ended, markerOffset });
+  }
+
+  /** Only in version 2 of the protocol has a coordinator's commit the epoch behind that of its records, and there an epoch has
+   *  one transaction: no marker of it was lost. Without records behind the loss, this may be the commit of a new producer of
+   *  version 1 that wrote only what is lost. */
+  #commitDoubted({ producerId, producerEpoch }: BatchHeader): void {
+    const doubted = this.#doubted.get(producerId);
+    if (doubted === undefined || producerEpoch !== doubted.epoch + 1) return;
+    if (isOpenIn(this.producers.get(producerId), doubted.epoch))
+      this.#aborted.withdraw(producerId, doubted.firstOffset);
   }
 
   #abort({ producerId, baseOffset: markerOffset }: BatchHeader): void {

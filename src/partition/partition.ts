@@ -487,6 +487,7 @@ export class Partition {
 /** The half that the host sees. */
 class PartitionMachine implements StateMachine {
   readonly state: PartitionState;
+  readonly outcomesAt = (offset: number) => this.state.outcomesAt(offset);
   readonly records: RecordMachine | null;
   readonly #wakes = new Set<() => void>();
   #partition: Partition | null = null;
@@ -498,9 +499,9 @@ class PartitionMachine implements StateMachine {
 
   constructor({ records, logId, onAbortedAtLoss }: PartitionOptions) {
     this.records = records ?? null;
-    this.state = new PartitionState((aborted) => {
-      records?.abort(aborted.producerId);
-      onAbortedAtLoss?.(logId, aborted);
+    this.state = new PartitionState((ended) => {
+      records?.end(ended);
+      if (ended.type === "abort") onAbortedAtLoss?.(logId, ended);
     });
   }
 

@@ -171,12 +171,16 @@ function nextTransaction(
  *  transaction: the last stable offset would pass records that may still be aborted. */
 export class ProducerTable {
   readonly #states = new Map<number, ProducerState<never>>();
-  /** First offsets of open transactions by producer id, the oldest first. */
   readonly #open = new Map<number, number>();
 
   /** Where the oldest open transaction begins; undefined: none is open. */
   get firstOpenOffset(): number | undefined {
     return this.#open.size === 0 ? undefined : this.#open.values().next().value;
+  }
+
+  /** First offsets of open transactions by producer id, the oldest first. */
+  get open(): ReadonlyMap<number, number> {
+    return this.#open;
   }
 
   get size(): number {
@@ -213,16 +217,12 @@ export class ProducerTable {
     if (this.#states.size > limits.producersPerPartitionMax) this.#dropOldest();
   }
 
-  /** Ends every open transaction without a marker. Answers their first offsets by producer id, the oldest first. */
-  endOpen(): ReadonlyMap<number, number> {
-    const open = new Map(this.#open);
-    this.#open.clear();
-    for (const producerId of open.keys()) {
-      const state = this.#states.get(producerId)!;
-      const transaction = { ...state.transaction!, firstOffset: -1 };
-      this.#states.set(producerId, { ...state, transaction });
-    }
-    return open;
+  /** Ends the producer's open transaction without a marker. */
+  end(producerId: number): void {
+    this.#open.delete(producerId);
+    const state = this.#states.get(producerId)!;
+    const transaction = { ...state.transaction!, firstOffset: -1 };
+    this.#states.set(producerId, { ...state, transaction });
   }
 
   /** Forgets producers that wrote nothing for 24 h of entry time. Cost: O(forgotten). */

@@ -11,14 +11,15 @@ import type { StateSink } from "../consensus/replica.ts";
 import { partsOf } from "../consensus/state-parts.ts";
 import type { Refusal } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
+import type { EndedAtLoss } from "../records/loss-batch.ts";
 import type { AppendRequest } from "./append.ts";
 import type { Partition } from "./partition.ts";
 
 export interface RecordMachine {
   /** Its slices are borrowed for the call. */
   apply(entry: LogEntry): void;
-  /** The producer's open transaction is aborted without a marker (PartitionState.passOver). */
-  abort(producerId: number): void;
+  /** The producer's open transaction ends without a marker, where entries are lost. */
+  end(ended: EndedAtLoss): void;
   /** As StateMachine's: frozen, its parts made when they are asked for. */
   snapshot(): Iterable<Uint8Array>;
   /** Takes what snapshot() gave, cut anywhere. */

@@ -11,7 +11,7 @@ import { assert } from "../assert.ts";
 import { int16At, int32At, putInt16, putInt32 } from "../bytes/big-endian.ts";
 import { Fault } from "../errors.ts";
 import { batchBytes, buildBatch, type NewRecord } from "./batch-builder.ts";
-import { attribute, field, recordCountAt, stampCrc } from "./batch-layout.ts";
+import { attribute, field } from "./batch-layout.ts";
 import { openRecords } from "./record-iterator.ts";
 
 export type MarkerType = "abort" | "commit";
@@ -59,20 +59,6 @@ export function isControlAt(bytes: Uint8Array, at: number): boolean {
 export function isTransactionData(batch: Uint8Array): boolean {
   const { transactional, control } = attribute;
   return (int16At(batch, field.attributes) & (transactional | control)) === transactional;
-}
-
-/** A batch without records or producer stands for lost ones if it has this producer epoch, which clients do not look at. */
-const lossEpoch = -2;
-
-/** Makes the batch without records stand for lost ones. */
-export function markAsLoss(batch: Uint8Array): void {
-  putInt16(batch, field.producerEpoch, lossEpoch);
-  stampCrc(batch, 0);
-}
-
-/** The batch at bytes[at...] stands for lost ones. Any marker may have been among them, so it aborts every open transaction. */
-export function isLossAt(bytes: Uint8Array, at: number): boolean {
-  return recordCountAt(bytes, at) === 0 && int16At(bytes, at + field.producerEpoch) === lossEpoch;
 }
 
 /** The marker in the stored control batch at bytes[at...]. Throws storage_damaged when it holds none. */

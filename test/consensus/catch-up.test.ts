@@ -71,7 +71,7 @@ async function tenEntries() {
   const reads = new CatchUpReads(
     { catchUp: new CatchUp(), journal, world },
     (to) => void fetched.push(to),
-    () => false,
+    () => Promise.resolve(null),
   );
   const wanted = (lo: number, to = 7) => ({ replica, lo, end: 11, maxBytes: mebibyte, to });
   return { world, journal, reads, fetched, wanted };

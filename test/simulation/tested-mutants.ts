@@ -362,8 +362,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "no state is sent of a log that begins with damage",
     file: "src/consensus/snapshot-source.ts",
-    find: "() => this.#log.isSoleVoter",
-    replace: "() => false",
+    find: "(range) => this.#log.fillIn(range)",
+    replace: "undefined",
     test: "test/consensus/damage.test.ts",
   },
   {

@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { offsetsTopic, transactionsTopic } from "../../src/broker/coordinators.ts";
+import { logIndex } from "../../src/quantities.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { commitOf, fetchOffset, topic, Writer, type Call } from "./writer.ts";
@@ -183,3 +184,34 @@ test("an offset whose abort marker is damaged does not come with its producer's 
   await restart();
   expect(await offset()).toBe("1");
 });
+
+test("an offset whose commit marker is damaged is committed on a new replica", async () => {
+  const { cluster, writerOf, offset, commit, restart } = await started();
+  const [node] = cluster.nodes;
+  cluster.journal.cacheBytesMax = 0;
+  await restart();
+  await commit(1);
+  const { topicId } = node.broker.topics.describe(offsetsTopic) as { topicId: string };
+  const a = await writerOf("a");
+  await a.commitOffset("g", 2);
+  must(await a.end("commit"));
+  await cluster.world.run(1_000);
+  const {
+    replica: log,
+    lastIndex: index,
+    logId,
+  } = [...node.journal.replicas()].find(
+    (one) => one.logId.startsWith(topicId) && one.nextOffset > 0,
+  )!;
+  expect(node.store.flip({ log, index })).toBe(true);
+  const heir = await cluster.join();
+  const move = {
+    topic: offsetsTopic,
+    partition: Number(logId.split("/")[1]),
+    nodes: [heir.nodeId],
+  };
+  await cluster.until(node.broker.cluster.reassign([move]));
+  await cluster.eventually("its lead", () => heir.host.replica(logId)?.ready === true);
+  expect(await offset()).toBe("2");
+  expect(heir.journal.state(heir.host.replica(logId)!.number).snapshotIndex).toBe(logIndex(0));
+}, 60_000);

@@ -20,9 +20,15 @@ import {
 } from "../../src/partition/committed-reader.ts";
 import { markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
+import { noSerial, type TransactionMarker } from "../../src/partition/transaction-rules.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
-import { stampBatch } from "../../src/records/batch-layout.ts";
-import { isControlAt, markAsLoss } from "../../src/records/control-batch.ts";
+import { baseOffsetAt, stampBatch } from "../../src/records/batch-layout.ts";
+import {
+  isControlAt,
+  isTransactionData,
+  type MarkerType,
+} from "../../src/records/control-batch.ts";
+import { otherProducers, staysOpen, type Outcomes } from "../../src/records/loss-batch.ts";
 import { valuesIn } from "../broker/batches.ts";
 import { transactionalBatch } from "./writer.ts";
 
@@ -33,20 +39,21 @@ const placeAt = (at: number) => ({
   baseOffset: offset(at),
   time: 1,
 });
-const emptyAt = (at: number) => emptyEntry({ ...placeAt(at), offsetCount: 1 });
+const emptyAt = (at: number, outcomes: Outcomes | null = null) =>
+  emptyEntry({ ...placeAt(at), offsetCount: 1 }, outcomes);
 
-function dataAt(at: number, value: string): LogEntry {
-  const bytes = transactionalBatch(value, producer, at);
+function dataAt(at: number, value: string, producerEpoch = 0): LogEntry {
+  const bytes = transactionalBatch(value, { ...producer, producerEpoch }, at);
   stampBatch(bytes, 0, { baseOffset: at, leaderEpoch: 1 });
   return { ...emptyAt(at), batch: privateSlice(bytes) };
 }
 
-/** "before", an offset without a record, "behind", a commit. */
-function logWith(hole: "a loss" | "a jump"): LogEntry[] {
-  const empty = emptyAt(1);
-  if (hole === "a loss") markAsLoss(empty.batch!.bytes);
-  const commit = { ...producer, coordinatorEpoch: 0, serial: 1, type: "commit" } as const;
-  return [dataAt(0, "before"), empty, dataAt(2, "behind"), ...markerEntries([commit], placeAt(3))];
+const markerAt = (at: number, type: MarkerType, more: Partial<TransactionMarker> = {}) =>
+  markerEntries([{ ...producer, coordinatorEpoch: 0, serial: at, type, ...more }], placeAt(at))[0];
+
+/** "before", an offset without a record, "behind", a marker. */
+function logWith(outcomes: Outcomes | null, type: MarkerType): LogEntry[] {
+  return [dataAt(0, "before"), emptyAt(1, outcomes), dataAt(2, "behind"), markerAt(3, type)];
 }
 
 const batchesOf = (log: readonly LogEntry[]) =>
@@ -54,9 +61,23 @@ const batchesOf = (log: readonly LogEntry[]) =>
 const valuesOf = (batches: readonly Uint8Array[]) =>
   batches.filter((batch) => !isControlAt(batch, 0)).flatMap(valuesIn);
 
-async function committedRead(log: readonly LogEntry[], aborts: "kept" | "forgotten") {
+function stateOf(log: readonly LogEntry[]): PartitionState {
   const state = new PartitionState();
   for (const entry of log) state.apply(entry);
+  return state;
+}
+
+/** Of each batch with records. */
+const fatesIn = ({ aborted, producers }: PartitionState, log: readonly LogEntry[]) =>
+  batchesOf(log)
+    .filter(isTransactionData)
+    .map((batch) => {
+      if (baseOffsetAt(batch, 0) >= (producers.firstOpenOffset ?? Infinity)) return "open";
+      return aborted.of(batch) === null ? "committed" : "aborted";
+    });
+
+async function committedRead(log: readonly LogEntry[], aborts: "kept" | "forgotten") {
+  const state = stateOf(log);
   if (aborts === "forgotten") state.aborted.forgetBefore(Infinity);
   const replica = { appliedIndex: 4, commitIndex: 4, highWatermark: 4, logStart: { offset: 0 } };
   const fetch = ({ offset: at }: { offset: number }) => ({
@@ -117,7 +138,84 @@ test.each([
   ["a read of forgotten aborts", (log: LogEntry[]) => committedRead(log, "forgotten")],
   ["compaction", compacted],
   ["a backup", backedUp],
-])("a loss aborts what is open, and a jump of offsets does not: %s", async (_, read) => {
-  expect(await read(logWith("a loss"))).toEqual(["behind"]);
-  expect(await read(logWith("a jump"))).toEqual(["before", "behind"]);
+])("a transaction ends as a loss batch says, and not at a jump of offsets: %s", async (_, read) => {
+  const cases: [row: [number, number] | null, MarkerType, string[]][] = [
+    [null, "commit", ["before", "behind"]],
+    [[7, 1], "commit", ["behind"]],
+    [[7, 0], "commit", ["behind"]],
+    [[otherProducers, 1], "commit", ["behind"]],
+    [[8, 1], "abort", ["before"]],
+    [[7, staysOpen], "commit", ["before", "behind"]],
+    [[7, staysOpen], "abort", []],
+  ];
+  for (const [row, type, wanted] of cases) {
+    const values = await read(logWith(row && new Map([row]), type));
+    expect({ row, type, values }).toEqual({ row, type, values: wanted });
+  }
+});
+
+test("whatever entries are lost, a state that has seen them passes on how each transaction ended", () => {
+  const steps = ["data", "commit", "abort"] as const;
+  const length = 6;
+  for (let n = 0; n < steps.length ** length; n += 1) {
+    const log = Array.from({ length }, (_, at) => {
+      const step = steps[Math.floor(n / steps.length ** at) % steps.length];
+      return step === "data" ? dataAt(at, "x") : markerAt(at, step);
+    });
+    const whole = stateOf(log);
+    for (let from = 0; from < length; from += 1)
+      for (let end = from + 1; end <= length; end += 1) {
+        const loss = emptyEntry(
+          { ...placeAt(from), offsetCount: end - from },
+          whole.outcomesAt(from),
+        );
+        const left = log.toSpliced(from, end - from);
+        const fates = fatesIn(stateOf(log.toSpliced(from, end - from, loss)), left);
+        expect({ n, from, end, fates }).toEqual({ n, from, end, fates: fatesIn(whole, left) });
+      }
+  }
+});
+
+test("a state that has forgotten aborts behind a loss passes on no commit", () => {
+  const log = [dataAt(0, "aborted"), markerAt(1, "abort")];
+  const whole = stateOf(log);
+  whole.aborted.forgetBefore(2);
+  expect(fatesIn(stateOf([log[0], emptyAt(1, whole.outcomesAt(1))]), log)).toEqual(["aborted"]);
+});
+
+const raised = { producerEpoch: 1 };
+const goesOn = dataAt(2, "behind");
+
+test.each<[string, "aborted" | "committed", (LogEntry | number)[]]>([
+  ["version 2 goes on and commits", "committed", [goesOn, markerAt(3, "commit", raised)]],
+  [
+    "it does so over two losses",
+    "committed",
+    [goesOn, 4, dataAt(4, "x"), markerAt(5, "commit", raised)],
+  ],
+  ["version 2 goes on and aborts", "aborted", [goesOn, markerAt(3, "abort", raised)]],
+  ["version 1 commits, perhaps its next one", "aborted", [goesOn, markerAt(3, "commit")]],
+  [
+    "version 2 follows version 1",
+    "aborted",
+    [goesOn, markerAt(3, "commit"), dataAt(4, "x"), markerAt(5, "commit", raised)],
+  ],
+  [
+    "the next epoch writes and commits",
+    "aborted",
+    [dataAt(2, "x", 1), markerAt(3, "commit", raised)],
+  ],
+  ["a commit comes without records", "aborted", [markerAt(2, "commit", raised)]],
+  [
+    "an accepted loss commits",
+    "aborted",
+    [goesOn, markerAt(3, "commit", { ...raised, serial: noSerial })],
+  ],
+])("a replay passes over a loss, and %s: what was open is %s", (_, fate, behind) => {
+  const before = [dataAt(0, "before")];
+  const state = stateOf(before);
+  for (const step of [2, ...behind])
+    if (typeof step === "number") state.passOver(step);
+    else state.apply(step);
+  expect(fatesIn(state, before)).toEqual([fate]);
 });

@@ -25,7 +25,7 @@ function asKafkaReads({ batches, aborted = [] }: FetchedPartition): string[] {
     while (listed.length > 0 && listed[0].firstOffset <= baseOffsetAt(batch, 0))
       dropped.add(listed.shift()!.producerId);
     if (!isControlAt(batch, 0)) return dropped.has(producerId) ? [] : valuesIn(batch);
-    if (markerAt(batch, 0).type === "abort") dropped.delete(producerId);
+    if (producerId >= 0 && markerAt(batch, 0).type === "abort") dropped.delete(producerId);
     return [];
   });
 }

@@ -13,8 +13,9 @@
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { eachBatch, maxTimestampAt, type BatchHeader } from "../../records/batch-layout.ts";
-import { isLossAt, readMarker } from "../../records/control-batch.ts";
+import { readMarker } from "../../records/control-batch.ts";
 import { filterBatch } from "../../records/filter-batch.ts";
+import { endedAtLoss, isLossAt } from "../../records/loss-batch.ts";
 import { openInspected, type RecordCursor } from "../../records/record-iterator.ts";
 import { blockBytesMax, cleanedBlock, nextOffsetOf, runOf } from "../block.ts";
 import type { Block, Run } from "../block.ts";
@@ -130,10 +131,8 @@ class CleanPass {
   #followTransactions(entry: LogEntry, open: Map<number, number[]>): void {
     for (const header of headersOf(entry)) {
       const { transactional, control, producerId, baseOffset } = header;
-      if (isLossAt(entry.batch!.bytes, header.at)) {
-        for (const batches of open.values()) this.#abort(batches);
-        open.clear();
-      }
+      if (isLossAt(entry.batch!.bytes, header.at))
+        this.#followLoss(entry.batch!.bytes.subarray(header.at), open);
       if (!transactional) continue;
       const batches = open.get(producerId) ?? [];
       if (!control) {
@@ -143,6 +142,14 @@ class CleanPass {
       }
       const marker = this.#records(entry, header);
       if (marker.next() && readMarker(marker)?.type === "abort") this.#abort(batches);
+      open.delete(producerId);
+    }
+  }
+
+  #followLoss(batch: Uint8Array, open: Map<number, number[]>): void {
+    const firstOffsets = [...open].map(([producerId, [first]]) => [producerId, first] as const);
+    for (const { producerId, type } of endedAtLoss(batch, firstOffsets)) {
+      if (type === "abort") this.#abort(open.get(producerId)!);
       open.delete(producerId);
     }
   }

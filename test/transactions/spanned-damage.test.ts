@@ -1,0 +1,116 @@
+// A transaction that is open where the only replica has lost a batch of somebody else.
+
+import { expect, test } from "bun:test";
+
+import { visibleBatches } from "../../src/broker/fetch.ts";
+import { granted } from "../../src/errors.ts";
+import { nextOffsetAt } from "../../src/records/batch-layout.ts";
+import { isLossAt } from "../../src/records/loss-batch.ts";
+import { valuesIn } from "../broker/batches.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { must } from "../broker/harness.ts";
+import { topic, Writer, type Answer } from "./writer.ts";
+
+const compacted = {
+  "cleanup.policy": "compact",
+  "min.cleanable.dirty.ratio": "0",
+  "min.compaction.lag.ms": "0",
+};
+
+/** Node 3 alone has "before" of an open transaction at offset 0, and at 1 what flip() damages. */
+async function spanning(configs = {}) {
+  const cluster = await BrokerCluster.of(3, { settings: { "log.cleaner.backoff.ms": "500" } });
+  const [{ broker }, heir, node] = cluster.nodes;
+  const done = async (step: Promise<Answer>) => must(await cluster.until(step, 60_000));
+  const restart = async () => {
+    node.crash();
+    await cluster.until(node.start());
+  };
+  cluster.journal.cacheBytesMax = 0;
+  await restart();
+  must(await cluster.until(broker.topics.create({ name: topic, replicas: [[3]], configs })));
+  const logId = `${broker.topics.named(topic)!.topicId}/0`;
+  const [writer, other] = ["w", "o"].map(
+    (transactionalId) => new Writer((ask) => ask(broker), { transactionalId, version: 2 }),
+  );
+  for (const one of [writer, other]) await done(one.init());
+  await done(writer.send("before"));
+  await done(other.send("damaged"));
+  const { number: log, lastIndex: index } = node.host.replica(logId)!;
+  await done(other.end("commit"));
+  const flip = async () => {
+    await cluster.world.run(1_000);
+    expect(node.store.flip({ log, index })).toBe(true);
+  };
+  const move = async () => {
+    await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes: [heir.nodeId] }]));
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+  };
+  const page = async (offset: number) => {
+    const positions = [{ topic, partition: 0, offset, maxBytes: 1 }];
+    const request = { positions, maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
+    const fetched = await cluster.until(broker.records.fetch(request));
+    if ("ok" in fetched) throw new Error(fetched.detail);
+    return granted(fetched.partitions[0]);
+  };
+  const read = async (from: number, end: number) => {
+    const values: string[] = [];
+    for (let next = from; next < end;) {
+      const one = await page(next);
+      values.push(...visibleBatches(one).flatMap(valuesIn));
+      next = nextOffsetAt(one.batches.at(-1)!, 0);
+    }
+    return values;
+  };
+  const cleanedOffset = () => heir.journal.state(heir.host.replica(logId)!.number).cleaned.offset;
+  return { cluster, node, writer, done, restart, flip, move, page, read, cleanedOffset };
+}
+
+test.each([
+  ["commit", "before", ["before", "later"]],
+  ["commit", "behind", ["before", "later"]],
+  ["abort", "before", ["later"]],
+  ["abort", "behind", ["later"]],
+] as const)(
+  "a new replica and its compaction follow a transaction's %s %s the move",
+  async (outcome, when, wanted) => {
+    const { cluster, writer, done, flip, move, read, cleanedOffset } = await spanning(compacted);
+    if (when === "before") await done(writer.end(outcome));
+    await flip();
+    await move();
+    if (when === "behind") await done(writer.end(outcome));
+    await done(writer.send("later"));
+    await done(writer.end("commit"));
+    await cluster.world.run(100);
+    expect(await read(0, 5)).toEqual([...wanted]);
+    await cluster.eventually("compaction", () => cleanedOffset() > 3);
+    expect(await read(0, 5)).toEqual([...wanted]);
+  },
+  60_000,
+);
+
+test("a transaction of version 2 that commits after a replay over damage is whole, also on a new replica", async () => {
+  const { cluster, node, writer, done, restart, flip, move, read } = await spanning();
+  await done(writer.send("behind"));
+  await flip();
+  await restart();
+  await done(writer.end("commit"));
+  await cluster.world.run(1_000);
+  expect(node.abortedAtLoss).toHaveLength(1);
+  expect([await read(0, 1), await read(2, 5)]).toEqual([["before"], ["behind"]]);
+  await move();
+  expect(await read(0, 5)).toEqual(["before", "behind"]);
+}, 60_000);
+
+test.each([2, 3])(
+  "a loss batch is sent from level 3 on: level %d",
+  async (level) => {
+    const { node, writer, done, flip, move, page } = await spanning();
+    await done(writer.end("commit"));
+    await flip();
+    Object.defineProperty(node.host.levels, "written", { value: level });
+    await move();
+    expect(isLossAt((await page(1)).batches[0], 0)).toBe(level === 3);
+  },
+  60_000,
+);
