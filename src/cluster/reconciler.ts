@@ -325,7 +325,8 @@ export class Reconciler {
     floor: number,
   ): Promise<ReconfigurationStep | null> {
     const { identity: self, members } = replica;
-    const step = nextStep({ ...goal, self, members, progress: replica.progress(), floor });
+    const view = { ...goal, self, members, progress: replica.progress(), floor };
+    const step = nextStep({ ...view, retained: goal.moving?.move.retained });
     // A leader that is not informed takes no change: it asks for the step again.
     const isDue = step.kind === "change" && this.#isInformed(replica);
     if (!isDue || goal.moving === null) return step;

@@ -6,7 +6,7 @@
 //   all wanted voters caught up        --> one joint change: wanted voters in, all others out
 //   the leader itself is not wanted    --> hands over to one that stays, which goes on
 //
-// Promise: pure. Voters change only to the wanted ones, in one step (but for a leader that has nobody to hand over to:
+// Promise: pure. Voters change only to the wanted ones, in one step (but for stand-ins, and for a leader that has nobody to hand over to:
 // it stays for one step more, and not in the controller's log, where two or four voters would come about); a voter is
 // added only when it has all records that the leader had a moment ago, and leaves only when most of those that stay are
 // heard and have them; a step that was done is followed by another or by none: it ends. Safety does not depend on it: Raft's
@@ -14,10 +14,13 @@
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { MemberProgress, Members, MembersTarget } from "../consensus/replica.ts";
-import { includes, isSame, sameSet } from "./topic-state.ts";
+import { includes, isSame, sameSet, succeeds } from "./topic-state.ts";
 
 /** A learner that has had everything within this time may vote: it follows the live end. */
 export const caughtUpMsMax = 1_000;
+
+/** One that has not had everything for longer does not stand in for a voter. */
+const standInMsMax = 30_000;
 
 export interface ReconfigurationView {
   /** The leader's own replica. */
@@ -31,6 +34,8 @@ export interface ReconfigurationView {
   /** A replica that makes room for another one on its own node leaves first: a node holds one replica of a partition's
    *  log. (The controller's log has an odd number of voters at all times: there it leaves when the other votes.) */
   readonly oneANode: boolean;
+  /** Replicas that are to leave, and whose data is kept until then. */
+  readonly retained?: Replicas | undefined;
 }
 
 export type ReconfigurationStep =
@@ -47,7 +52,7 @@ export type ReconfigurationStep =
 type Replicas = readonly ReplicaIdentity[];
 
 export function nextStep(given: ReconfigurationView): ReconfigurationStep {
-  const view = { ...given, target: inTurn(given) };
+  const view = { ...given, target: inTurn({ ...given, target: withStandIns(given) }) };
   const { members, target } = view;
   if (members.joint) return { kind: "wait", behind: [], active: true };
   const step: ReconfigurationStep =
@@ -70,6 +75,21 @@ function keepCopies(voters: Replicas, view: ReconfigurationView): Reconfiguratio
   if (behind.length * 2 < voters.length) return null;
   const active = behind.some((replica) => progressOf(view.progress, replica)?.active === true);
   return { kind: "wait", behind, active };
+}
+
+/** The target, but for a move that was turned around in its last step: its finished copy votes first, in the place of a voter
+ *  that must make room for its successor. Else there would be one voter less until that is whole. */
+function withStandIns({ members, target, progress, retained = [] }: ReconfigurationView) {
+  if (members.voters.length === 1) return target;
+  const standIns = progress
+    .filter(({ identity, voter }) => !voter && includes(retained, identity))
+    // In a log that rests, a dead one would never fall behind.
+    .filter(({ behindMs, active }) => (behindMs === 0 ? active : behindMs <= standInMsMax))
+    .map(({ identity }) => identity);
+  const voters = target.voters.map((wanted) =>
+    members.voters.some((one) => succeeds(wanted, one)) ? (standIns.shift() ?? wanted) : wanted,
+  );
+  return { ...target, voters };
 }
 
 /** The target, but for former replicas that keep their places until others have come: of three copies of which two are to

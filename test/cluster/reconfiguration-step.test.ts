@@ -276,3 +276,32 @@ test("from any members every step leads on, to exactly what is wanted", () => {
   );
   fc.assert(property, { numRuns: 500 });
 });
+
+describe("a move that was turned around in its last step", () => {
+  const late = { voters: "1 2 3", learners: "4", target: "1 2 3'" };
+  const stepOf = (view: ReconfigurationView) => nextStep({ ...view, retained: all("4") });
+  const change = (voters: string, learners: string) => ({
+    kind: "change" as const,
+    target: { voters: all(voters), learners: all(learners) },
+  });
+
+  test("lets its finished copy vote in the place of the replica that makes room", () => {
+    expect(stepOf(viewOf(late))).toEqual(change("1 2 4", ""));
+  });
+
+  test("waits for a copy that has only just fallen behind", () => {
+    const view = viewOf({ ...late, silent: "4", empty: "4" });
+    const progress = view.progress.map((it) => (it.voter ? it : { ...it, behindMs: 5_000 }));
+    expect(stepOf({ ...view, progress })).toMatchObject({ kind: "wait", behind: all("4") });
+  });
+
+  test("goes on without one that stays behind, is dead in a log that rests, or is not retained", () => {
+    expect(stepOf(viewOf({ ...late, behind: "4" }))).toEqual(change("1 2", "4"));
+    expect(stepOf(viewOf({ ...late, silent: "4" }))).toEqual(change("1 2", "4"));
+    expect(nextStep(viewOf(late))).toEqual(change("1 2", "4"));
+  });
+
+  test("leaves a sole voter where it is", () => {
+    expect(stepOf(viewOf({ voters: "1", learners: "4", target: "1'" }))).toEqual({ kind: "done" });
+  });
+});

@@ -215,33 +215,53 @@ test("a cancel right after that request is a new move, in which the finished cop
   whole.check();
 }, 60_000);
 
+/** The move to node 4 is cancelled right after the release, whose answer is lost. */
+function cancelUnanswered(site: Site, whole: ReturnType<typeof formed>, then = (): void => {}) {
+  const { controller } = site.brokers[0];
+  const submit = controller.submit.bind(controller);
+  const nodes = idsOf(whole.assigned());
+  const expected = nodes.with(-1, 4);
+  const lost = spyOn(controller, "submit").mockImplementation(async (command) => {
+    const applied = await submit(command);
+    if (command.kind !== "releaseReplicas") return applied;
+    lost.mockRestore();
+    const changes = [{ partition: 0, nodes, expected }];
+    await submit({ kind: "assignReplicas", topicId: whole.place.topicId, changes });
+    site.time.after(0, then);
+    return refuse("node_unreachable", "Lost");
+  });
+  whole.move(expected);
+}
+
 test.each([
-  ["leader", 1],
-  ["target", 4],
+  ["its leader never hears of that", [1, 2, 3], null, ["123", "124"]],
+  ["its leader dies", [1, 2, 3], 1, ["123", "124"]],
+  ["its target dies", [1, 2, 3], 4, ["123", "124"]],
+  ["the leader of two dies", [1, 2], 1, ["12", "14"]],
 ])(
-  "a move whose %s dies right after the release is cancelled, and writes go on without that node",
-  (_, dead) => {
+  "a move that is cancelled after the release has no fewer voters, though %s",
+  (_, nodes, dead, seen) => {
     using site = new Site(1);
-    const { scene, place, broker, check, move, settle, assigned } = formed(site, [1, 2, 3]);
-    const [, , released] = assigned();
-    const { controller } = site.brokers[0];
-    const submit = controller.submit.bind(controller);
-    using _lost = spyOn(controller, "submit").mockImplementation(async (command) => {
-      const applied = await submit(command);
-      if (command.kind !== "releaseReplicas" || !idsOf(assigned()).includes(4)) return applied;
-      const changes = [{ partition: 0, nodes: [1, 2, 3], expected: [1, 2, 4] }];
-      await submit({ kind: "assignReplicas", topicId: place.topicId, changes });
-      site.time.after(0, () => site.machines[dead - 1].kill());
-      return refuse("node_unreachable", "Lost");
-    });
-    move([1, 2, 4]);
-    demand(site, "it dies", () => !site.machines[dead - 1].isOn);
+    const whole = formed(site, nodes);
+    const released = whole.assigned().at(-1)!;
+    using voters = whole.watch();
+    cancelUnanswered(site, whole, () => void (dead !== null && site.machines[dead - 1].kill()));
+    demand(
+      site,
+      "it is cancelled",
+      () =>
+        whole.assigned().at(-1)!.incarnation > released.incarnation &&
+        whole.assigned().at(-1)!.nodeId === released.nodeId,
+    );
     site.run(10_000);
-    expect(site.await(scene.clients.write(broker(), place))).toHaveProperty("offset");
-    check();
-    settle();
-    expect(idsOf(assigned())).toEqual([1, 2, 3]);
-    expect(assigned()).not.toContainEqual(released);
+    if (nodes.length === 3)
+      expect(site.await(whole.scene.clients.write(whole.broker(), whole.place))).toHaveProperty(
+        "offset",
+      );
+    whole.check();
+    whole.settle();
+    expect([...voters.seen]).toEqual(seen);
+    expect(idsOf(whole.assigned())).toEqual(nodes);
   },
   60_000,
 );

@@ -217,6 +217,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: "test/simulation/fewer-voters.test.ts",
   },
   {
+    id: "the finished copy of a move that was turned around stands in for nobody",
+    file: "src/cluster/reconciler.ts",
+    find: "retained: goal.moving?.move.retained",
+    replace: "retained: []",
+    test: "test/simulation/fewer-voters.test.ts",
+  },
+  {
     id: "a retained replica is released after the cancel",
     file: "src/cluster/topic-state.ts",
     find: "revisionFault(topic, command) ?? without",
