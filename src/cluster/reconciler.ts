@@ -18,7 +18,7 @@ import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import { sleep, type World, type Timer } from "../world.ts";
 import { isGone, placeOf } from "./initial-members.ts";
 import type { Change } from "./cluster-state.ts";
-import type { Command } from "./commands.ts";
+import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { Leaderships } from "./leaderships.ts";
 import {
@@ -293,8 +293,10 @@ export class Reconciler {
     while (!this.#closed && replica.ready && world.monotonic() < end) {
       const goal = this.#goal(replica.logId);
       if (goal === null) return;
-      const step = await this.#nextStep(replica, goal, floor);
-      if (step === null) return;
+      const { identity: self, members } = replica;
+      const retained = goal.moving?.move.retained;
+      const view = { ...goal, self, members, progress: replica.progress(), floor, retained };
+      const step = nextStep(view);
       // Renewed at each look, it would outrun a replica that keeps up from afar, or with a slow disk.
       const isAwaited = step.kind === "wait" && world.monotonic() - floorAt < caughtUpMsMax;
       if (!isAwaited) [floor, floorAt] = [replica.commitIndex, world.monotonic()];
@@ -310,6 +312,11 @@ export class Reconciler {
         if (await this.#inform(replica)) continue;
         return;
       }
+      const leaving = removedBy(step, view);
+      if (leaving.length > 0) {
+        if (await this.#release(goal.moving!, leaving)) continue;
+        return;
+      }
       const goesOn = await this.#take(replica, step);
       await this.#report(replica);
       if (!goesOn) return;
@@ -317,33 +324,12 @@ export class Reconciler {
     }
   }
 
-  /** The step toward that goal, once the retained replicas that it removes are released; null: they are not. A cancel that comes
-   *  after the release does not change the step: the new voters take their places first, so that there are never fewer. */
-  async #nextStep(
-    replica: Replica,
-    goal: Goal,
-    floor: number,
-  ): Promise<ReconfigurationStep | null> {
-    const { identity: self, members } = replica;
-    const view = { ...goal, self, members, progress: replica.progress(), floor };
-    const step = nextStep({ ...view, retained: goal.moving?.move.retained });
-    // A leader that is not informed takes no change: it asks for the step again.
-    const isDue = step.kind === "change" && this.#isInformed(replica);
-    if (!isDue || goal.moving === null) return step;
-    const { topic, partition, move } = goal.moving;
-    const staying = [...step.target.voters, ...step.target.learners];
-    const replicas = [...members.voters, ...members.learners].filter(
-      (one) => includes(move.retained, one) && !includes(staying, one),
-    );
-    if (replicas.length === 0) return step;
+  /** false: the controller has not agreed, or cannot be asked. */
+  async #release({ topic, partition, move }: Moving, replicas: Assignment): Promise<boolean> {
     const { controller } = this.#parts;
-    if (!controller.reachesLeader) return null;
+    if (!controller.reachesLeader) return false;
     const place = { topicId: topic.topicId, partition, revision: move.revision };
-    const released = await controller.submit({ kind: "releaseReplicas", ...place, replicas });
-    if (!released.ok || !replica.ready) return null;
-    const retained = move.retained.filter((one) => !includes(replicas, one));
-    const moving = { topic, partition, move: { ...move, retained } };
-    return await this.#nextStep(replica, { ...goal, moving }, floor);
+    return (await controller.submit({ kind: "releaseReplicas", ...place, replicas })).ok;
   }
 
   /** An earlier leader may have known a later assignment, and reported that replicas of the one known here have left. Taken
@@ -494,4 +480,13 @@ export class Reconciler {
         if (!settled || removing.length > 0) this.#look(`${topicId}/${partition}`);
     }
   }
+}
+
+/** The retained replicas that the step would take out of the log's configuration. */
+function removedBy(step: ReconfigurationStep, { members, retained = [] }: ReconfigurationView) {
+  if (step.kind !== "change") return [];
+  const staying = [...step.target.voters, ...step.target.learners];
+  return [...members.voters, ...members.learners].filter(
+    (one) => includes(retained, one) && !includes(staying, one),
+  );
 }
