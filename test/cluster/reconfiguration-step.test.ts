@@ -277,13 +277,14 @@ test("from any members every step leads on, to exactly what is wanted", () => {
   fc.assert(property, { numRuns: 500 });
 });
 
-describe("a move that was turned around in its last step", () => {
-  const late = { voters: "1 2 3", learners: "4", target: "1 2 3'" };
   const stepOf = (view: ReconfigurationView) => nextStep({ ...view, retained: all("4") });
   const change = (voters: string, learners: string) => ({
     kind: "change" as const,
     target: { voters: all(voters), learners: all(learners) },
   });
+
+describe("a move that was turned around in its last step", () => {
+  const late = { voters: "1 2 3", learners: "4", target: "1 2 3'" };
 
   test("lets its finished copy vote in the place of the replica that makes room", () => {
     expect(stepOf(viewOf(late))).toEqual(change("1 2 4", ""));

@@ -107,8 +107,9 @@ test.each([
     second.backUp();
     expect(write()).toMatchObject({ offset: 1 });
     // The end of the move is never reported, so node 1 keeps its copy.
-    spyOn(second.broker!.controller, "submit").mockResolvedValue(
-      refuse("node_unreachable", "Lost"),
+    const submit = second.broker!.controller.submit.bind(second.broker!.controller);
+    spyOn(second.broker!.controller, "submit").mockImplementation(async (command) =>
+      command.kind === "confirmReplicas" ? refuse("node_unreachable", "Lost") : submit(command),
     );
     moveTo([2]);
     expect(site.await(first.broker!.cluster.recoveryPlan())).toMatchObject({ ok: false });

@@ -220,7 +220,7 @@ function cancelUnanswered(site: Site, whole: ReturnType<typeof formed>, then = (
   const { controller } = site.brokers[0];
   const submit = controller.submit.bind(controller);
   const nodes = idsOf(whole.assigned());
-  const expected = nodes.with(-1, 4);
+  const expected = [...nodes.slice(0, -1), 4];
   const lost = spyOn(controller, "submit").mockImplementation(async (command) => {
     const applied = await submit(command);
     if (command.kind !== "releaseReplicas") return applied;
