@@ -49,7 +49,7 @@ function viewOf(of: {
 }
 
 const change = (voters: string, learners = "") => ({
-  kind: "change",
+  kind: "change" as const,
   target: { voters: all(voters), learners: all(learners) },
 });
 
@@ -277,11 +277,7 @@ test("from any members every step leads on, to exactly what is wanted", () => {
   fc.assert(property, { numRuns: 500 });
 });
 
-  const stepOf = (view: ReconfigurationView) => nextStep({ ...view, retained: all("4") });
-  const change = (voters: string, learners: string) => ({
-    kind: "change" as const,
-    target: { voters: all(voters), learners: all(learners) },
-  });
+const stepOf = (view: ReconfigurationView) => nextStep({ ...view, retained: all("4") });
 
 describe("a move that was turned around in its last step", () => {
   const late = { voters: "1 2 3", learners: "4", target: "1 2 3'" };

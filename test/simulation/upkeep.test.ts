@@ -423,12 +423,13 @@ test.each([
     const [place] = placesAt(site.brokers[0]).filter(({ topic }) => topic === "t");
     const positions = [{ ...place, offset: 0, maxBytes: 1_000 }];
     const how = { maxBytes: 1_000, minBytes: 1, maxWaitMs: 0, consistency: "local" } as const;
+    const { offset } = site.await(scene.clients.write(site.brokers[0], place)) as Receipt;
+    const seen = new Map([[0, offset + 1]]);
     const batches = () => {
-      const fetched = site.await(records.fetch({ positions, ...how }))!;
+      const fetched = site.await(records.fetch({ positions, seen, ...how }))!;
       const [part] = "ok" in fetched ? [] : fetched.partitions;
       return part.ok ? part.batches.length : -1;
     };
-    const { offset } = site.await(scene.clients.write(site.brokers[0], place)) as Receipt;
     site.run(500);
     const before = batches();
     expect(records.reach("t", [{ partition: 0, offset: offset + 1 }], "local")).toBe("local");
