@@ -38,6 +38,17 @@ export function sleep(world: Pick<World, "setTimer">, ms: number): Promise<void>
   return new Promise((resolve) => void world.setTimer(ms, resolve));
 }
 
+/** Rejects with the signal's reason as soon as it aborts. The wait goes on unheard, so it must change nothing that is kept. */
+export function unlessAborted<T>(wait: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return wait;
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort);
+    void wait.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}
+
 /** As sleep(), but resolves as soon as the signal aborts. */
 export function pause(
   world: Pick<World, "setTimer">,

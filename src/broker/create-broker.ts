@@ -96,7 +96,8 @@ export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
 }
 
 /** What makes this node one of several. */
-export interface PeerAccess extends FolderCheck, Pick<ControllerAccess, "wantedIncarnation"> {
+export interface PeerAccess
+  extends FolderCheck, Pick<ControllerAccess, "wantedIncarnation" | "overtaken"> {
   readonly calls: Calls;
   /** Whether packets reach the node now. */
   readonly reachable: (nodeId: number) => boolean;

@@ -21,7 +21,7 @@ import { entryKinds, type LogEntry, type LogStart } from "../journal/journal.ts"
 import { misfit, type Levels } from "../levels.ts";
 import { logIndex, type LogIndex, type Term } from "../quantities.ts";
 import type { Peer } from "../transport/transport.ts";
-import { sleep, type World } from "../world.ts";
+import { sleep, unlessAborted, type World } from "../world.ts";
 import { changesBetween } from "./changes-between.ts";
 import { decodeState, encodeState } from "./cluster-snapshot.ts";
 import { ClusterState, type Applied, type Change } from "./cluster-state.ts";
@@ -65,6 +65,8 @@ export interface ControllerAccess extends ClusterAccess {
   readonly wantedIncarnation?: () => number;
   /** While it is halted, a recovery may choose the replica here: that is not given up then. */
   readonly survivor?: { readonly isHalted: boolean } | null;
+  /** Aborts when a recovery calls for another start: this one then waits no longer for a leader that was given up. */
+  readonly overtaken?: AbortSignal;
   /** A peer remembers that the disk had more than the replica here. */
   readonly isWarned?: () => boolean;
   /** The nodes that this one connects with; its metadata may not name them yet. */
@@ -131,13 +133,13 @@ export class Controller implements StateMachine {
     if (access !== null) controller.#openRoute(access);
     if (!replica.damaged) {
       if (controller.alone) await replica.lead();
-      else
-        await controller.#catchUp(access, access?.initialMembers === undefined ? "known" : "new");
+      else if (access?.initialMembers === undefined) await controller.#catchUp(access, "known");
+      else await unlessAborted(controller.#catchUp(access, "new"), access.overtaken);
     }
     // It may have been met on the way: a start of the journal reads heads alone.
     if (access !== null && controller.#isUseless) {
-      await controller.#beginAnew(await controller.#replaced(access));
-      const arrived = await controller.#arrive();
+      await controller.#beginAnew(await controller.#replaced(access, access.overtaken));
+      const arrived = await unlessAborted(controller.#arrive(), access.overtaken);
       if (!arrived.ok)
         throw new Fault(arrived.code, `Cannot replace the metadata: ${arrived.detail}`);
     }
@@ -413,7 +415,7 @@ export class Controller implements StateMachine {
 
   /** The incarnation that the others give to this node's replica instead of its damaged one. Rejects with
    *  storage_damaged when nobody does. */
-  async #replaced(access: ControllerAccess): Promise<number> {
+  async #replaced(access: ControllerAccess, signal?: AbortSignal): Promise<number> {
     const { identity, members, lastIndex } = this.replica;
     // One that only stood aside for a recovery (sole-survivor.ts) has forgotten nothing.
     const quarantined =
@@ -421,6 +423,7 @@ export class Controller implements StateMachine {
     let command = { kind: "replaceControllerReplica", ...identity, quarantined } as const;
     const deadline = access.world.monotonic() + joinMsMax;
     for (;;) {
+      signal?.throwIfAborted();
       await learnPeers(access, this.replica.members);
       const replaced = await this.#route!.submitElsewhere(command);
       if (replaced.ok && replaced.change.kind === "nodeChanged") {

@@ -31,6 +31,8 @@ export interface RecoveryOrder {
   readonly used?: number;
   /** Of the others: the incarnation of the metadata's replica here, which stands aside. */
   readonly aside?: number;
+  /** The highest incarnation of the copies that this node told of; left out by older programs. */
+  readonly newest?: number;
   /** Of a notice: the nodes that take part. Left out once it is called off. */
   readonly survivors?: readonly number[] | undefined;
   /** Single partitions are recovered: the other replicas here go on as they are. */
@@ -50,7 +52,7 @@ export function isOutdated({ alone, aside, obeyed }: RecoveryOrder, journal: Jou
 
 /** The host is not open yet. `metadataLost`: the command that each partition gets when the metadata is recovered too. */
 export async function obeyOrder(
-  { alone, othersStay, obeyed }: RecoveryOrder,
+  { alone, othersStay, obeyed, newest = Infinity }: RecoveryOrder,
   node: { readonly journal: Journal; readonly nodeId: number },
   {
     metadataLost,
@@ -59,6 +61,10 @@ export async function obeyOrder(
 ): Promise<void> {
   if (obeyed === true) return;
   const chosen = new Set(alone.map(([logId]) => logId));
+  // A leader that the recovery gave up has assigned these since the survey. The recovered cluster gives out the same incarnations,
+  // and would take their entries for its own.
+  const later = [...node.journal.replicas()].filter(({ incarnation }) => incarnation > newest);
+  for (const { logId, replica } of later) if (!chosen.has(logId)) await node.journal.drop(replica);
   for (const { logId, replica } of node.journal.replicas())
     if (!chosen.has(logId) && othersStay !== true) await standAside(node.journal, replica);
   for (const [logId, incarnation] of alone) {

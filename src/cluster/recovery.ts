@@ -531,7 +531,10 @@ function clusterOrders(
     ...copiesOf(told, controllerLogId).map(({ replica }) => replica.incarnation),
   );
   for (const [nodeId, { copies }] of told) {
-    const own = { recovery, survivors: [...told.keys()], alone: keptOn(nodeId, stay) };
+    const newest = copies
+      .values()
+      .reduce((most, { replica }) => Math.max(most, replica.incarnation), 0);
+    const own = { recovery, survivors: [...told.keys()], alone: keptOn(nodeId, stay), newest };
     const aside = copies.get(controllerLogId)?.replica.incarnation ?? 0;
     const leads = stay[controllerLogId].nodeId === nodeId;
     orders.set(nodeId, leads ? { ...own, stay, used } : { ...own, stay: null, aside });

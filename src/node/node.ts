@@ -255,6 +255,9 @@ async function startOnce(
     await begun.peers?.close().catch(() => undefined);
     await closeStore(opened.store).catch(() => undefined);
     opened.lock?.release();
+    // It has obeyed an order meanwhile. To begin anew would set aside the copies that the recovery has chosen.
+    if (begun.peers?.leftBehind === null && begun.peers.overtaken.signal.aborted)
+      return await startOnce(options, null);
     if (lost !== null || !isRenewable(fault, membership, options)) throw fault;
     log.write("error", "What this node holds cannot be used: it begins anew", { fault });
     return await startOnce(options, fault);
@@ -498,6 +501,7 @@ function seatOf(peers: PeerSide, host: Host, { membership: { identity } }: Parts
     connect: (others) => transport.setPeers(others),
     peerIds: () => transport.links().map(({ nodeId }) => nodeId),
     wantedIncarnation: () => peers.wantedIncarnation,
+    overtaken: peers.overtaken.signal,
     withhold: (other, compare) => void peers.withhold(other, compare),
     onOlderFolder: (why) => peers.refuseFolder(why),
     disconnectReason: () => peers.disconnectReason,

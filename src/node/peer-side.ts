@@ -96,6 +96,8 @@ export class PeerSide {
   wantedIncarnation = 0;
   /** Set once it is known that the cluster has gone on without this node. */
   leftBehind: Fault | null = null;
+  /** See ControllerAccess. */
+  readonly overtaken = new AbortController();
   readonly #identity: Identity;
   readonly #ended = Promise.withResolvers<Ending>();
   readonly #log: Log;
@@ -223,6 +225,7 @@ export class PeerSide {
 
   end(ending: Ending): void {
     this.#ended.resolve(ending);
+    if (ending.next !== "stop") this.overtaken.abort(ending.why);
   }
 
   /** Stops the node, at later starts too. */

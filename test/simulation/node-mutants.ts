@@ -477,6 +477,27 @@ export const nodeMutants: readonly Mutant[] = [
     test: secondRecovery,
   },
   {
+    id: "decision: a late survivor keeps a replica that was assigned after the survey",
+    file: "src/cluster/recovery-order.ts",
+    find: "incarnation > newest",
+    replace: "incarnation > newest + 1_000",
+    test: "test/simulation/late-order.test.ts",
+  },
+  {
+    id: "decision: a start waits for a leader that a recovery has given up",
+    file: "src/cluster/controller.ts",
+    find: "signal?.throwIfAborted();",
+    replace: "void signal;",
+    test: secondRecovery,
+  },
+  {
+    id: "decision: a start that an order has ended is not done again",
+    file: "src/node/node.ts",
+    find: "begun.peers?.leftBehind === null &&",
+    replace: "begun.peers !== null && false &&",
+    test: secondRecovery,
+  },
+  {
     id: "decision: a survivor obeys an order that names a former replica",
     file: "src/node/node.ts",
     find: "if (isOutdated(order, journal)) {",

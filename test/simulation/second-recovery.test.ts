@@ -4,8 +4,9 @@ import { expect, spyOn, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
+import { ControllerRoute } from "../../src/cluster/controller-route.ts";
 import type { RecoveryOrder } from "../../src/cluster/recovery-order.ts";
-import { Fault } from "../../src/errors.ts";
+import { Fault, refuse } from "../../src/errors.ts";
 import { SurvivingNode } from "../../src/node/survivor.ts";
 import { formed } from "./controller/formed.ts";
 import { rivalRecoveries } from "./controller/rival-recoveries.ts";
@@ -54,9 +55,14 @@ test.each(["unheard of", "under way"])(
 );
 
 /** Nodes 1, 2 and 6 of six survive; node 1 is chosen by a recovery and dies. A second one, given at node `asked`, chooses node
- *  6's copies. The orders that `isLost` names never arrive. */
-function recoveredTwice(site: Site, asked: number, isLost: (order: RecoveryOrder) => boolean) {
-  const cluster = formed(site, 6, [1, 6, 3]);
+ *  6's metadata. The orders that `isLost` names never arrive. */
+function recoveredTwice(
+  site: Site,
+  asked: number,
+  isLost: (order: RecoveryOrder) => boolean,
+  replicas = [1, 6, 3],
+) {
+  const cluster = formed(site, 6, replicas);
   const { node, write, lose, recover } = cluster;
   site.await(write(1));
   // Node 2's metadata falls behind.
@@ -84,6 +90,8 @@ function recoveredTwice(site: Site, asked: number, isLost: (order: RecoveryOrder
   return { ...cluster, first };
 }
 
+const isOthers = ({ stay }: RecoveryOrder): boolean => stay === null;
+
 test.each([2, 6])(
   "a recovery at node %d whose holder never got its order stops nobody, and takes nothing that was written since",
   (asked) => {
@@ -105,7 +113,7 @@ test.each([2, 6])(
 
 test("a survivor that has followed the first recovery's leader since its notice joins the second anew", () => {
   using site = new Site(1);
-  const { node, lose, check, first } = recoveredTwice(site, 6, ({ stay }) => stay === null);
+  const { node, lose, check, first } = recoveredTwice(site, 6, isOthers);
   lose([6]);
   node(1).start();
   demand(site, "it follows", () => (site.run(1_000), node(2).broker!.controller.reachesLeader));
@@ -113,6 +121,40 @@ test("a survivor that has followed the first recovery's leader since its notice 
   check();
   expect(node(2).recovery).toBeGreaterThan(first);
   expect(readdirSync(join(site.dir, "2"))).toContain("set-aside");
+}, 60_000);
+
+test("a partition whose only copy it has set aside then goes on by a third command, which shows the loss", () => {
+  using site = new Site(1);
+  const { node, ledger, lose, recover, check } = recoveredTwice(site, 6, isOthers, [2, 3, 4]);
+  lose([6]);
+  node(1).start();
+  demand(site, "it follows", () => (site.run(1_000), node(2).broker!.controller.reachesLeader));
+  site.run(5_000);
+  for (const machine of site.machines) machine.start();
+  site.run(30_000);
+  expect(site.await(recover(6))).toMatchObject({ partitions: [{ best: { nextOffset: 0 } }] });
+  ledger.giveUp(ledger.receipts[0]);
+  check();
+}, 60_000);
+
+test("a survivor that hears of the second recovery while its start waits for the first one's leader keeps its copies", () => {
+  using site = new Site(1);
+  const { node, lose, check } = recoveredTwice(site, 6, isOthers, [2, 3, 4]);
+  lose([6, 2]);
+  {
+    using asked = spyOn(ControllerRoute.prototype, "submitElsewhere");
+    asked.mockResolvedValue(refuse("request_timed_out", "It never came"));
+    node(1).start();
+    site.run(5_000);
+    node(2).start();
+    demand(site, "it asks for a successor", () => asked.mock.calls.length > 0);
+    lose([1]);
+  }
+  expect(node(2).broker).toBeNull();
+  node(6).start();
+  site.run(10_000);
+  expect(node(2).broker?.controller.reachesLeader).toBe(true);
+  check();
 }, 60_000);
 
 test("a second recovery gives no survivor the incarnation that the first has given it", () => {
@@ -156,8 +198,9 @@ test.each([
   60_000,
 );
 
-// In 12 a node that is left behind asks to join while the holder still replaces replicas.
-test.each([1, 2, 3, 12])(
+// In 12 a node that is left behind asks to join while the holder still replaces replicas. In 140 the last command leaves out
+// the nodes that have the record. In 148 a node is left behind while its start waits for the leader of the recovery before.
+test.each([1, 2, 3, 12, 140, 148])(
   "commands, crashes and returns in any order end with one recovery: seed %d",
   (seed) => rivalRecoveries(seed),
   60_000,

@@ -11,7 +11,7 @@ import { demand } from "./upkeep.ts";
 
 export const topicId = "a54f83bb-83ec-4c72-8f14-2c369426db7c";
 
-/** So many nodes, and a topic "t" of one partition. The ledger is never told of a loss. */
+/** So many nodes, and a topic "t" of one partition. The ledger is told of no loss but by the test. */
 export function formed(site: Site, nodes: number, replicas: number[]) {
   const ledger = new Ledger(site);
   const clients = new Clients(site, ledger);
@@ -31,6 +31,7 @@ export function formed(site: Site, nodes: number, replicas: number[]) {
   const [place] = placesAt(node(1).broker!);
   return {
     node,
+    ledger,
     write: (nodeId: number) => clients.write(node(nodeId).broker!, place),
     move: (nodes: number[]): void => {
       const moved = site.await(node(1).broker!.cluster.reassign([{ ...place, nodes }]));

@@ -90,6 +90,19 @@ export class Ledger {
     }
   }
 
+  /** A recovery was told to go on without the nodes that have this record, and has lost no other. */
+  giveUp(receipt: Receipt): void {
+    const { offset, term } = receipt;
+    const at = receipt.sentAt;
+    this.#losses.push({
+      logId: logIdOf(receipt),
+      at,
+      end: offset,
+      nextOffset: offset,
+      lastTerm: term,
+    });
+  }
+
   /** `records`: values by offset, all of the partition. */
   check(place: Place, records: ReadonlyMap<number, string>, receipts = this.receipts): void {
     const name = `${place.topic}-${place.partition}`;
