@@ -27,7 +27,7 @@ import { damageOf } from "../consensus/replica-faults.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import type { Calls } from "../transport/calls.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { bestOf, isIntact, isLost, type Candidate } from "./lost-majority.ts";
@@ -40,6 +40,9 @@ import { refreshMetadata } from "./refresh-metadata.ts";
 import type { Reassignment } from "./topic-state.ts";
 
 const askMs = 5_000;
+/** Outlasts several elections. */
+const electionMsMax = 5_000;
+const lookMs = 50;
 /** The last digits of a recovery number are its node's. */
 const numbersPerRound = 1_000;
 const verbs = {
@@ -94,6 +97,11 @@ interface Copies {
 
 /** By node id. */
 type Told = ReadonlyMap<number, Copies>;
+
+interface Survey {
+  readonly plan: RecoveryPlan;
+  readonly told: Told;
+}
 
 /** What a recovery asks of the node as a whole. */
 export interface Survivor {
@@ -167,13 +175,13 @@ export class Recovery {
 
   /** What would be left. Never rejects. */
   async plan(): Promise<RecoveryPlan | Refusal> {
-    const found = await this.#survey();
+    const found = await this.#surveyAfterElection();
     return "ok" in found ? found : found.plan;
   }
 
   /** Succeeds when this node has its order, and every other survivor at least a notice; this node then starts anew. Never rejects. */
   async recover(clusterId: string): Promise<RecoveryPlan | Refusal> {
-    const found = await this.#survey();
+    const found = await this.#surveyAfterElection();
     if ("ok" in found) return found;
     const { plan } = found;
     if (clusterId !== plan.clusterId)
@@ -279,7 +287,19 @@ export class Recovery {
       await replaceBeside(this.#parts.controller, placeOf(logId)!, kept);
   }
 
-  async #survey(): Promise<{ readonly plan: RecoveryPlan; readonly told: Told } | Refusal> {
+  /** A majority of the controller may only be between two leaders, as when one restarts for the recovery of a partition. To go on
+   *  would give that node up. Not refused outright: halted nodes, or full disks, elect nobody. */
+  async #surveyAfterElection(): Promise<Survey | Refusal> {
+    const { controller, world } = this.#parts;
+    const found = await this.#survey();
+    if ("ok" in found || found.plan.controller === null) return found;
+    if (!isIntact(copiesOf(found.told, controllerLogId))) return found;
+    const end = world.monotonic() + electionMsMax;
+    while (!controller.reachesLeader && world.monotonic() < end) await sleep(world, lookMs);
+    return await this.#survey();
+  }
+
+  async #survey(): Promise<Survey | Refusal> {
     const { controller, nodeId, reachable, peerIds } = this.#parts;
     const { state, reachesLeader: isLed } = controller;
     const told = new Map<number, Copies>([[nodeId, await this.#own()]]);

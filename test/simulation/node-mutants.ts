@@ -498,6 +498,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: secondRecovery,
   },
   {
+    id: "decision: a majority that is between two leaders counts as lost",
+    file: "src/cluster/recovery.ts",
+    find: "world.monotonic() + electionMsMax",
+    replace: "world.monotonic() - electionMsMax",
+    test: secondRecovery,
+  },
+  {
     id: "decision: a survivor obeys an order that names a former replica",
     file: "src/node/node.ts",
     find: "if (isOutdated(order, journal)) {",

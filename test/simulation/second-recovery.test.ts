@@ -198,6 +198,20 @@ test.each([
   60_000,
 );
 
+test("a command between two leaders of the controller gives up no node: the others are its majority", () => {
+  using site = new Site(1);
+  const { node, write, recover, check } = formed(site, 3, [1]);
+  site.await(write(1));
+  // As when it restarts for the recovery of a partition.
+  node(1).kill();
+  site.time.runUntil(
+    () => [2, 3].every((one) => !node(one).broker!.controller.reachesLeader),
+    5_000,
+  );
+  expect(site.await(recover(2))).toMatchObject({ detail: expect.stringContaining("has a leader") });
+  check();
+}, 60_000);
+
 // In 12 a node that is left behind asks to join while the holder still replaces replicas. In 140 the last command leaves out
 // the nodes that have the record. In 148 a node is left behind while its start waits for the leader of the recovery before.
 test.each([1, 2, 3, 12, 140, 148])(
