@@ -24,7 +24,8 @@ import { Planner } from "../cluster/planner.ts";
 import { ReadModel } from "../cluster/read-model.ts";
 import { ReadSurvey } from "../cluster/read-survey.ts";
 import { serveCopies } from "../cluster/peer-copies.ts";
-import { hasLostVote, Quarantine } from "../cluster/quarantine.ts";
+import { Quarantine } from "../cluster/quarantine.ts";
+import { hasLostVote } from "../consensus/recollection.ts";
 import {
   metadataIn,
   refuseOlderMetadata,

@@ -13,7 +13,7 @@
 // Why that is enough: the metadata names a replica before it enters a configuration and until it has left it, so whatever
 // was committed with this node's help is on a node that is asked. A stored voter among three or more was marked damaged by
 // the warning itself. It is kept here only if the log may have shrunk to two voters, which cannot replace it without its vote.
-// Without that mark it is kept here if it has a successor: peers remember only the last disk, which may have had less than this one.
+// Without that mark it is kept here if it has a successor: the peers that could have warned may have restarted.
 //
 // Until the peers have answered, such replicas stay closed too. And a warning may never come. So after every start a sole
 // voter, which needs nobody to acknowledge, also waits for current metadata, and one or two voters are compared if that names
@@ -25,6 +25,7 @@ import {
   type KnownConfiguration,
 } from "../consensus/configuration.ts";
 import { raftIdOf, replicaOf, type ReplicaIdentity } from "../consensus/identity.ts";
+import { hasLostVote } from "../consensus/recollection.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
@@ -66,9 +67,6 @@ interface Candidate {
 
 /** By node id; null: no answer. */
 type Answers = ReadonlyMap<number, ReadonlyMap<string, PeerCopy> | null>;
-
-export const hasLostVote = (stored: ReplicaState | null): boolean =>
-  stored?.damage.some(({ index }) => index === null) === true;
 
 export class Quarantine {
   readonly #parts: QuarantineParts;

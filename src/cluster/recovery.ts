@@ -23,6 +23,7 @@
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { decodeConfiguration } from "../consensus/configuration.ts";
 import { replicaOf } from "../consensus/identity.ts";
+import { hasLostVote } from "../consensus/recollection.ts";
 import { damageOf } from "../consensus/replica-faults.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
@@ -34,7 +35,6 @@ import { bestOf, isIntact, isLost, type Candidate } from "./lost-majority.ts";
 import { lastNodeIdOf, lateSurvivorRefusal } from "./late-survivor.ts";
 import { latestState } from "./latest-state.ts";
 import { sameNumbers } from "./node-registry.ts";
-import { hasLostVote } from "./quarantine.ts";
 import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
 import type { Reassignment } from "./topic-state.ts";

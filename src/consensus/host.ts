@@ -373,11 +373,11 @@ export class Host implements ReplicaHost {
     return this.#context.recollection?.waits(number) === true;
   }
 
-  #recollect(
-    options: Omit<HostOptions, "transport"> & { readonly transport: PacketWay },
-  ): Recollection {
+  #recollect(options: HostOptions & { readonly transport: PacketWay }): Recollection {
     return new Recollection({
       ...options,
+      levels: this.levels,
+      incarnationOf: (logId) => this.incarnationOf(logId),
       onGreeted: () => {
         for (const replica of this.#replicas.values()) this.#opened(replica);
         this.#context.liveness?.look();

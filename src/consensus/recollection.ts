@@ -4,6 +4,9 @@
 //   found --> peers have answered, or a second has passed: they take part
 //         --> a peer remembers that the disk had more: those whose vote could do harm are damaged, and replaced
 //
+// The disk's generation is read from the metadata's replica, which every loss marks and every new disk gets anew: twice its
+// incarnation, and one more while it is marked.
+//
 // Harm takes three voters: with two the other has everything that was committed, and nobody is elected without it; a
 // sole voter has nobody who could take its place, and goes on. Whether a partition's learner has become one of three
 // voters, the metadata alone can tell (cluster/quarantine.ts). Promise: a replica that was made
@@ -11,24 +14,32 @@
 // to others: replacing (cluster).
 
 import type { Journal, ReplicaState } from "../journal/journal.ts";
+import type { Levels } from "../levels.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import type { InPacket } from "../transport/transport.ts";
 import type { World } from "../world.ts";
 import { decodeConfiguration } from "./configuration.ts";
 import { controllerLogId, raftIdOf } from "./identity.ts";
 import { DiskMemory } from "./liveness/disk-memory.ts";
-import { packetKinds, type PacketWay } from "./wire/packet-kinds.ts";
+import { isReach } from "./liveness/reach.ts";
+import type { PacketWay } from "./wire/packet-kinds.ts";
 
 export interface RecollectionParts {
   readonly world: World;
   readonly journal: Journal;
   readonly nodeId: number;
   readonly transport: PacketWay;
+  readonly levels: Levels;
+  /** Of the log's replica here; a successor counts once it is durable. Null: there is none now. */
+  readonly incarnationOf: (logId: string) => number | null;
   /** These are damaged now. */
   readonly onForgotten: (states: readonly ReplicaState[]) => void;
   /** Replicas may vote that had to wait. */
   readonly onGreeted: () => void;
 }
+
+export const hasLostVote = (stored: ReplicaState | null): boolean =>
+  stored?.damage.some(({ index }) => index === null) === true;
 
 export class Recollection {
   readonly #parts: RecollectionParts;
@@ -38,14 +49,22 @@ export class Recollection {
   readonly #forgotten = new Set<LocalReplicaId>();
   /** Each loss that was heard of is on the disk. */
   #noted: Promise<unknown> = Promise.resolve();
+  /** The disk's. It only grows. */
+  #generation = 0;
 
   constructor(parts: RecollectionParts) {
-    const { world, journal, transport, onGreeted } = parts;
+    const { world, journal, transport, levels, incarnationOf, onGreeted } = parts;
     this.#parts = parts;
     this.#found = new Set([...journal.replicas()].map(({ replica }) => replica));
+    const found = this.#raiseGeneration(this.#foundGeneration());
     this.#disks = new DiskMemory({
       world,
       transport,
+      levels,
+      generation: () => {
+        const durable = this.#raiseGeneration(2 * (incarnationOf(controllerLogId) ?? 0));
+        return { found, durable };
+      },
       reach: () => journal.reach,
       holds: this.#found.size > 0,
       onLoss: (nodeId) => this.#onLoss(nodeId),
@@ -88,7 +107,7 @@ export class Recollection {
 
   /** True when the packet was meant for this. */
   onPacket(packet: InPacket): boolean {
-    if (packet.head[0] !== packetKinds.reach) return false;
+    if (!isReach(packet.head)) return false;
     this.#disks.onPacket(packet);
     return true;
   }
@@ -110,10 +129,28 @@ export class Recollection {
     // The peers may forget what the disk tells from now on. At a later start they would blame the replicas that have taken
     // the places of the lost ones (cluster simulator: spread damage).
     this.#noted.then(
-      () => this.#disks.settled(),
+      () => this.#onNoted(),
       () => undefined,
     );
     onForgotten(states);
+  }
+
+  #onNoted(): void {
+    this.#raiseGeneration(this.#foundGeneration());
+    this.#disks.settled();
+  }
+
+  #raiseGeneration(generation: number): number {
+    this.#generation = Math.max(this.#generation, generation);
+    return this.#generation;
+  }
+
+  /** Of the metadata's replica that was found at the start, as it is now; 0: there is none. Cost: O(replicas). */
+  #foundGeneration(): number {
+    const generations = [...this.#parts.journal.replicas()]
+      .filter(({ replica, logId }) => logId === controllerLogId && this.#found.has(replica))
+      .map((state) => 2 * state.incarnation + Number(hasLostVote(state)));
+    return Math.max(0, ...generations);
   }
 
   /** One of three voters or more, as far as it knows. */

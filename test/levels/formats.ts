@@ -189,11 +189,15 @@ const packets: Readonly<Record<keyof typeof packetRows, () => readonly Uint8Arra
   relayOrder: () => [bytesOf(encodeOrder("g", 3, wholeMessage("MsgApp")))],
   relayed: () => [bytesOf(encodeRelayed(from, encodeMessage("g", wholeMessage("MsgApp"))))],
   stateWanted: () => [bytesOf(encodeStatePacket(statePart, null))],
-  reach: () => {
-    const told = { bootId: 1, durable: 2, recalledBootId: 3, recalled: 4 };
-    return [encodeReach({ ...told, asks: true, whole: false })];
-  },
+  reach: () => [reachIn(2)],
+  reachWithGenerations: () => [reachIn(3)],
 };
+
+function reachIn(at: number): Uint8Array {
+  const told = { bootId: 1, durable: 2, recalledBootId: 3, recalled: 4, asks: true, whole: false };
+  const levels = new Levels({ levels: [at, at] });
+  return encodeReach({ ...told, generation: 5, recalledGeneration: 6 }, levels);
+}
 
 function records(): Readonly<Record<string, Uint8Array>> {
   const hash = new Uint8Array(16).fill(1);

@@ -139,9 +139,15 @@ test.each(Object.keys(beginnings))(
   300_000,
 );
 
-test.each(["--replace", "a renewal", "an older copy"])(
-  "a folder that is put back after %s elects nobody, though peers remember only the smaller disk that followed it",
-  (beginning) => {
+test.each([
+  ...["--replace", "a renewal", "an older copy"].flatMap((beginning) => [
+    [beginning, "the metadata has lost its leader"],
+    [beginning, "the peers have restarted"],
+  ]),
+  ["an older copy", "the metadata had no leader all along"],
+])(
+  "a folder that is put back after %s elects nobody, though it has more than that disk and %s",
+  (beginning, hardship) => {
     using site = new Site(1);
     const { node, write, check } = formed(site, 5, [1, 3, 4]);
     const [holder, victim] = [node(1), node(3)];
@@ -155,16 +161,24 @@ test.each(["--replace", "a renewal", "an older copy"])(
     expect(site.await(write(1))).toHaveProperty("offset");
     site.run(500);
     holder.kill();
+    if (hardship.endsWith("all along")) for (const nodeId of [2, 5]) node(nodeId).kill();
     if (beginning === "an older copy") victim.replaceFolder(older);
     else beginnings[beginning].again!(victim);
     site.network.heal();
     site.run(3_000);
     victim.start();
-    serves(site, victim);
+    if (hardship.endsWith("all along")) site.run(5_000);
+    else serves(site, victim);
     site.run(2_000);
     victim.replaceFolder(copy);
+    for (const nodeId of [2, 5]) node(nodeId).kill();
+    if (hardship.endsWith("restarted")) {
+      node(4).kill();
+      for (const nodeId of [2, 4, 5]) node(nodeId).start();
+      site.run(5_000);
+    }
     victim.start();
-    serves(site, victim);
+    site.run(5_000);
     for (let tries = 0; tries < 3; tries += 1)
       expect(site.await(write(4))).not.toHaveProperty("offset");
     check();

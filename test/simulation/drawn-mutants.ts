@@ -93,8 +93,8 @@ export const drawnMutants: readonly Mutant[] = [
   {
     id: "replicas rejoin when all nodes have lost power at once",
     file: "src/consensus/liveness/disk-memory.ts",
-    find: "if (durable > this.#options.reach().found) {",
-    replace: "if (durable === 0 || durable > this.#options.reach().found) {",
+    find: "durable > this.#options.reach().found",
+    replace: "durable === 0 || durable > this.#options.reach().found",
     faults: ["power-cut-all"],
   },
   {

@@ -177,8 +177,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     id: "nobody remembers what a disk had",
     episodes: ["restore"],
     file: "src/consensus/liveness/disk-memory.ts",
-    find: "    if (durable > this.#options.reach().found) {",
-    replace: "    if (durable < 0) {",
+    find: "durable > this.#options.reach().found",
+    replace: "durable < 0",
     test: "test/consensus/damage.test.ts",
   },
   {
@@ -292,8 +292,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "peers blame whoever took the place of what was lost",
     file: "src/consensus/recollection.ts",
-    find: "      () => this.#disks.settled(),",
-    replace: "      () => undefined,",
+    find: "this.#disks.settled();",
+    replace: "",
     test: "test/consensus/damage.test.ts",
   },
   {
@@ -495,8 +495,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a learner of the metadata overlooks that its disk has forgotten",
     file: "src/consensus/recollection.ts",
-    find: "logId === controllerLogId",
-    replace: "false",
+    find: "return logId === controllerLogId",
+    replace: "return false",
     test: "test/broker/restored-folders.test.ts",
   },
   {

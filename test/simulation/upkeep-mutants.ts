@@ -112,6 +112,27 @@ export const upkeepMutants: readonly Mutant[] = [
     test: "test/simulation/copied-folders.test.ts",
   },
   {
+    id: "generations: a folder from before the node's last disk is not warned",
+    file: "src/consensus/liveness/disk-memory.ts",
+    find: "isSuperseded ||",
+    replace: "",
+    test: "test/simulation/copied-folders.test.ts",
+  },
+  {
+    id: "generations: a loss begins none",
+    file: "src/consensus/recollection.ts",
+    find: " + Number(hasLostVote(state))",
+    replace: "",
+    test: "test/simulation/copied-folders.test.ts",
+  },
+  {
+    id: "generations: an earlier one makes the peers forget a later one",
+    file: "src/consensus/liveness/disk-memory.ts",
+    find: " && generation >= before.generation",
+    replace: "",
+    test: "test/consensus/liveness/disk-memory.test.ts",
+  },
+  {
     id: "upkeep: a node is renewed by old metadata",
     file: "src/cluster/member-service.ts",
     find: "await refreshMetadata(controller)",

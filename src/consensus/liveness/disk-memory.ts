@@ -5,6 +5,9 @@
 //   P --> N   "105"                                             N has lost something: an older copy of its folder, a disk
 //                                                               that lied about a sync, a power cut under durability "os"
 //
+// Once N has gone on with another disk, or has settled a loss, its count begins lower, and a folder from before may have more. So N
+// also tells its disk's generation, which grows with each of those: a folder of an earlier one is old, whatever it has.
+//
 // A replica that voted or acknowledged, and does not know it any more, could give a majority to a log that lacks
 // committed entries. So what N found at its start neither votes nor campaigns until every peer has answered, or for
 // waitMs: one that is gone must not keep the others from electing a leader. One that is connected is busy, and gets more
@@ -13,11 +16,12 @@
 // until the owner has written it down (settled()) the peers keep their memory. Left to others: which replicas that
 // concerns (host).
 
+import type { Levels } from "../../levels.ts";
 import type { InPacket } from "../../transport/transport.ts";
 import type { Timer, World } from "../../world.ts";
 import type { PacketWay } from "../wire/packet-kinds.ts";
 import { heartbeatMs } from "./failure-detector.ts";
-import { decodeReach, encodeReach, type Reach } from "./reach.ts";
+import { decodeReach, encodeReach, writesGenerations, type Reach } from "./reach.ts";
 
 /** So long a node that starts waits for the memory of others, ms. */
 export const waitMs = 1_000;
@@ -27,17 +31,25 @@ export const busyMsMax = 3_000;
 const unknownMsMax = 10_000;
 const bootIdMax = 2 ** 48;
 
+/** How far a disk has come. */
+type Extent = Pick<Reach, "durable" | "generation">;
+
+const nothing: Extent = { durable: 0, generation: 0 };
+
 /** What this node knows of another one's disk. */
 interface Known {
-  bootId: number;
-  durable: number;
-  /** The most that was told by its former starts; 0: nothing, or all of it is made good. */
-  before: number;
+  readonly bootId: number;
+  readonly last: Extent;
+  /** The most of each that was told by its former starts; nothing once all of it is made good. */
+  readonly before: Extent;
 }
 
 export interface DiskMemoryOptions {
   readonly world: World;
   readonly transport: PacketWay;
+  readonly levels: Levels;
+  /** Of the disk at the start, and now. It never falls, and what it says now outlasts a crash. */
+  readonly generation: () => { readonly found: number; readonly durable: number };
   /** Of the journal. */
   readonly reach: () => { readonly found: number; readonly durable: number };
   /** The journal held replicas at the start: else there is nothing to wait for. */
@@ -100,7 +112,7 @@ export class DiskMemory {
 
   /** A node that called unknown was removed from the cluster, so it is never asked. */
   onRemoved(nodeId: number): void {
-    if (this.#unknown.has(nodeId)) this.#recalled(nodeId, 0);
+    if (this.#unknown.has(nodeId)) this.#recalled(nodeId, nothing);
   }
 
   /** False: the packet cannot be read. */
@@ -109,7 +121,8 @@ export class DiskMemory {
     if (!reach.ok) return false;
     const known = this.#remember(from, reach);
     if (reach.asks) this.#tell(from, known);
-    if (reach.recalledBootId === this.#bootId) this.#recalled(from, reach.recalled);
+    if (reach.recalledBootId === this.#bootId)
+      this.#recalled(from, { durable: reach.recalled, generation: reach.recalledGeneration });
     return true;
   }
 
@@ -125,20 +138,21 @@ export class DiskMemory {
     this.#waits = false;
   }
 
-  #remember(from: number, { bootId, durable, whole }: Reach): Known {
-    const known = this.#known.get(from) ?? { bootId, durable: 0, before: 0 };
-    if (known.bootId !== bootId) known.before = Math.max(known.before, known.durable);
-    if (whole) known.before = 0;
-    known.bootId = bootId;
-    known.durable = durable;
+  #remember(from: number, { bootId, durable, generation, whole }: Reach): Known {
+    const had = this.#known.get(from) ?? { bootId, last: nothing, before: nothing };
+    const before = had.bootId === bootId ? had.before : furthest(had.before, had.last);
+    // A disk of an earlier generation cannot speak for a later one, of which a copy may come back yet.
+    const isMadeGood = whole && generation >= before.generation;
+    const known = { bootId, last: { durable, generation }, before: isMadeGood ? nothing : before };
     this.#known.set(from, known);
     return known;
   }
 
-  #recalled(from: number, durable: number): void {
+  #recalled(from: number, { durable, generation }: Extent): void {
     if (this.#heard.has(from)) return;
     this.#heard.add(from);
-    if (durable > this.#options.reach().found) {
+    const isSuperseded = generation > this.#options.generation().found;
+    if (isSuperseded || durable > this.#options.reach().found) {
       this.#lost = true;
       this.#options.onLoss(from);
     }
@@ -179,20 +193,30 @@ export class DiskMemory {
 
   /** `recalls`: what is known of the node, which asked. */
   #tell(nodeId: number, recalls: Known | null): void {
+    const { levels } = this.#options;
     const { durable } = this.#options.reach();
+    const generation = writesGenerations(levels) ? this.#options.generation().durable : 0;
     const asks = !this.#heard.has(nodeId);
     const whole = !asks && !this.#lost;
-    const told = `${durable} ${whole}`;
+    const told = `${durable} ${generation} ${whole}`;
     if (recalls === null && !asks && this.#told.get(nodeId) === told) return;
-    const head = encodeReach({
+    const reach = {
       bootId: this.#bootId,
       durable,
+      generation,
       asks,
       whole,
       recalledBootId: recalls?.bootId ?? 0,
-      recalled: recalls?.before ?? 0,
-    });
+      recalled: recalls?.before.durable ?? 0,
+      recalledGeneration: recalls?.before.generation ?? 0,
+    };
+    const head = encodeReach(reach, levels);
     if (this.#options.transport.send(nodeId, "control", { head, body: [] }))
       this.#told.set(nodeId, told);
   }
 }
+
+const furthest = (a: Extent, b: Extent): Extent => ({
+  durable: Math.max(a.durable, b.durable),
+  generation: Math.max(a.generation, b.generation),
+});

@@ -33,6 +33,8 @@ export const packetRows = {
   /** relay-packets.ts: a leader's order to send an append in its stead, and that append. */
   relayOrder: { byte: 13, since: 3 },
   relayed: { byte: 14, since: 3 },
+  /** reach.ts: a reach, and the generations of both disks. */
+  reachWithGenerations: { byte: 15, since: 3 },
 } as const;
 
 type Rows = typeof packetRows;

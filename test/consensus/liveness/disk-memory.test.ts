@@ -2,8 +2,11 @@ import { describe, expect, test } from "bun:test";
 
 import { busyMsMax, DiskMemory, waitMs } from "../../../src/consensus/liveness/disk-memory.ts";
 import { decodeReach, encodeReach } from "../../../src/consensus/liveness/reach.ts";
+import { Levels } from "../../../src/levels.ts";
 import type { OutPacket } from "../../../src/transport/transport.ts";
 import { VirtualWorld } from "../../world/virtual-world.ts";
+
+const inLevel = (level: number): Levels => new Levels({ levels: [level, level] });
 
 /** Nodes that are all connected with each other, but for those that are down. */
 class Nodes {
@@ -12,13 +15,15 @@ class Nodes {
   readonly disks = new Map<number, { found: number; durable: number }>();
   readonly events: string[] = [];
   readonly ids: readonly number[];
+  readonly levels = new Levels();
 
-  constructor(count: number) {
+  constructor(count: number, level = 3) {
+    this.levels.follow({ level, version: "" });
     this.ids = Array.from({ length: count }, (_, i) => i + 1);
     for (const id of this.ids) this.start(id, 0);
   }
 
-  start(id: number, found: number): void {
+  start(id: number, found: number, generation = { found: 2, durable: 2 }): void {
     const disk = { found, durable: found };
     this.disks.set(id, disk);
     const others = this.ids.filter((other) => other !== id);
@@ -38,6 +43,8 @@ class Nodes {
           return receiver !== undefined;
         },
       },
+      levels: this.levels,
+      generation: () => generation,
       reach: () => disk,
       holds: found > 0,
       onLoss: (from) => void this.events.push(`${id} lost, says ${from}`),
@@ -91,6 +98,37 @@ describe("nodes remember each other's disks", () => {
     expect(nodes.events).toEqual(["3 greeted"]);
   });
 
+  test.each([
+    { level: 3, between: 4, warnings: 1 },
+    { level: 3, between: 1, warnings: 1 },
+    { level: 2, between: 4, warnings: 0 },
+  ])("a copy comes back after a smaller disk of another generation: %j", async (row) => {
+    const nodes = new Nodes(2, row.level);
+    await nodes.write(2, 100);
+    nodes.stop(2);
+    nodes.start(2, 10, { found: row.between, durable: row.between });
+    await nodes.world.run(200);
+    nodes.up.get(2)!.settled();
+    await nodes.world.run(200);
+    nodes.stop(2);
+    nodes.events.length = 0;
+    nodes.start(2, 90);
+    await nodes.world.run(200);
+    expect(nodes.events.filter((event) => event.includes("lost"))).toHaveLength(row.warnings);
+  });
+
+  test("a generation that began since the start, or with the rise of the level, is no loss", async () => {
+    const nodes = new Nodes(2, 2);
+    await nodes.write(2, 100);
+    nodes.levels.follow({ level: 3, version: "" });
+    for (const found of [2, 4]) {
+      nodes.stop(2);
+      nodes.start(2, 100, { found, durable: found + 2 });
+      await nodes.world.run(200);
+    }
+    expect(nodes.events).toEqual(["2 greeted", "2 greeted"]);
+  });
+
   test("one that is gone is waited for a second, and heard when it comes back", async () => {
     const nodes = new Nodes(3);
     await nodes.write(3, 100);
@@ -136,13 +174,18 @@ describe("nodes remember each other's disks", () => {
   });
 });
 
-test("a reach packet is read back, and refused when it is cut or goes on", () => {
-  const reach = { bootId: 7, durable: 2 ** 40, recalledBootId: 9, recalled: 300 };
-  for (const asks of [false, true])
-    for (const whole of [false, true]) {
-      const head = encodeReach({ ...reach, asks, whole });
-      expect(decodeReach(head)).toEqual({ ok: true, ...reach, asks, whole });
-      expect(decodeReach(head.slice(0, -1)).ok).toBe(false);
-      expect(decodeReach(Uint8Array.of(...head, 0)).ok).toBe(false);
-    }
-});
+test.each([2, 3])(
+  "a reach of level %d is read back, and refused when it is cut or goes on",
+  (level) => {
+    const generations = { generation: 2 ** 33, recalledGeneration: 5 };
+    const kept = level === 3 ? generations : { generation: 0, recalledGeneration: 0 };
+    const reach = { bootId: 7, durable: 2 ** 40, recalledBootId: 9, recalled: 300 };
+    for (const asks of [false, true])
+      for (const whole of [false, true]) {
+        const head = encodeReach({ ...reach, ...generations, asks, whole }, inLevel(level));
+        expect(decodeReach(head)).toEqual({ ok: true, ...reach, ...kept, asks, whole });
+        expect(decodeReach(head.slice(0, -1)).ok).toBe(false);
+        expect(decodeReach(Uint8Array.of(...head, 0)).ok).toBe(false);
+      }
+  },
+);
