@@ -8,8 +8,9 @@
 
 import type { Controller } from "../cluster/controller.ts";
 import type { ReassignedPartition } from "../cluster/commands.ts";
-import { Layout } from "../cluster/layout.ts";
+import { idsOf, Layout } from "../cluster/layout.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
+import { includes } from "../cluster/topic-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
@@ -30,7 +31,9 @@ export interface MovingPartition {
   readonly partition: number;
   /** Node ids where they shall be, the preferred leader first. */
   readonly wanted: readonly number[];
-  /** Of these, who does not take part yet. */
+  /** Who votes now. */
+  readonly voters: readonly number[];
+  /** Of the wanted, whose replica does not vote yet. A former one on the same node may. */
   readonly adding: readonly number[];
   /** Who still takes part, and shall not. */
   readonly removing: readonly number[];
@@ -155,23 +158,25 @@ function moving(
   { topic, partition }: { readonly topic: Topic; readonly partition: number },
   report: PartitionReport | undefined,
 ): MovingPartition {
-  const wanted = topic.state.assignments[partition].map(({ nodeId }) => nodeId);
-  const removing = topic.state.moves.get(partition)?.removing.map(({ nodeId }) => nodeId) ?? [];
-  const voters = report?.members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
-  const taking = voters ?? [...wanted, ...removing];
+  const assigned = topic.state.assignments[partition];
+  const leaving = topic.state.moves.get(partition)?.removing ?? [];
+  const voters = report?.members.filter(({ voter }) => voter) ?? [...assigned, ...leaving];
+  const taking = report?.members.filter((one) => one.voter || includes(leaving, one)) ?? voters;
+  const wanted = idsOf(assigned);
   return {
     topic: topic.name,
     partition,
     wanted,
-    adding: wanted.filter((nodeId) => !taking.includes(nodeId)),
-    removing: [...new Set(taking)].filter((nodeId) => !wanted.includes(nodeId)),
+    voters: [...new Set(idsOf(voters))],
+    adding: idsOf(assigned.filter((one) => !includes(voters, one))),
+    removing: [...new Set(idsOf(taking))].filter((nodeId) => !wanted.includes(nodeId)),
     leader: report?.joint === false ? report.leader : null,
   };
 }
 
 /** The leader first, so that it stays. */
-function formerNodes({ wanted, adding, removing, leader }: MovingPartition): readonly number[] {
-  const nodes = [...removing, ...wanted.filter((nodeId) => !adding.includes(nodeId))];
+function formerNodes({ wanted, voters, removing, leader }: MovingPartition): readonly number[] {
+  const nodes = [...removing, ...wanted].filter((nodeId) => voters.includes(nodeId));
   return nodes.sort((a, b) => Number(b === leader) - Number(a === leader));
 }
 

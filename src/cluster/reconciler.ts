@@ -108,6 +108,8 @@ export class Reconciler {
   readonly #removalNotices = new Map<number, number>();
   /** The term in which a leader here last refreshed the metadata. */
   readonly #informedIn = new WeakMap<Replica, number>();
+  /** When a leader here first looked at a move as it is now, monotonic ms. */
+  readonly #begunAt = new WeakMap<Reassignment, number>();
   readonly #ends: (() => void)[] = [];
   readonly #counters = { changes: 0, changesRefused: 0, replicasRemoved: 0 };
   #tick: Timer | null = null;
@@ -294,8 +296,8 @@ export class Reconciler {
       const goal = this.#goal(replica.logId);
       if (goal === null) return;
       const { identity: self, members } = replica;
-      const retained = goal.moving?.move.retained;
-      const view = { ...goal, self, members, progress: replica.progress(), floor, retained };
+      const ofMove = goal.moving && this.#viewOf(goal.moving.move);
+      const view = { ...goal, ...ofMove, self, members, progress: replica.progress(), floor };
       const step = nextStep(view);
       // Renewed at each look, it would outrun a replica that keeps up from afar, or with a slow disk.
       const isAwaited = step.kind === "wait" && world.monotonic() - floorAt < caughtUpMsMax;
@@ -322,6 +324,12 @@ export class Reconciler {
       if (!goesOn) return;
       pause = lookMs.first;
     }
+  }
+
+  #viewOf(move: Reassignment): Pick<ReconfigurationView, "retained" | "waitedMs"> {
+    const now = this.#parts.world.monotonic();
+    if (!this.#begunAt.has(move)) this.#begunAt.set(move, now);
+    return { retained: move.retained, waitedMs: now - this.#begunAt.get(move)! };
   }
 
   /** false: the controller has not agreed, or cannot be asked. */

@@ -19,7 +19,7 @@ import { includes, isSame, sameSet, succeeds } from "./topic-state.ts";
 /** A learner that has had everything within this time may vote: it follows the live end. */
 export const caughtUpMsMax = 1_000;
 
-/** One that has not had everything for longer does not stand in for a voter. */
+/** A stand-in is waited for no longer: a slow one may stay a few seconds behind for good. */
 const standInMsMax = 30_000;
 
 export interface ReconfigurationView {
@@ -36,6 +36,8 @@ export interface ReconfigurationView {
   readonly oneANode: boolean;
   /** Replicas that are to leave, and whose data is kept until then. */
   readonly retained?: Replicas | undefined;
+  /** How long the leader has been at this target. */
+  readonly waitedMs?: number;
 }
 
 export type ReconfigurationStep =
@@ -79,12 +81,15 @@ function keepCopies(voters: Replicas, view: ReconfigurationView): Reconfiguratio
 
 /** The target, but for a move that was turned around in its last step: its finished copy votes first, in the place of a voter
  *  that must make room for its successor. Else there would be one voter less until that is whole. */
-function withStandIns({ members, target, progress, retained = [] }: ReconfigurationView) {
+function withStandIns(view: ReconfigurationView): MembersTarget {
+  const { members, target, progress, retained = [], waitedMs = 0 } = view;
   if (members.voters.length === 1) return target;
+  // In a log that rests, a dead one would never fall behind.
+  const isAwaited = ({ behindMs }: MemberProgress): boolean =>
+    behindMs > 0 && Math.max(behindMs, waitedMs) <= standInMsMax;
   const standIns = progress
     .filter(({ identity, voter }) => !voter && includes(retained, identity))
-    // In a log that rests, a dead one would never fall behind.
-    .filter(({ behindMs, active }) => (behindMs === 0 ? active : behindMs <= standInMsMax))
+    .filter((one) => isCaughtUp(one) || isAwaited(one))
     .map(({ identity }) => identity);
   const voters = target.voters.map((wanted) =>
     members.voters.some((one) => succeeds(wanted, one)) ? (standIns.shift() ?? wanted) : wanted,

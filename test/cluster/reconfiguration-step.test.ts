@@ -292,6 +292,13 @@ describe("a move that was turned around in its last step", () => {
     expect(stepOf({ ...view, progress })).toMatchObject({ kind: "wait", behind: all("4") });
   });
 
+  test("after half a minute takes only a copy that has caught up", () => {
+    const view = { ...viewOf(late), waitedMs: 31_000 };
+    const progress = view.progress.map((it) => (it.voter ? it : { ...it, behindMs: 5_000 }));
+    expect(stepOf({ ...view, progress })).toEqual(change("1 2", "4"));
+    expect(stepOf(view)).toEqual(change("1 2 4", ""));
+  });
+
   test("goes on without one that stays behind, is dead in a log that rests, or is not retained", () => {
     expect(stepOf(viewOf({ ...late, behind: "4" }))).toEqual(change("1 2", "4"));
     expect(stepOf(viewOf({ ...late, silent: "4" }))).toEqual(change("1 2", "4"));

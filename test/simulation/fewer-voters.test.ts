@@ -4,9 +4,10 @@ import { expect, spyOn, test } from "bun:test";
 
 import { logIdOf } from "../../src/cluster/initial-members.ts";
 import { idsOf } from "../../src/cluster/layout.ts";
-import { sameSet } from "../../src/cluster/topic-state.ts";
+import { sameSet, succeeds } from "../../src/cluster/topic-state.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import type { MemberProgress } from "../../src/consensus/replica.ts";
 import { granted, refuse } from "../../src/errors.ts";
 import { batchOf } from "../broker/batches.ts";
 import { afterChanges } from "./controller/cancelled-move.ts";
@@ -265,6 +266,43 @@ test.each([
   },
   60_000,
 );
+
+/** Cancelled after the release, while the copy on node 4 stays five seconds behind. */
+function cancelBesideSlowCopy(site: Site, whole: ReturnType<typeof formed>) {
+  const released = whole.assigned().at(-1)!;
+  const isCancelled = () => succeeds(whole.assigned().at(-1)!, released);
+  const progress = Reflect.get(HostedReplica.prototype, "progress");
+  const slow = spyOn(HostedReplica.prototype, "progress").mockImplementation(function (
+    this: HostedReplica,
+  ) {
+    const lags = (one: MemberProgress) =>
+      this.logId === logIdOf(whole.place) && one.identity.nodeId === 4 && isCancelled();
+    return progress.call(this).map((one) => (lags(one) ? { ...one, behindMs: 5_000 } : one));
+  });
+  cancelUnanswered(site, whole);
+  demand(site, "it is cancelled", isCancelled);
+  return slow;
+}
+
+test("such a cancel ends though the finished copy never catches up again", () => {
+  using site = new Site(1);
+  const whole = formed(site, [1, 2, 3]);
+  using _ = cancelBesideSlowCopy(site, whole);
+  site.run(45_000);
+  expect(site.await(whole.broker().cluster.reassignments())).toEqual([]);
+  whole.check();
+}, 60_000);
+
+test("it is listed with what comes and goes, and cancelling it keeps the nodes that vote", () => {
+  using site = new Site(1);
+  const whole = formed(site, [1, 2, 3]);
+  using _ = cancelBesideSlowCopy(site, whole);
+  expect(site.await(whole.broker().cluster.reassignments())).toMatchObject([
+    { adding: [3], removing: [4] },
+  ]);
+  whole.move(null);
+  expect(idsOf(whole.assigned())).toEqual([1, 2, 3]);
+}, 60_000);
 
 test("a replica that is found damaged while it is leaving is not taken back", () => {
   using site = new Site(1);

@@ -238,6 +238,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: "test/simulation/fewer-voters.test.ts",
   },
   {
+    id: "a slow stand-in is waited for without end",
+    file: "src/cluster/reconfiguration-step.ts",
+    find: "Math.max(behindMs, waitedMs)",
+    replace: "behindMs",
+    test: "test/simulation/fewer-voters.test.ts",
+  },
+  {
     id: "a retained replica is released after the cancel",
     file: "src/cluster/topic-state.ts",
     find: "revisionFault(topic, command) ?? without",
