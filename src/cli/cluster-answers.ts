@@ -135,6 +135,12 @@ export class ClusterClient {
     return (await this.#ask(path, "leaders", request)) as MaintenanceStatus;
   }
 
+  /** What somebody should look after, as /readyz tells it. */
+  async warnings(): Promise<readonly string[]> {
+    const json = await this.#ask("/readyz", "leaders", { accept: [503] });
+    return isObject(json) && Array.isArray(json.warnings) ? json.warnings.map(String) : [];
+  }
+
   /** The first ones by name. */
   async consumers(): Promise<readonly ConsumerLag[]> {
     const json = await this.#ask(`/v1/groups?lag=true&limit=${consumersMax}`, "leaders");

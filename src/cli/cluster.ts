@@ -30,14 +30,20 @@ export async function clusterStatus({ options, terminal }: Invocation): Promise<
   // First, since partitions that nobody has used yet are given their leaders by it.
   const partitions = await client.partitions("leaders");
   const cluster = await client.cluster("leaders");
-  const told = { ...cluster, regions: regionsOf(cluster), partitionList: partitions.items };
+  const warnings = await client.warnings();
+  const regions = regionsOf(cluster);
+  const told = { ...cluster, regions, warnings, partitionList: partitions.items };
   if (options.json) await terminal.out(`${JSON.stringify(told)}\n`);
-  else await terminal.out(`${describe(cluster, partitions).join("\n")}\n`);
+  else await terminal.out(`${describe(cluster, partitions, warnings).join("\n")}\n`);
   const leaderless = partitions.items.some(({ leader }) => leader === null);
   return cluster.controller.leader === null || leaderless ? 1 : 0;
 }
 
-function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonly string[] {
+function describe(
+  cluster: ClusterAnswer,
+  partitions: PartitionsAnswer,
+  warnings: readonly string[],
+): readonly string[] {
   const { clusterId, nodeId, nodes, controller } = cluster;
   return [
     `Cluster ${clusterId}, as node ${nodeId} sees it`,
@@ -48,6 +54,7 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
     ...nodes.flatMap(maintenanceText),
     ...nodes.flatMap(deletionsText),
     ...missingRegions(nodes),
+    ...warnings.map((warning) => `WARNING: ${warning}`),
     "",
     ...levelLines(cluster),
     `controller  ${groupText(controller)}`,

@@ -2,7 +2,8 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
-import { chosenFactor, defaultFactorMax, idsOf, Layout } from "./layout.ts";
+import { chosenFactor, countIn, defaultFactorMax, idsOf, Layout } from "./layout.ts";
+import { isEvacuated } from "./node-registry.ts";
 import { allows } from "./placement-rules.ts";
 import { machineOf, missingRegions } from "./regions.ts";
 import type { ConfigValues } from "./topic-settings.ts";
@@ -91,12 +92,27 @@ export function topicFault(
     const voters = idsOf(assignment);
     if (seen.has(voters.join())) continue;
     seen.add(voters.join());
-    const fault = layout.fault(voters);
+    const fault = layout.fault(voters) ?? evacuationFault(layout, layout.among(voters));
     if (fault !== null) return `partition ${partition}: ${fault}`;
     if (voters.length < wanted)
       return `partition ${partition} has ${voters.length} of ${wanted} replicas; machines that may hold it: ${layout.machines}`;
   }
   return rulesFault(layout, chosenFactor(topic));
+}
+
+/** These voters lie as well as they can, and would lie better if no node were drained or absent. */
+function evacuationFault(layout: Layout, voters: readonly NodeState[]): string | null {
+  const region = layout.fatalRegion(voters);
+  if (region === null) return null;
+  const among = layout.nodes.map((node): NodeState => ({
+    ...node,
+    absent: false,
+    maintenance: "none",
+  }));
+  const best = layout.choose({ size: voters.length, current: [], among });
+  const missed = layout.among(idsOf(best)).find(isEvacuated);
+  if (missed === undefined || layout.fatalRegion(best) !== null) return null;
+  return `it does not survive the loss of ${region}, which has ${countIn(voters, region)} of its ${voters.length} voters, while node ${missed.nodeId} is ${missed.absent ? "absent" : "drained"}`;
 }
 
 /** What is wrong with the nodes' --region and --machine, a sentence each. */

@@ -88,7 +88,7 @@ export function votersWarnings(state: ClusterState): readonly string[] {
   if (region === null) return [];
   return [
     `The metadata does not survive the loss of ${region}, which has ${countIn(voters, region)} of the controller's ${voters.length} voters: ` +
-      "other regions have too few nodes in service (rivulet cluster status)",
+      "other regions have too few nodes in service",
   ];
 }
 

@@ -21,6 +21,7 @@ function openDoor(told: {
   items?: object[];
   leader?: number | null;
   level?: object;
+  warnings?: string[];
 }) {
   const asked: Asked[] = [];
   const members = [
@@ -50,6 +51,8 @@ function openDoor(told: {
         });
       if (pathname === "/v1/cluster/partitions")
         return Response.json({ items, total: items.length });
+      if (pathname === "/readyz")
+        return Response.json({ warnings: told.warnings }, { status: 503 });
       const text = await request.text();
       asked.push({
         line: `${request.method} ${pathname}${search}`,
@@ -96,6 +99,13 @@ describe("cluster status", () => {
     expect(out).toContain("  a-1: NO LEADER");
     expect(out).not.toContain("a-0");
     expect(code).toBe(1);
+  });
+
+  test("shows the node's warnings, also while it is not ready", async () => {
+    const { url } = openDoor({ warnings: ["The metadata does not survive the loss of us"] });
+    const { out, code } = await runLine(`cluster status --url ${url}`);
+    expect(out).toContain("\nWARNING: The metadata does not survive the loss of us\n");
+    expect(code).toBe(0);
   });
 
   test("names the user's partitions before the node's own", async () => {

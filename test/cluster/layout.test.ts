@@ -192,6 +192,37 @@ test("a drained region gives up its last vote, and the price is told", () => {
 });
 
 test.each([
+  // nodes, factor, the drained ones; the fault
+  ["a a b b c c", 3, [1, 2], "loss of b, which has 2 of its 3 voters, while node 1 is drained"],
+  ["a a a b b", 3, [1, 2], "loss of b, which has 2 of its 3 voters, while node 1 is drained"],
+  ["a a b b c c", 3, [1], null],
+  ["a a b b c c d d", 3, [1, 2], null],
+  ["a a b b c c", 2, [1, 2], null],
+  ["a a b b c c", 1, [1, 2], null],
+])(
+  "on %p a topic of factor %i with %j drained has the fault %p",
+  (nodes, factor, drained, text) => {
+    const state = at(nodes);
+    const assignments = place(state, { partitions: 1, factor });
+    do_(state, {
+      kind: "createTopic",
+      name: "t",
+      topicId,
+      assignments,
+      configs: {},
+      explicitFactor: true,
+    });
+    const mark = (maintenance: "drain" | "none"): string | null => {
+      for (const nodeId of drained) do_(state, { kind: "markNode", nodeId, maintenance });
+      while (repair(state));
+      return topicFault(state, state.topic("t")!, factor);
+    };
+    expect(mark("drain")).toBe(text && `partition 0: it does not survive the ${text}`);
+    expect(mark("none")).toBeNull();
+  },
+);
+
+test.each([
   ["a a b b c c", [1, 2], "b c a"],
   ["a a b b c c d d", [1, 2], "b c d"],
   ["a a b b c c", [1, 2, 3, 4], "c c a"],

@@ -3,6 +3,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 
 import { idsOf } from "../../src/cluster/layout.ts";
+import { placesAt } from "./controller/clients.ts";
 import { formed } from "./controller/formed.ts";
 import { Site } from "./controller/site.ts";
 import { demand } from "./controller/upkeep.ts";
@@ -57,5 +58,32 @@ test("a burned region is drained, replaced by empty nodes and undrained, as docs
   }
   demand(site, "they are back", () => site.brokers.length === 9);
   settle("none", () => voters().join() === "ap,eu,us" && warnings() === "");
+  check();
+});
+
+test("a topic that is made during a cut takes writes, and keeps them when that region comes back empty", () => {
+  using site = new Site(1);
+  const { node, within, state, regionsOf, check, write } = nine(site);
+  const lost = within("ap").map((machine) => ({ machine, nodeId: machine.nodeId }));
+  site.network.cutOff("ap");
+  site.run(35_000);
+  const factors = [1, 2, 3, 5];
+  for (const replicationFactor of factors) {
+    const wish = { name: `of-${replicationFactor}`, partitions: 2, replicationFactor };
+    expect(site.await(node(2).broker!.topics.create(wish))).toHaveProperty("topicId");
+  }
+  const inAp = (factor: number) =>
+    regionsOf(idsOf(state().topic(`of-${factor}`)!.assignments[0])).filter((it) => it === "ap");
+  expect(factors.map((factor) => inAp(factor).length)).toEqual([0, 0, 1, 1]);
+  for (const place of placesAt(node(2).broker!))
+    expect(site.await(write(2, place))).toHaveProperty("offset");
+  for (const { machine } of lost) machine.replaceFolder(null);
+  site.network.heal();
+  for (const { machine, nodeId } of lost) {
+    machine.replaces = nodeId;
+    machine.pointAtOthers();
+    machine.start();
+  }
+  demand(site, "they are back", () => site.brokers.length === 9 && state().unsettled === 0);
   check();
 });
