@@ -75,6 +75,8 @@ export async function openRouteBehind(
   // Not "leader": one that was deposed during a long pause would answer with less than the bound promises.
   if (ageMs !== null && call.ageMsMax !== undefined)
     call.consistency = ageMs <= call.ageMsMax ? "local" : "linearizable";
+  // Such a session does not name its partitions: a stream of lines may have gone to one that is not known here.
+  if (call.session?.offsets === null && readsLogs(route)) call.consistency = "linearizable";
   call.confirmsMetadata = !isBehind && wantsConfirmation(call);
   const refusal = readsLogs(route) ? await reach(call) : null;
   if (ageMs !== null && call.consistency === "local") setAgeHeader(context, ageMs);
@@ -140,12 +142,8 @@ function knows({ broker }: Services, { topicId, offsets }: Session): boolean {
 }
 
 async function reach(call: RouteContext): Promise<Refusal | null> {
-  if (call.session === null) return null;
-  const { offsets } = call.session;
-  if (offsets === null) {
-    call.consistency = "linearizable";
-    return null;
-  }
+  const offsets = call.seen;
+  if (offsets === undefined) return null;
   const read = partitionsOf(call);
   const seen = [...offsets]
     .map(([partition, offset]) => ({ partition, offset }))

@@ -72,9 +72,9 @@ export class Sessions {
 
   /** As a replica's age (regions/marks.ts). */
   metadataAgeMs(): number {
-    const { alone, isBeingReplaced, replica } = this.#controller;
+    const { alone, isBeingReplaced } = this.#controller;
     if (isBeingReplaced) return Infinity;
-    return alone ? 0 : this.#regions.marks.ageMs([replica]);
+    return alone ? 0 : this.#regions.marks.metadataAgeMs();
   }
 
   /** How a read must be done to see everything below the offsets: as it was asked for, or linearizable. The value itself

@@ -69,6 +69,21 @@ test.each([
   expect(json.records.map(({ value }) => String(value)).sort()).toEqual(["new", "old"]);
 });
 
+test.each(["leader", "local"])(
+  "also to a %s read whose session names no partitions",
+  async (level) => {
+    const { ask, cluster, grow } = await openWithTopicAt(4);
+    const { diskMs } = cluster.node(4);
+    diskMs.append = 2_500;
+    await grow();
+    diskMs.append = 1;
+    const { topicId, partitions } = cluster.broker(4).topics.named("g")!;
+    expect(partitions).toBe(1);
+    const { json } = await ask(4, `${topic}/records`, { ...at(level), "rivulet-session": topicId });
+    expect(json.records.map(({ value }) => String(value)).sort()).toEqual(["new", "old"]);
+  },
+);
+
 test("a node that hears late of a topic's deletion does not show it", async () => {
   const { ask, cluster } = await openWithTopicAt(4);
   cluster.node(4).diskMs.append = 2_500;
@@ -91,4 +106,15 @@ test("the controller is asked while the leaders are, and only for linearizable",
       level,
       await tripsOf("?partition=0", level),
     ]);
+});
+
+test("after a rest bounded=1s costs no trip at the topic's leader, far from the controller", async () => {
+  const { ask, world } = await openWithTopicAt(3);
+  await ask(3, `${topic}/records`, at("bounded=1s"));
+  // Each ends at another moment between two questions.
+  for (const restMs of [32_400, 32_900, 33_400, 33_900]) {
+    await world.run(restMs);
+    const { trips, age } = await ask(3, `${topic}/records`, at("bounded=1s"));
+    expect([restMs, trips, age === null]).toEqual([restMs, 0, false]);
+  }
 });

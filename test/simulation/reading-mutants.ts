@@ -164,4 +164,11 @@ export const readingMutants: readonly Mutant[] = [
     find: " && isSame",
     replace: "",
   },
+  {
+    id: "at home: the metadata grows two seconds old in a rest",
+    file: "src/broker/regions/marks.ts",
+    test: "test/regions/whole-topic.test.ts",
+    find: "this.#wantsMetadata = true;",
+    replace: "",
+  },
 ];

@@ -10,6 +10,7 @@
 // another lane, and a busy follower drops entries.
 
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
+import type { Controller } from "../../cluster/controller.ts";
 import { raftIdOf } from "../../consensus/identity.ts";
 import type { Replica, ReplicaHost } from "../../consensus/replica.ts";
 import type { CallResult, Calls, IncomingCall } from "../../transport/calls.ts";
@@ -17,8 +18,9 @@ import type { Timer, World } from "../../world.ts";
 import { flag, list, nullable, number, pair, shape, text } from "../call-fields.ts";
 import type { RegionMap } from "./region-map.ts";
 
-/** Between two questions to a node, ms: while ages of its logs are wanted, and else, in a cluster of several regions. */
-const periodMs = { wanted: 150, idle: 2_000 };
+/** Between two questions to a node, ms: while ages of its logs are wanted, and else, in a cluster of several regions. There the
+ *  `metadata` stays under a second old with a trip of 300 ms, or bounded=1s would cost trips after a rest even at a topic's leader. */
+const periodMs = { wanted: 150, metadata: 650, idle: 2_000 };
 const wantedForMs = 30_000;
 const timeoutMs = 5_000;
 /** Kept for a replica that lags. */
@@ -54,6 +56,7 @@ interface MarksParts {
   readonly world: World;
   readonly nodeId: number;
   readonly host: Pick<ReplicaHost, "peers" | "led" | "replica">;
+  readonly controller: Pick<Controller, "replica">;
   readonly calls: Calls;
   readonly map: RegionMap;
   /** Called before each round of questions: among regions, every two seconds at least. */
@@ -70,6 +73,8 @@ export class Marks {
   /** When trustedAgeMs() first found no age, monotonic ms. */
   readonly #unknownSince = new WeakMap<Replica, number>();
   #timer: Timer | null = null;
+  /** A node that was never read does not pay for fresh metadata. */
+  #wantsMetadata = false;
   #isClosed = false;
 
   constructor(parts: MarksParts) {
@@ -89,6 +94,12 @@ export class Marks {
       oldest = Math.min(oldest, this.#completeAt(replica));
     }
     return Math.ceil(now - oldest);
+  }
+
+  /** Of this node's replica of the controller's log. */
+  metadataAgeMs(): number {
+    this.#wantsMetadata = true;
+    return this.ageMs([this.#parts.controller.replica]);
   }
 
   /** For a reader whom the leader has sent here: until a first mark is reached, the age counts from the first such reader. A
@@ -131,23 +142,30 @@ export class Marks {
   }
 
   #tick(): void {
-    const { world, host, map, nodeId: own } = this.#parts;
+    const { world, host, nodeId: own } = this.#parts;
     this.#timer?.cancel();
     this.#timer = null;
     if (this.#isClosed) return;
     this.#parts.onRound();
     const now = world.monotonic();
-    const idleMs = map.areSeveral ? periodMs.idle : Infinity;
-    let nextMs = idleMs;
+    let nextMs = Infinity;
     // This node too: a leader that is cut off needs its own last mark.
     for (const { nodeId, hearsUs } of [{ nodeId: own, hearsUs: true }, ...host.peers()]) {
       const leader = this.#leader(nodeId);
       const isWanted = now - leader.wantedAt < wantedForMs;
-      if (isWanted) nextMs = periodMs.wanted;
-      const isDue = isWanted || now - leader.askedAt > idleMs - periodMs.wanted;
+      const everyMs = isWanted ? periodMs.wanted : this.#restingPeriodMs(nodeId);
+      nextMs = Math.min(nextMs, everyMs);
+      const isDue = isWanted || now - leader.askedAt > everyMs - periodMs.wanted;
       if (isDue && hearsUs && !leader.isAsked) void this.#ask(nodeId, leader);
     }
     if (nextMs < Infinity) this.#timer = world.setTimer(nextMs, () => this.#tick());
+  }
+
+  #restingPeriodMs(nodeId: number): number {
+    const { map, controller } = this.#parts;
+    if (!map.areSeveral) return Infinity;
+    const isOfMetadata = this.#wantsMetadata && nodeId === controller.replica.role.leaderId;
+    return isOfMetadata ? periodMs.metadata : periodMs.idle;
   }
 
   async #ask(to: number, leader: Leader): Promise<void> {
