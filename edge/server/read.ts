@@ -271,6 +271,7 @@ async function respondWith(
   const first = await answer.next();
   if (!first.ok) return call.refuse(first);
   answer.setSessionHeader(first);
+  call.readsOn = !first.over;
   const { parts } = answer;
   if (form === "object" && parts.length === 1)
     call.setTermHeader(parts[0].partition, parts[0].leaderEpoch);

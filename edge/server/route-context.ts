@@ -89,6 +89,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   readonly ageMsMax: number | undefined;
   /** It is answered by readConfirmed(); session.ts decides. */
   confirmsMetadata = false;
+  /** Its answer reads further pages while it is sent. */
+  readsOn = false;
   /** What the caller has seen of the topic, by the session that it brought. */
   session: Session | null = null;
 

@@ -46,15 +46,14 @@ export async function readConfirmed(
   const confirming = cluster.catchUp().catch((thrown: unknown) => refusalOf(thrown));
   const [before, headers] = [topics.named(topic), { ...context.ownHeaders }];
   const early = mayWait(call) ? null : await read(call);
-  const stream = early?.body instanceof ReadableStream ? early.body : null;
-  // A page of history tells its age, and not where the topic ends. A stream may go on to the end.
-  if (early !== null && stream === null && headerNames.ageMs in context.ownHeaders) return early;
+  // A page of history tells its age, and not where the topic ends. Further pages may reach that end.
+  if (early !== null && !call.readsOn && headerNames.ageMs in context.ownHeaders) return early;
   endTurn(context);
   const confirmed = await confirming;
   const now = topics.named(topic);
   const isSame = now?.topicId === before?.topicId && now?.partitions === before?.partitions;
   if (early !== null && confirmed.ok && isSame) return early;
-  await stream?.cancel();
+  if (early?.body instanceof ReadableStream) await early.body.cancel();
   for (const name of Object.keys(context.ownHeaders)) delete context.ownHeaders[name];
   Object.assign(context.ownHeaders, headers);
   const refusal = confirmed.ok ? call.lostTopic() : confirmed;

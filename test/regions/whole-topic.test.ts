@@ -84,6 +84,18 @@ test.each(["leader", "local"])(
   },
 );
 
+test("in a cut history is served if it is one piece, also when that is sent as a stream", async () => {
+  const { ask, write, cluster, world } = await openDoors();
+  for (let n = 0; n < 6; n += 1) await write(1, { value: "x".repeat(50_000) });
+  await world.run(3_000);
+  cluster.network.cutOff("ap");
+  await world.run(3_000);
+  const headers = { ...at("linearizable"), accept: "application/x-ndjson" };
+  const statusOf = async (query: string) =>
+    (await ask(3, `GET /v1/topics/t/records${query}`, headers)).status;
+  expect([await statusOf("?maxRecords=1"), await statusOf("")]).toEqual([200, 503]);
+});
+
 test("a node that hears late of a topic's deletion does not show it", async () => {
   const { ask, cluster } = await openWithTopicAt(4);
   cluster.node(4).diskMs.append = 2_500;
