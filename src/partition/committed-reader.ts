@@ -130,12 +130,15 @@ function listing(read: FetchedBatches, known: AbortedTransactions): FetchedBatch
 }
 
 /** Kafka's clients drop a listed producer's batches until they meet its abort marker, or the page ends. Where a sole voter's
- *  disk has lost that marker (journal/lost-entries.ts), the page must end before the producer's next committed batch. */
+ *  disk has lost that marker (journal/lost-entries.ts), the page must end before the producer's next transaction, also an
+ *  aborted one: librdkafka takes one abort off its list for each marker, and would drop the commits behind it. */
 function countReadRight(batches: readonly Uint8Array[], known: AbortedTransactions): number {
-  const dropped = new Set<number>();
+  const dropped = new Map<number, AbortedTransaction>();
   for (const [at, batch] of batches.entries()) {
     const producerId = int64At(batch, field.producerId);
-    if (known.of(batch) !== null) dropped.add(producerId);
+    const aborted = known.of(batch);
+    if (aborted !== null && (dropped.get(producerId) ?? aborted) === aborted)
+      dropped.set(producerId, aborted);
     else if (!dropped.has(producerId)) continue;
     else if (isTransactionData(batch)) return at;
     else if (isControlAt(batch, 0) && markerAt(batch, 0).type === "abort")

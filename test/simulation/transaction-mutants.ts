@@ -207,6 +207,13 @@ export const transactionMutants: readonly Mutant[] = [
     test: "test/transactions/recovery.test.ts",
   },
   {
+    id: "transactions: a page lists two aborts for one marker",
+    file: "src/partition/committed-reader.ts",
+    find: " && (dropped.get(producerId) ?? aborted) === aborted",
+    replace: "",
+    test: "test/transactions/lost-entries.test.ts",
+  },
+  {
     id: "transactions: a recovery commits what was aborted",
     file: "src/partition/lost-markers.ts",
     find: "type = aborting.has(producerId) || ",

@@ -219,3 +219,19 @@ test.each<[string, "aborted" | "committed", (LogEntry | number)[]]>([
     else state.apply(step);
   expect(fatesIn(state, before)).toEqual([fate]);
 });
+
+test("a page ends before a producer's second abort if the first has no marker", async () => {
+  const log = logWith(new Map([[7, 1]]), "abort");
+  const replica = { appliedIndex: 4, commitIndex: 4, highWatermark: 4, logStart: { offset: 0 } };
+  const fetch = (from: { offset: number }) => ({
+    ok: true,
+    batches: batchesOf(log).slice(from.offset),
+  });
+  const parts = { replica, state: stateOf(log), reader: { fetch } };
+  const reader = new CommittedReader(parts as unknown as CommittedReaderParts);
+  for (const from of [0, 2]) {
+    const { batches, aborted } = granted(await reader.fetch({ offset: from, maxBytes: 1 << 20 }));
+    expect(batches.map((batch) => baseOffsetAt(batch, 0))).toEqual([from, from + 1]);
+    expect(aborted).toMatchObject([{ firstOffset: from }]);
+  }
+});
