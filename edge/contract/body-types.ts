@@ -50,6 +50,6 @@ export interface BodyTypes
     readonly action: "finish" | "hold";
     readonly without?: readonly number[];
   };
-  readonly RecoverCluster: { readonly clusterId: string };
+  readonly RecoverCluster: { readonly clusterId: string; readonly nodes?: readonly number[] };
   readonly AlterConfigs: Readonly<Record<string, ConfigValue | null>>;
 }

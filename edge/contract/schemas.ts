@@ -540,8 +540,9 @@ export const shapes = {
   }),
   RecoverCluster: {
     type: "object",
-    description: "The cluster's id confirms what is meant",
-    properties: { clusterId: { type: "string" } },
+    description:
+      "The cluster's id confirms what is meant. With `nodes`, as GET told them: 412 precondition_failed when other nodes are left",
+    properties: { clusterId: { type: "string" }, nodes: listOf(nodeIdSchema) },
     required: ["clusterId"],
     additionalProperties: false,
   },

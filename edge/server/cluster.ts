@@ -137,7 +137,8 @@ export const clusterRoutes: readonly Route[] = [
     async handle(call) {
       const body = await call.jsonBody("RecoverCluster");
       if (!body.ok) return call.refuse(body);
-      const plan = await call.services.broker.cluster.recover(body.value.clusterId);
+      const { clusterId, nodes } = body.value;
+      const plan = await call.services.broker.cluster.recover(clusterId, nodes);
       return plan.ok ? call.json(200, recoveryJson(plan)) : call.refuse(plan);
     },
   }),

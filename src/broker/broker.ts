@@ -573,8 +573,9 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   /** What would be left of a cluster whose majority is lost for good. Refuses policy_violation while it has a leader.
    *  */
   recoveryPlan(): Promise<RecoveryPlan | Refusal>;
-  /** Goes on with what recoveryPlan() tells; what lies on the lost nodes alone is given up. The node starts anew. */
-  recover(clusterId: string): Promise<RecoveryPlan | Refusal>;
+  /** Goes on with what recoveryPlan() tells; what lies on the lost nodes alone is given up. The node starts anew.
+   *  Refuses precondition_failed when the survivors are not those `shown`. */
+  recover(clusterId: string, shown?: readonly number[]): Promise<RecoveryPlan | Refusal>;
 }
 
 export interface Broker {

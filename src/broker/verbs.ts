@@ -109,7 +109,8 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
       shutdown.whileOpen(() => members.remove(nodeId, { force })),
     changeLevel: (of) => shutdown.whileOpen(() => changeLevel(controller, of)),
     recoveryPlan: () => recovery?.plan() ?? Promise.resolve(nothingToRecover),
-    recover: (clusterId) => recovery?.recover(clusterId) ?? Promise.resolve(nothingToRecover),
+    recover: (clusterId, shown) =>
+      recovery?.recover(clusterId, shown) ?? Promise.resolve(nothingToRecover),
   };
 }
 

@@ -1,11 +1,12 @@
 // rivulet cluster recover: going on when a majority is lost for good, of the nodes or of some partitions' replicas.
 //
 // Promise: shows what is left before anything happens; nothing happens without --accept-loss and the cluster's id,
-// typed or given. Left to others: which copies are the best, and making them count (cluster/recovery.ts).
+// typed or given, nor with other survivors than were shown. Left to others: which copies are the best,
+// and making them count (cluster/recovery.ts).
 
 import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
-import { Client, isObject } from "./client.ts";
+import { Client, describeProblem, isObject } from "./client.ts";
 import { internalLast, partitionName } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
@@ -20,6 +21,8 @@ const lookMs = 200;
 const namesMax = 20;
 const afterwards =
   "Each partition named here, intact or not, goes on with one copy until the others are made anew, and its offsets jump by two billion.";
+const unchecked =
+  "This node is too old to check that the survivors are those shown. They are compared from here instead: one that stops at this very moment counts as lost.";
 const diskFull =
   "The recovery was accepted and goes on, but this node's disk is full: it takes no records until you make room. Do not run the command again";
 
@@ -57,10 +60,9 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
   const confirmed = clusterId ?? (await typedId(terminal, plan));
   if (confirmed !== plan.clusterId)
     throw new Failure(`Nothing was changed: the cluster is ${plan.clusterId}, got "${confirmed}"`);
-  // A node that has stopped while the person typed would count as lost.
-  if (clusterId === null && scopeOf(plan) !== scopeOf((await client.ask(path)).json as Plan))
-    throw new Failure("Nothing was changed: what is left is not what was shown. Run it again");
-  await client.ask(path, { method: "POST", body: { clusterId: confirmed } });
+  // The node compares only the survivors: more may have been lost while the person typed.
+  if (clusterId === null) await refuseChanged(client, plan);
+  await carryOut(client, plan, { options, terminal });
   // Without the credential: local.key is another after the restart.
   await untilRecovered(new Client({ ...options, token: undefined }), terminal);
   if (json) await terminal.out(`${JSON.stringify({ recovered: plan })}\n`);
@@ -75,6 +77,28 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
       "With --secure, check that a node that is left has tls/ca.key. Without it none can join or renew its certificate: docs/tls.md",
     );
   return 0;
+}
+
+async function carryOut(
+  client: Client,
+  plan: Plan,
+  { options, terminal }: Pick<Invocation, "options" | "terminal">,
+): Promise<void> {
+  const { clusterId, nodes } = plan;
+  const body = { clusterId, nodes };
+  const { status, json } = await client.ask(path, { method: "POST", body, accept: [400] });
+  if (status !== 400) return;
+  // Only a body that does not fit the schema is refused with `errors`: up to 0.2.0 that has no `nodes`.
+  if (!isObject(json) || !Array.isArray(json.errors))
+    throw new Failure(describeProblem(status, json, options.url));
+  terminal.say(unchecked);
+  await refuseChanged(client, plan);
+  await client.ask(path, { method: "POST", body: { clusterId } });
+}
+
+async function refuseChanged(client: Client, shown: Plan): Promise<void> {
+  if (scopeOf(shown) !== scopeOf((await client.ask(path)).json as Plan))
+    throw new Failure("Nothing was changed: what is left is not what was shown. Run it again");
 }
 
 /** Who takes part and what is recovered, as text to compare. */

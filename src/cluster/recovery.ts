@@ -179,13 +179,16 @@ export class Recovery {
     return "ok" in found ? found : found.plan;
   }
 
-  /** Succeeds when this node has its order, and every other survivor at least a notice; this node then starts anew. Never rejects. */
-  async recover(clusterId: string): Promise<RecoveryPlan | Refusal> {
+  /** Succeeds when this node has its order, and every other survivor at least a notice; this node then starts anew. `shown`: the
+   *  survivors that the person has agreed to; left out: whoever answers. Never rejects. */
+  async recover(clusterId: string, shown?: readonly number[]): Promise<RecoveryPlan | Refusal> {
     const found = await this.#surveyAfterElection();
     if ("ok" in found) return found;
     const { plan } = found;
     if (clusterId !== plan.clusterId)
       return refuse("invalid_request", `Cannot recover ${clusterId}: this is ${plan.clusterId}`);
+    if (shown !== undefined && !sameNumbers(plan.survivors, shown))
+      return otherSurvivors(plan, shown);
     if (plan.controller?.best === null)
       return refuse("policy_violation", "Cannot recover: no survivor has the cluster's metadata");
     try {
@@ -450,6 +453,11 @@ function ledElsewhere(witness: number): Refusal {
 function changedMeanwhile(what: string): Refusal {
   const detail = `Cannot recover: ${what} has changed meanwhile; run the command again`;
   return refuse("policy_violation", detail);
+}
+
+function otherSurvivors({ survivors: nodes }: RecoveryPlan, shown: readonly number[]): Refusal {
+  const detail = `Cannot recover: the survivors must be nodes [${shown.join(", ")}], got [${nodes.join(", ")}]. Nothing was changed. Wait for a node that is restarting, then run the command again`;
+  return refuse("precondition_failed", detail, { members: { nodes } });
 }
 
 /** Its answer may need its disk. To go on would give up what it alone has. */

@@ -8,6 +8,24 @@ import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
+test("a recovery is refused when a node that was shown as a survivor has stopped", async () => {
+  const cluster = await BrokerCluster.of(5);
+  for (const lost of [3, 4, 5]) cluster.node(lost).crash();
+  await cluster.eventually("a leader to be missed", () =>
+    cluster.living.every(({ broker }) => !broker.controller.reachesLeader),
+  );
+  const { cluster: admin } = cluster.broker(1);
+  const { clusterId, survivors } = must(await cluster.until(admin.recoveryPlan()));
+  cluster.node(2).crash();
+  expect(await cluster.until(admin.recover(clusterId, survivors))).toMatchObject({
+    code: "precondition_failed",
+    members: { nodes: [1] },
+  });
+
+  await cluster.until(cluster.node(2).start(), 60_000);
+  must(await cluster.until(admin.recover(clusterId, survivors.toReversed())));
+});
+
 test("two of five nodes go on with the best copies that they have", async () => {
   const cluster = await BrokerCluster.of(5);
   await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 5 }));

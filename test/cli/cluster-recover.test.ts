@@ -25,6 +25,47 @@ test.each([
   expect({ posts, code }).toEqual({ posts: recoveries, code: 1 - recoveries });
 });
 
+const changed = { code: "precondition_failed", detail: "Cannot recover: other nodes are left" };
+const unknownField = { code: "invalid_request", detail: "unknown", errors: [{}] };
+const otherCluster = { code: "invalid_request", detail: "Cannot recover c: this is d" };
+const [checked, unchecked] = [{ clusterId: "c", nodes: [1, 2] }, { clusterId: "c" }];
+
+test.each([
+  ["is taken", null, [1, 2], [checked], 0, "go on"],
+  ["is refused", changed, [1], [checked], 1, "other nodes are left (precondition_failed)"],
+  ["is for another cluster", otherCluster, [1, 2], [checked], 1, "this is d"],
+  ["is unknown to 0.2.0", unknownField, [1, 2], [checked, unchecked], 0, "too old to check"],
+  ["is unknown to 0.2.0, and has changed", unknownField, [1], [checked], 1, "Nothing was changed"],
+])(
+  "the list of survivors that was shown is sent, and %s",
+  async (_, problem, later, sent, code, said) => {
+    const plans = [[1, 2], later];
+    const bodies: unknown[] = [];
+    using door = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      async fetch(request) {
+        if (request.url.endsWith("/readyz")) return Response.json({ ready: true });
+        if (request.method === "GET")
+          return Response.json({
+            clusterId: "c",
+            nodes: plans.shift(),
+            controller: null,
+            partitions: [],
+          });
+        bodies.push(await request.json());
+        if (problem === null || bodies.length > 1) return Response.json({});
+        return Response.json(problem, { status: problem === changed ? 412 : 400 });
+      },
+    });
+    const ran = await runLine(
+      `cluster recover --accept-loss --cluster-id c --url ${door.url.origin}`,
+    );
+    expect({ bodies, code: ran.code }).toEqual({ bodies: sent, code });
+    expect(ran.err).toContain(said);
+  },
+);
+
 test("a node that does not get ready says why, and that the recovery was accepted", async () => {
   let now = 0;
   using _ = spyOn(systemWorld, "monotonic").mockImplementation(() => now);

@@ -50,6 +50,10 @@ test.concurrent(
     const accept = ["cluster", "recover", ...at, "--accept-loss"];
     expect((await run(...accept)).said).toContain(`add --cluster-id ${clusterId}`);
     expect((await run(...accept, "--cluster-id", "another")).said).toContain("Nothing was changed");
+    const body = JSON.stringify({ clusterId, nodes: [1, 2, 3] });
+    const headers = { "content-type": "application/json" };
+    const stale = await fetch(`${left.url}/v1/cluster/recovery`, { method: "POST", headers, body });
+    expect(await stale.json()).toMatchObject({ status: 412, code: "precondition_failed" });
     expect(await run(...accept, "--cluster-id", clusterId)).toMatchObject({ code: 0 });
     expect(await write(left.url, "after")).toBe(200);
     expect(await values(left.url)).toBe("before,after");
