@@ -37,6 +37,7 @@ import { learnPeers } from "./peer-list.ts";
 import { RecentlyApplied } from "./recently-applied.ts";
 import { Successions } from "./successions.ts";
 import { isSame } from "./topic-state.ts";
+import { WantedIncarnation } from "./wanted-incarnation.ts";
 
 export { controllerLogId };
 
@@ -61,8 +62,8 @@ export interface ControllerAccess extends ClusterAccess {
   readonly initialMembers?: InitialMembers;
   /** Connects with these nodes: a replica that begins anew may have missed who joined. */
   readonly connect?: (peers: readonly Peer[]) => void;
-  /** The latest incarnation of the replica here that a peer has spoken to since the start. */
-  readonly wantedIncarnation?: () => number;
+  /** Hears of peers before the controller is open. */
+  readonly wantedIncarnation?: WantedIncarnation;
   /** While it is halted, a recovery may choose the replica here: that is not given up then. */
   readonly survivor?: { readonly isHalted: boolean } | null;
   /** Aborts when a recovery calls for another start: this one then waits no longer for a leader that was given up. */
@@ -102,8 +103,7 @@ export class Controller implements StateMachine {
 
   #hasCaughtUp = false;
   #renewing = false;
-  /** The latest incarnation of this node's replica that a peer has spoken to. */
-  #wantedIncarnation = 0;
+  #wanted = new WantedIncarnation();
   readonly #successions = new Successions();
 
   private constructor(host: ReplicaHost, listener: ChangeListener) {
@@ -261,7 +261,7 @@ export class Controller implements StateMachine {
    *  while this node was away, or came back from an older copy of its folder: it begins with nothing, as the one of a
    *  node that joins. */
   wanted(incarnation: number): void {
-    this.#wantedIncarnation = Math.max(this.#wantedIncarnation, incarnation);
+    this.#wanted.note(incarnation);
     if (incarnation > this.replica.identity.incarnation) void this.#renew();
   }
 
@@ -345,11 +345,12 @@ export class Controller implements StateMachine {
   /** At a start: the replica is damaged, or leaders speak to its successor alone. */
   get #isUseless(): boolean {
     const { damaged, identity } = this.replica;
-    return damaged || (this.#access?.wantedIncarnation?.() ?? 0) > identity.incarnation;
+    return damaged || this.#wanted.isAbove(identity.incarnation);
   }
 
   #openRoute(access: ControllerAccess): void {
     this.#access = access;
+    this.#wanted = access.wantedIncarnation ?? this.#wanted;
     this.#route = new ControllerRoute(access, {
       levels: this.#levels,
       replica: () => this.replica,
@@ -374,7 +375,7 @@ export class Controller implements StateMachine {
           const arrived = await this.#arrive();
           if (arrived.ok || arrived.code !== "request_timed_out") return;
           // If it was replaced in its turn, no leader will fill it.
-        } while (this.#wantedIncarnation <= this.replica.identity.incarnation);
+        } while (!this.#wanted.isAbove(this.replica.identity.incarnation));
       }
     } catch {
       // The damage stays, and is told by the host.
@@ -448,13 +449,15 @@ export class Controller implements StateMachine {
     const { world, nodeId } = access;
     const waitMs = replica === "known" ? followMsMax : joinMsMax;
     const deadline = world.monotonic() + waitMs;
-    const barrier = await this.replica.readBarrier(waitMs);
+    const { incarnation } = this.replica.identity;
+    const led = this.replica.readBarrier(waitMs);
+    // An earlier try of the join may be handled after the one that was answered, and replace the new replica.
+    const barrier = await (replica === "new" ? this.#wanted.unlessAbove(incarnation, led) : led);
     this.#hasCaughtUp = barrier.ok;
     if (!barrier.ok) await this.#recollect(world);
     if (this.#isUseless) return;
     // Metadata that names an earlier replica of this node is older than the node: it would make partitions' replicas
     // anew that have voted, and lost it.
-    const { incarnation } = this.replica.identity;
     const here = (): boolean =>
       (this.#state.nodes.get(nodeId)?.controllerIncarnation ?? 0) >= incarnation ||
       this.#state.removedNodes.has(nodeId);

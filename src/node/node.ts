@@ -500,7 +500,7 @@ function seatOf(peers: PeerSide, host: Host, { membership: { identity } }: Parts
     reachable,
     connect: (others) => transport.setPeers(others),
     peerIds: () => transport.links().map(({ nodeId }) => nodeId),
-    wantedIncarnation: () => peers.wantedIncarnation,
+    wantedIncarnation: peers.wantedIncarnation,
     overtaken: peers.overtaken.signal,
     withhold: (other, compare) => void peers.withhold(other, compare),
     onOlderFolder: (why) => peers.refuseFolder(why),

@@ -19,6 +19,7 @@ import { controllerLogId } from "../consensus/identity.ts";
 import { packetKinds } from "../consensus/wire/packet-kinds.ts";
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
 import { PeerList } from "../cluster/peer-list.ts";
+import { WantedIncarnation } from "../cluster/wanted-incarnation.ts";
 import { codes, Fault, refuse, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
@@ -92,8 +93,7 @@ export class PeerSide {
   readonly survivor: SurvivingNode | null;
   /** Once open; null: the cluster was there before this start. */
   founding: Founding | null = null;
-  /** The latest incarnation of the metadata's replica here that a peer has spoken to in vain. */
-  wantedIncarnation = 0;
+  readonly wantedIncarnation = new WantedIncarnation();
   /** Set once it is known that the cluster has gone on without this node. */
   leftBehind: Fault | null = null;
   /** See ControllerAccess. */
@@ -406,8 +406,7 @@ export class PeerSide {
     return {
       transport: { send, links: () => this.transport.links() },
       onWanted: (logId, incarnation) => {
-        if (logId === controllerLogId)
-          this.wantedIncarnation = Math.max(this.wantedIncarnation, incarnation);
+        if (logId === controllerLogId) this.wantedIncarnation.note(incarnation);
         this.#owner?.wanted(logId, incarnation);
       },
       onReach: (nodeId, reached) => this.calls.onReach(nodeId, reached),

@@ -206,6 +206,28 @@ test("a join whose answer was lost gives the same node id, and the partitions th
   expect(second.nodeId).toBe(2);
 }, 60_000);
 
+test.each([1, 3])(
+  "a node joins %d others without delay, though an earlier try is handled after its answer",
+  (nodes) => {
+    using site = new Site(1);
+    const { node, check } = formed(site, nodes, [1]);
+    const first = node(1).broker!;
+    const join = first.join.bind(first);
+    spyOn(first, "join").mockImplementationOnce((request) =>
+      join(request).finally(() => site.time.after(0, () => void join(request))),
+    );
+    const began = site.time.now;
+    const joiner = site.add();
+    site.waitFor(() => joiner.broker !== null, 130_000);
+    expect(site.time.now - began).toBeLessThan(5_000);
+    expect(joiner.nodeId).toBe(nodes + 1);
+    // The late try has replaced the incarnation of the answer, and the node that one.
+    expect(joiner.broker!.controller.replica.identity.incarnation).toBe(joiner.nodeId + 2);
+    check();
+  },
+  60_000,
+);
+
 test("a member whose metadata lacks the first join does not answer its repetition with the same identity", () => {
   using site = new Site(1);
   const { node, lose } = formed(site, 2, [1]);

@@ -567,4 +567,18 @@ export const nodeMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/broker/recovery.test.ts",
   },
+  {
+    id: "a node that has joined waits for a replica of the metadata that was replaced",
+    file: "src/cluster/controller.ts",
+    find: "this.#wanted.unlessAbove(incarnation, led)",
+    replace: "led",
+    test: "test/simulation/copied-folders.test.ts",
+  },
+  {
+    id: "a recovery goes on with other survivors than were shown",
+    file: "src/cluster/recovery.ts",
+    find: "!sameNumbers(plan.survivors, shown)",
+    replace: "shown.length === 0",
+    test: "test/broker/recovery.test.ts",
+  },
 ];

@@ -502,8 +502,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a replica of the metadata that is replaced twice waits for ever",
     file: "src/cluster/controller.ts",
-    find: "this.#wantedIncarnation <= this.replica.identity.incarnation",
-    replace: "this.#wantedIncarnation >= 0",
+    find: "!this.#wanted.isAbove(this.replica.identity.incarnation)",
+    replace: "!this.#wanted.isAbove(Infinity)",
     test: "test/broker/restored-folders.test.ts",
   },
   {
