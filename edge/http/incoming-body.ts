@@ -92,6 +92,8 @@ export class IncomingBody implements HttpBody {
   /** The connection is closed. */
   close(): void {
     this.breakOff();
+    // Nobody counts it any more, and its reader may be far back in a queue.
+    if (this.#state === "broken") this.#forget();
     this.#gone();
   }
 
@@ -135,11 +137,15 @@ export class IncomingBody implements HttpBody {
 
   cancel(): void {
     this.#isUnwanted = true;
-    this.#waiting.splice(0).forEach(freeBytes);
-    this.#waitingBytes = 0;
+    this.#forget();
     this.#keptBytes = 0;
     this.#sender.counted();
     this.#arrived();
+  }
+
+  #forget(): void {
+    this.#waiting.splice(0).forEach(freeBytes);
+    this.#waitingBytes = 0;
   }
 
   #addPlain(bytes: Uint8Array): number {

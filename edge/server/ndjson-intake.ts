@@ -16,6 +16,7 @@ import type { HttpBody, HttpRequest } from "../http/message.ts";
 import type { Deadline } from "./deadlines.ts";
 import { zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
+import { stepBytesMin } from "./steps.ts";
 import { ZstdPieces } from "./zstd-pieces.ts";
 
 /** What zlib and the stream around it take beside the window. */
@@ -28,6 +29,7 @@ const aheadBytesMax = 1_048_576;
 const chunkSize = 32_768;
 const ratioMax = 100;
 const newline = 0x0a;
+const hasLineEnd = (chunk: Uint8Array): boolean => chunk.includes(newline);
 
 /** Bytes of whole lines, the last one with or without its line end; null at the end of the body. */
 export type Lines = Uint8Array | null | Refusal;
@@ -50,9 +52,13 @@ export class LineIntake {
   #rest: Uint8Array[] = [];
   #restBytes = 0;
   #heldBytes = 0;
+  /** The memory of the newest chunk. Unless it could be freed, #run() keeps it until the next one comes. */
+  #newest: ArrayBufferLike | null = null;
   #over: "no" | "end" | Refusal = "no";
+  #isGone = false;
   #arrived: () => void = () => undefined;
   #taken: () => void = () => undefined;
+  #gone: () => void = () => undefined;
 
   constructor(
     services: Services,
@@ -64,14 +70,15 @@ export class LineIntake {
     this.#body = body;
     this.#chunks = encoding === null ? chunksOf(body) : decoded(body, encoding, this.#progress);
     this.#silence = { dueAt: 0, expire: () => this.stop(tooQuiet()) };
-    // A decoder remembers megabytes, and those who read lines may be waiting for their turn.
-    body?.onGone(() => this.stop(brokenOff));
+    body?.onGone(() => this.#forget());
     void this.#run(encoding);
   }
 
-  /** Whole lines, as many as are here; waits for one. */
+  /** Whole lines, as many as are here; waits for one. Many come in a step of their own. */
   async next(): Promise<Lines> {
     for (;;) {
+      const isMuch = this.#aheadBytes + this.#restBytes > stepBytesMin;
+      if (isMuch && this.#ahead.some(hasLineEnd)) await this.#services.steps.next(this.#address);
       const block = this.#take();
       if (block !== null) return block;
       if (this.#restBytes > limits.requestBodyBytesMax) return this.#dropRest(lineTooLong());
@@ -83,16 +90,35 @@ export class LineIntake {
     }
   }
 
-  /** The reader keeps so much of the lines that it has taken: it counts towards limits.heldBytesMax. */
+  /** The reader keeps so much of the lines that it has taken: it counts towards limits.heldBytesMax, and less is taken ahead. */
   hold(bytes: number): void {
     this.#heldBytes = bytes;
     this.#tellKept();
+    this.#taken();
+  }
+
+  /** The caller is gone: nobody counts what the reader keeps any more, so it must let go. next() gives no more lines. */
+  onGone(listener: () => void): void {
+    this.#gone = listener;
   }
 
   /** Reads no more: next() gives what is here in whole lines, then the reason. Idempotent. */
   stop(reason: Refusal): void {
     this.#end(reason);
     this.#body?.cancel();
+  }
+
+  #forget(): void {
+    this.#isGone = true;
+    this.#ahead.splice(0).forEach(freeBytes);
+    this.#aheadBytes = 0;
+    this.#over = this.#dropRest(brokenOff);
+    this.stop(brokenOff);
+    this.#gone();
+  }
+
+  get #isFull(): boolean {
+    return this.#aheadBytes > 0 && this.#aheadBytes + this.#heldBytes >= aheadBytesMax;
   }
 
   async #run(encoding: BodyEncoding | null): Promise<void> {
@@ -104,13 +130,15 @@ export class LineIntake {
       if (encoding !== null) await steps.next(this.#address);
       if (this.#over !== "no") return;
       for await (const chunk of this.#chunks) {
+        if (this.#isGone) return;
         deadlines.remove(this.#silence);
         appendPiece(this.#ahead, chunk);
         this.#aheadBytes += chunk.length;
+        this.#newest = chunk.buffer;
         inStep += encoding === null ? 0 : chunk.length;
         this.#tellKept();
         this.#arrived();
-        while (this.#aheadBytes >= aheadBytesMax && this.#over === "no") {
+        while (this.#isFull && this.#over === "no") {
           await new Promise<void>((resolve) => {
             this.#taken = resolve;
           });
@@ -152,24 +180,34 @@ export class LineIntake {
     this.#ahead = [];
     this.#aheadBytes = 0;
     this.#taken();
-    const at = came.findLastIndex((chunk) => chunk.includes(newline));
-    const from = at < 0 ? 0 : at;
-    const end = at < 0 ? 0 : came[at].lastIndexOf(newline) + 1;
-    const whole = at < 0 ? [] : [...this.#rest, ...came.slice(0, at), came[at].subarray(0, end)];
-    if (at >= 0) [this.#rest, this.#restBytes] = [[], 0];
-    for (const [i, chunk] of came.slice(from).entries()) {
-      const piece = i === 0 ? chunk.subarray(end) : chunk;
-      if (piece.length > 0) appendPiece(this.#rest, piece);
-      this.#restBytes += piece.length;
-    }
+    const at = came.findLastIndex(hasLineEnd);
+    const whole = at < 0 ? null : this.#endRest(came.slice(0, at), came[at]);
+    for (const chunk of came.slice(at + 1)) this.#addToRest(chunk);
     this.#tellKept();
-    return at < 0 ? null : joined(whole);
+    return whole;
+  }
+
+  /** The begun line and these chunks, up to the last line end of `last`. Behind that the next line begins. All is copied and
+   *  freed: one byte of a begun line would keep its whole chunk. */
+  #endRest(chunks: readonly Uint8Array[], last: Uint8Array): Uint8Array {
+    const end = last.lastIndexOf(newline) + 1;
+    const whole = joined([...this.#rest, ...chunks, last.subarray(0, end)]);
+    [this.#rest, this.#restBytes] = [[], 0];
+    if (end < last.length) this.#addToRest(new Uint8Array(last.subarray(end)));
+    freeBytes(last);
+    return whole;
+  }
+
+  #addToRest(piece: Uint8Array): void {
+    appendPiece(this.#rest, piece);
+    this.#restBytes += piece.length;
   }
 
   #tellKept(): void {
     const { decoded, windowBytes } = this.#progress;
     const decoder = decoded === 0 ? 0 : decoderBytes + windowBytes;
-    this.#body?.keep(this.#aheadBytes + this.#restBytes + this.#heldBytes + decoder);
+    const lines = Math.max(this.#aheadBytes + this.#restBytes, this.#newest?.byteLength ?? 0);
+    this.#body?.keep(lines + this.#heldBytes + decoder);
   }
 
   /** The begun line will never be whole. */
@@ -188,7 +226,6 @@ export class LineIntake {
 
 /** The pieces are used up. */
 function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  if (pieces.length === 1) return pieces[0];
   const whole = Buffer.concat(pieces);
   pieces.forEach(freeBytes);
   return whole;

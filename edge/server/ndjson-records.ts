@@ -1,14 +1,15 @@
 // Records out of lines: batches of what has come, each line with its number.
 //
 // Promise: lines are read in order and one at a time; the first that is not one record ends it, with what came before
-// it intact; blank lines are passed over and counted. Left to others: which topic, which partition (ndjson-write.ts).
+// it intact; blank lines are passed over and counted. Lines that wait here count as held for their caller, and are let go when that
+// is gone. Left to others: which topic, which partition (ndjson-write.ts).
 
 import { decodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { batchBytes } from "../../src/records/batch-builder.ts";
 import type { RouteContext } from "./route-context.ts";
-import type { LineIntake } from "./ndjson-intake.ts";
+import type { LineIntake, Lines } from "./ndjson-intake.ts";
 import type { RecordInput } from "./record-json.ts";
 import type { Services } from "./services.ts";
 import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
@@ -28,6 +29,9 @@ export interface LineBatch {
 /** Ten thousand small records take this, whatever their bytes are. */
 const batchBytesWorked = 4 * 1_048_576;
 
+/** What a record takes beside its bytes. */
+const recordBytes = 128;
+
 /** Lines that are read before others have their turn: a millisecond. */
 export const linesPerStep = 1_000;
 
@@ -46,7 +50,7 @@ export class LineRecords {
   readonly #address: string;
   readonly #recordBytesMax: () => number;
   readonly #parse: ParseLine;
-  #block = new Block(new Uint8Array(0));
+  #block = noLines;
   #line = 0;
 
   /** `recordBytesMax`: what the topic takes as one batch, asked for each time. */
@@ -60,6 +64,7 @@ export class LineRecords {
     this.#address = call.context.request.address;
     this.#recordBytesMax = of.recordBytesMax;
     this.#parse = of.parse;
+    intake.onGone(() => (this.#block = noLines));
   }
 
   /** Lines that were read, the blank ones included. */
@@ -80,13 +85,10 @@ export class LineRecords {
     const records: RecordInput[] = [];
     const lines: number[] = [];
     let turn: Turn | null = null;
-    const cut = (follows: LineBatch["follows"]): LineBatch => ({
-      records,
-      lines,
-      follows,
-      line: this.#line + 1,
-      turn,
-    });
+    const cut = (follows: LineBatch["follows"]): LineBatch => {
+      this.#intake.hold(this.#block.unread);
+      return { records, lines, follows, line: this.#line + 1, turn };
+    };
     const state = await this.#here();
     if (state !== null) return cut(state);
     if (this.#block.length > stepBytesMin) turn = await this.#turn();
@@ -103,7 +105,9 @@ export class LineRecords {
       if (full && records.length > 0) return cut("more");
       records.push(parsed.record);
       lines.push(this.#line + 1);
-      if (records.length % linesPerStep === 0) await this.#services.steps.next(this.#address);
+      if (records.length % linesPerStep !== 0) continue;
+      if (turn === null) this.#intake.hold(this.#block.length + records.length * recordBytes);
+      await this.#services.steps.next(this.#address);
     }
     return cut("more");
   }
@@ -120,6 +124,7 @@ export class LineRecords {
   #pass(): string | null | undefined {
     this.#block.pass();
     this.#line++;
+    if (this.#block.line === undefined) this.#block = noLines;
     return this.#block.line;
   }
 
@@ -136,13 +141,19 @@ export class LineRecords {
     for (;;) {
       for (let text = this.#block.line; text !== undefined; text = this.#pass())
         if (text === null || !isBlank(text)) return null;
-      const block = await this.#intake.next();
-      if (block === null) return "end";
-      if (!(block instanceof Uint8Array)) return block;
-      if (block.length > stepBytesMin) await this.#services.steps.next(this.#address);
-      this.#block = new Block(block);
-      if (block.length > ownStepBytesMin) await this.#services.steps.next(this.#address);
+      this.#intake.hold(0);
+      const over = this.#begin(await this.#intake.next());
+      if (over !== null) return over;
+      if (this.#block.length > ownStepBytesMin) await this.#services.steps.next(this.#address);
     }
+  }
+
+  /** Not within #here(), whose variables live for as long as it waits. */
+  #begin(lines: Lines): "end" | Refusal | null {
+    if (!(lines instanceof Uint8Array)) return lines ?? "end";
+    this.#block = new Block(lines);
+    this.#intake.hold(lines.length);
+    return null;
   }
 }
 
@@ -171,13 +182,18 @@ export class Block {
     this.#bytes = bytes.at(-1) === newline ? bytes.subarray(0, -1) : bytes;
     this.#text = decodeUtf8(this.#bytes);
     this.length = bytes.length;
-    if (bytes.length > 0) this.pass();
+    this.pass();
+  }
+
+  /** About how many bytes are left, `line` among them. */
+  get unread(): number {
+    return this.line === undefined ? 0 : this.length - this.#end + (this.line?.length ?? 0);
   }
 
   pass(): void {
     const start = this.#end + 1;
     const all = this.#text ?? this.#bytes;
-    if (start > all.length) {
+    if (start > all.length || this.length === 0) {
       this.line = undefined;
       return;
     }
@@ -187,3 +203,5 @@ export class Block {
       this.#text?.slice(start, this.#end) ?? decodeUtf8(this.#bytes.subarray(start, this.#end));
   }
 }
+
+const noLines = new Block(new Uint8Array(0));

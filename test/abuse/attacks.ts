@@ -110,6 +110,12 @@ export const memoryAttacks: readonly Attack[] = [
   standing("decoders with a long memory", { count: 100 }, () =>
     unfinished(`${lines}Content-Encoding: zstd\r\n`, deepWindow()),
   ),
+  standing("short lines from a crowd", { count: 500, reads: false }, () =>
+    unfinished(lines, '{"value":"v"}\n'.repeat(70_000)),
+  ),
+  standing("long lines, then silence", { count: 500 }, () =>
+    unfinished(lines, `{"value":"${"x".repeat(900_000)}"}\n{`),
+  ),
   standing("heads that stop before their end", { count: 2_000 }, () =>
     head("GET /livez", `X: ${"x".repeat(60_000)}\r\n`).slice(0, -2),
   ),

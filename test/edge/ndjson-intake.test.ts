@@ -2,7 +2,11 @@ import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { Deadlines } from "../../edge/server/deadlines.ts";
 import { LineIntake } from "../../edge/server/ndjson-intake.ts";
+import { LineRecords } from "../../edge/server/ndjson-records.ts";
+import { parseRecord } from "../../edge/server/record-json.ts";
+import type { RouteContext } from "../../edge/server/route-context.ts";
 import type { Services } from "../../edge/server/services.ts";
+import { nextTurn, systemWorld } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
 test("few bytes that become many are decoded a step at a time", async () => {
@@ -32,4 +36,55 @@ test("few bytes that become many are decoded a step at a time", async () => {
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
   expect(kept).toBeGreaterThan(0);
   expect(kept).toBeLessThan(400_000);
+});
+
+/** Lines of a body that brings these chunks and then nothing. The first batch waits for its turn. */
+async function linesOf(...texts: string[]) {
+  const world = new StillWorld();
+  const sent = texts.map((text) => new TextEncoder().encode(text));
+  const caller = { kept: 0, leave: (): void => undefined };
+  const body = {
+    read: () => (sent.length > 0 ? Promise.resolve(sent.shift()) : new Promise(() => undefined)),
+    keep: (bytes: number) => void (caller.kept = bytes),
+    onGone: (listener: () => void) => void (caller.leave = listener),
+    cancel: () => undefined,
+  };
+  const turn = Promise.withResolvers<null>();
+  const steps = { next: () => Promise.resolve() };
+  const services = {
+    world,
+    steps,
+    turns: { take: () => turn.promise },
+    deadlines: new Deadlines(world),
+  };
+  const call = {
+    services,
+    context: { request: { address: "a", body } },
+  } as unknown as RouteContext;
+  const intake = new LineIntake(call.services, call.context.request, null);
+  const lines = new LineRecords(intake, call, { recordBytesMax: () => 1e6, parse: parseRecord });
+  const batch = lines.next(1e6);
+  await nextTurn(systemWorld);
+  return { caller, lines, batch, giveTurn: () => turn.resolve(null) };
+}
+
+const manyLines = '{"value":"v"}\n'.repeat(8_000);
+
+test("lines that wait for their turn count as held, and no longer once they are records", async () => {
+  const { caller, batch, giveTurn } = await linesOf(manyLines);
+  expect(caller.kept).toBe(manyLines.length);
+  giveTurn();
+  expect((await batch).records).toHaveLength(8_000);
+  expect(caller.kept).toBe(0);
+});
+
+test("lines of a caller that is gone are let go, wherever they wait", async () => {
+  const { caller, lines, batch, giveTurn } = await linesOf(manyLines, manyLines, manyLines);
+  caller.leave();
+  giveTurn();
+  expect((await batch).records).toHaveLength(0);
+  expect(await lines.next(1e6)).toMatchObject({
+    records: [],
+    follows: { code: "invalid_request" },
+  });
 });

@@ -128,7 +128,9 @@ class Frames {
     const length = frameBytesOf(this.#bytes);
     if (this.#bytes.length < length) return null;
     const frame = this.#bytes.subarray(0, length);
-    this.#bytes = this.#bytes.subarray(length);
+    const rest = this.#bytes.subarray(length);
+    // A small rest would keep all before it, uncounted.
+    this.#bytes = rest.length < rest.buffer.byteLength / 2 ? new Uint8Array(rest) : rest;
     return frame;
   }
 

@@ -80,6 +80,8 @@ async function* objectsIn(
 ): AsyncGenerator<readonly Uint8Array[]> {
   const objects = new JsonObjects(limits.requestBodyBytesMax);
   for await (const piece of pieces) {
+    // All of it lives until the next one has come.
+    http.context.request.body?.keep(objects.heldBytes + piece.length);
     const some: Uint8Array[] = [];
     try {
       for (const one of objects.take(piece))
@@ -88,7 +90,6 @@ async function* objectsIn(
       // Also those before something that is no object.
       if (some.length > 0) yield some;
     }
-    http.context.request.body?.keep(objects.heldBytes);
   }
   if (objects.heldBytes > 0) throw new Fault("invalid_request", "The body ends within a record");
 }
