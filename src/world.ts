@@ -92,9 +92,9 @@ export function keepProcessAlive(): () => void {
 
 export const shortageOf = (world: World): number => world.memoryShortage?.() ?? 0;
 
-/** What a cache may hold just now: a quarter of its bytes while memory is short, an eighth while it is very short. */
+/** What a cache may hold just now: a quarter of its bytes while memory is short. */
 export const cacheLimit = (world: World, bytesMax: number) => (): number =>
-  bytesMax / [1, 4, 8, 8][shortageOf(world)];
+  bytesMax / (shortageOf(world) > 0 ? 4 : 1);
 
 /** The same world with another wall clock. */
 export function withWallClock(world: World, now: () => number): World {
