@@ -36,8 +36,13 @@ export interface ApplierParts {
   readonly committed: () => LogIndex;
   /** A log-start entry was applied, or stood in the snapshot. */
   readonly onLogStart: (start: LogStart, index: LogIndex) => void;
-  /** Nobody else has what is damaged here. */
+  /** Nobody else has to have what is damaged here. */
   readonly alone: () => boolean;
+  /** A page of such entries, if a learner gives one. */
+  readonly ofLearners: (range: {
+    readonly lo: number;
+    readonly end: number;
+  }) => Promise<readonly LogEntry[]>;
 }
 
 export class Applier {
@@ -195,12 +200,12 @@ export class Applier {
     }
   }
 
-  /** Null: a damaged entry was passed over. Its records are lost to readers too, and named; what stands behind it in
+  /** Null: a damaged entry that no learner gave was passed over. Its records are lost to readers too, and named; what stands behind it in
    *  the log is whole and must go on being served, so the state goes on as well. Where others have the entry the replica
    *  is replaced instead: a state machine that missed it would not be theirs. */
   async #read(): Promise<ReadResult | null> {
     const generation = this.#generation;
-    const { journal, replica } = this.#parts;
+    const { journal, replica, ofLearners } = this.#parts;
     const from = { index: logIndex(this.#applied + 1) };
     const endIndex = logIndex(this.#parts.committed() + 1);
     try {
@@ -220,6 +225,11 @@ export class Applier {
         throw error;
       }
     }
+    if (this.#stopped !== null) throw this.#stopped;
+    // Who lacked an earlier entry lacks this one, and who was silent would be waited for at each.
+    const entries = this.#hasPassedOver ? [] : await ofLearners({ lo: from.index, end: endIndex });
+    if (generation !== this.#generation) return null;
+    if (entries.length > 0) return { entries, release: () => undefined };
     await this.#passOver(from.index);
     return null;
   }

@@ -26,7 +26,7 @@ import type {
   ReplicaWrite,
   StatePart,
 } from "../journal/journal.ts";
-import { inPlaceOfLost, type Outcomes } from "../journal/lost-entries.ts";
+import { damageAt, inPlaceOfLost, type Outcomes } from "../journal/lost-entries.ts";
 import {
   logIndex,
   offset,
@@ -39,7 +39,8 @@ import {
 import { Applier } from "./applier.ts";
 import { committedIn } from "./committed-index.ts";
 import { Configurations } from "./configurations.ts";
-import { nodeOf } from "./identity.ts";
+import { controllerLogId, nodeOf } from "./identity.ts";
+import { entriesToReplay, entriesToSend, type LearnerEntriesParts } from "./learner-entries.ts";
 import { LogStarts } from "./log-starts.ts";
 import { openSnapshot } from "./partition-snapshot.ts";
 import { toLogEntry, type Payload } from "./payload.ts";
@@ -106,6 +107,7 @@ export class DurableLog {
       committed: () => this.commitIndex,
       onLogStart: (start, index) => this.starts.applied(start, index),
       alone: () => this.isSoleVoter,
+      ofLearners: (range) => entriesToReplay(this.#learners(), range),
     });
   }
 
@@ -141,22 +143,40 @@ export class DurableLog {
     return this.configurations.isSoleVoter(this.#parts.raftId);
   }
 
-  /** What a sole voter sends in place of lost entries; null: it is none, or has lost none at `lo`. Rejects where the journal
-   *  or the machine cannot tell yet. */
+  /** What a sole voter sends for entries that it has lost: a learner's, else something in their place. Null: it is none, or
+   *  has lost none at `lo`. Rejects where the journal, the machine or a learner cannot tell yet. */
   async fillIn(range: { readonly lo: number; readonly end: number }): Promise<ReadResult | null> {
-    if (!this.isSoleVoter) return null;
     const { context, number } = this.#parts;
-    const outcomesAt = (lost: ReplicaDamage) => this.#outcomesAt(lost);
-    return await inPlaceOfLost(context.journal, number, { ...range, outcomesAt });
+    const { lo } = range;
+    const lost = damageAt(this.#stored, lo);
+    if (!this.isSoleVoter || lost === undefined) return null;
+    const end = Math.min(range.end, lost.lastIndex! + 1);
+    const entries = await entriesToSend(this.#learners(), { lo, end });
+    if (entries.length > 0) return { entries, release: () => undefined };
+    const before =
+      lo === lost.index ? [] : await entriesToSend(this.#learners(), { lo: lo - 1, end: lo });
+    if (!this.isSoleVoter || this.feed.stopped !== null) return null;
+    const baseOffset = before.length === 0 ? null : before[0].baseOffset + before[0].offsetCount;
+    const outcomesAt = (one: ReplicaDamage, at: number) => this.#outcomesAt(one, at);
+    return await inPlaceOfLost(context.journal, number, { lo, end, baseOffset, outcomesAt });
   }
 
-  async #outcomesAt({ lastIndex, baseOffset }: ReplicaDamage): Promise<Outcomes | null> {
+  /** Of a sole voter. The controller's are not asked: cluster/damaged-metadata.ts sees to its log. */
+  #learners(): LearnerEntriesParts {
+    const { context, number: replica, logId, raftId, node } = this.#parts;
+    const learners = logId === controllerLogId ? [] : this.configurations.peersOf(raftId);
+    const isOwn = ({ index, term: at }: LogEntry): boolean =>
+      this.feed.stopped === null && context.journal.term(replica, index) === at;
+    return { context, replica, learners, node: node(), isOwn };
+  }
+
+  async #outcomesAt({ lastIndex }: ReplicaDamage, at: number): Promise<Outcomes | null> {
     const { context, machine } = this.#parts;
     if (machine.outcomesAt === undefined || !context.levels.writes("loss batch", 3)) return null;
     await this.feed.load();
     if (this.feed.applied < lastIndex!)
       throw new Fault("storage_damaged", `Cannot fill in entry ${lastIndex}: it is not committed`);
-    return machine.outcomesAt(baseOffset!);
+    return machine.outcomesAt(at);
   }
 
   /** The time of the next entry, ms. */

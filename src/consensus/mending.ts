@@ -12,8 +12,8 @@
 // mended, and whether the blocks are this log's (journal/log-copies.ts).
 
 import { Fault } from "../errors.ts";
-import type { Block } from "../journal/block.ts";
-import type { IndexRange, Journal } from "../journal/journal.ts";
+import { entriesOf, type Block } from "../journal/block.ts";
+import type { IndexRange, Journal, LogEntry } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
 import { raftIdOf } from "./identity.ts";
@@ -48,6 +48,12 @@ export interface MendingParts {
 /** Who asks for which log, and whom, the one that answered last first; Raft ids. */
 interface Asker extends Pick<StateMark, "logId" | "from"> {
   readonly peers: number[];
+}
+
+/** Entries that are asked of these peers, by Raft id. */
+interface EntriesAsked extends IndexRange {
+  readonly peers: readonly number[];
+  readonly isOwn: (entry: LogEntry) => boolean;
 }
 
 export class Mending {
@@ -98,6 +104,21 @@ export class Mending {
     return journal.copies.isMendable(replica) && (await this.#mend(replica, log));
   }
 
+  /** A page of the first peer that has the log's own entries there; nothing is stored. Empty: each has answered without them.
+   *  Null: one has not, or its page was corrupt. */
+  async entriesOf(replica: LocalReplicaId, asked: EntriesAsked): Promise<LogEntry[] | null> {
+    const asker = { ...this.#nameOf(replica), peers: [...asked.peers] };
+    const fits = (blocks: Block[]) =>
+      blocks[0].firstIndex === asked.index && entriesIn(blocks).every(asked.isOwn);
+    try {
+      const blocks = await this.#askInTurn(asker, asked, fits);
+      return blocks && entriesIn(blocks);
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      return null;
+    }
+  }
+
   /** A peer's answer; the bytes are borrowed. */
   take({ transfer }: StateMark, page: Uint8Array): void {
     this.#waiting.get(transfer)?.(new Uint8Array(page));
@@ -115,9 +136,8 @@ export class Mending {
 
   /** False: some range is still damaged. */
   async #mend(replica: LocalReplicaId, log: OpenLog): Promise<boolean> {
-    const { journal, nodeId, onEnd } = this.#parts;
-    const { logId, incarnation } = journal.state(replica);
-    const from = raftIdOf({ nodeId, incarnation });
+    const { journal, onEnd } = this.#parts;
+    const { logId, from } = this.#nameOf(replica);
     const asker = { logId, from, peers: log.configurations.peersOf(from) };
     this.#attempts.set(log, "under way");
     try {
@@ -132,7 +152,25 @@ export class Mending {
     return isMended;
   }
 
-  async #fetch({ logId, from, peers }: Asker, { index, endIndex }: IndexRange): Promise<Block[]> {
+  #nameOf(replica: LocalReplicaId): Omit<Asker, "peers"> {
+    const { journal, nodeId } = this.#parts;
+    const { logId, incarnation } = journal.state(replica);
+    return { logId, from: raftIdOf({ nodeId, incarnation }) };
+  }
+
+  async #fetch(asker: Asker, range: IndexRange): Promise<Block[]> {
+    const blocks = await this.#askInTurn(asker, range, () => true);
+    if (blocks !== null && blocks.length > 0) return blocks;
+    const detail = `Cannot mend ${asker.logId}: no peer gives entry ${range.index}`;
+    throw new Fault("storage_damaged", detail);
+  }
+
+  /** The first blocks that fit. Empty: every peer has answered. Null: one is silent. */
+  async #askInTurn(
+    { logId, from, peers }: Asker,
+    { index, endIndex }: IndexRange,
+    fits: (blocks: Block[]) => boolean,
+  ): Promise<Block[] | null> {
     const question = { of: "range", logId, from, index, number: endIndex - index } as const;
     const left = new Set(peers);
     for (let round = 0; round < roundsMax; round += 1)
@@ -140,11 +178,12 @@ export class Mending {
         const page = await this.#ask({ ...question, to, transfer: ++this.#questions });
         if (page === null) continue;
         left.delete(to);
-        if (page.length === 0) continue;
+        const blocks = decodeBlocks(logId, page);
+        if (blocks.length === 0 || !fits(blocks)) continue;
         peers.unshift(...peers.splice(peers.indexOf(to), 1));
-        return decodeBlocks(logId, page);
+        return blocks;
       }
-    throw new Fault("storage_damaged", `Cannot mend ${logId}: no peer gives entry ${index}`);
+    return left.size === 0 ? [] : null;
   }
 
   /** Null: no answer came. */
@@ -160,3 +199,5 @@ export class Mending {
     return page;
   }
 }
+
+const entriesIn = (blocks: Block[]): LogEntry[] => blocks.flatMap((block) => [...entriesOf(block)]);

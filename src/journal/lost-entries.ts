@@ -35,25 +35,28 @@ const entriesMax = 1_000;
 export interface LostPage {
   readonly lo: number;
   readonly end: number;
-  /** Of the transactions that are open where that loss begins; null: nothing is said of them. */
-  readonly outcomesAt: (lost: ReplicaDamage) => Promise<Outcomes | null>;
+  /** Where the entry at `lo` begins, if the one before it is lost here too and somebody else has it. */
+  readonly baseOffset: number | null;
+  /** Of the transactions that are open at that offset of the loss; null: nothing is said of them. */
+  readonly outcomesAt: (lost: ReplicaDamage, at: number) => Promise<Outcomes | null>;
 }
 
 /** A page from `lo` on, below `end`; null: no entry is lost there. Rejects as the journal's read, and as `outcomesAt`. */
 export async function inPlaceOfLost(
   journal: Journal,
   replica: LocalReplicaId,
-  { lo, end, outcomesAt }: LostPage,
+  { lo, end, baseOffset, outcomesAt }: LostPage,
 ): Promise<ReadResult | null> {
   const state = journal.state(replica);
   const lost = damageAt(state, lo);
   if (lost === undefined) return null;
   const { nextOffset, time } = await whatFollows(journal, state, lost);
-  const outcomes = await outcomesAt(lost);
+  const begin = lo === lost.index ? lost.baseOffset! : (baseOffset ?? nextOffset);
+  const outcomes = await outcomesAt(lost, begin);
   const count = Math.min(lost.lastIndex! + 1, end, lo + entriesMax) - lo;
   const entries = Array.from({ length: count }, (_, i): LogEntry => {
     const index = logIndex(lo + i);
-    const firstOffset = index === lost.index ? lost.baseOffset! : nextOffset;
+    const firstOffset = i === 0 ? begin : nextOffset;
     const place = { index, term: journal.term(replica, index)!, baseOffset: offset(firstOffset) };
     return emptyEntry({ ...place, offsetCount: nextOffset - firstOffset, time }, outcomes);
   });
@@ -73,7 +76,8 @@ export async function endOfLost(
   return nextOffset > lost.baseOffset! ? nextOffset : null;
 }
 
-const damageAt = ({ damage }: ReplicaState, index: number): ReplicaDamage | undefined =>
+/** The lost range that holds the entry. */
+export const damageAt = ({ damage }: ReplicaState, index: number): ReplicaDamage | undefined =>
   damage.find((one) => (one.index ?? Infinity) <= index && index <= one.lastIndex!);
 
 /** Where the entry behind the loss begins, and the time of the first whole one: times never run back in a log. */

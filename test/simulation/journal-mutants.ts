@@ -526,4 +526,32 @@ export const journalMutants: readonly Mutant[] = [
     replace: "logId: name.logId }, { index, timestamp: youngerThan }))",
     test: "test/journal/segment-flips.test.ts",
   },
+  {
+    id: "a sole voter gives up what a learner has",
+    file: "src/consensus/durable-log.ts",
+    find: "if (entries.length > 0) return { entries, release",
+    replace: "if (false) return { entries, release",
+    test: "test/broker/sole-voter-damage.test.ts",
+  },
+  {
+    id: "a sole voter gives up what a learner that is down may have",
+    file: "src/consensus/learner-entries.ts",
+    find: "peers.length === learners.length && ",
+    replace: "",
+    test: "test/broker/sole-voter-damage.test.ts",
+  },
+  {
+    id: "a replay passes over what a learner has",
+    file: "src/consensus/applier.ts",
+    find: "this.#hasPassedOver ? [] :",
+    replace: "true ? [] :",
+    test: "test/broker/sole-voter-damage.test.ts",
+  },
+  {
+    id: "what stands for the rest of a block takes no offsets",
+    file: "src/consensus/durable-log.ts",
+    find: "before.length === 0 ? null",
+    replace: "true ? null",
+    test: "test/broker/sole-voter-damage.test.ts",
+  },
 ];

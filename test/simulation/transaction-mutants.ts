@@ -97,7 +97,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a new replica is not told how they end at a loss",
     file: "src/consensus/durable-log.ts",
-    find: "return machine.outcomesAt(baseOffset!);",
+    find: "return machine.outcomesAt(at);",
     replace: "return null;",
     test: "test/transactions/recovery.test.ts",
   },

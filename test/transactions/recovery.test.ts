@@ -1,7 +1,7 @@
 // Transactions of a partition that `cluster recover` finds with a leader's state, and without the markers that it covers;
 // and of one whose only disk has lost a marker.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 import { int64At } from "../../src/bytes/big-endian.ts";
 import type { FetchedPartition } from "../../src/broker/broker.ts";
@@ -208,9 +208,12 @@ test("what a sole voter's replay has aborted comes back if its learner has the l
   void broker.cluster.reassign([{ topic, partition: 0, nodes: [2, 1] }]);
   while (learner.host.replica(logId)?.nextOffset !== 3) await cluster.world.run(1);
   expect(node.store.flip({ log, index })).toBe(true);
+  // The learner's disk gives nothing while the replay asks.
+  const reads = spyOn(learner.journal.copies, "readRange").mockResolvedValue([]);
   node.crash();
   await cluster.until(node.start());
   await cluster.eventually("the replay", () => node.abortedAtLoss.length > 0);
+  reads.mockRestore();
   const isWhole = () => [...node.journal.replicas()].every(({ damage }) => damage.length === 0);
   await cluster.eventually(
     "the repair",

@@ -1,0 +1,145 @@
+// A partition grows from one replica to three, and its only voter loses entries that one learner has and the other lacks.
+
+import { expect, test } from "bun:test";
+
+import { visibleBatches } from "../../src/broker/fetch.ts";
+import { granted } from "../../src/errors.ts";
+import { nextOffsetAt } from "../../src/records/batch-layout.ts";
+import { topic, Writer, type Answer } from "../transactions/writer.ts";
+import { valuesIn } from "./batches.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+/** The voter has "a", and so has the learner `early`; `late` is down. */
+async function growing() {
+  const cluster = await BrokerCluster.of(5);
+  const [{ broker }, , voter, early, late] = cluster.nodes;
+  const done = async (step: Promise<Answer>) => must(await cluster.until(step, 60_000));
+  const restart = async () => {
+    voter.crash();
+    await cluster.until(voter.start());
+  };
+  cluster.journal.cacheBytesMax = 0;
+  await restart();
+  must(await cluster.until(broker.topics.create({ name: topic, replicas: [[3]] })));
+  const logId = `${broker.topics.named(topic)!.topicId}/0`;
+  const last = () => {
+    const { number: log, lastIndex: index } = voter.host.replica(logId)!;
+    return { log, index };
+  };
+  const append = async (value: string) => {
+    await done(cluster.append(1, topic, [value]));
+    return last();
+  };
+  await append("a");
+  await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes: [3, 4, 5] }]));
+  late.crash();
+  await cluster.world.run(5_000);
+  const stopEarly = async () => {
+    await cluster.world.run(2_000);
+    early.crash();
+    await cluster.world.run(5_000);
+  };
+  const read = async (node: typeof voter) => {
+    const values: string[] = [];
+    for (let offset = 0; ;) {
+      const positions = [{ topic, partition: 0, offset, maxBytes: 1 << 20 }];
+      const request = { positions, maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 0 };
+      const got = await cluster.until(
+        node.broker.records.fetch({ ...request, consistency: "local" }),
+      );
+      if ("ok" in got) throw new Error(got.detail);
+      const page = granted(got.partitions[0]);
+      if (page.batches.length === 0) return values.join(" ");
+      values.push(...visibleBatches(page).flatMap(valuesIn));
+      offset = nextOffsetAt(page.batches.at(-1)!, 0);
+    }
+  };
+  const isOver = () =>
+    broker.controller.state.unsettled === 0 &&
+    [...voter.journal.replicas()].every(({ damage }) => damage.length === 0);
+  const expectOnAll = async (values: string) => {
+    await cluster.eventually("the move and the repair", isOver, 120_000);
+    await cluster.world.run(2_000);
+    for (const node of [voter, early, late]) expect(await read(node)).toBe(values);
+  };
+  return {
+    cluster,
+    broker,
+    voter,
+    early,
+    late,
+    done,
+    restart,
+    last,
+    append,
+    stopEarly,
+    expectOnAll,
+  };
+}
+
+test.each(["runs", "is down for a minute"])(
+  "nothing is given up that a learner has, which %s",
+  async (how) => {
+    const { cluster, voter, early, late, append, stopEarly, expectOnAll } = await growing();
+    const damaged = await append("b");
+    await append("c");
+    await (how === "runs" ? cluster.world.run(2_000) : stopEarly());
+    expect(voter.store.flip(damaged)).toBe(true);
+    await cluster.until(late.start());
+    if (!early.alive) {
+      await cluster.world.run(60_000);
+      await cluster.until(early.start());
+    }
+    await expectOnAll("a b c");
+  },
+  60_000,
+);
+
+test("a replay takes a lost entry from a learner, and so knows of the transaction that began in it", async () => {
+  const { cluster, broker, voter, early, late, done, restart, last, append, ...steps } =
+    await growing();
+  const writer = new Writer((ask) => ask(broker), { transactionalId: "w", version: 2 });
+  await done(writer.init());
+  await done(writer.send("aborted"));
+  const first = last();
+  await steps.stopEarly();
+  await append("b");
+  const second = await append("c");
+  await done(writer.end("abort"));
+  await cluster.world.run(1_000);
+  await append("d");
+  await cluster.world.run(1_000);
+  for (const entry of [first, second]) expect(voter.store.flip(entry)).toBe(true);
+  await restart();
+  await cluster.until(early.start());
+  await cluster.world.run(10_000);
+  await cluster.until(late.start());
+  await steps.expectOnAll("a b d");
+}, 60_000);
+
+test("a replay goes on without learners that are down", async () => {
+  const { cluster, voter, restart, append, stopEarly } = await growing();
+  const damaged = await append("b");
+  await append("c");
+  await stopEarly();
+  expect(voter.store.flip(damaged)).toBe(true);
+  await restart();
+  await cluster.world.run(15_000);
+  expect((await append("d")).index).toBeGreaterThan(damaged.index + 1);
+}, 60_000);
+
+test("of a damaged block only what lies behind a learner's end is given up", async () => {
+  const { cluster, broker, voter, early, late, done, append, ...steps } = await growing();
+  const { log } = await append("b");
+  await steps.stopEarly();
+  for (const value of ["c", "d"]) await append(value);
+  must(await cluster.until(broker.topics.create({ name: "filler", replicas: [[3]] })));
+  for (let n = 0; n < 8; n += 1) await done(cluster.append(1, "filler", ["x".repeat(500_000)]));
+  await cluster.world.run(10_000);
+  await append("e");
+  // An entry without a batch lies in the heads of the sealed block, which has "a" to "d".
+  expect(voter.store.flip({ log, index: 1 })).toBe(true);
+  for (const node of [early, late]) await cluster.until(node.start());
+  await steps.expectOnAll("a b e");
+}, 60_000);
