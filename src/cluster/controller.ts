@@ -33,6 +33,7 @@ import {
   type Outcome,
   type CommandResult,
 } from "./controller-route.ts";
+import { behindCommit } from "./damaged-metadata.ts";
 import { learnPeers } from "./peer-list.ts";
 import { RecentlyApplied } from "./recently-applied.ts";
 import { Successions } from "./successions.ts";
@@ -319,11 +320,20 @@ export class Controller implements StateMachine {
     if (last === undefined) return;
     this.#appliedIndex = last.index;
     this.#conditions.check();
-    this.#cutWhenLong(last);
+    if (this.#appliedSinceSnapshot >= snapshotEvery)
+      void this.#cut({
+        index: logIndex(last.index + 1),
+        prevTerm: last.term,
+        offset: last.baseOffset,
+      });
   }
 
   snapshot(): Iterable<Uint8Array> {
     return partsOf(encodeState(this.#coming ?? this.#state, this.#levels.program));
+  }
+
+  cutLog(): void {
+    if (this.#replica?.ready === true) void this.#cut(behindCommit(this.#replica));
   }
 
   onRole(role: Role): void {
@@ -569,20 +579,11 @@ export class Controller implements StateMachine {
     }
   }
 
-  /** Starts one cut of the log when it has grown long; the next one waits for it. */
-  #cutWhenLong(last: LogEntry): void {
-    if (this.#cutting || this.#appliedSinceSnapshot < snapshotEvery) return;
+  /** One at a time. A refused or failed cut costs nothing but a longer log: the next thousand commands try again. */
+  async #cut(start: LogStart): Promise<void> {
+    if (this.#cutting) return;
     this.#cutting = true;
     this.#appliedSinceSnapshot = 0;
-    void this.#cut({
-      index: logIndex(last.index + 1),
-      prevTerm: last.term,
-      offset: last.baseOffset,
-    });
-  }
-
-  /** A refused or failed cut costs nothing but a longer log: the next thousand commands try again. */
-  async #cut(start: LogStart): Promise<void> {
     try {
       const state = this.#beforeCut && encodeState(this.#state, this.#levels.program);
       // apply() must return before the replica is asked for more.

@@ -1,22 +1,21 @@
-// Keeps a damaged command of the controller's only voter from reaching a node that joins.
+// Cuts a damaged command out of the log of the controller's only voter before a node joins.
 //
-// A sole voter sends empty entries in place of those that it has lost (journal/lost-entries.ts). Its own state may have
-// the command all the same, and the two nodes would know different topics for ever. So the log is cut first: the newcomer
-// gets the state.
+// While a learner may have the command, a replay does not pass over it (consensus/lost-commands.ts). A newcomer that is admitted
+// and never comes up could not say that it lacks it, and would keep this node from starting.
 
+import type { Replica } from "../consensus/replica.ts";
 import { refusalOf, type Refusal } from "../errors.ts";
-import type { Journal } from "../journal/journal.ts";
+import type { Journal, LogStart } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
-import type { Controller } from "./controller.ts";
 
 /** Never rejects. Cost: reads the controller's log, about a thousand commands at most. */
 export async function cutDamagedMetadata(
-  { alone, replica }: Controller,
+  { alone, replica }: { readonly alone: boolean; readonly replica: Replica },
   journal: Journal,
 ): Promise<{ readonly ok: true } | Refusal> {
-  const { number, commitIndex, confirmedTerm: prevTerm, highWatermark: offset } = replica;
-  const endIndex = logIndex(commitIndex + 1);
-  const bounds = { replica: number, endIndex, maxBytes: Infinity, dataOnly: false };
+  const start = behindCommit(replica);
+  const endIndex = start.index;
+  const bounds = { replica: replica.number, endIndex, maxBytes: Infinity, dataOnly: false };
   if (!alone) return { ok: true };
   try {
     for (let { index } = replica.logStart; index < endIndex;) {
@@ -25,8 +24,12 @@ export async function cutDamagedMetadata(
       page.release();
     }
   } catch (thrown) {
-    if (refusalOf(thrown).code === "storage_damaged")
-      return await replica.advanceLogStart({ index: endIndex, prevTerm, offset });
+    if (refusalOf(thrown).code === "storage_damaged") return await replica.advanceLogStart(start);
   }
   return { ok: true };
+}
+
+/** The start of a log that keeps nothing of what is committed. */
+export function behindCommit({ commitIndex, confirmedTerm, highWatermark }: Replica): LogStart {
+  return { index: logIndex(commitIndex + 1), prevTerm: confirmedTerm, offset: highWatermark };
 }

@@ -8,11 +8,13 @@
 //
 // Promise: each half may be done again after a crash. Left to others: remembering the order (node/recovering.ts).
 
-import type { ReplicaIdentity } from "../consensus/identity.ts";
+import { nobody } from "../consensus/configuration.ts";
+import { Configurations } from "../consensus/configurations.ts";
+import { raftIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
 import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
 import type { SavedStateOf } from "./sole-survivor.ts";
 import { granted } from "../errors.ts";
-import type { Journal } from "../journal/journal.ts";
+import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { logIdOf, type LogPlace } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { isSame, replicasOf } from "./topic-state.ts";
@@ -35,7 +37,7 @@ export interface RecoveryOrder {
   readonly newest?: number;
   /** Of a notice: the nodes that take part. Left out once it is called off. */
   readonly survivors?: readonly number[] | undefined;
-  /** Single partitions are recovered: the other replicas here go on as they are. */
+  /** Single partitions are recovered, or the metadata alone: the other replicas here go on as they are. */
   readonly othersStay?: true;
   /** The first half is done. */
   readonly obeyed?: true;
@@ -48,6 +50,20 @@ export function isOutdated({ alone, aside, obeyed }: RecoveryOrder, journal: Jou
   if (told === undefined || obeyed === true) return false;
   const here = [...journal.replicas()].findLast(({ logId }) => logId === controllerLogId);
   return (here?.incarnation ?? 0) !== told;
+}
+
+/** The controller's only voter goes on without what its learners alone may have (consensus/lost-commands.ts), and their replicas
+ *  are replaced. Null: it has no learners, or others may vote. */
+export function orderWithoutLearners(
+  { incarnation, configuration }: Pick<ReplicaState, "incarnation" | "configuration">,
+  { nodeId, recovery = 0 }: { readonly nodeId: number; readonly recovery?: number | undefined },
+): RecoveryOrder | null {
+  const known = new Configurations(configuration, nobody);
+  const { learners } = known.members;
+  const isSoleVoter = known.isSoleVoter(raftIdOf({ nodeId, incarnation }));
+  if (!isSoleVoter || known.changes.length > 0 || learners.length === 0) return null;
+  const used = Math.max(...learners.map((learner) => learner.incarnation));
+  return { recovery, alone: [[controllerLogId, incarnation]], stay: null, othersStay: true, used };
 }
 
 /** The host is not open yet. `metadataLost`: the command that each partition gets when the metadata is recovered too. */
@@ -79,9 +95,13 @@ export async function obeyOrder(
 /** Resolves when the metadata here tells what became of every replica. Rejects with Fault where the controller refuses. */
 export async function endOrder(order: RecoveryOrder, controller: Controller): Promise<void> {
   const { othersStay, stay, aside = 0, used = 0 } = order;
-  if (othersStay === true) return;
+  if (othersStay === true) {
+    if (!new Map(order.alone).has(controllerLogId)) return;
+    controller.cutLog();
+    return await replaceOthersMetadata(controller, used);
+  }
   if (stay === null) return await replaced(controller, aside);
-  const { state, replica: own } = controller;
+  const { state } = controller;
   const places = state.names.flatMap((name) => {
     const { topicId, assignments } = state.topic(name)!;
     return assignments.map((_, partition) => ({ topicId, partition }));
@@ -89,6 +109,11 @@ export async function endOrder(order: RecoveryOrder, controller: Controller): Pr
   const replace = (place: LogPlace) => replaceBeside(controller, place, stay[logIdOf(place)]);
   for (let at = 0; at < places.length; at += partitionsAtOnce)
     await Promise.all(places.slice(at, at + partitionsAtOnce).map(replace));
+  await replaceOthersMetadata(controller, used);
+}
+
+async function replaceOthersMetadata(controller: Controller, used: number): Promise<void> {
+  const { state, replica: own } = controller;
   for (const nodeId of state.nodes.keys())
     if (nodeId !== own.identity.nodeId) await replaceMetadata(controller, { nodeId, used });
 }

@@ -43,6 +43,8 @@ export interface ApplierParts {
     readonly lo: number;
     readonly end: number;
   }) => Promise<readonly LogEntry[]>;
+  /** For a machine with cutLog(): mends the entry from a learner. False: none has it. Rejects where one may, and does not give it. */
+  readonly fetch: (index: LogIndex) => Promise<boolean>;
 }
 
 export class Applier {
@@ -200,7 +202,7 @@ export class Applier {
     }
   }
 
-  /** Null: a damaged entry that no learner gave was passed over. Its records are lost to readers too, and named; what stands behind it in
+  /** Null: a damaged entry was mended, or no learner gave it and it was passed over. Then its records are lost to readers too, and named; what stands behind it in
    *  the log is whole and must go on being served, so the state goes on as well. Where others have the entry the replica
    *  is replaced instead: a state machine that missed it would not be theirs. */
   async #read(): Promise<ReadResult | null> {
@@ -226,6 +228,8 @@ export class Applier {
       }
     }
     if (this.#stopped !== null) throw this.#stopped;
+    if (this.#parts.machine.cutLog !== undefined && (await this.#parts.fetch(from.index)))
+      return null;
     // Who lacked an earlier entry lacks this one, and who was silent would be waited for at each.
     const entries = this.#hasPassedOver ? [] : await ofLearners({ lo: from.index, end: endIndex });
     if (generation !== this.#generation) return null;

@@ -42,6 +42,7 @@ import { Configurations } from "./configurations.ts";
 import { controllerLogId, nodeOf } from "./identity.ts";
 import { entriesToReplay, entriesToSend, type LearnerEntriesParts } from "./learner-entries.ts";
 import { LogStarts } from "./log-starts.ts";
+import { fetchFromLearners } from "./lost-commands.ts";
 import { openSnapshot } from "./partition-snapshot.ts";
 import { toLogEntry, type Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
@@ -108,6 +109,7 @@ export class DurableLog {
       onLogStart: (start, index) => this.starts.applied(start, index),
       alone: () => this.isSoleVoter,
       ofLearners: (range) => entriesToReplay(this.#learners(), range),
+      fetch: (index) => fetchFromLearners(parts, this, index),
     });
   }
 
@@ -146,10 +148,14 @@ export class DurableLog {
   /** What a sole voter sends for entries that it has lost: a learner's, else something in their place. Null: it is none, or
    *  has lost none at `lo`. Rejects where the journal, the machine or a learner cannot tell yet. */
   async fillIn(range: { readonly lo: number; readonly end: number }): Promise<ReadResult | null> {
-    const { context, number } = this.#parts;
+    const { context, number, machine } = this.#parts;
     const { lo } = range;
     const lost = damageAt(this.#stored, lo);
     if (!this.isSoleVoter || lost === undefined) return null;
+    if (machine.cutLog !== undefined) {
+      machine.cutLog();
+      return null;
+    }
     const end = Math.min(range.end, lost.lastIndex! + 1);
     const entries = await entriesToSend(this.#learners(), { lo, end });
     if (entries.length > 0) return { entries, release: () => undefined };
@@ -161,7 +167,7 @@ export class DurableLog {
     return await inPlaceOfLost(context.journal, number, { lo, end, baseOffset, outcomesAt });
   }
 
-  /** Of a sole voter. The controller's are not asked: cluster/damaged-metadata.ts sees to its log. */
+  /** Of a sole voter. The controller's are not asked here: see lost-commands.ts. */
   #learners(): LearnerEntriesParts {
     const { context, number: replica, logId, raftId, node } = this.#parts;
     const learners = logId === controllerLogId ? [] : this.configurations.peersOf(raftId);

@@ -82,7 +82,7 @@ export class Mending {
     const applied = Math.max(snapshotIndex, log.feed.applied);
     if (damage.some(({ lastIndex }) => (lastIndex ?? 0) > applied)) return found;
     if (journal.copies.isSmall(replica) || !journal.copies.isMendable(replica)) return found;
-    if (attempt === undefined) void this.#mend(replica, log);
+    if (attempt === undefined) void this.mend(replica, log);
     return null;
   }
 
@@ -101,7 +101,7 @@ export class Mending {
     if (world.monotonic() - this.#leaderlessAt.get(log)! < leaderlessMsMax) return false;
     this.#leaderlessAt.delete(log);
     if (damageOf(this.#parts, replica)?.votes !== true) return false;
-    return journal.copies.isMendable(replica) && (await this.#mend(replica, log));
+    return journal.copies.isMendable(replica) && (await this.mend(replica, log));
   }
 
   /** A page of the first peer that has the log's own entries there; nothing is stored. Empty: each has answered without them.
@@ -135,7 +135,7 @@ export class Mending {
   }
 
   /** False: some range is still damaged. */
-  async #mend(replica: LocalReplicaId, log: OpenLog): Promise<boolean> {
+  async mend(replica: LocalReplicaId, log: OpenLog): Promise<boolean> {
     const { journal, onEnd } = this.#parts;
     const { logId, from } = this.#nameOf(replica);
     const asker = { logId, from, peers: log.configurations.peersOf(from) };

@@ -115,6 +115,10 @@ export interface StateMachine {
   /** How the transactions end that are open before this offset, where a sole voter has lost entries. The machine has applied
    *  those, or passed over them. */
   outcomesAt?(offset: number): Outcomes;
+  /** Of a machine that cannot do without any entry: nothing is filled in for it, nor passed over while a learner may have it
+   *  (lost-commands.ts). A learner needs one that the sole voter has lost: the log is to be cut behind it, so that the state is
+   *  sent. Comes again and again until then. */
+  cutLog?(): void;
   /** The state at the last applied entry, frozen: its parts, of at most limits.statePartBytesMax, are made when they
    *  are asked for, while further entries are applied. Walked once. (state-parts.ts has both for a state of one piece.)
    *  */

@@ -85,7 +85,10 @@ export class LogCopies implements Copies {
     log.cleaningHolds += 1;
     try {
       // Those that are found meanwhile may not be mendable.
-      for (const range of log.damagedRanges) await this.#mendRange(log, range, fetch);
+      for (const range of log.damagedRanges) {
+        // A lost vote stays lost.
+        if (range.firstIndex > 0) await this.#mendRange(log, range, fetch);
+      }
     } finally {
       log.cleaningHolds -= 1;
       if (log.sealedAs !== sealedAs) log.replaced.push(sealedAs);

@@ -1,6 +1,7 @@
-// `rivulet start --accept-loss`: a node that runs alone goes on without its newest flat file (journal/salvage.ts).
+// `rivulet start --accept-loss`: a node that runs alone goes on without its newest flat file (journal/salvage.ts). The
+// controller's only voter goes on without the metadata of its learners (cluster/recovery-order.ts).
 //
-// Promise: a journal that can be opened is left as it is; where each partition's records end is written to the log.
+// Promise: a single node's journal that can be opened is left as it is; where each partition's records end is written to the log.
 
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -13,6 +14,7 @@ import type { TopicPartition } from "../broker/transactions.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import { logIdOf } from "../cluster/initial-members.ts";
+import { orderWithoutLearners } from "../cluster/recovery-order.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault } from "../errors.ts";
@@ -25,9 +27,14 @@ import type { World } from "../world.ts";
 import { isMember, journalFolder, lossFile, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
 import { readMetadataCopy } from "./metadata-copy.ts";
+import { readOrder, writeOrder } from "./recovering.ts";
 import type { Opened } from "./storage.ts";
 import { storedTopics } from "./topic-names.ts";
 
+const notForMembers =
+  "--accept-loss is for a node that never had --peer. A member takes what it has lost from the others; if most are gone: rivulet cluster recover";
+const learnersGivenUp =
+  "The other nodes take the metadata anew from this one. Changes that are damaged here are lost: check topics and configs, and leave --accept-loss out from now on";
 const olderMetadataLost =
   "Older changes of topics are lost too. Topics may be missing, and configs may have earlier values: check retention.ms and cleanup.policy now";
 const objectsInDoubt =
@@ -40,21 +47,19 @@ const outcomeUnknown = "How a transaction ended cannot be known: check its recor
 const stepRefused =
   "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";
 
-/** Before the journal is opened. Rejects with invalid_config for a member of a cluster, with tier_unavailable,
+/** Before the journal is opened. Rejects with invalid_config for any other member of a cluster, with tier_unavailable,
  *  and as salvage() does: it can then be done again. */
 export async function acceptLoss(
-  { dir, identity, store: { disk } }: Opened,
+  opened: Opened,
   {
     world,
     log,
     tier,
   }: { readonly world: World; readonly log: Log; readonly tier?: BrokerTier | undefined },
 ): Promise<void> {
-  if (identity !== null && isMember(identity))
-    throw new Fault(
-      "invalid_config",
-      "--accept-loss is for a node that never had --peer. A member takes what it has lost from the others; if most are gone: rivulet cluster recover",
-    );
+  const { dir, identity } = opened;
+  const { disk } = opened.store;
+  if (identity !== null && isMember(identity)) return await giveUpLearners(opened, world, log);
   const fault = await recover(disk, world.monotonic()).catch((thrown: unknown) => thrown);
   if (dir === null || !(fault instanceof Fault) || fault.code !== "storage_damaged") {
     log.write("warn", "No flat file is lost, so --accept-loss changes nothing: leave it out");
@@ -106,6 +111,21 @@ export async function acceptLoss(
     };
     log.write("warn", "Records may be lost", facts);
   }
+}
+
+async function giveUpLearners(
+  { dir, identity, store }: Opened,
+  world: World,
+  log: Log,
+): Promise<void> {
+  const recovered = await recover(store.disk, world.monotonic()).catch(() => null);
+  const logs = [...(recovered?.table.logs.values() ?? [])];
+  const own = logs.findLast(({ logId }) => logId === controllerLogId);
+  const order = own === undefined ? null : orderWithoutLearners(own, identity!);
+  if (dir === null || order === null || readOrder(dir) !== null)
+    throw new Fault("invalid_config", notForMembers);
+  log.write("warn", learnersGivenUp);
+  writeOrder(dir, order);
 }
 
 const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;

@@ -20,6 +20,7 @@ import { relayMutants } from "./relay-mutants.ts";
 import { secondVoterMutants } from "./second-voter-mutants.ts";
 import { readingMutants } from "./reading-mutants.ts";
 import { deletionMutants } from "./deletion-mutants.ts";
+import { metadataMutants } from "./metadata-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
 import { placementMutants } from "./placement-mutants.ts";
@@ -455,6 +456,7 @@ export const mutants: readonly Mutant[] = [
   ...relayMutants,
   ...secondVoterMutants,
   ...testedMutants,
+  ...metadataMutants,
   ...deletionMutants,
   ...interruptionMutants,
   ...clientMutants,

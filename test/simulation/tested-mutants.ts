@@ -528,13 +528,6 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/node/founding.test.ts",
   },
   {
-    id: "a newcomer gets metadata with a hole",
-    file: "src/cluster/damaged-metadata.ts",
-    find: "if (!alone) return",
-    replace: "if (alone) return",
-    test: "test/broker/replaced-replicas.test.ts",
-  },
-  {
     id: "a recovery leaves out what the asked node has not heard of",
     file: "src/cluster/recovery.ts",
     find: "if (!isLed) partitions.push(...",
