@@ -66,6 +66,11 @@ export function orderWithoutLearners(
   return { recovery, alone: [[controllerLogId, incarnation]], stay: null, othersStay: true, used };
 }
 
+/** It is one of orderWithoutLearners(). */
+export function isForMetadataAlone({ othersStay, alone }: RecoveryOrder): boolean {
+  return othersStay === true && new Map(alone).has(controllerLogId);
+}
+
 /** The host is not open yet. `metadataLost`: the command that each partition gets when the metadata is recovered too. */
 export async function obeyOrder(
   { alone, othersStay, obeyed, newest = Infinity }: RecoveryOrder,
@@ -96,7 +101,7 @@ export async function obeyOrder(
 export async function endOrder(order: RecoveryOrder, controller: Controller): Promise<void> {
   const { othersStay, stay, aside = 0, used = 0 } = order;
   if (othersStay === true) {
-    if (!new Map(order.alone).has(controllerLogId)) return;
+    if (!isForMetadataAlone(order)) return;
     controller.cutLog();
     return await replaceOthersMetadata(controller, used);
   }

@@ -14,7 +14,7 @@ import type { TopicPartition } from "../broker/transactions.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import { logIdOf } from "../cluster/initial-members.ts";
-import { orderWithoutLearners } from "../cluster/recovery-order.ts";
+import { isForMetadataAlone, orderWithoutLearners } from "../cluster/recovery-order.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault } from "../errors.ts";
@@ -121,8 +121,10 @@ async function giveUpLearners(
   const recovered = await recover(store.disk, world.monotonic()).catch(() => null);
   const logs = [...(recovered?.table.logs.values() ?? [])];
   const own = logs.findLast(({ logId }) => logId === controllerLogId);
-  const order = own === undefined ? null : orderWithoutLearners(own, identity!);
-  if (dir === null || order === null || readOrder(dir) !== null)
+  // A start with the option may have broken off, before its order was obeyed or after.
+  const waiting = dir === null ? null : readOrder(dir);
+  const order = (own && orderWithoutLearners(own, identity!)) ?? waiting;
+  if (dir === null || order === null || !isForMetadataAlone(waiting ?? order))
     throw new Fault("invalid_config", notForMembers);
   log.write("warn", learnersGivenUp);
   writeOrder(dir, order);
