@@ -20,6 +20,7 @@ import {
 import { endOfLost } from "../journal/lost-entries.ts";
 import { logIndex, type LogIndex, type LocalReplicaId } from "../quantities.ts";
 import { nextTurn, type World } from "../world.ts";
+import type { Range } from "./learner-entries.ts";
 import { logStartOf } from "./payload.ts";
 import type { StateMachine } from "./replica.ts";
 import { openFirst, partsToStore, type NumberedPart } from "./state-parts.ts";
@@ -39,12 +40,9 @@ export interface ApplierParts {
   /** Nobody else has to have what is damaged here. */
   readonly alone: () => boolean;
   /** A page of such entries, if a learner gives one. */
-  readonly ofLearners: (range: {
-    readonly lo: number;
-    readonly end: number;
-  }) => Promise<readonly LogEntry[]>;
-  /** For a machine with cutLog(): mends the entry from a learner. False: none has it. Rejects where one may, and does not give it. */
-  readonly fetch: (index: LogIndex) => Promise<boolean>;
+  readonly ofLearners: (range: Range) => Promise<readonly LogEntry[]>;
+  /** The same for a machine with cutLog(); null: the log was mended. Rejects where a learner may have it, and does not give it. */
+  readonly fetch: (range: Range) => Promise<readonly LogEntry[] | null>;
 }
 
 export class Applier {
@@ -207,7 +205,7 @@ export class Applier {
    *  is replaced instead: a state machine that missed it would not be theirs. */
   async #read(): Promise<ReadResult | null> {
     const generation = this.#generation;
-    const { journal, replica, ofLearners } = this.#parts;
+    const { journal, replica } = this.#parts;
     const from = { index: logIndex(this.#applied + 1) };
     const endIndex = logIndex(this.#parts.committed() + 1);
     try {
@@ -228,14 +226,18 @@ export class Applier {
       }
     }
     if (this.#stopped !== null) throw this.#stopped;
-    if (this.#parts.machine.cutLog !== undefined && (await this.#parts.fetch(from.index)))
-      return null;
-    // Who lacked an earlier entry lacks this one, and who was silent would be waited for at each.
-    const entries = this.#hasPassedOver ? [] : await ofLearners({ lo: from.index, end: endIndex });
-    if (generation !== this.#generation) return null;
+    const entries = await this.#askLearners({ lo: from.index, end: endIndex });
+    if (entries === null || generation !== this.#generation) return null;
     if (entries.length > 0) return { entries, release: () => undefined };
     await this.#passOver(from.index);
     return null;
+  }
+
+  async #askLearners(range: Range): Promise<readonly LogEntry[] | null> {
+    const { machine, fetch, ofLearners } = this.#parts;
+    if (machine.cutLog !== undefined) return await fetch(range);
+    // Who lacked an earlier entry lacks this one, and who was silent would be waited for at each.
+    return this.#hasPassedOver ? [] : await ofLearners(range);
   }
 
   async #passOver(index: LogIndex): Promise<void> {

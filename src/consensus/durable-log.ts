@@ -39,7 +39,7 @@ import {
 import { Applier } from "./applier.ts";
 import { committedIn } from "./committed-index.ts";
 import { Configurations } from "./configurations.ts";
-import { controllerLogId, nodeOf } from "./identity.ts";
+import { nodeOf } from "./identity.ts";
 import { entriesToReplay, entriesToSend, type LearnerEntriesParts } from "./learner-entries.ts";
 import { LogStarts } from "./log-starts.ts";
 import { fetchFromLearners } from "./lost-commands.ts";
@@ -109,7 +109,7 @@ export class DurableLog {
       onLogStart: (start, index) => this.starts.applied(start, index),
       alone: () => this.isSoleVoter,
       ofLearners: (range) => entriesToReplay(this.#learners(), range),
-      fetch: (index) => fetchFromLearners(parts, this, index),
+      fetch: (range) => fetchFromLearners(() => this.#learners(), this, range),
     });
   }
 
@@ -167,10 +167,10 @@ export class DurableLog {
     return await inPlaceOfLost(context.journal, number, { lo, end, baseOffset, outcomesAt });
   }
 
-  /** Of a sole voter. The controller's are not asked here: see lost-commands.ts. */
+  /** Of a sole voter. */
   #learners(): LearnerEntriesParts {
-    const { context, number: replica, logId, raftId, node } = this.#parts;
-    const learners = logId === controllerLogId ? [] : this.configurations.peersOf(raftId);
+    const { context, number: replica, raftId, node } = this.#parts;
+    const learners = this.configurations.peersOf(raftId);
     const isOwn = ({ index, term: at }: LogEntry): boolean =>
       this.feed.stopped === null && context.journal.term(replica, index) === at;
     return { context, replica, learners, node: node(), isOwn };

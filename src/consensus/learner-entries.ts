@@ -27,7 +27,7 @@ export interface LearnerEntriesParts {
   readonly isOwn: (entry: LogEntry) => boolean;
 }
 
-interface Range {
+export interface Range {
   readonly lo: number;
   readonly end: number;
 }

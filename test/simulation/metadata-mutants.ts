@@ -34,6 +34,13 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test,
   },
   {
+    id: "a replay takes no command from a learner that lacks a later damaged one",
+    file: "src/consensus/lost-commands.ts",
+    find: "if (entries.length > 0) return entries;",
+    replace: "if (entries.length < 0) return entries;",
+    test,
+  },
+  {
     id: "a learner keeps its metadata after an accepted loss",
     file: "src/cluster/recovery-order.ts",
     find: "return await replaceOthersMetadata(controller, used);",
