@@ -52,6 +52,8 @@ export class LineRecords {
   readonly #parse: ParseLine;
   #block = noLines;
   #line = 0;
+  /** The lists of the batch that is being read. */
+  #begun: readonly unknown[][] = [];
 
   /** `recordBytesMax`: what the topic takes as one batch, asked for each time. */
   constructor(
@@ -64,7 +66,10 @@ export class LineRecords {
     this.#address = call.context.request.address;
     this.#recordBytesMax = of.recordBytesMax;
     this.#parse = of.parse;
-    intake.onGone(() => (this.#block = noLines));
+    intake.onGone(() => {
+      this.#block = noLines;
+      for (const list of this.#begun) list.length = 0;
+    });
   }
 
   /** Lines that were read, the blank ones included. */
@@ -84,8 +89,10 @@ export class LineRecords {
   async next(bytesMax: number): Promise<LineBatch> {
     const records: RecordInput[] = [];
     const lines: number[] = [];
+    this.#begun = [records, lines];
     let turn: Turn | null = null;
     const cut = (follows: LineBatch["follows"]): LineBatch => {
+      this.#begun = [];
       this.#intake.hold(this.#block.unread);
       return { records, lines, follows, line: this.#line + 1, turn };
     };

@@ -38,7 +38,7 @@ test("few bytes that become many are decoded a step at a time", async () => {
   expect(kept).toBeLessThan(400_000);
 });
 
-/** Lines of a body that brings these chunks and then nothing. The first batch waits for its turn. */
+/** Lines of a body that brings these chunks and then nothing. The first batch waits for its turn, or if it needs none, for a step. */
 async function linesOf(...texts: string[]) {
   const world = new StillWorld();
   const sent = texts.map((text) => new TextEncoder().encode(text));
@@ -50,7 +50,7 @@ async function linesOf(...texts: string[]) {
     cancel: () => undefined,
   };
   const turn = Promise.withResolvers<null>();
-  const steps = { next: () => Promise.resolve() };
+  const steps = { next: () => (texts[0] === fewLines ? turn.promise : Promise.resolve()) };
   const services = {
     world,
     steps,
@@ -68,6 +68,7 @@ async function linesOf(...texts: string[]) {
   return { caller, lines, batch, giveTurn: () => turn.resolve(null) };
 }
 
+const fewLines = '{"value":"v"}\n'.repeat(2_000);
 const manyLines = '{"value":"v"}\n'.repeat(8_000);
 
 test("lines that wait for their turn count as held, and no longer once they are records", async () => {
@@ -87,4 +88,12 @@ test("lines of a caller that is gone are let go, wherever they wait", async () =
     records: [],
     follows: { code: "invalid_request" },
   });
+});
+
+test("so are the records of a batch that waits for its next step, which count until then", async () => {
+  const { caller, batch, giveTurn } = await linesOf(fewLines);
+  expect(caller.kept).toBeGreaterThan(100_000);
+  caller.leave();
+  giveTurn();
+  expect(await batch).toMatchObject({ records: [], lines: [] });
 });
