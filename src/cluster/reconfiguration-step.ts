@@ -54,14 +54,15 @@ export type ReconfigurationStep =
 type Replicas = readonly ReplicaIdentity[];
 
 export function nextStep(given: ReconfigurationView): ReconfigurationStep {
-  const view = { ...given, target: inTurn({ ...given, target: withStandIns(given) }) };
+  const interim = withStandIns(given);
+  const view = { ...given, target: inTurn({ ...given, target: interim }) };
   const { members, target } = view;
   if (members.joint) return { kind: "wait", behind: [], active: true };
   const step: ReconfigurationStep =
     makeRoom(view) ??
     addLearners(members, target) ??
     catchUp(view) ??
-    handOver(view, given.target.voters) ??
+    handOver(view, [...given.target.voters, ...interim.voters]) ??
     (isEqual(members, target) ? { kind: "done" } : { kind: "change", target });
   return step.kind === "change" ? (keepCopies(step.target.voters, view) ?? step) : step;
 }
@@ -82,18 +83,24 @@ function keepCopies(voters: Replicas, view: ReconfigurationView): Reconfiguratio
 /** The target, but for a move that was turned around in its last step: its finished copy votes first, in the place of a voter
  *  that must make room for its successor. Else there would be one voter less until that is whole. */
 function withStandIns(view: ReconfigurationView): MembersTarget {
-  const { members, target, progress, retained = [], waitedMs = 0 } = view;
+  const { members, target, progress, floor, retained = [], waitedMs = 0 } = view;
   if (members.voters.length === 1) return target;
   // In a log that rests, a dead one would never fall behind.
   const isAwaited = ({ behindMs }: MemberProgress): boolean =>
     behindMs > 0 && Math.max(behindMs, waitedMs) <= standInMsMax;
   const standIns = progress
-    .filter(({ identity, voter }) => !voter && includes(retained, identity))
+    .filter(({ identity }) => includes(retained, identity))
+    .filter(({ damaged, full }) => !damaged && !full)
+    // What it has acknowledged before it fell mute may be gone.
+    .filter(({ follows, matchIndex }) => follows || matchIndex < floor)
     .filter((one) => isCaughtUp(one) || isAwaited(one))
     .map(({ identity }) => identity);
-  const voters = target.voters.map((wanted) =>
-    members.voters.some((one) => succeeds(wanted, one)) ? (standIns.shift() ?? wanted) : wanted,
-  );
+  const voters = target.voters.map((wanted) => {
+    const former = members.voters.find((one) => succeeds(wanted, one));
+    // One that has forgotten what it acknowledged must not vote a moment longer.
+    if (former === undefined || progressOf(progress, former)?.damaged === true) return wanted;
+    return standIns.shift() ?? wanted;
+  });
   return { ...target, voters };
 }
 

@@ -208,6 +208,7 @@ class Group {
   voters: Replicas;
   learners: Replicas;
   leader: ReplicaIdentity;
+  usesStandIns = false;
   constructor(voters: Replicas, learners: Replicas, leader: number) {
     this.voters = voters;
     this.learners = learners;
@@ -227,14 +228,18 @@ class Group {
       full: false,
     }));
     const members = { voters, learners, joint: false };
-    return { self, members, progress, target, oneANode, floor: 1 };
+    return { self, members, progress, target, oneANode, floor: 1, retained: this.retained(target) };
   }
-  /** A voter must have been a member, and is a former or a wanted one. */
+  retained({ voters, learners }: ReconfigurationView["target"]): Replicas {
+    const members = [...this.voters, ...this.learners];
+    return this.usesStandIns ? others(members, [...voters, ...learners]) : [];
+  }
+  /** A voter must have been a member, and is a former or a wanted one, or a stand-in. */
   change(next: ReconfigurationView["target"], target: ReconfigurationView["target"]): void {
     expect(next.voters.length).toBeGreaterThan(0);
     const members = [...this.voters, ...this.learners];
     for (const voter of next.voters) expect(includes(members, voter)).toBe(true);
-    const known = [...this.voters, ...target.voters];
+    const known = [...this.voters, ...target.voters, ...this.retained(target)];
     for (const voter of next.voters) expect(includes(known, voter)).toBe(true);
     ({ voters: this.voters, learners: this.learners } = next);
     if (!includes(this.voters, this.leader)) [this.leader] = this.voters;
@@ -250,13 +255,19 @@ test("from any members every step leads on, to exactly what is wanted", () => {
     fc.record({ voters: replicas(1, 5), extra: replicas(0, 2), leader: fc.nat(5) }),
     fc.record({ wanted: replicas(1, 5), extra: replicas(0, 3) }),
     fc.boolean(),
-    (from, { wanted, extra }, oneANode) => {
+    fc.boolean(),
+    (from, { wanted, extra }, oneANode, usesStandIns) => {
       const target = { voters: wanted, learners: others(extra, wanted) };
       const all = [...target.voters, ...target.learners];
       const group = new Group(from.voters, others(from.extra, from.voters), from.leader);
+      group.usesStandIns = oneANode && usesStandIns;
       for (let steps = 0; ; steps += 1) {
         expect(steps).toBeLessThan(20);
         const step = nextStep(group.view(target, oneANode));
+        // The only copy lies on the only node that is wanted: the metadata takes it back.
+        const [only, ...more] = group.voters;
+        const isHome = more.length === 0 && all.length === 1 && only.nodeId === all[0].nodeId;
+        if (step.kind === "done" && isHome && !isSame(only, all[0])) return;
         if (step.kind === "done") break;
         if (step.kind === "wait") {
           // Nobody would be left: each voter makes room for another replica on its node.
@@ -275,6 +286,30 @@ test("from any members every step leads on, to exactly what is wanted", () => {
     },
   );
   fc.assert(property, { numRuns: 500 });
+});
+
+test("a move that goes back while its learners are there never has fewer voters", () => {
+  const nodes = fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7, 8, 9, 10], { minLength: 10 });
+  const count = fc.integer({ min: 2, max: 5 });
+  const property = fc.property(nodes, count, fc.nat(4), fc.nat(4), (ids, size, more, leader) => {
+    const moved = 1 + (more % size);
+    const first = ids.map((nodeId) => ({ nodeId, incarnation: 1 }));
+    const group = new Group(first.slice(0, size), first.slice(size, size + moved), leader);
+    group.usesStandIns = true;
+    const voters = group.voters.map((it, at) => (at < moved ? { ...it, incarnation: 9 } : it));
+    const target = { voters, learners: [] };
+    for (let steps = 0; ; steps += 1) {
+      expect(steps).toBeLessThan(20);
+      const step = nextStep(group.view(target, true));
+      if (step.kind === "done") break;
+      if (step.kind === "change") group.change(step.target, target);
+      if (step.kind === "handOver")
+        group.leader = group.voters.find(({ nodeId }) => nodeId === step.toNode)!;
+      expect(group.voters.length).toBeGreaterThanOrEqual(size);
+    }
+    expect(sorted(group.voters)).toEqual(sorted(voters));
+  });
+  fc.assert(property, { numRuns: 200 });
 });
 
 const stepOf = (view: ReconfigurationView) => nextStep({ ...view, retained: all("4") });
@@ -303,6 +338,19 @@ describe("a move that was turned around in its last step", () => {
     expect(stepOf(viewOf({ ...late, behind: "4" }))).toEqual(change("1 2", "4"));
     expect(stepOf(viewOf({ ...late, silent: "4" }))).toEqual(change("1 2", "4"));
     expect(nextStep(viewOf(late))).toEqual(change("1 2", "4"));
+  });
+
+  test.each([
+    ["whose copy has forgotten records", 4, { damaged: true }],
+    ["whose copy's disk is full", 4, { full: true }],
+    ["whose copy has fallen mute", 4, { follows: false }],
+    ["whose former voter has forgotten records", 3, { damaged: true }],
+  ])("%s takes no stand-in", (_, nodeId, fault) => {
+    const view = viewOf(late);
+    const progress = view.progress.map((it) =>
+      it.identity.nodeId === nodeId ? { ...it, ...fault } : it,
+    );
+    expect(stepOf({ ...view, progress })).toEqual(change("1 2", "4"));
   });
 
   test("leaves a sole voter where it is", () => {

@@ -537,7 +537,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a leaving leader hands over to a damaged replica",
     file: "src/cluster/reconfiguration-step.ts",
-    find: "handOver(view, given.target.voters)",
+    find: "handOver(view, [...given.target.voters, ...interim.voters])",
     replace: "handOver(view, target.voters)",
     test: "test/cluster/reconfiguration-step.test.ts",
   },

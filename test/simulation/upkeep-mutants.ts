@@ -233,8 +233,8 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "the finished copy of a move that was turned around stands in for nobody",
     file: "src/cluster/reconfiguration-step.ts",
-    find: "target: withStandIns(given)",
-    replace: "target: given.target",
+    find: "interim = withStandIns(given)",
+    replace: "interim = given.target",
     test: "test/simulation/fewer-voters.test.ts",
   },
   {
