@@ -10,6 +10,7 @@ import { limits } from "../../src/limits.ts";
 import { batchBytes } from "../../src/records/batch-builder.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { LineIntake, Lines } from "./ndjson-intake.ts";
+import { objectBytes } from "./object-turn.ts";
 import type { RecordInput } from "./record-json.ts";
 import type { Services } from "./services.ts";
 import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
@@ -28,9 +29,6 @@ export interface LineBatch {
 
 /** Ten thousand small records take this, whatever their bytes are. */
 const batchBytesWorked = 4 * 1_048_576;
-
-/** What a record takes beside its bytes. */
-const recordBytes = 128;
 
 /** Lines that are read before others have their turn: a millisecond. */
 export const linesPerStep = 1_000;
@@ -113,7 +111,7 @@ export class LineRecords {
       records.push(parsed.record);
       lines.push(this.#line + 1);
       if (records.length % linesPerStep !== 0) continue;
-      if (turn === null) this.#intake.hold(this.#block.length + records.length * recordBytes);
+      if (turn === null) this.#intake.hold(this.#block.length + records.length * objectBytes);
       await this.#services.steps.next(this.#address);
     }
     return cut("more");

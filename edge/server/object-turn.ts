@@ -14,7 +14,7 @@ import { stepBytesMin } from "./steps.ts";
 import { largeBytesMin } from "./turns.ts";
 
 /** Of a record, a header or a member of one. Less than they take, as a body takes more than its bytes. */
-const objectBytes = 128;
+export const objectBytes = 128;
 /** So many fill a lane. */
 const commasMax = limits.workedBytesMax / 2 / objectBytes;
 

@@ -21,10 +21,10 @@ import { CursorWriter, type Position } from "../../src/records/cursor.ts";
 import { partText, positionsOf, readPage, type Page, type PagePart } from "./page.ts";
 import { problemOf } from "./problem.ts";
 import type { RecordFilter } from "./record-filter.ts";
-import { endTurn, setAgeHeader } from "./request-context.ts";
+import { endTurn } from "./request-context.ts";
 import { oneLine, type ShownAs } from "./record-text.ts";
 import { payDebt } from "./throttling.ts";
-import { metadataAgeMs } from "./whole-topic.ts";
+import { tellHistoryAge } from "./whole-topic.ts";
 
 /** Text of a page. */
 const pageBytes = 131_072;
@@ -176,8 +176,7 @@ export class ReadAnswer {
       this.#call.charge("consumer_byte_rate", isWhole ? page.bytes : page.scannedBytes);
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
-        if (page.historyAgeMs !== undefined)
-          setAgeHeader(context, Math.max(page.historyAgeMs, metadataAgeMs(this.#call)));
+        if (page.historyAgeMs !== undefined) tellHistoryAge(this.#call, page.historyAgeMs);
         const texts = this.#textsOf(page);
         if (over) texts.push(this.#end());
         return { ok: true, texts, over };

@@ -36,13 +36,12 @@ import { outOfRange } from "./positions.ts";
 import { sessionOffset } from "./record-reader.ts";
 import { problemOf, worstOf } from "./problem.ts";
 import { setReachedHeader } from "./reached.ts";
-import { setAgeHeader } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { storedBytes } from "./filter-ahead.ts";
 import { produce } from "./traces.ts";
 import { topicForWrite } from "./topic-for-write.ts";
-import { metadataAgeMs } from "./whole-topic.ts";
+import { tellHistoryAge } from "./whole-topic.ts";
 
 /** What the write's headers and query ask for, whatever its body is. */
 export interface BatchesPlan {
@@ -262,8 +261,7 @@ async function fetchBatches(
       }),
   });
   if ("ok" in fetched) return call.refuse(fetched);
-  if (fetched.historyAgeMs !== undefined)
-    setAgeHeader(call.context, Math.max(fetched.historyAgeMs, metadataAgeMs(call)));
+  if (fetched.historyAgeMs !== undefined) tellHistoryAge(call, fetched.historyAgeMs);
   call.charge("consumer_byte_rate", storedBytes(fetched));
   try {
     const lapsed = call.lapsed();

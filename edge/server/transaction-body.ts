@@ -17,7 +17,7 @@ import { LineIntake } from "./ndjson-intake.ts";
 import { Block, isBlank, linesPerStep } from "./ndjson-records.ts";
 import { parseRecord, parseRecords, type RecordInput } from "./record-json.ts";
 import { parseJsonBody, wrongMediaType, type RouteContext } from "./route-context.ts";
-import { takeObjectTurn, objectsIn, weighObjects } from "./object-turn.ts";
+import { takeObjectTurn, objectBytes, objectsIn, weighObjects } from "./object-turn.ts";
 import { faultsOf } from "./validate.ts";
 
 export type TopicRecord = RecordInput & { readonly topic: string };
@@ -28,8 +28,6 @@ export interface TransactionBody extends CommitFields {
 
 /** A record's topic may stand behind its value: max.message.bytes is checked later. */
 const messageBytesMax = limits.requestBodyBytesMax;
-/** What a record or a header takes in memory beside its bytes. */
-const objectBytes = 128;
 
 /** `hash` is given the bytes of the body. */
 export async function readTransaction(

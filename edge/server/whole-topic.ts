@@ -9,7 +9,7 @@ import { refusalOf } from "../../src/errors.ts";
 import { readCursor } from "../../src/records/cursor.ts";
 import { headerNames } from "../contract/names.ts";
 import type { HttpAnswer } from "../http/message.ts";
-import { endTurn } from "./request-context.ts";
+import { endTurn, setAgeHeader } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 
 /** What the routes that read have in common. */
@@ -34,6 +34,11 @@ export function readsWholeTopic(call: RouteContext): boolean {
 /** Of the metadata that the read depends on. To be asked before the partitions are chosen: it may catch up meanwhile. */
 export function metadataAgeMs(call: RouteContext): number {
   return readsWholeTopic(call) ? call.services.broker.cluster.metadataAgeMs() : 0;
+}
+
+/** For a page of history that a replica of this age has given. */
+export function tellHistoryAge(call: RouteContext, ageMs: number): void {
+  setAgeHeader(call.context, Math.max(ageMs, metadataAgeMs(call)));
 }
 
 /** The answer of `read` for the topic as it is committed; refuses as cluster.catchUp() does. */

@@ -290,17 +290,7 @@ export function topicRow(topic: TopicState, at = everything): Packed {
 }
 
 function moveRow([partition, move]: readonly [number, Reassignment], at: At): Packed {
-  const lists = [move.initial, move.removing, move.readers, move.sole, move.unharmed];
-  const [initial, removing, readers, sole, unharmed] = lists.map(flatAssignment);
-  const flat = {
-    initial,
-    removing,
-    readers,
-    sole,
-    unharmed,
-    retained: flatAssignment(move.retained),
-  };
-  return pack("move", { ...move, partition, ...flat }, at);
+  return pack("move", { ...move, partition, ...listsOf(move, flatAssignment) }, at);
 }
 
 function unpackTopic(packed: Packed): TopicState {
@@ -324,12 +314,19 @@ function unpackTopic(packed: Packed): TopicState {
 
 function unpackMove(packed: Packed): [number, Reassignment] {
   const { partition, ...move } = unpack("move", packed);
-  const lists = [move.initial, move.removing, move.readers, move.sole, move.unharmed];
-  const [initial, removing, readers, sole, unharmed] = lists.map((flat) =>
-    assignmentOf(flat ?? []),
-  );
-  const retained = assignmentOf(move.retained ?? []);
-  return [partition, { ...move, initial, removing, readers, sole, unharmed, retained }];
+  return [partition, { ...move, ...listsOf(move, (flat) => assignmentOf(flat ?? [])) }];
+}
+
+const moveLists = ["initial", "removing", "readers", "sole", "unharmed", "retained"] as const;
+type MoveList = (typeof moveLists)[number];
+
+/** A move's lists of replicas, each converted. */
+function listsOf<Move extends Partial<Record<MoveList, unknown>>, To>(
+  move: Move,
+  convert: (list: Move[MoveList]) => To,
+): Record<MoveList, To> {
+  const lists = moveLists.map((name) => [name, convert(move[name])]);
+  return Object.fromEntries(lists) as Record<MoveList, To>;
 }
 
 function unpackDeleted(packed: Packed): DeletedTopic {
