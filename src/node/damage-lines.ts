@@ -17,12 +17,10 @@ export function tellDamage(journal: Journal, log: Log): void {
 }
 
 export function tellAborted(log: Log): OnAbortedAtLoss {
-  const message = "A transaction that was open where records are lost counts as aborted";
-  return (logId, { producerId, firstOffset: fromOffset, markerOffset }) =>
-    log.write("error", message, {
-      log: logId,
-      producerId,
-      fromOffset,
-      nextOffset: markerOffset + 1,
-    });
+  const open = "A transaction that was open where records are lost";
+  return (logId, { type, producerId, firstOffset: fromOffset, markerOffset }) => {
+    const place = { log: logId, producerId, fromOffset, nextOffset: markerOffset + 1 };
+    if (type === "withdrawn") log.write("warn", `${open} has committed after all`, place);
+    else log.write("error", `${open} counts as aborted`, place);
+  };
 }

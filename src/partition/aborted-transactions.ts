@@ -7,7 +7,7 @@
 
 import { int64At } from "../bytes/big-endian.ts";
 import { baseOffsetAt, field } from "../records/batch-layout.ts";
-import { isTransactionData } from "../records/control-batch.ts";
+import { isTransactionData, type MarkerType } from "../records/control-batch.ts";
 import { endedAtLoss } from "../records/loss-batch.ts";
 
 export interface AbortedTransaction {
@@ -16,9 +16,14 @@ export interface AbortedTransaction {
   readonly markerOffset: number;
 }
 
-/** Hears of a transaction that is taken for aborted where entries are lost, the last of them at `markerOffset`. Each replay
- *  over them tells it again. */
-export type OnAbortedAtLoss = (logId: string, aborted: AbortedTransaction) => void;
+/** A transaction ends without a marker where entries are lost, the last of them at `markerOffset`. Or such an abort is
+ *  withdrawn by the commit marker at that offset. */
+export interface OutcomeAtLoss extends AbortedTransaction {
+  readonly type: MarkerType | "withdrawn";
+}
+
+/** Hears of those aborts, and of each that is withdrawn. Each replay over the loss tells them again. */
+export type OnAbortedAtLoss = (logId: string, outcome: OutcomeAtLoss) => void;
 
 export class AbortedTransactions {
   readonly #all: AbortedTransaction[] = [];

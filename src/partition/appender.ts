@@ -15,6 +15,7 @@ import { Proposer, type Proposal } from "../consensus/proposer.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
+import type { Levels } from "../levels.ts";
 import { limits } from "../limits.ts";
 import type { LogIndex } from "../quantities.ts";
 import { inspectBatch, type BatchHeader } from "../records/batch-layout.ts";
@@ -38,7 +39,7 @@ import {
   type PendingCommand,
   type PendingKey,
 } from "./pending-state.ts";
-import type { ProducerState } from "./producers.ts";
+import type { ProducerBatch, ProducerState } from "./producers.ts";
 import { RefusedBatches } from "./refused-batches.ts";
 import { isInSync } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
@@ -55,6 +56,7 @@ export interface AppenderParts {
   readonly replica: Replica;
   readonly slabs: SlabPool;
   readonly state: PartitionState;
+  readonly levels: Levels;
   /** replica.lag.time.max.ms. */
   readonly lagMsMax: number;
 }
@@ -456,10 +458,18 @@ export class Appender {
       producer: of.producer,
       key: of.key,
       marker: request.marker,
+      serial: this.#serialOf(request, of.producer),
       answer,
       followers: null,
       answered: false,
     };
+  }
+
+  /** A batch without a verification goes on with the transaction that is open. */
+  #serialOf(request: AppendRequest, batch: ProducerBatch | null): number | undefined {
+    if (batch?.transactional !== true || request.marker !== undefined) return undefined;
+    if (!this.#parts.levels.writes("serials of batches", 3)) return undefined;
+    return request.verification?.serial ?? this.producer(batch.producerId)?.transaction?.serial;
   }
 
   #keyOf(request: AppendRequest): PendingKey | null {

@@ -82,9 +82,11 @@ function joined(appends: readonly PendingAppend[], slabs: SlabPool): Slice {
 function metaOf(appends: readonly PendingAppend[]): DataMeta {
   const receipts: KeyReceipt[] = [];
   const serials: number[] = [];
-  for (const { key, marker, baseOffset, recordCount, maxTimestamp } of appends) {
+  let batchSerials: Map<number, number> | undefined;
+  for (const { key, marker, serial, baseOffset, recordCount, maxTimestamp } of appends) {
     if (key !== null) receipts.push({ ...key, baseOffset, recordCount, maxTimestamp });
     if (marker !== undefined) serials.push(marker.serial);
+    if (serial !== undefined) (batchSerials ??= new Map()).set(baseOffset, serial);
   }
-  return { receipts, serials };
+  return { receipts, serials, batchSerials };
 }

@@ -2,9 +2,10 @@
 //
 //   data      [keyHash, bodyHash, delta, recordCount, maxTimestamp, partitionCount] * n, flat; null without keyed appends
 //             with markers: { receipts: the same, serials: [of the transaction that each marker ends] }
+//             from level 3 on, with batches of transactions: also { batchSerials: [delta, serial of its transaction] * n, flat }
 //   command   ["fence", token | null], ["knownCount", count], ["seal", epoch, sealed] or ["tier", change]
 //
-// Offsets of receipts are relative to the entry's base offset, so that a meta can be packed before the entry has one.
+// Offsets are relative to the entry's base offset, so that a meta can be packed before the entry has one.
 // Promise: decode(encode(x)) equals x; a command that this program does not know halts the replica instead of being
 // skipped, for a state that skips is a state that differs. Left to others: what follows from it (partition-state.ts).
 
@@ -29,14 +30,16 @@ export interface DataMeta {
   readonly receipts: readonly KeyReceipt[];
   /** One for each marker of the entry, in order (transaction-rules.ts). */
   readonly serials: readonly number[];
+  /** By base offset, those of the transactions that batches belong to. Left out: none is named. */
+  readonly batchSerials?: ReadonlyMap<number, number> | undefined;
 }
 
 const noMeta: DataMeta = { receipts: [], serials: [] };
 
-/** The meta of a data entry; null when nothing in it is keyed, or a marker. */
+/** The meta of a data entry; null when nothing in it is keyed, or has a serial. */
 export function encodeDataMeta(meta: DataMeta, entryBaseOffset: number): Uint8Array | null {
-  const { serials } = meta;
-  if (meta.receipts.length === 0 && serials.length === 0) return null;
+  const { serials, batchSerials: named } = meta;
+  if (meta.receipts.length === 0 && serials.length === 0 && named === undefined) return null;
   const receipts = meta.receipts.flatMap((r) => [
     r.keyHash,
     r.bodyHash,
@@ -45,25 +48,30 @@ export function encodeDataMeta(meta: DataMeta, entryBaseOffset: number): Uint8Ar
     r.maxTimestamp,
     r.partitionCount,
   ]);
-  return pack(serials.length === 0 ? receipts : { receipts, serials });
+  if (named === undefined) return pack(serials.length === 0 ? receipts : { receipts, serials });
+  const batchSerials = [...named].flatMap(([at, serial]) => [at - entryBaseOffset, serial]);
+  return pack({ receipts, serials, batchSerials });
 }
 
 export function decodeDataMeta(entry: LogEntry): DataMeta {
   if (entry.meta === null) return noMeta;
   const meta: unknown = unpack(entry.meta);
-  const { receipts: values, serials }: { receipts?: unknown; serials?: unknown } = Array.isArray(
-    meta,
-  )
+  const fields: { [name in keyof DataMeta]?: unknown } = Array.isArray(meta)
     ? { receipts: meta, serials: [] }
     : (meta ?? {});
+  const { receipts: values, serials, batchSerials: named } = fields;
   if (!Array.isArray(values) || values.length % valuesPerReceipt !== 0) throw malformed(entry);
-  if (!Array.isArray(serials) || !serials.every((n) => typeof n === "number"))
-    throw malformed(entry);
+  if (!isNumbers(serials)) throw malformed(entry);
   const receipts: KeyReceipt[] = [];
   for (let at = 0; at < values.length; at += valuesPerReceipt) {
     receipts.push(receiptOf(entry, values.slice(at, at + valuesPerReceipt)));
   }
-  return { receipts, serials };
+  if (named === undefined) return { receipts, serials };
+  if (!isNumbers(named) || named.length % 2 !== 0) throw malformed(entry);
+  const batchSerials = new Map<number, number>();
+  for (let at = 0; at < named.length; at += 2)
+    batchSerials.set(entry.baseOffset + named[at], named[at + 1]);
+  return { receipts, serials, batchSerials };
 }
 
 export function encodeCommand(command: PartitionCommand): Uint8Array {
@@ -97,6 +105,10 @@ function receiptOf(entry: LogEntry, values: readonly unknown[]): KeyReceipt {
     maxTimestamp,
     partitionCount,
   };
+}
+
+function isNumbers(value: unknown): value is number[] {
+  return Array.isArray(value) && value.every((n) => typeof n === "number");
 }
 
 function isHash(value: unknown): value is Uint8Array {

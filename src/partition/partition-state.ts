@@ -24,12 +24,13 @@ import { markerAt } from "../records/control-batch.ts";
 import { endedAtLoss, isLossAt, otherProducers, staysOpen } from "../records/loss-batch.ts";
 import type { EndedAtLoss, Outcomes } from "../records/loss-batch.ts";
 import { AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
+import type { OutcomeAtLoss } from "./aborted-transactions.ts";
 import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
 import { changeManifest, followLocalStart, logStartWith, type Manifest } from "./tier-manifest.ts";
 import { tieredEnd } from "./tier-manifest.ts";
-import { isOpenIn, noSerial } from "./transaction-rules.ts";
+import { isOwnCommit } from "./transaction-rules.ts";
 import { neverSealed, rankOf, type Seal } from "./seal.ts";
 
 /** A partition that never saw a transaction is saved as programs without them read it. */
@@ -62,11 +63,10 @@ interface PartitionSnapshot {
     /** Producer id, first offset, marker's offset of each. */
     readonly aborted: Uint8Array;
     readonly completeFrom: number;
+    /** Left out: no batch names its transaction, as in level 2. */
+    readonly serials?: Uint8Array;
   };
 }
-
-/** Hears of each transaction that ends without a marker, at the last of the lost offsets. */
-type OnEndedAtLoss = (ended: EndedAtLoss & AbortedTransaction) => void;
 
 export class PartitionState {
   readonly producers = new ProducerTable();
@@ -79,12 +79,10 @@ export class PartitionState {
   #markersEnd = 0;
   #manifest: Manifest | null = null;
   #seal = firstSeal;
-  /** What passOver() has aborted, by producer id, until its next marker. In no snapshot: what is forgotten stays aborted. */
-  readonly #doubted = new Map<number, { readonly epoch: number; readonly firstOffset: number }>();
-  readonly #onEndedAtLoss: OnEndedAtLoss | undefined;
+  readonly #onOutcome: ((outcome: OutcomeAtLoss) => void) | undefined;
 
-  constructor(onEndedAtLoss?: OnEndedAtLoss) {
-    this.#onEndedAtLoss = onEndedAtLoss;
+  constructor(onOutcome?: (outcome: OutcomeAtLoss) => void) {
+    this.#onOutcome = onOutcome;
   }
 
   get seal(): PlacedSeal {
@@ -127,14 +125,10 @@ export class PartitionState {
   }
 
   /** Entries are lost that held the offsets before this one, and perhaps markers, and this state has never seen them. Every
-   *  open transaction is aborted: else it would end as its producer's next one does. */
+   *  open transaction is aborted, until its own commit marker comes: else it would end as its producer's next one does. */
   passOver(nextOffset: number): void {
-    for (const [producerId, firstOffset] of this.producers.open) {
-      const { epoch } = this.producers.get(producerId)!;
-      if (this.#doubted.get(producerId)?.epoch !== epoch)
-        this.#doubted.set(producerId, { epoch, firstOffset });
+    for (const [producerId, firstOffset] of this.producers.open)
       this.#endAtLoss({ producerId, firstOffset, type: "abort" }, nextOffset);
-    }
   }
 
   /** How the transactions end that are open before this offset, which the state has passed. It remembers no commits: what is
@@ -233,16 +227,18 @@ export class PartitionState {
     const aborted = Float64Array.from(
       all.flatMap((one) => [one.producerId, one.firstOffset, one.markerOffset]),
     );
-    return { producers: bytesOf(producers), aborted: bytesOf(aborted), completeFrom };
+    const saved = { producers: bytesOf(producers), aborted: bytesOf(aborted), completeFrom };
+    const serials = this.producers.serialColumns();
+    return serials.length === 0 ? saved : { ...saved, serials: bytesOf(serials) };
   }
 
   #restoreTransactions({ transactions }: PartitionSnapshot): void {
-    this.#doubted.clear();
     this.#appliedEnd = 0;
     this.#markersEnd = transactions === undefined ? 0 : Infinity;
     this.#aborted = new AbortedTransactions([], transactions?.completeFrom);
     if (transactions === undefined) return;
     this.producers.restoreTransactions(numbersOf(transactions.producers));
+    if (transactions.serials) this.producers.restoreSerials(numbersOf(transactions.serials));
     const numbers = numbersOf(transactions.aborted);
     for (let at = 0; at < numbers.length; at += 3) {
       const [producerId, firstOffset, markerOffset] = numbers.subarray(at, at + 3);
@@ -273,7 +269,7 @@ export class PartitionState {
   }
 
   #applyData(entry: LogEntry): void {
-    const { receipts, serials } = decodeDataMeta(entry);
+    const { receipts, serials, batchSerials } = decodeDataMeta(entry);
     for (const receipt of receipts) this.keys.apply(receipt, entry.time);
     const bytes = entry.batch?.bytes;
     if (bytes === undefined) return;
@@ -286,9 +282,9 @@ export class PartitionState {
       const marker = control ? { ...markerAt(bytes, at), serial: serials[markers++] } : undefined;
       if (control) this.#markersEnd = baseOffset + 1;
       if (marker?.type === "abort") this.#abort(header);
-      if (marker?.type === "commit" && marker.serial !== noSerial) this.#commitDoubted(header);
-      if (control) this.#doubted.delete(header.producerId);
-      this.producers.apply(header, { baseOffset, maxTimestamp, time: entry.time, marker });
+      if (marker?.type === "commit") this.#commitDoubted(header, marker.serial);
+      const serial = batchSerials?.get(baseOffset);
+      this.producers.apply(header, { baseOffset, maxTimestamp, time: entry.time, marker, serial });
     }
   }
 
@@ -300,20 +296,18 @@ export class PartitionState {
   #endAtLoss(ended: EndedAtLoss, nextOffset: number): void {
     const { producerId, firstOffset, type } = ended;
     const markerOffset = nextOffset - 1;
-    this.producers.end(producerId);
+    this.producers.end(ended);
     if (type === "abort") this.#addAborted({ producerId, firstOffset, markerOffset });
     this.#markersEnd = Math.max(this.#markersEnd, nextOffset);
-    this.#onEndedAtLoss?.({ ...ended, markerOffset });
+    this.#onOutcome?.({ ...ended, markerOffset });
   }
 
-  /** Only in version 2 of the protocol has a coordinator's commit the epoch behind that of its records, and there an epoch has
-   *  one transaction: no marker of it was lost. Without records behind the loss, this may be the commit of a new producer of
-   *  version 1 that wrote only what is lost. */
-  #commitDoubted({ producerId, producerEpoch }: BatchHeader): void {
-    const doubted = this.#doubted.get(producerId);
-    if (doubted === undefined || producerEpoch !== doubted.epoch + 1) return;
-    if (isOpenIn(this.producers.get(producerId), doubted.epoch))
-      this.#aborted.withdraw(producerId, doubted.firstOffset);
+  #commitDoubted({ producerId, producerEpoch, baseOffset }: BatchHeader, serial: number): void {
+    const state = this.producers.get(producerId);
+    const firstOffset = state?.transaction?.doubtedOffset;
+    if (firstOffset === undefined || !isOwnCommit(state, { producerEpoch, serial })) return;
+    this.#aborted.withdraw(producerId, firstOffset);
+    this.#onOutcome?.({ producerId, firstOffset, markerOffset: baseOffset, type: "withdrawn" });
   }
 
   #abort({ producerId, baseOffset: markerOffset }: BatchHeader): void {

@@ -46,7 +46,7 @@ import {
   type SoughtRecord,
   type TierAccess,
 } from "./reader.ts";
-import { partsOfBoth, sinkOfBoth, type RecordMachine } from "./record-machine.ts";
+import { partsOfBoth, sinkOfBoth, tellOutcome, type RecordMachine } from "./record-machine.ts";
 import { membersOf, type PartitionReport } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
 import { tieredEnd, type Manifest, type ManifestChange } from "./tier-manifest.ts";
@@ -139,7 +139,7 @@ export class Partition {
     this.#machine = machine;
     this.replica = replica;
     const { state } = machine;
-    this.#appender = new Appender({ replica, slabs, state, lagMsMax });
+    this.#appender = new Appender({ replica, slabs, state, lagMsMax, levels: options.host.levels });
     const reader = new Reader({
       replica,
       journal,
@@ -497,12 +497,9 @@ class PartitionMachine implements StateMachine {
   #seenLogStart = 0;
   #seenStable = 0;
 
-  constructor({ records, logId, onAbortedAtLoss }: PartitionOptions) {
-    this.records = records ?? null;
-    this.state = new PartitionState((ended) => {
-      records?.end(ended);
-      if (ended.type === "abort") onAbortedAtLoss?.(logId, ended);
-    });
+  constructor(options: PartitionOptions) {
+    this.records = options.records ?? null;
+    this.state = new PartitionState((outcome) => tellOutcome(options, outcome));
   }
 
   /** A replay may have begun before, and the replica may lead: open() resolves a few steps before its caller goes on,

@@ -42,6 +42,8 @@ export interface PendingAppend {
   readonly producer: ProducerBatch | null;
   readonly key: PendingKey | null;
   readonly marker?: TransactionMarker;
+  /** Of the transaction that its records belong to; undefined: the log will not name one. */
+  readonly serial?: number | undefined;
   /** Called once, when it is decided. */
   readonly answer: (outcome: AppendOutcome) => void;
   /** Duplicates that wait for this one; null until there is one. */
@@ -99,10 +101,10 @@ export class PendingState {
     if (pending.kind === "fence") this.#fence = pending;
     if (pending.kind === "knownCount") this.#knownCount = pending;
     if (pending.kind !== "append") return;
-    const { key, producer, baseOffset, maxTimestamp, marker } = pending;
+    const { key, producer, baseOffset, maxTimestamp, marker, serial } = pending;
     if (key !== null) this.#keys.set(hashText(key.keyHash), pending, pending);
     if (producer === null) return;
-    const place = { baseOffset, maxTimestamp, time, marker, pending };
+    const place = { baseOffset, maxTimestamp, time, marker, serial, pending };
     const state = nextProducerState<PendingAppend>(
       this.producer(producer.producerId),
       producer,

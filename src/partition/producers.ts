@@ -15,6 +15,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
+import type { EndedAtLoss } from "../records/loss-batch.ts";
 
 /** Sequences are int32 and wrap from 2^31 - 1 to 0. */
 const sequenceCount = 2 ** 31;
@@ -58,6 +59,11 @@ interface ProducerTransaction {
   /** Both of its last marker; -1: none has come. */
   readonly endedSerial: number;
   readonly coordinatorEpoch: number;
+  /** Of the transaction that its last batch names; undefined: it names none, or a marker has come since. */
+  readonly serial?: number | undefined;
+  /** From this offset on, the transaction of its last batch was taken for aborted where entries are lost; undefined: it was
+   *  not, or a marker has come since. */
+  readonly doubtedOffset?: number | undefined;
 }
 
 /** Where and when a batch was written. */
@@ -65,6 +71,8 @@ interface Written {
   readonly baseOffset: number;
   readonly maxTimestamp: number;
   readonly time: number;
+  /** Of the transaction that its records belong to, where the log names it. */
+  readonly serial?: number | undefined;
   /** What the batch says, if it is a marker. */
   readonly marker?: { readonly serial: number; readonly coordinatorEpoch: number };
 }
@@ -143,9 +151,7 @@ export function nextProducerState<T>(
   const known = state?.epoch === epoch ? state.batches : [];
   const { time } = written;
   const transaction =
-    batch.transactional === true
-      ? nextTransaction(state?.transaction, written)
-      : state?.transaction;
+    batch.transactional === true ? nextTransaction(state, batch, written) : state?.transaction;
   if (batch.baseSequence < 0) return { epoch, time, batches: known, transaction };
   const entry: WrittenBatch<T> = {
     firstSequence: batch.baseSequence,
@@ -158,13 +164,19 @@ export function nextProducerState<T>(
 }
 
 function nextTransaction(
-  before: ProducerTransaction = { firstOffset: -1, endedSerial: -1, coordinatorEpoch: -1 },
-  { marker, baseOffset }: Written,
+  state: ProducerState | undefined,
+  { producerEpoch }: ProducerBatch,
+  { marker, serial, baseOffset }: Written,
 ): ProducerTransaction {
-  if (marker === undefined)
-    return before.firstOffset >= 0 ? before : { ...before, firstOffset: baseOffset };
-  const endedSerial = Math.max(before.endedSerial, marker.serial);
-  return { firstOffset: -1, endedSerial, coordinatorEpoch: marker.coordinatorEpoch };
+  const before = state?.transaction ?? { firstOffset: -1, endedSerial: -1, coordinatorEpoch: -1 };
+  if (marker !== undefined) {
+    const endedSerial = Math.max(before.endedSerial, marker.serial);
+    return { firstOffset: -1, endedSerial, coordinatorEpoch: marker.coordinatorEpoch };
+  }
+  const firstOffset = before.firstOffset >= 0 ? before.firstOffset : baseOffset;
+  if (serial !== before.serial || producerEpoch !== state?.epoch)
+    return { ...before, firstOffset, serial, doubtedOffset: undefined };
+  return before.firstOffset >= 0 ? before : { ...before, firstOffset };
 }
 
 /** The state: producers in order of their last write, so that the oldest falls out first. Never one with an open
@@ -217,11 +229,13 @@ export class ProducerTable {
     if (this.#states.size > limits.producersPerPartitionMax) this.#dropOldest();
   }
 
-  /** Ends the producer's open transaction without a marker. */
-  end(producerId: number): void {
+  /** Ends the producer's open transaction without a marker. An abort stays in doubt. */
+  end({ producerId, firstOffset, type }: EndedAtLoss): void {
     this.#open.delete(producerId);
     const state = this.#states.get(producerId)!;
-    const transaction = { ...state.transaction!, firstOffset: -1 };
+    const doubtedOffset =
+      state.transaction!.doubtedOffset ?? (type === "abort" ? firstOffset : undefined);
+    const transaction = { ...state.transaction!, firstOffset: -1, doubtedOffset };
     this.#states.set(producerId, { ...state, transaction });
   }
 
@@ -292,6 +306,25 @@ export class ProducerTable {
       if (firstOffset >= 0) open.push([producerId, firstOffset]);
     }
     for (const one of open.sort(([, a], [, b]) => a - b)) this.#open.set(...one);
+  }
+
+  /** For a snapshot: id, serial and doubted offset, or -1, of each producer whose last batch names its transaction. */
+  serialColumns(): Float64Array {
+    const numbers: number[] = [];
+    for (const [producerId, { transaction: own }] of this.#states)
+      if (own?.serial !== undefined) numbers.push(producerId, own.serial, own.doubtedOffset ?? -1);
+    return Float64Array.from(numbers);
+  }
+
+  /** Takes serialColumns(), behind restoreTransactions(). */
+  restoreSerials(numbers: Float64Array): void {
+    for (let at = 0; at < numbers.length; at += 3) {
+      const [producerId, serial, offset] = numbers.subarray(at, at + 3);
+      const state = this.#states.get(producerId)!;
+      const doubtedOffset = offset < 0 ? undefined : offset;
+      const transaction = { ...state.transaction!, serial, doubtedOffset };
+      this.#states.set(producerId, { ...state, transaction });
+    }
   }
 
   #dropOldest(): void {

@@ -12,8 +12,9 @@ import { partsOf } from "../consensus/state-parts.ts";
 import type { Refusal } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
 import type { EndedAtLoss } from "../records/loss-batch.ts";
+import type { OutcomeAtLoss } from "./aborted-transactions.ts";
 import type { AppendRequest } from "./append.ts";
-import type { Partition } from "./partition.ts";
+import type { Partition, PartitionOptions } from "./partition.ts";
 
 export interface RecordMachine {
   /** Its slices are borrowed for the call. */
@@ -32,6 +33,16 @@ export interface RecordMachine {
   lead(partition: Partition): void;
   /** It leads no longer, or what was appended may not come to be. */
   lost(refusal: Refusal): void;
+}
+
+/** To the machine, and to the node's log. No abort is withdrawn for a machine: what it has dropped does not come back. */
+export function tellOutcome(
+  { records, logId, onAbortedAtLoss }: PartitionOptions,
+  outcome: OutcomeAtLoss,
+): void {
+  const { type } = outcome;
+  if (type !== "withdrawn") records?.end({ ...outcome, type });
+  if (type === "abort" || (type === "withdrawn" && !records)) onAbortedAtLoss?.(logId, outcome);
 }
 
 const lengthBytes = 4;

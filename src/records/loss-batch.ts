@@ -5,7 +5,8 @@
 //   value   | producer id i64 | aborted up to offset i64 | ...
 //
 // Promise: whoever follows a log's markers and asks endedAtLoss() at such a batch ends transactions as its writer's state does.
-// Left to others: what is known of them (partition-state.ts), when it is sent (journal/lost-entries.ts).
+// Left to others: what is known of them, and an abort that a later commit marker withdraws, which only a state can tell
+// (partition-state.ts); when it is sent (journal/lost-entries.ts).
 
 import { int64At, putInt16, putInt64 } from "../bytes/big-endian.ts";
 import { Fault } from "../errors.ts";

@@ -13,7 +13,7 @@ import type { HostOptions } from "../../src/consensus/host.ts";
 import type { InitialMembers } from "../../src/consensus/replica.ts";
 import { forgetKnownCount } from "../../src/broker/idempotent-placement.ts";
 import { thisProgram } from "../../src/levels.ts";
-import type { AbortedTransaction } from "../../src/partition/aborted-transactions.ts";
+import type { OutcomeAtLoss } from "../../src/partition/aborted-transactions.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import type { RoundTrips } from "../../src/transport/memory-network.ts";
@@ -30,7 +30,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   tier: BrokerTier | undefined;
   readonly region: string | null;
   /** What it would have logged. */
-  readonly abortedAtLoss: AbortedTransaction[] = [];
+  readonly abortedAtLoss: OutcomeAtLoss[] = [];
   readonly #settings: ConfigValues;
   readonly #initialMembers: InitialMembers | null;
   #death = Promise.withResolvers<null>();

@@ -268,6 +268,17 @@ function transactionFormats(): Readonly<Record<string, Uint8Array>> {
   };
 }
 
+/** Of a transaction that its batch names, and that was open where entries are lost. */
+function namedTransactionFormats(): Readonly<Record<string, Uint8Array>> {
+  const batch = privateSlice(transactionalBatch("x", { producerId: 7, producerEpoch: 1 }, 0));
+  const meta = encodeDataMeta({ receipts: [], serials: [], batchSerials: new Map([[0, 9]]) }, 0)!;
+  const entry = { ...noopPayload(offset(0), 1_000), term: term(1), index: logIndex(1) };
+  const fold = new PartitionState();
+  fold.apply({ ...entry, kind: entryKinds.data, meta, batch, offsetCount: 1 });
+  fold.passOver(2);
+  return { "serials of batches": meta, "state of a partition with a doubt": fold.snapshot() };
+}
+
 /** The controller's snapshot after all of the commands. */
 function snapshot(at: number): Uint8Array {
   const state = ClusterState.of({
@@ -294,7 +305,8 @@ export function formatsOf(at: number): Readonly<Record<string, string>> {
   const sent = Object.entries(packets)
     .filter(([name]) => packetRows[name as keyof typeof packetRows].since <= at)
     .map(([name, sample]) => [`packet ${name}`, sample().map(hex).join(" ")] as const);
-  const kept = Object.entries({ "snapshot of the controller": snapshot(at), ...records() }).map(
+  const stored = { ...records(), ...(at >= 3 && namedTransactionFormats()) };
+  const kept = Object.entries({ "snapshot of the controller": snapshot(at), ...stored }).map(
     ([name, bytes]) => [name, hex(bytes)] as const,
   );
   return Object.fromEntries([...written, ...sent, ...kept]);

@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import type { Replica } from "../../src/consensus/replica.ts";
 import { refuse } from "../../src/errors.ts";
 import type { AppendOutcome, AppendRequest } from "../../src/partition/append.ts";
+import { Levels } from "../../src/levels.ts";
 import { Appender } from "../../src/partition/appender.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { logIndex } from "../../src/quantities.ts";
@@ -23,7 +24,7 @@ const stub = {
 
 function appenderOver(replica: object): Appender {
   const parts = { replica: replica as Replica, slabs, state: new PartitionState() };
-  const appender = new Appender({ ...parts, lagMsMax: 0 });
+  const appender = new Appender({ ...parts, lagMsMax: 0, levels: new Levels() });
   appender.begin();
   return appender;
 }

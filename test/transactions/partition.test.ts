@@ -4,8 +4,10 @@ import { expect, test } from "bun:test";
 import { visibleBatches } from "../../src/broker/fetch.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { limits } from "../../src/limits.ts";
+import { decodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { ProducerTable } from "../../src/partition/producers.ts";
 import { noSerial, type TransactionMarker } from "../../src/partition/transaction-rules.ts";
+import { logIndex } from "../../src/quantities.ts";
 import { must } from "../broker/harness.ts";
 import { recordsIn } from "../partition/batches.ts";
 import { Bench } from "../partition/bench.ts";
@@ -69,6 +71,23 @@ test("a committed read ends before the oldest open transaction, also within an e
   await log.codes(log.partition.deleteRecords(2));
   await log.restart();
   expect(await log.committed(2)).toEqual(["3:b"]);
+});
+
+test("a batch without a verification names the transaction that is open, also behind a saved state", async () => {
+  const log = await ledLog();
+  const level = { level: 3, version: "" };
+  log.host.levels.follow(level);
+  await log.codes(log.send({ values: ["plain"] }), log.write("a", 0, 5), log.write("b", 1, null));
+  await log.codes(log.partition.deleteRecords(1));
+  await log.restart();
+  log.host.levels.follow(level);
+  await log.codes(log.partition.warm());
+  await log.codes(log.write("c", 2, null));
+  const { number: replica, lastIndex } = log.partition.replica;
+  const range = { from: { index: lastIndex }, endIndex: logIndex(lastIndex + 1) };
+  const reading = log.journal.read({ replica, ...range, maxBytes: 1, dataOnly: false });
+  const [entry] = (await log.world.until(Promise.resolve(reading))).entries;
+  expect(decodeDataMeta(entry).batchSerials).toEqual(new Map([[3, 5]]));
 });
 
 test("an abort is listed with its records, and not behind its marker", async () => {

@@ -4,12 +4,13 @@ import { expect, test } from "bun:test";
 
 import { visibleBatches } from "../../src/broker/fetch.ts";
 import { granted } from "../../src/errors.ts";
+import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { isLossAt } from "../../src/records/loss-batch.ts";
 import { valuesIn } from "../broker/batches.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
-import { topic, Writer, type Answer } from "./writer.ts";
+import { topic, Writer, type Answer, type Call } from "./writer.ts";
 
 const compacted = {
   "cleanup.policy": "compact",
@@ -18,7 +19,7 @@ const compacted = {
 };
 
 /** Node 3 alone has "before" of an open transaction at offset 0, and at 1 what flip() damages. */
-async function spanning(configs = {}) {
+async function spanning(version: 1 | 2, configs = {}) {
   const cluster = await BrokerCluster.of(3, { settings: { "log.cleaner.backoff.ms": "500" } });
   const [{ broker }, heir, node] = cluster.nodes;
   const done = async (step: Promise<Answer>) => must(await cluster.until(step, 60_000));
@@ -30,8 +31,15 @@ async function spanning(configs = {}) {
   await restart();
   must(await cluster.until(broker.topics.create({ name: topic, replicas: [[3]], configs })));
   const logId = `${broker.topics.named(topic)!.topicId}/0`;
+  // Version 1 ends a transaction at its coordinator only.
+  const call: Call = async (ask) => {
+    let answer = await ask(broker);
+    for (const next of [heir, node])
+      if (!answer.ok && answer.code === "not_leader_or_follower") answer = await ask(next.broker);
+    return answer;
+  };
   const [writer, other] = ["w", "o"].map(
-    (transactionalId) => new Writer((ask) => ask(broker), { transactionalId, version: 2 }),
+    (transactionalId) => new Writer(call, { transactionalId, version }),
   );
   for (const one of [writer, other]) await done(one.init());
   await done(writer.send("before"));
@@ -63,7 +71,13 @@ async function spanning(configs = {}) {
     return values;
   };
   const cleanedOffset = () => heir.journal.state(heir.host.replica(logId)!.number).cleaned.offset;
-  return { cluster, node, writer, done, restart, flip, move, page, read, cleanedOffset };
+  const lastEntry = async () => {
+    const { number: replica, lastIndex } = node.host.replica(logId)!;
+    const range = { from: { index: lastIndex }, endIndex: logIndex(lastIndex + 1) };
+    const reading = node.journal.read({ replica, ...range, maxBytes: 1, dataOnly: false });
+    return (await cluster.until(reading)).entries[0];
+  };
+  return { cluster, node, writer, done, restart, flip, move, page, read, cleanedOffset, lastEntry };
 }
 
 test.each([
@@ -74,7 +88,7 @@ test.each([
 ] as const)(
   "a new replica and its compaction follow a transaction's %s %s the move",
   async (outcome, when, wanted) => {
-    const { cluster, writer, done, flip, move, read, cleanedOffset } = await spanning(compacted);
+    const { cluster, writer, done, flip, move, read, cleanedOffset } = await spanning(2, compacted);
     if (when === "before") await done(writer.end(outcome));
     await flip();
     await move();
@@ -89,23 +103,57 @@ test.each([
   60_000,
 );
 
-test("a transaction of version 2 that commits after a replay over damage is whole, also on a new replica", async () => {
-  const { cluster, node, writer, done, restart, flip, move, read } = await spanning();
-  await done(writer.send("behind"));
-  await flip();
-  await restart();
-  await done(writer.end("commit"));
-  await cluster.world.run(1_000);
-  expect(node.abortedAtLoss).toHaveLength(1);
-  expect([await read(0, 1), await read(2, 5)]).toEqual([["before"], ["behind"]]);
-  await move();
-  expect(await read(0, 5)).toEqual(["before", "behind"]);
-}, 60_000);
+test.each([1, 2] as const)(
+  "a transaction of version %d that commits after a replay over damage is whole, also on a new replica",
+  async (version) => {
+    const { cluster, node, writer, done, restart, flip, move, read } = await spanning(version);
+    await done(writer.send("behind"));
+    await flip();
+    await restart();
+    await done(writer.end("commit"));
+    await cluster.world.run(1_000);
+    expect(node.abortedAtLoss).toMatchObject([{ type: "abort" }, { type: "withdrawn" }]);
+    expect([await read(0, 1), await read(2, 5)]).toEqual([["before"], ["behind"]]);
+    await move();
+    expect(await read(0, 5)).toEqual(["before", "behind"]);
+  },
+  60_000,
+);
+
+test.each([
+  [1, "before the replay"],
+  [2, "before the replay"],
+  [1, "behind the move"],
+] as const)(
+  "a transaction of version %d without records behind the damage is shown if it commits %s",
+  async (version, when) => {
+    const { cluster, writer, done, restart, flip, move, read } = await spanning(version);
+    if (when === "before the replay") await done(writer.end("commit"));
+    await flip();
+    await restart();
+    await move();
+    if (when === "behind the move") await done(writer.end("commit"));
+    await cluster.world.run(1_000);
+    expect(await read(0, 4)).toEqual(["before"]);
+  },
+  60_000,
+);
+
+test.each([2, 3])(
+  "batches name their transaction from level 3 on: level %d",
+  async (level) => {
+    const { node, writer, done, lastEntry } = await spanning(1);
+    Object.defineProperty(node.host.levels, "written", { value: level });
+    await done(writer.send("behind"));
+    expect((await lastEntry()).meta !== null).toBe(level === 3);
+  },
+  60_000,
+);
 
 test.each([2, 3])(
   "a loss batch is sent from level 3 on: level %d",
   async (level) => {
-    const { node, writer, done, flip, move, page } = await spanning();
+    const { node, writer, done, flip, move, page } = await spanning(2);
     await done(writer.end("commit"));
     await flip();
     Object.defineProperty(node.host.levels, "written", { value: level });

@@ -1,0 +1,172 @@
+// Every short history of transactions in one partition, with every choice of lost entries, replayed by a sole voter.
+//
+// The oracle knows no rule. It groups the histories by what is left of them: a record that has committed in all of a group must be
+// shown, any other must not. So only what the partition's log cannot tell is excused, and that must be reported.
+
+import { expect, test } from "bun:test";
+
+import { privateSlice } from "../../src/bytes/slab-pool.ts";
+import type { LogEntry } from "../../src/journal/journal.ts";
+import { emptyEntry } from "../../src/journal/lost-entries.ts";
+import type { OutcomeAtLoss } from "../../src/partition/aborted-transactions.ts";
+import { encodeDataMeta } from "../../src/partition/entry-meta.ts";
+import { markerEntries } from "../../src/partition/lost-markers.ts";
+import { PartitionState } from "../../src/partition/partition-state.ts";
+import { logIndex, offset, term } from "../../src/quantities.ts";
+import { stampBatch } from "../../src/records/batch-layout.ts";
+import { transactionalBatch } from "./writer.ts";
+
+/** "fence": a timeout or a new instance aborts. In version 2 every abort is like that. */
+const actions = { 1: ["write", "commit", "abort", "fence"], 2: ["write", "commit", "abort"] };
+
+interface Shape {
+  /** Of the protocol, by producer id. */
+  readonly versions: readonly (1 | 2)[];
+  readonly length: number;
+  /** In level 2 batches do not name their transactions. */
+  readonly level: 2 | 3;
+}
+
+interface Step {
+  readonly producerId: number;
+  readonly action: string;
+}
+
+interface Written extends Step {
+  readonly entry: LogEntry;
+  /** All that the entry says. */
+  readonly text: string;
+}
+
+type Fate = "committed" | "aborted" | "open";
+
+function* histories(shape: Shape, before: readonly Step[] = []): Generator<readonly Step[]> {
+  yield before;
+  if (before.length === shape.length) return;
+  for (const [producerId, version] of shape.versions.entries())
+    for (const action of before.length === 0 ? ["write"] : actions[version])
+      yield* histories(shape, [...before, { producerId, action }]);
+}
+
+const placeAt = (at: number) => ({
+  index: logIndex(at + 1),
+  term: term(1),
+  baseOffset: offset(at),
+  offsetCount: 1,
+  time: 1,
+});
+
+function logOf(history: readonly Step[], { versions, level }: Shape): Written[] {
+  const producers = versions.map(() => ({ producerEpoch: 0, sequence: 0, serial: 1 }));
+  return history.map(({ producerId, action }, at) => {
+    const own = producers[producerId];
+    if (action === "write") {
+      const batch = transactionalBatch("x", { producerId, ...own }, own.sequence++);
+      stampBatch(batch, 0, { baseOffset: at, leaderEpoch: 1 });
+      const batchSerials = level === 3 ? new Map([[at, own.serial]]) : undefined;
+      const meta = encodeDataMeta({ receipts: [], serials: [], batchSerials }, at);
+      const entry = { ...emptyEntry(placeAt(at)), meta, batch: privateSlice(batch) };
+      const text = `${producerId} writes ${own.producerEpoch}.${own.sequence} ${batchSerials?.get(at)}`;
+      return { producerId, action, entry, text };
+    }
+    if (action === "fence" || versions[producerId] === 2)
+      Object.assign(own, { producerEpoch: own.producerEpoch + 1, sequence: 0 });
+    const type = action === "commit" ? "commit" : "abort";
+    const [entry] = markerEntries([{ ...own, producerId, coordinatorEpoch: 0, type }], placeAt(at));
+    const text = `${producerId} ${type}s ${own.producerEpoch} ${own.serial++}`;
+    return { producerId, action, entry, text };
+  });
+}
+
+function trueFate(log: readonly Written[], at: number): Fate {
+  const { producerId } = log[at];
+  const end = log.slice(at).find((one) => one.producerId === producerId && one.action !== "write");
+  if (end === undefined) return "open";
+  return end.action === "commit" ? "committed" : "aborted";
+}
+
+function fateIn({ producers, aborted }: PartitionState, { producerId, entry }: Written): Fate {
+  if (aborted.of(entry.batch!.bytes) !== null) return "aborted";
+  return entry.baseOffset >= (producers.open.get(producerId) ?? Infinity) ? "open" : "committed";
+}
+
+/** Null: the entry is lost. */
+type Left = readonly (Written | null)[];
+
+function replayed(left: Left, between: (state: PartitionState) => void = () => undefined) {
+  const told: OutcomeAtLoss[] = [];
+  const state = new PartitionState((outcome) => told.push(outcome));
+  for (const [at, one] of left.entries()) {
+    if (one === null) state.passOver(at + 1);
+    else state.apply(one.entry);
+    between(state);
+  }
+  return { state, told };
+}
+
+/** A replica that is added to the one with that state. */
+function added(left: Left, voter: PartitionState): PartitionState {
+  const state = new PartitionState();
+  for (const [at, one] of left.entries())
+    state.apply(one?.entry ?? emptyEntry(placeAt(at), voter.outcomesAt(at)));
+  return state;
+}
+
+/** By what is left: the true fates of each record, in all histories that leave it. */
+function remainsOf(shape: Shape) {
+  const remains = new Map<string, { readonly left: Left; readonly fates: Set<Fate>[] }>();
+  for (const history of histories(shape)) {
+    const log = logOf(history, shape);
+    for (let lost = 0; lost < 2 ** log.length; lost += 1) {
+      const left = log.map((one, at) => ((lost >> at) & 1 ? null : one));
+      const text = left.map((one) => one?.text ?? "lost").join(" | ");
+      if (!remains.has(text)) remains.set(text, { left, fates: log.map(() => new Set()) });
+      for (const [at, fates] of remains.get(text)!.fates.entries()) fates.add(trueFate(log, at));
+    }
+  }
+  return remains;
+}
+
+function faultsOf(left: Left, truths: readonly Set<Fate>[], { level }: Shape): string[] {
+  const { state, told } = replayed(left);
+  const restored = replayed(left, (one) => one.restore(one.snapshot())).state;
+  const replica = added(left, state);
+  return left.flatMap((one, at) => {
+    if (one?.action !== "write") return [];
+    const [fate, truth] = [fateIn(state, one), truths[at]];
+    const isCommitted = truth.size === 1 && truth.has("committed");
+    const report = told.findLast(
+      ({ producerId, firstOffset, markerOffset }) =>
+        producerId === one.producerId && firstOffset <= at && at <= markerOffset,
+    );
+    const faults = {
+      "is shown": !isCommitted && [fate, fateIn(restored, one)].includes("committed"),
+      "is hidden": level === 3 && isCommitted && fate !== "committed",
+      "holds readers up": fate === "open" && (truth.size > 1 || !truth.has("open")),
+      "is hidden in silence":
+        fate === "aborted" && (truth.size > 1 || !truth.has(fate)) && report?.type !== "abort",
+      "is reported as aborted": fate !== "aborted" && report?.type === "abort",
+      "differs behind a snapshot": level === 3 && fateIn(restored, one) !== fate,
+      "differs on a new replica": fateIn(replica, one) !== fate,
+    };
+    return Object.entries(faults).flatMap(([fault, is]) => (is ? `offset ${at} ${fault}` : []));
+  });
+}
+
+test.each<Shape>([
+  { versions: [1], length: 5, level: 3 },
+  { versions: [2], length: 5, level: 3 },
+  { versions: [1, 1], length: 4, level: 3 },
+  { versions: [1, 2], length: 4, level: 3 },
+  { versions: [1], length: 5, level: 2 },
+  { versions: [2], length: 5, level: 2 },
+])(
+  "a replay over damage shows what has provably committed, and nothing else: %j",
+  (shape) => {
+    const faults = [...remainsOf(shape)].flatMap(([text, { left, fates }]) =>
+      faultsOf(left, fates, shape).map((fault) => `${text}: ${fault}`),
+    );
+    expect(faults.slice(0, 5)).toEqual([]);
+  },
+  60_000,
+);
