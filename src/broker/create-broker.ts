@@ -17,6 +17,7 @@ import { settingsOrFault, type BrokerSettings } from "../cluster/broker-settings
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
 import { Controller, type BeforeCut, type ControllerAccess } from "../cluster/controller.ts";
+import { withLastResort } from "../cluster/damaged-metadata.ts";
 import { registerNode } from "../cluster/register-node.ts";
 import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
@@ -157,7 +158,9 @@ export async function startBroker(
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
   const starting = { world, journal: needs.journal, nodeId, calls };
-  const metadata = await openMetadata(starting, needs, access);
+  const metadata = await openMetadata(starting, needs, access).catch((thrown: unknown) => {
+    throw withLastResort(thrown, metadataIn(needs.journal), nodeId);
+  });
   const { listen, controller, assignments } = metadata;
   // Coordinators are opened by the logs, to which they write markers.
   const markers = Promise.withResolvers<MarkerParts>();
@@ -209,6 +212,8 @@ async function openMetadata(
 ) {
   const { journal, nodeId, calls } = starting;
   if (access !== null) {
+    // Else a folder that has lost its last write would pass for an older copy.
+    await host.fetchLastCommands();
     await refuseOlderMetadata(starting, access);
     serveMetadataEnd(calls, journal);
     serveCopies(starting, host);

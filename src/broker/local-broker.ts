@@ -14,7 +14,8 @@ import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import type { Recovery } from "../cluster/recovery.ts";
 import type { ReadModel } from "../cluster/read-model.ts";
 import { votersWarnings } from "../cluster/voters.ts";
-import type { ReplicaHost } from "../consensus/replica.ts";
+import { learnerAdvice } from "../consensus/replica-faults.ts";
+import type { AwaitedLearner, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
 import type { TransactionMetrics } from "../transactions/metrics.ts";
@@ -264,6 +265,7 @@ export class LocalBroker implements Broker {
     return [
       ...clock,
       ...damageWarning(journal),
+      ...awaitedWarning(host.awaitedLearners(), logs),
       ...leaderlessWarning(logs.leaderless()),
       ...votersWarnings(controller.state),
       ...this.#shares.warnings(),
@@ -299,6 +301,17 @@ function leaderlessWarning([first, ...more]: readonly string[]): readonly string
   const named = more.length === 0 ? first : `${first} and ${more.length} more partitions`;
   return [
     `${named} ${more.length === 0 ? "has" : "have"} no leader. If this node reaches the nodes of all replicas (rivulet cluster status), too many are damaged: rivulet cluster recover shows what is left`,
+  ];
+}
+
+function awaitedWarning(
+  awaited: readonly AwaitedLearner[],
+  logs: PartitionLogs,
+): readonly string[] {
+  if (awaited.length === 0) return [];
+  const [{ logId, nodeId }] = awaited;
+  return [
+    `new replicas of ${logs.nameOf(logId)} wait at damaged records, which node ${nodeId} may have. ${learnerAdvice(nodeId)}`,
   ];
 }
 

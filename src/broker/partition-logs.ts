@@ -184,7 +184,12 @@ export class PartitionLogs {
   /** Names of partitions that somebody wanted to use here, and that have no leader. Cost: every log that was used. */
   leaderless(): readonly string[] {
     const missed = [...this.#logs.values()].filter(({ finder }) => finder.leaderless);
-    return missed.map(({ finder }) => this.#parts.assignments.nameOf(finder.logId));
+    return missed.map(({ finder }) => this.nameOf(finder.logId));
+  }
+
+  /** For a person. */
+  nameOf(logId: string): string {
+    return this.#parts.assignments.nameOf(logId);
   }
 
   /** Live batch bytes of the replica here. */

@@ -10,7 +10,7 @@
 // Promise: nothing is changed here; one packet a learner. Left to others: going on with what the learner has (recovery.ts).
 
 import { decodeConfiguration } from "../consensus/configuration.ts";
-import { nodeOf } from "../consensus/identity.ts";
+import { nodeOf, replicaOf } from "../consensus/identity.ts";
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
@@ -39,6 +39,8 @@ export interface FolderCheck {
   readonly withhold?: Withhold;
   /** The nodes that this one keeps connections with. */
   readonly peerIds?: () => readonly number[];
+  /** Learners up to this incarnation were given up by this start's order (recovery-order.ts). */
+  readonly givenUp?: number;
   /** Hears why the folder is refused, before that is thrown. */
   readonly onOlderFolder?: (why: Fault) => void;
 }
@@ -47,6 +49,8 @@ interface MetadataEnd {
   readonly commit: number;
   /** Of that entry; left out by older programs. */
   readonly stamp?: string | null;
+  /** The replica's incarnation, if the node that asks is the only voter that it knows; left out by older programs. */
+  readonly learner?: number | null;
 }
 
 /** The metadata's replica on this disk. */
@@ -55,13 +59,13 @@ export const metadataIn = (journal: Journal) =>
 
 /** Tells others what is committed here. */
 export function serveMetadataEnd(calls: Calls, journal: Journal): void {
-  calls.serve(verb, async () => {
-    const { configuration = null, hardState } = metadataIn(journal) ?? {};
+  calls.serve(verb, async ({ from }) => {
+    const { configuration = null, hardState, incarnation } = metadataIn(journal) ?? {};
+    const voters = configuration === null ? [] : decodeConfiguration(configuration).state.voters;
     // A replica that stands aside for a recovery has been given up.
-    const counts =
-      configuration !== null && decodeConfiguration(configuration).state.voters.length > 0;
-    const commit = counts ? hardState!.commit : 0;
-    return { head: { commit, stamp: await stampAt(journal, commit) } };
+    const commit = voters.length > 0 ? hardState!.commit : 0;
+    const learner = voters.length === 1 && nodeOf(voters[0]) === from ? incarnation : null;
+    return { head: { commit, stamp: await stampAt(journal, commit), learner } };
   });
 }
 
@@ -69,7 +73,7 @@ export function serveMetadataEnd(calls: Calls, journal: Journal): void {
  *  not here. `withhold` gets the learners that have not answered. */
 export async function refuseOlderMetadata(
   of: StartingNode,
-  { withhold, peerIds, onOlderFolder }: FolderCheck,
+  { withhold, peerIds, givenUp = 0, onOlderFolder }: FolderCheck,
 ): Promise<void> {
   const own = metadataIn(of.journal);
   if (own === undefined || own.configuration === null) return;
@@ -78,7 +82,9 @@ export async function refuseOlderMetadata(
   // Without learners it is just recovered, or a copy from that moment: most of its peers are expected to be dead.
   const until = of.world.monotonic() + (learners.length > 0 ? learnerMsMax : askMsMax);
   const compare = async (to: number, by?: number): Promise<boolean> => {
-    const found = await compareWith(of, to, by);
+    const successor = learners.map(replicaOf).find(({ nodeId }) => nodeId === to)?.incarnation;
+    const incarnationMin = successor ?? givenUp + 1;
+    const found = await compareWith(of, { to, incarnationMin }, by);
     if (!(found instanceof Fault)) return found;
     onOlderFolder?.(found);
     throw found;
@@ -89,11 +95,16 @@ export async function refuseOlderMetadata(
   await Promise.all([...new Set([...learners.map(nodeOf), ...(peerIds?.() ?? [])])].map(ask));
 }
 
-/** Whether the node has answered; a Fault if it has more. */
-async function compareWith(of: StartingNode, to: number, until?: number): Promise<boolean | Fault> {
+/** Whether the node has answered; a Fault if it has more. What a learner below `incarnationMin` has was given up. */
+async function compareWith(
+  of: StartingNode,
+  { to, incarnationMin }: { readonly to: number; readonly incarnationMin: number },
+  until?: number,
+): Promise<boolean | Fault> {
   const told = await askAtStart<MetadataEnd>(of, { to, verb, head: null }, until);
   if (told === null) return false;
-  const { commit, stamp = null } = told;
+  const { commit, stamp = null, learner = null } = told;
+  if (learner !== null && learner < incarnationMin) return true;
   const own = await stampAt(of.journal, commit);
   const { lastIndex } = metadataIn(of.journal)!;
   if (commit <= lastIndex && (own === null || stamp === null || own === stamp)) return true;

@@ -17,7 +17,7 @@ import { Fault } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { Levels } from "../levels.ts";
 import type { LocalReplicaId } from "../quantities.ts";
-import { nextTurn, type World } from "../world.ts";
+import { nextTurn, within, type World } from "../world.ts";
 import { AppendQuota } from "./append-quota.ts";
 import { CatchUp } from "./catch-up.ts";
 import { CopyThrottle, type CopyRate } from "./copy-throttle.ts";
@@ -27,13 +27,12 @@ import { HostedReplica } from "./hosted-replica.ts";
 import { DamageReports, type KeepBatches } from "./damage-reports.ts";
 import { asksForVote, PendingVoteRequests } from "./pending-vote-requests.ts";
 import { hostMetrics } from "./host-metrics.ts";
-import { nodeOf, replicaOf } from "./identity.ts";
-import { decodeMessage } from "./wire/message-codec.ts";
+import { controllerLogId, nodeOf, replicaOf } from "./identity.ts";
 import { releaseBatches, type Payload } from "./payload.ts";
 import { AgreedClock } from "./liveness/agreed-clock.ts";
 import { unfitWords } from "./liveness/node-health.ts";
 import { MessageSender } from "./wire/message-sender.ts";
-import { inLevel, packetKinds, type PacketWay } from "./wire/packet-kinds.ts";
+import { inLevel, type PacketWay } from "./wire/packet-kinds.ts";
 import { decodeStatePacket, isStatePacket, partIn } from "./wire/state-packets.ts";
 import { committedIn } from "./committed-index.ts";
 import { damageOf, lostTail } from "./replica-faults.ts";
@@ -41,16 +40,19 @@ import { Recollection } from "./recollection.ts";
 import { nothingCounted, type ReplicaContext, type Scheduled } from "./replica-context.ts";
 import type { InPacket, Lane } from "../transport/transport.ts";
 import type { HasLeft, InitialMembers, DamagedReplica, Replica } from "./replica.ts";
-import type { ReplicaHost, StateMachine } from "./replica.ts";
+import type { AwaitedLearner, ReplicaHost, StateMachine } from "./replica.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { NodeLiveness } from "./liveness/node-liveness.ts";
 import {
   decodeInitialConfiguration,
   isInitialConfiguration,
 } from "./wire/initial-configuration.ts";
+import { LearnerWaits } from "./learner-entries.ts";
+import { fetchLastCommands } from "./lost-commands.ts";
+import { fetchTail, tailHolders } from "./lost-tail.ts";
 import { Mending } from "./mending.ts";
 import { Relays } from "./relays.ts";
-import { decodeOrder, decodeRelayed } from "./wire/relay-packets.ts";
+import { decoderOf } from "./wire/relay-packets.ts";
 
 /** A stop does not wait longer for writes: a disk that is full may take them much later, or never. */
 const closeMsMax = 5_000;
@@ -84,6 +86,8 @@ export interface HostOptions extends CopyRate {
   readonly onReach?: (nodeId: number, reached: boolean) => void;
   /** This node's clock is off, so that nothing expires by it, in words; null: it is right again. */
   readonly onClock?: (fault: string | null) => void;
+  /** A wait for the learner begins. */
+  readonly onAwaited?: (learner: AwaitedLearner) => void;
   /** Keeps records that a replica here has and its log has lost; left out: they go with the replica. */
   readonly keep?: KeepBatches;
   /** Every core that starts, for those who check invariants. */
@@ -155,6 +159,7 @@ export class Host implements ReplicaHost {
       schedule: new SnapshotSchedule(),
       sender,
       mending: new Mending({ world, journal, sender, nodeId, onEnd }),
+      learnerWaits: new LearnerWaits(world, options.onAwaited),
       relays: new Relays({ journal, sender, catchUp, numberOf: (id) => this.#numbers.get(id) }),
       catchUp,
       nodeId,
@@ -198,6 +203,7 @@ export class Host implements ReplicaHost {
     assert(number !== undefined, () => `Log ${logId} is not in the journal`);
     assert(!this.#replicas.has(number), () => `Log ${logId} is open already`);
     const state = this.#journal.state(number);
+    if (tailHolders(this.#context, state).length > 0) await fetchTail(this.#context, state);
     const commit = committedIn(state);
     const replica = this.#host(state, machine);
     if (commit > state.lastIndex && !replica.damaged) {
@@ -207,6 +213,13 @@ export class Host implements ReplicaHost {
     await replica.recoverTail();
     return this.#opened(replica);
   }
+
+  async fetchLastCommands(): Promise<void> {
+    const number = this.#numbers.get(controllerLogId);
+    if (number !== undefined) await fetchLastCommands(this.#context, this.#journal.state(number));
+  }
+
+  readonly awaitedLearners = () => this.#context.learnerWaits.current();
 
   /** The node's heartbeats were heard lately: it runs, and the path from it is open. Of this node itself: false. */
   lives(nodeId: number): boolean {
@@ -261,15 +274,9 @@ export class Host implements ReplicaHost {
     if (this.#slabs === null || this.#closing !== null) return;
     const { liveness, recollection } = this.#context;
     if (liveness?.onPacket(packet) === true || recollection?.onPacket(packet) === true) return;
-    if (isInitialConfiguration(packet.head)) {
-      this.#onWelcome(packet);
-      return;
-    }
+    if (isInitialConfiguration(packet.head)) return this.#onWelcome(packet);
+    if (isStatePacket(packet)) return this.#onStatePacket(packet);
     const { nodeId } = this.#context;
-    if (isStatePacket(packet)) {
-      this.#onStatePacket(packet);
-      return;
-    }
     const decoded = decoderOf(packet)(packet, { nodeId, slabs: this.#slabs });
     if (!decoded.ok) return void (this.#counters.packetsRefused += 1);
     if ("source" in decoded) return this.#context.relays.take(decoded);
@@ -564,7 +571,7 @@ export class Host implements ReplicaHost {
   async #close(): Promise<void> {
     this.#context.quota.close();
     const replicas = [...this.#replicas.values()];
-    await this.#within(closeMsMax, this.#drain(replicas));
+    await within(this.#context.world, closeMsMax, this.#drain(replicas));
     this.#context.liveness?.stop();
     this.#context.recollection?.stop();
     for (const replica of replicas) replica.end(new Fault("shutting_down", "The node is stopping"));
@@ -582,19 +589,7 @@ export class Host implements ReplicaHost {
     await Promise.allSettled(unsaved.map(({ states }) => states.save()));
   }
 
-  async #within(ms: number, work: Promise<void>): Promise<void> {
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const timer = this.#context.world.setTimer(ms, resolve);
-    await Promise.race([work, late]);
-    timer.cancel();
-  }
-
   #assertOpen(): void {
     assert(this.#closing === null, "The host is closed");
   }
-}
-
-function decoderOf({ head }: InPacket) {
-  if (head[0] === packetKinds.relayOrder) return decodeOrder;
-  return head[0] === packetKinds.relayed ? decodeRelayed : decodeMessage;
 }

@@ -12,9 +12,14 @@ import type { RawNode } from "../../raft/index.ts";
 import { Fault } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
+import type { World } from "../world.ts";
 import { nodeOf } from "./identity.ts";
 import type { Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+import type { AwaitedLearner } from "./replica.ts";
+
+/** A wait that goes on is noted again well within this time. */
+const notedMsMax = 20_000;
 
 export interface LearnerEntriesParts {
   readonly context: ReplicaContext;
@@ -51,8 +56,41 @@ export async function entriesToSend(
     const progress = node?.core.tracker.progress(id);
     return progress?.state === "replicate" && progress.match < index && index < progress.next;
   });
-  const entries = await context.mending.entriesOf(replica, { peers, isOwn, index, endIndex });
+  const { logId } = context.journal.state(replica);
+  const silent = new Set(learners);
+  const asked = { peers, isOwn, index, endIndex, onAnswer: (id: number) => void silent.delete(id) };
+  const entries = await context.mending.entriesOf(replica, asked);
+  context.learnerWaits.note(logId, entries?.length ? [] : [...silent].map(nodeOf));
   const isCertain = peers.length === learners.length && !isOnItsWay;
   if (entries !== null && (entries.length > 0 || isCertain)) return entries;
   throw new Fault("storage_damaged", `Cannot give up entry ${index}: a learner may have it`);
+}
+
+/** The learners whose silence keeps others at a lost entry. Only a person can tell that one is gone for good. */
+export class LearnerWaits {
+  readonly #world: World;
+  readonly #onAwaited: (learner: AwaitedLearner) => void;
+  /** By log. */
+  readonly #waits = new Map<string, { readonly nodeIds: readonly number[]; readonly at: number }>();
+
+  /** `onAwaited` hears of each when the wait begins. */
+  constructor(world: World, onAwaited: (learner: AwaitedLearner) => void = () => undefined) {
+    this.#world = world;
+    this.#onAwaited = onAwaited;
+  }
+
+  note(logId: string, nodeIds: readonly number[]): void {
+    const known = this.current().filter((learner) => learner.logId === logId);
+    this.#waits.set(logId, { nodeIds, at: this.#world.monotonic() });
+    for (const nodeId of nodeIds)
+      if (!known.some((learner) => learner.nodeId === nodeId)) this.#onAwaited({ logId, nodeId });
+  }
+
+  current(): AwaitedLearner[] {
+    for (const [logId, { at }] of this.#waits)
+      if (this.#world.monotonic() - at > notedMsMax) this.#waits.delete(logId);
+    return [...this.#waits].flatMap(([logId, { nodeIds }]) =>
+      nodeIds.map((nodeId) => ({ logId, nodeId })),
+    );
+  }
 }

@@ -46,7 +46,7 @@ export interface MendingParts {
 }
 
 /** Who asks for which log, and whom, the one that answered last first; Raft ids. */
-interface Asker extends Pick<StateMark, "logId" | "from"> {
+interface Asker extends Pick<StateMark, "logId" | "from">, Pick<EntriesAsked, "onAnswer"> {
   readonly peers: number[];
 }
 
@@ -54,6 +54,8 @@ interface Asker extends Pick<StateMark, "logId" | "from"> {
 interface EntriesAsked extends IndexRange {
   readonly peers: readonly number[];
   readonly isOwn: (entry: LogEntry) => boolean;
+  /** Hears of each that has answered. */
+  readonly onAnswer?: ((peer: number) => void) | undefined;
 }
 
 export class Mending {
@@ -107,7 +109,7 @@ export class Mending {
   /** A page of the first peer that has the log's own entries there; nothing is stored. Empty: each has answered without them.
    *  Null: one has not, or its page was corrupt. */
   async entriesOf(replica: LocalReplicaId, asked: EntriesAsked): Promise<LogEntry[] | null> {
-    const asker = { ...this.#nameOf(replica), peers: [...asked.peers] };
+    const asker = { ...this.#nameOf(replica), peers: [...asked.peers], onAnswer: asked.onAnswer };
     const fits = (blocks: Block[]) =>
       blocks[0].firstIndex === asked.index && entriesIn(blocks).every(asked.isOwn);
     try {
@@ -124,14 +126,21 @@ export class Mending {
     this.#waiting.get(transfer)?.(new Uint8Array(page));
   }
 
-  /** Answers a peer's question, also for a log that is not open here; with no blocks if this node lacks them. */
+  /** Answers a peer's question, also for a log that is not open here; with no blocks if this node lacks them. The peer may
+   *  give them up for that answer, so a read that may work later gets none. */
   async answer(question: StateMark, replica: LocalReplicaId | undefined): Promise<void> {
     const { journal, sender } = this.#parts;
     const { logId, from, to, index, number } = question;
     const range = { index, endIndex: index + number };
-    const blocks = replica === undefined ? [] : await journal.copies.readRange(replica, range);
     const mark = { ...question, from: to, to: from };
-    sender.sendState(from, encodeStatePacket(mark, encodeBlocks(logId, blocks)));
+    // A former incarnation may have been left behind by a recovery, which gives the same indexes and terms to other entries.
+    const isAsked = replica !== undefined && this.#nameOf(replica).from >= to;
+    try {
+      const blocks = isAsked ? await journal.copies.readRange(replica, range) : [];
+      sender.sendState(from, encodeStatePacket(mark, encodeBlocks(logId, blocks)));
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+    }
   }
 
   /** False: some range is still damaged. */
@@ -167,7 +176,7 @@ export class Mending {
 
   /** The first blocks that fit. Empty: every peer has answered. Null: one is silent. */
   async #askInTurn(
-    { logId, from, peers }: Asker,
+    { logId, from, peers, onAnswer }: Asker,
     { index, endIndex }: IndexRange,
     fits: (blocks: Block[]) => boolean,
   ): Promise<Block[] | null> {
@@ -179,6 +188,7 @@ export class Mending {
         if (page === null) continue;
         left.delete(to);
         const blocks = decodeBlocks(logId, page);
+        onAnswer?.(to);
         if (blocks.length === 0 || !fits(blocks)) continue;
         peers.unshift(...peers.splice(peers.indexOf(to), 1));
         return blocks;

@@ -13,6 +13,7 @@ import type { MessageSender } from "./wire/message-sender.ts";
 import type { SnapshotSchedule } from "./snapshot-schedule.ts";
 import type { AgreedClock } from "./liveness/agreed-clock.ts";
 import type { LivenessListener, NodeLiveness } from "./liveness/node-liveness.ts";
+import type { LearnerWaits } from "./learner-entries.ts";
 import type { Mending } from "./mending.ts";
 import type { Relays } from "./relays.ts";
 
@@ -35,6 +36,7 @@ export interface ReplicaContext {
   readonly sender: MessageSender;
   readonly catchUp: CatchUp;
   readonly mending: Mending;
+  readonly learnerWaits: LearnerWaits;
   readonly relays: Relays;
   readonly nodeId: number;
   /** What is known of the other nodes; null: this node is alone. */

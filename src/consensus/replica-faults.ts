@@ -92,7 +92,11 @@ export function accusedReplica(
   };
 }
 
-/** Acknowledged entries of a log without peers are gone: halt, never clamp (a clamped log would give their offsets to
+/** For a person: what ends the wait for a learner on that node (learner-entries.ts). */
+export const learnerAdvice = (nodeId: number): string =>
+  `Start node ${nodeId}, or see to its disk. To go on without what it has: cancel the reassignment and begin another, or rivulet cluster remove ${nodeId}`;
+
+/** Acknowledged entries of a sole voter's log are gone: halt, never clamp (a clamped log would give their offsets to
  *  others). */
 export function lostTail(state: ReplicaState, commit: number): Fault {
   const { logId, lastIndex, replica } = state;

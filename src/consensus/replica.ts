@@ -208,6 +208,12 @@ export interface Replica {
   advanceLogStart(start: LogStart): Promise<Refusal | { readonly ok: true }>;
 }
 
+/** It has not said whether it has entries that the log's only voter has lost, and other learners wait for that. */
+export interface AwaitedLearner {
+  readonly logId: string;
+  readonly nodeId: number;
+}
+
 /** Creates, recovers and ends replicas on this node. */
 export interface ReplicaHost extends TripTimes {
   /** Of this node or a peer: another number after each of its starts. null: it was not heard lately, or there are no peers. */
@@ -219,8 +225,13 @@ export interface ReplicaHost extends TripTimes {
   /** Recovers a replica that the journal holds, O(1): its positions are known, its records are readable. The state
    *  machine is restored and replayed by the first lead(), so that a node of thousands of idle partitions starts at
    *  once. A replica with an uncommitted tail campaigns here; open() resolves when that tail is committed.
-   *  Rejects with storage_damaged when the recorded commit lies beyond the last entry (acknowledged data is gone). */
+   *  Rejects with storage_damaged when the recorded commit lies beyond the last entry (acknowledged data is gone), and no
+   *  learner gives the rest (lost-tail.ts). */
   open(logId: string, machine: StateMachine): Promise<Replica>;
+  /** What open() does first for the controller's log, with more patience (lost-commands.ts). */
+  fetchLastCommands(): Promise<void>;
+  /** Of the logs that are led here. */
+  awaitedLearners(): readonly AwaitedLearner[];
   /** Log ids that the journal holds. */
   logIds(): readonly string[];
   /** Of the log's replica that the journal holds; null: it holds none. */

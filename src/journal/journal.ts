@@ -268,7 +268,8 @@ export interface Copies {
   /** Null while the log is being cleaned. */
   send(replica: LocalReplicaId): OutgoingCopy | null;
   receive(replica: LocalReplicaId, head: CopyHead): IncomingCopy;
-  /** About a MiB of blocks from the range's first entry on, as they were appended; none if that is not here so. Never rejects. */
+  /** About a MiB of blocks from the range's first entry on, as they were appended; none if that is not here so, and never
+   *  will be. Rejects with a Fault where the disk does not give them now. */
   readRange(replica: LocalReplicaId, range: IndexRange): Promise<readonly Block[]>;
   /** A whole copy of it costs no more than mending. */
   isSmall(replica: LocalReplicaId): boolean;
@@ -289,6 +290,8 @@ export interface IndexRange {
 export interface Journal {
   readonly cleaner: Cleaner;
   readonly copies: Copies;
+  /** This opening found that answered flushes are lost: any log may end earlier than it did. */
+  readonly hasLostFlushes: boolean;
 
   /** The replicas found at open, and those created since, dropped ones excluded. */
   replicas(): IterableIterator<ReplicaState>;

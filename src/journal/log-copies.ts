@@ -62,8 +62,8 @@ export class LogCopies implements Copies {
       const blocks = await this.#read(this.#log(replica), range);
       return blocks.some(isCleanedBlock) ? [] : blocks;
     } catch (error) {
-      if (!(error instanceof Fault)) throw error;
-      return [];
+      if (error instanceof Fault && lacking.has(error.code)) return [];
+      throw error;
     }
   }
 
@@ -138,6 +138,13 @@ export class LogCopies implements Copies {
     throw new Fault("unknown_topic_or_partition", `Cannot copy log ${replica}: it was dropped`);
   }
 }
+
+/** How a read of entries fails that are damaged, deleted or dropped. */
+const lacking: ReadonlySet<Fault["code"]> = new Set([
+  "storage_damaged",
+  "offset_out_of_range",
+  "unknown_topic_or_partition",
+]);
 
 type Fetch = Parameters<Copies["mend"]>[1];
 

@@ -357,6 +357,10 @@ class OpenJournal implements Journal {
     return this.#log(replica).liveBytes;
   }
 
+  get hasLostFlushes(): boolean {
+    return this.#table.gapped;
+  }
+
   get reach(): Journal["reach"] {
     return { found: this.#found, durable: this.#wal.lastFrame };
   }

@@ -1,7 +1,8 @@
 // `rivulet start --accept-loss`: a node that runs alone goes on without its newest flat file (journal/salvage.ts). The
 // controller's only voter goes on without the metadata of its learners (cluster/recovery-order.ts).
 //
-// Promise: a single node's journal that can be opened is left as it is; where each partition's records end is written to the log.
+// Promise: a single node's journal that can be opened is left as it is, and so are the learners of a voter that can start with
+// them; where each partition's records end is written to the log.
 
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -35,6 +36,8 @@ const notForMembers =
   "--accept-loss is for a node that never had --peer. A member takes what it has lost from the others; if most are gone: rivulet cluster recover";
 const learnersGivenUp =
   "The other nodes take the metadata anew from this one. Changes that are damaged here are lost: check topics and configs, and leave --accept-loss out from now on";
+const onlyIfNeeded =
+  "--accept-loss changes nothing unless this start needs damaged metadata and no other node gives it within a minute. If the node serves without that, leave it out";
 const olderMetadataLost =
   "Older changes of topics are lost too. Topics may be missing, and configs may have earlier values: check retention.ms and cleanup.policy now";
 const objectsInDoubt =
@@ -47,19 +50,21 @@ const outcomeUnknown = "How a transaction ended cannot be known: check its recor
 const stepRefused =
   "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";
 
+interface LossNeeds {
+  readonly world: World;
+  readonly log: Log;
+  readonly tier?: BrokerTier | undefined;
+  /** Why a start has just failed that needed metadata of the learners; null: none has. */
+  readonly notGiven: Fault | null;
+}
+
 /** Before the journal is opened. Rejects with invalid_config for any other member of a cluster, with tier_unavailable,
  *  and as salvage() does: it can then be done again. */
-export async function acceptLoss(
-  opened: Opened,
-  {
-    world,
-    log,
-    tier,
-  }: { readonly world: World; readonly log: Log; readonly tier?: BrokerTier | undefined },
-): Promise<void> {
+export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void> {
+  const { world, log, tier } = needs;
   const { dir, identity } = opened;
   const { disk } = opened.store;
-  if (identity !== null && isMember(identity)) return await giveUpLearners(opened, world, log);
+  if (identity !== null && isMember(identity)) return await giveUpLearners(opened, needs);
   const fault = await recover(disk, world.monotonic()).catch((thrown: unknown) => thrown);
   if (dir === null || !(fault instanceof Fault) || fault.code !== "storage_damaged") {
     log.write("warn", "No flat file is lost, so --accept-loss changes nothing: leave it out");
@@ -115,8 +120,7 @@ export async function acceptLoss(
 
 async function giveUpLearners(
   { dir, identity, store }: Opened,
-  world: World,
-  log: Log,
+  { world, log, notGiven }: LossNeeds,
 ): Promise<void> {
   const recovered = await recover(store.disk, world.monotonic()).catch(() => null);
   const logs = [...(recovered?.table.logs.values() ?? [])];
@@ -126,6 +130,7 @@ async function giveUpLearners(
   const order = (own && orderWithoutLearners(own, identity!)) ?? waiting;
   if (dir === null || order === null || !isForMetadataAlone(waiting ?? order))
     throw new Fault("invalid_config", notForMembers);
+  if (notGiven === null && waiting === null) return log.write("warn", onlyIfNeeded);
   log.write("warn", learnersGivenUp);
   writeOrder(dir, order);
 }

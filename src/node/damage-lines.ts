@@ -1,6 +1,8 @@
 // What the node's log says of damaged data, and of the transactions that it costs.
 
 import type { OnAbortedAtLoss } from "../broker/create-broker.ts";
+import { learnerAdvice } from "../consensus/replica-faults.ts";
+import type { AwaitedLearner } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Log } from "./logs.ts";
 
@@ -14,6 +16,12 @@ export function tellDamage(journal: Journal, log: Log): void {
   }
   const { detail } = journal.health();
   if (detail !== "") log.write("warn", "The journal has something to say", { detail });
+}
+
+export function tellAwaited(log: Log): (learner: AwaitedLearner) => void {
+  const message = "New replicas wait at damaged records for a node that may have them";
+  return ({ logId, nodeId }) =>
+    log.write("warn", message, { log: logId, nodeId, detail: learnerAdvice(nodeId) });
 }
 
 export function tellAborted(log: Log): OnAbortedAtLoss {

@@ -48,7 +48,7 @@ import { cacheLimit, systemWorld, withWallClock, type World } from "../world.ts"
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
-import { tellAborted, tellDamage } from "./damage-lines.ts";
+import { tellAborted, tellAwaited, tellDamage } from "./damage-lines.ts";
 import {
   becomeMember,
   withClusterId,
@@ -194,6 +194,7 @@ export async function startNode(
 async function startOnce(
   options: NodeOptions,
   lost: Fault | null,
+  { notGiven = null }: { readonly notGiven?: Fault | null } = {},
 ): Promise<RunningNode | FolderHeld> {
   const { world = systemWorld, log = silentLog, storage, peer = null, version } = options;
   const began = world.monotonic();
@@ -210,7 +211,7 @@ async function startOnce(
   let membership: Membership | null = null;
   try {
     if (options.acceptLoss === true)
-      await (await loadLoss()).acceptLoss(opened, { ...options, world, log });
+      await (await loadLoss()).acceptLoss(opened, { ...options, world, log, notGiven });
     const key = await keyOf(options, opened);
     const settled = await settleMembership(opened, places, { ...needs, key });
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
@@ -234,18 +235,10 @@ async function startOnce(
     const { door, served, kafka, tls } = await openDoors({ ...timed, security }, broker);
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
     const startMs = world.monotonic() - began;
-    const ends = {
-      ...parts,
-      security,
-      served,
-      kafka,
-      door,
-      broker,
-      host: core.host,
-      peers: core.peers,
-    };
+    const { host, peers } = core;
+    const ends = { ...parts, security, served, kafka, door, broker, host, peers };
     const identity = withClusterId(membership.identity, clusterIdOf(broker));
-    const ended = core.peers?.ended ?? new Promise<never>(() => undefined);
+    const ended = peers?.ended ?? new Promise<never>(() => undefined);
     const running = { broker, security, tls, identity, startMs, ended };
     return { ...reachedAt(served, kafka), ...running, ...endsOf(ends) };
   } catch (thrown) {
@@ -258,6 +251,8 @@ async function startOnce(
     // It has obeyed an order meanwhile. To begin anew would set aside the copies that the recovery has chosen.
     if (begun.peers?.leftBehind === null && begun.peers.overtaken.signal.aborted)
       return await startOnce(options, null);
+    if (options.acceptLoss === true && notGiven === null && isNotGiven(fault))
+      return await startOnce(options, null, { notGiven: fault });
     if (lost !== null || !isRenewable(fault, membership, options)) throw fault;
     log.write("error", "What this node holds cannot be used: it begins anew", { fault });
     return await startOnce(options, fault);
@@ -281,6 +276,10 @@ async function openCertificates(
   });
 }
 
+/** The learners have not given metadata that is damaged here (consensus/lost-commands.ts). */
+const isNotGiven = (fault: unknown): fault is Fault =>
+  fault instanceof Fault && fault.members["isNotGiven"] === true;
+
 const loadLoss = () => import("./accept-loss.ts");
 
 /** Also without the option: the start that had it may have crashed. */
@@ -302,7 +301,7 @@ function isRenewable(
 ): fault is Fault {
   if (!(fault instanceof Fault)) return false;
   if (fault.code === "wrong_cluster") return fault.members.recovery !== undefined;
-  if (fault.code !== "storage_damaged") return false;
+  if (fault.code !== "storage_damaged" || fault.members["isOnlyVoter"] === true) return false;
   if (membership === null || !isMember(membership.identity) || !("dir" in storage)) return false;
   return membership.peers.length > 0 || (peer !== null && peer.join.length > 0);
 }
@@ -412,6 +411,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     slabs,
     moveBytesPerSecond,
     onClock: (fault) => tellClock(fault, log),
+    onAwaited: tellAwaited(log),
     ...ways,
     ...keep,
   });
@@ -488,7 +488,11 @@ function placeOf(peer: PeerOptions, options: NodeOptions) {
 }
 
 /** The replica of the controller's log is created once: by joining, or, with no voter but itself, by the first node. */
-function seatOf(peers: PeerSide, host: Host, { membership: { identity } }: Parts): PeerAccess {
+function seatOf(
+  peers: PeerSide,
+  host: Host,
+  { membership: { identity }, order }: Parts,
+): PeerAccess {
   const { calls, transport } = peers;
   // A connection alone says little: that of a process that stands still stays open for seconds.
   const reachable: PeerAccess["reachable"] = (other) =>
@@ -503,6 +507,7 @@ function seatOf(peers: PeerSide, host: Host, { membership: { identity } }: Parts
     wantedIncarnation: peers.wantedIncarnation,
     overtaken: peers.overtaken.signal,
     withhold: (other, compare) => void peers.withhold(other, compare),
+    givenUp: order?.othersStay === true ? (order.used ?? 0) : 0,
     onOlderFolder: (why) => peers.refuseFolder(why),
     disconnectReason: () => peers.disconnectReason,
     metrics: () => peers.metrics(),

@@ -31,6 +31,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   readonly region: string | null;
   /** What it would have logged. */
   readonly abortedAtLoss: OutcomeAtLoss[] = [];
+  /** Likewise: nodes whose learners it began to wait for. */
+  readonly awaited: number[] = [];
   readonly #settings: ConfigValues;
   readonly #initialMembers: InitialMembers | null;
   #death = Promise.withResolvers<null>();
@@ -69,7 +71,10 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   }
 
   protected override hostOptions(): Partial<HostOptions> {
-    return { onWanted: (logId, incarnation) => this.app?.wanted(logId, incarnation) };
+    return {
+      onWanted: (logId, incarnation) => this.app?.wanted(logId, incarnation),
+      onAwaited: ({ nodeId }) => void this.awaited.push(nodeId),
+    };
   }
 
   protected override async beforeHost(

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Controller } from "../../src/cluster/controller.ts";
 import { orderWithoutLearners } from "../../src/cluster/recovery-order.ts";
-import { refusalOf } from "../../src/errors.ts";
+import { Fault, refusalOf } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { thisProgram } from "../../src/levels.ts";
 import { acceptLoss } from "../../src/node/accept-loss.ts";
@@ -155,11 +155,12 @@ test("--accept-loss leaves an order for the only voter, also after a start that 
   await cluster.world.run(1_000);
   const order = orderOf(first)!;
   const dir = mkdtempSync(join(tmpdir(), "rivulet-damaged-metadata-"));
+  const notGiven = new Fault("storage_damaged", "The learner does not give it");
   const accept = async (node: BrokerNode): Promise<unknown> => {
     node.crash();
     const identity = { ...nobodyYet, formatVersion, nodeId: node.nodeId };
     const opened = { store: node.store, lock: null, identity, peers: [], dir };
-    const accepted = acceptLoss(opened, { world: cluster.world, log: silentLog });
+    const accepted = acceptLoss(opened, { world: cluster.world, log: silentLog, notGiven });
     return await cluster.until(accepted.then(() => readOrder(dir), refusalOf));
   };
   try {

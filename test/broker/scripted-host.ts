@@ -121,6 +121,8 @@ class ScriptedReplica implements Replica {
 export class ScriptedHost implements ReplicaHost {
   readonly ignoreCandidates = (): void => undefined;
   readonly peers = () => [];
+  readonly awaitedLearners = () => [];
+  readonly fetchLastCommands = () => Promise.resolve();
   readonly levels = new Levels();
   readonly logs: Map<string, LogEntry[]>;
   readonly replicas = new Map<string, ScriptedReplica>();

@@ -1,13 +1,16 @@
 // A partition grows from one replica to three, and its only voter loses entries that one learner has and the other lacks.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 import { visibleBatches } from "../../src/broker/fetch.ts";
-import { granted } from "../../src/errors.ts";
+import { Fault, granted } from "../../src/errors.ts";
+import { raftIdOf } from "../../src/consensus/identity.ts";
+import { Mending } from "../../src/consensus/mending.ts";
+import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { topic, Writer, type Answer } from "../transactions/writer.ts";
 import { valuesIn } from "./batches.ts";
-import { BrokerCluster } from "./broker-cluster.ts";
+import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
 /** The voter has "a", and so has the learner `early`; `late` is down. */
@@ -69,6 +72,8 @@ async function growing() {
     voter,
     early,
     late,
+    logId,
+    read,
     done,
     restart,
     last,
@@ -142,4 +147,85 @@ test("of a damaged block only what lies behind a learner's end is given up", asy
   expect(voter.store.flip({ log, index: 1 })).toBe(true);
   for (const node of [early, late]) await cluster.until(node.start());
   await steps.expectOnAll("a b e");
+}, 60_000);
+
+const waitsOf = ({ broker }: BrokerNode) =>
+  broker.status().warnings.filter((warning) => warning.startsWith("new replicas"));
+
+test("nothing is given up while the learner that has it cannot read it", async () => {
+  const { cluster, voter, early, late, append, expectOnAll } = await growing();
+  const damaged = await append("b");
+  await append("c");
+  await cluster.world.run(2_000);
+  // After a start it reads from segments.
+  early.crash();
+  await cluster.until(early.start());
+  await cluster.world.run(2_000);
+  expect(voter.store.flip(damaged)).toBe(true);
+  const fault = new Fault("storage_failed", "EIO");
+  const reads = spyOn(early.store.segments, "read").mockRejectedValue(fault);
+  await cluster.until(late.start());
+  await cluster.world.run(30_000);
+  const waits = waitsOf(voter);
+  reads.mockRestore();
+  await expectOnAll("a b c");
+  expect(waits).toEqual([expect.stringContaining("which node 4 may have")]);
+}, 60_000);
+
+test.each(["a cancel", "its removal"])(
+  "the voter says that a learner waits for one that is down, and %s ends the wait",
+  async (way) => {
+    const { cluster, broker, voter, late, append, stopEarly, read } = await growing();
+    await stopEarly();
+    const damaged = await append("b");
+    await append("c");
+    await cluster.world.run(1_000);
+    expect(voter.store.flip(damaged)).toBe(true);
+    await cluster.until(late.start());
+    await cluster.world.run(60_000);
+    expect(await read(late)).toBe("a");
+    expect(waitsOf(voter)).toEqual([expect.stringMatching(/-0 wait .* rivulet cluster remove 4$/)]);
+    expect(voter.awaited).toEqual([4]);
+    const isSettled = () => broker.controller.state.unsettled === 0;
+    if (way === "its removal") must(await cluster.until(broker.cluster.removeNode(4), 60_000));
+    else
+      for (const nodes of [null, [3, 5]]) {
+        must((await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes }])))[0]);
+        await cluster.world.run(5_000);
+      }
+    await cluster.eventually("the move", isSettled, 120_000);
+    expect(await read(late)).toBe("a c");
+    await cluster.eventually("the warning's end", () => waitsOf(voter).length === 0, 30_000);
+  },
+  60_000,
+);
+
+test("a voter takes the end of its log back from a learner", async () => {
+  const { cluster, broker, voter, early, late, append, read } = await growing();
+  await append("b");
+  const { log, index } = await append("c");
+  await cluster.world.run(2_000);
+  voter.crash();
+  voter.store.loseFlush({ log, index });
+  await cluster.until(voter.start());
+  await cluster.until(late.start());
+  await append("d");
+  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0, 120_000);
+  await cluster.world.run(2_000);
+  for (const node of [voter, early, late]) expect(await read(node)).toBe("a b c d");
+}, 60_000);
+
+test("a replica gives no entries in the name of its successor", async () => {
+  const { cluster, voter, early, logId } = await growing();
+  using answers = spyOn(Mending.prototype, "take");
+  const { identity } = early.host.replica(logId)!;
+  const from = raftIdOf(voter.host.replica(logId)!.identity);
+  for (const incarnation of [identity.incarnation, identity.incarnation + 1]) {
+    const to = raftIdOf({ ...identity, incarnation });
+    const mark = { of: "range", logId, from, to, transfer: 0, index: 1, number: 1 } as const;
+    const { head } = encodeStatePacket(mark, null);
+    early.host.onPacket({ from: voter.nodeId, lane: "control", head, body: new Uint8Array(0) });
+    await cluster.world.run(100);
+  }
+  expect(answers.mock.calls.map(([, page]) => page.length > 0)).toEqual([true, false]);
 }, 60_000);

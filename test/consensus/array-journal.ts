@@ -58,6 +58,7 @@ export class ArrayJournal implements Journal {
   /** What the next flush fails with. */
   failNext: Fault | null = null;
   healthState: JournalHealth["state"] = "ok";
+  readonly hasLostFlushes = false;
   readonly reach = { found: 0, durable: 0 };
   /** Reads come from the "disk": a promise, as for a cold log. */
   coldReads = false;

@@ -91,6 +91,14 @@ export class SimulatedStore implements Store {
     return copies.length > 0;
   }
 
+  /** Flips a bit in both copies of the heads of the flush that brought the entry. */
+  loseFlush({ log, index }: Pick<StoredEntry, "log" | "index">): void {
+    for (const name of this.disk.files.keys())
+      for (const frame of this.#frames(name))
+        if (frame.heads.some((head) => head.log === log && head.index === index && isEntry(head)))
+          for (const place of bothCopies(frame)) this.disk.flip(name, place);
+  }
+
   /** Flips a bit in every part of a state that flat files hold; false when there is none. */
   flipStates(): boolean {
     const parts = [...this.disk.files.keys()].flatMap((name) =>

@@ -554,4 +554,25 @@ export const journalMutants: readonly Mutant[] = [
     replace: "true ? null",
     test: "test/broker/sole-voter-damage.test.ts",
   },
+  {
+    id: "a learner that cannot read an entry says that it lacks it",
+    file: "src/journal/log-copies.ts",
+    find: " && lacking.has(error.code)",
+    replace: "",
+    test: "test/broker/sole-voter-damage.test.ts",
+  },
+  {
+    id: "a former incarnation gives entries for its successor",
+    file: "src/consensus/mending.ts",
+    find: " && this.#nameOf(replica).from >= to",
+    replace: "",
+    test: "test/broker/sole-voter-damage.test.ts",
+  },
+  {
+    id: "a sole voter opens without the tail that a learner has",
+    file: "src/consensus/host.ts",
+    find: "await fetchTail(this.#context, state);",
+    replace: "void 0;",
+    test: "test/broker/sole-voter-damage.test.ts",
+  },
 ];

@@ -3,6 +3,7 @@
 import type { Mutant } from "./mutant-list.ts";
 
 const test = "test/broker/damaged-metadata.test.ts";
+const wholeNodes = "test/simulation/damaged-voter.test.ts";
 
 export const metadataMutants: readonly (Mutant & { readonly test: string })[] = [
   {
@@ -22,8 +23,8 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "a replay passes over a command that a learner has",
     file: "src/consensus/lost-commands.ts",
-    find: "holders.length === 0",
-    replace: "holders.length >= 0",
+    find: "holders.length === 0) return []",
+    replace: "holders.length >= 0) return []",
     test,
   },
   {
@@ -46,5 +47,40 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     find: "return await replaceOthersMetadata(controller, used);",
     replace: "return;",
     test,
+  },
+  {
+    id: "--accept-loss replaces a learner without need",
+    file: "src/node/accept-loss.ts",
+    find: "notGiven === null && waiting === null",
+    replace: "false",
+    test: wholeNodes,
+  },
+  {
+    id: "a voter that has lost its last command passes for an older copy",
+    file: "src/broker/create-broker.ts",
+    find: "await host.fetchLastCommands();",
+    replace: "",
+    test: wholeNodes,
+  },
+  {
+    id: "a lost tail is fetched only if it was known to be committed",
+    file: "src/consensus/lost-tail.ts",
+    find: "!journal.hasLostFlushes && ",
+    replace: "",
+    test: wholeNodes,
+  },
+  {
+    id: "a learner that was given up refuses its voter's folder",
+    file: "src/cluster/older-metadata.ts",
+    find: "learner < incarnationMin",
+    replace: "learner < 0",
+    test: wholeNodes,
+  },
+  {
+    id: "the voter of two asks to be let in anew",
+    file: "src/cluster/damaged-metadata.ts",
+    find: "isOnlyVoter: true",
+    replace: "isOnlyVoter: false",
+    test: wholeNodes,
   },
 ];

@@ -331,6 +331,8 @@ function watch(
     return replica;
   };
   return {
+    fetchLastCommands: () => host.fetchLastCommands(),
+    awaitedLearners: () => host.awaitedLearners(),
     levels: host.levels,
     create: (logId, machine, initialMembers) =>
       note(logId, machine, host.create(logId, machine, initialMembers)),

@@ -84,3 +84,9 @@ export function decodeRelayed(
 export function sumOf({ head, body }: OutPacket): number {
   return body.reduce((sum, piece) => crc32c(piece, sum), crc32c(head));
 }
+
+/** For a packet that holds a Raft message, by itself or on such a way. */
+export function decoderOf({ head }: InPacket) {
+  if (head[0] === packetKinds.relayOrder) return decodeOrder;
+  return head[0] === packetKinds.relayed ? decodeRelayed : decodeMessage;
+}

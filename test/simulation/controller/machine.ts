@@ -69,6 +69,11 @@ export class Machine {
     return this.#world !== null;
   }
 
+  /** Another one after each power cut. */
+  get store(): SimulatedStore {
+    return this.#store;
+  }
+
   /** Recoveries of the cluster that its folder knows of. */
   get recovery(): number {
     return readIdentity(this.#dir)?.recovery ?? 0;

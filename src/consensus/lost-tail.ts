@@ -1,0 +1,48 @@
+// A sole voter's disk has lost the last entries of a log. Before the log is opened it takes them back from its learners.
+//
+//   voter     40 41 | lost         its commit index is 43, or this start found flushes lost
+//   learner   40 41   42 43
+//
+// Promise: only entries of the voter's current term are taken. It made those itself, and has made no others at their indexes.
+// Left to others: a log that still ends before its commit index (host.ts, lost-commands.ts); holes (learner-entries.ts).
+
+import type { Journal, LogEntry, ReplicaState } from "../journal/journal.ts";
+import { committedIn } from "./committed-index.ts";
+import { nobody } from "./configuration.ts";
+import { Configurations } from "./configurations.ts";
+import { raftIdOf } from "./identity.ts";
+import type { ReplicaContext } from "./replica-context.ts";
+import { entryOf } from "./replica-storage.ts";
+
+/** Asked for at a time. */
+const entriesMax = 1_000;
+
+export const endsBeforeCommit = (state: ReplicaState): boolean =>
+  committedIn(state) > state.lastIndex;
+
+/** Raft ids of the learners that may have entries behind the log's end; none where another replica votes. */
+export function tailHolders(
+  { journal, nodeId }: { readonly journal: Journal; readonly nodeId: number },
+  state: ReplicaState,
+): number[] {
+  if (!journal.hasLostFlushes && !endsBeforeCommit(state)) return [];
+  const known = new Configurations(state.configuration, nobody);
+  const raftId = raftIdOf({ nodeId, incarnation: state.incarnation });
+  return known.isSoleVoter(raftId) ? known.peersOf(raftId) : [];
+}
+
+/** Appends what they give. False: one has not answered, for some seconds. Rejects as the journal's writes. */
+export async function fetchTail(context: ReplicaContext, state: ReplicaState): Promise<boolean> {
+  const { journal, mending } = context;
+  const { replica } = state;
+  const peers = tailHolders(context, state);
+  const isOwn = ({ term }: LogEntry): boolean => term === state.hardState.term;
+  for (;;) {
+    const range = { index: state.lastIndex + 1, endIndex: state.lastIndex + 1 + entriesMax };
+    const entries = await mending.entriesOf(replica, { ...range, peers, isOwn });
+    if (entries === null || entries.length === 0) return entries !== null;
+    const known = new Configurations(state.configuration, nobody);
+    known.appended(entries.map(entryOf));
+    await journal.enqueue({ replica, entries, configuration: known.encoded(), usesReserve: true });
+  }
+}
