@@ -3,11 +3,13 @@
 //   replicas that make room on their   --> one after the other, so that the log never lies on fewer disks than it must
 //   nodes for their successors
 //   wanted replicas that are missing   --> learners
+//   a copy waits at the only voter's   --> a learner that has caught up votes, so that it leads and gives the copy
+//   damage
 //   all wanted voters caught up        --> one joint change: wanted voters in, all others out
 //   the leader itself is not wanted    --> hands over to one that stays, which goes on
 //
-// Promise: pure. Voters change only to the wanted ones, in one step (but for stand-ins, and for a leader that has nobody to hand over to:
-// it stays for one step more, and not in the controller's log, where two or four voters would come about); a voter is
+// Promise: pure. Voters change only to the wanted ones, in one step (but for stand-ins, for that learner, and for a leader that has
+// nobody to hand over to: it stays for one step more, and not in the controller's log, where two or four voters would come about); a voter is
 // added only when it has all records that the leader had a moment ago, and leaves only when most of those that stay are
 // heard and have them; a step that was done is followed by another or by none: it ends. Safety does not depend on it: Raft's
 // joint consensus has that. Left to others: doing it (reconciler.ts).
@@ -61,6 +63,7 @@ export function nextStep(given: ReconfigurationView): ReconfigurationStep {
   const step: ReconfigurationStep =
     makeRoom(view) ??
     addLearners(members, target) ??
+    relieveSoleVoter(view) ??
     catchUp(view) ??
     handOver(view, [...given.target.voters, ...interim.voters]) ??
     (isEqual(members, target) ? { kind: "done" } : { kind: "change", target });
@@ -182,6 +185,17 @@ function addLearners(members: Members, target: MembersTarget): ReconfigurationSt
   if (missing.length === 0) return null;
   const kept = members.learners.filter((replica) => includes(wanted, replica));
   return { kind: "change", target: { voters: members.voters, learners: [...kept, ...missing] } };
+}
+
+/** Any learner will do, also one that is not wanted as a voter: it may have the only whole copy. Beside it the damaged voter
+ *  steps down, and is replaced. */
+function relieveSoleVoter(view: ReconfigurationView): ReconfigurationStep | null {
+  const { members, progress, floor } = view;
+  if (members.voters.length > 1 || !progress.some(({ atDamage }) => atDamage)) return null;
+  const heir = progress.find((one) => !one.voter && one.follows && canTakeOver(one, floor));
+  if (heir === undefined) return null;
+  const learners = members.learners.filter((replica) => !isSame(replica, heir.identity));
+  return { kind: "change", target: { voters: [...members.voters, heir.identity], learners } };
 }
 
 function catchUp(view: ReconfigurationView): ReconfigurationStep | null {

@@ -123,6 +123,7 @@ export class Membership {
         active: id === own || (nodes?.active(nodeOf(id)) ?? recentActive),
         follows: state === "replicate",
         damaged: this.#accused.has(id),
+        atDamage: sendings?.isAtDamage(id) ?? false,
         full: this.#liveness?.fullDisks.has(nodeOf(id)) ?? false,
       });
     }

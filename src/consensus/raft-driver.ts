@@ -405,7 +405,7 @@ export class RaftDriver {
     this.sendings ??= new StateSendings({
       context,
       replica: number,
-      isSoleVoter: () => log.isSoleVoter,
+      learnersOfSoleVoter: () => (log.isSoleVoter ? log.configurations.state.learners : null),
       isThrottled: (to) => this.#isThrottled(to),
       logId,
       onEnd: (to, outcome) => this.inTurn((node) => node.reportSnapshot(to, outcome)),

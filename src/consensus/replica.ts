@@ -69,6 +69,8 @@ export interface MemberProgress {
   readonly follows: boolean;
   /** It has lost what it had acknowledged: it should be replaced by a fresh incarnation. */
   readonly damaged: boolean;
+  /** Its copy of a compacted log has come to a block that the leader cannot read. */
+  readonly atDamage: boolean;
   /** Its node, another one, says that its disk takes no records: given the leadership, it would hand it back. */
   readonly full: boolean;
 }

@@ -3,7 +3,9 @@
 //   leader    part 0, part 1 ------------> part 2 -> ... ------> MsgSnap with the last part
 //   follower  each is durable: "1 next", "2 next" ...            one write: the log begins anew, the state counts
 //
-// Of a compacted log a copy goes first, in pages, from where the follower asks for it (copy-store.ts).
+// Of a compacted log a copy goes first, in pages, from where the follower asks for it (copy-store.ts). A sole voter leaves
+// damaged blocks out of it, but only for the learner that is furthest: else one could have records that the other lacks, and nobody
+// would know. The others wait at the damage until that one leads (cluster/reconfiguration-step.ts) and gives them its copy.
 //
 // Promise: at most windowParts parts of a state are under way, so neither the lane nor the follower's memory grow with
 // it; the core hears once how it went: the last part has left, or the follower lost what it had, was silent for long,
@@ -19,6 +21,7 @@ import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
 import { Fault } from "../errors.ts";
 import { packCopy } from "../journal/control-rows.ts";
 import type { OutgoingCopy } from "../journal/journal.ts";
+import { damageAt } from "../journal/lost-entries.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import { encodeBlocks } from "./wire/block-pages.ts";
 
@@ -50,6 +53,8 @@ interface Sending {
 }
 
 interface Pages {
+  /** Of the leader: in another one the follower may have got another copy. */
+  readonly term: number;
   /** Of the entry with which the next one begins. */
   index: number;
   sent: number;
@@ -61,8 +66,8 @@ export interface StateSendingsParts {
   readonly context: ReplicaContext;
   readonly logId: string;
   readonly replica: LocalReplicaId;
-  /** Nobody else has what is lost here. */
-  readonly isSoleVoter: () => boolean;
+  /** Raft ids of a sole voter's learners; null: others vote, and have what is lost here. */
+  readonly learnersOfSoleVoter: () => readonly number[] | null;
   readonly isThrottled: (to: number) => boolean;
   readonly onEnd: (to: number, outcome: "finished" | "failed") => void;
 }
@@ -71,6 +76,8 @@ export class StateSendings {
   readonly #parts: StateSendingsParts;
   /** By the follower's Raft id. */
   readonly #underWay = new Map<number, Sending>();
+  /** The pages of each follower's last copy, also if it broke off: it goes on from there. */
+  readonly #copied = new Map<number, Pages>();
   /** When the last whole snapshot left for each follower, by Raft id; monotonic ms. */
   readonly finishedAt = new Map<number, number>();
 
@@ -112,6 +119,15 @@ export class StateSendings {
     this.#goOn(sending);
   }
 
+  /** The follower's copy has come to a block that is damaged here. */
+  isAtDamage(to: number): boolean {
+    const { context, replica } = this.#parts;
+    const pages = this.#copied.get(to);
+    if (pages === undefined) return false;
+    const state = context.journal.state(replica);
+    return pages.index <= state.cleaned.index && damageAt(state, pages.index) !== undefined;
+  }
+
   /** What was sent there may be lost. */
   broken(to: number): void {
     const sending = this.#underWay.get(to);
@@ -125,7 +141,9 @@ export class StateSendings {
 
   /** The follower's answer to the head says where the pages begin; each later one, that a page is stored. */
   #copyWanted(sending: Sending, { index, number }: StateMark): void {
-    const pages = (sending.pages ??= { index, sent: 0, stored: 0, isReading: false });
+    const { to, term } = sending.message;
+    const pages = (sending.pages ??= { term, index, sent: 0, stored: 0, isReading: false });
+    this.#copied.set(to, pages);
     pages.stored = Math.max(pages.stored, number - 1);
     this.#awaitAnswer(sending);
     if (pages.index > sending.snapshot.index && pages.stored === pages.sent) this.#goOn(sending);
@@ -133,7 +151,7 @@ export class StateSendings {
   }
 
   async #sendPages(sending: Sending, pages: Pages): Promise<void> {
-    const { context, logId, isSoleVoter } = this.#parts;
+    const { context, logId } = this.#parts;
     const { copy, snapshot, message } = sending;
     const isOver = (): boolean => this.#underWay.get(message.to) !== sending;
     const hasRoom = (): boolean =>
@@ -142,7 +160,7 @@ export class StateSendings {
     try {
       pages.isReading = true;
       while (!isOver() && pages.index <= snapshot.index && hasRoom()) {
-        const blocks = await copy.read(pages.index, { lost: isSoleVoter() ? "skip" : "fail" });
+        const blocks = await copy.read(pages.index, { lost: this.#maySkip(pages) ? "skip" : "fail" });
         if (isOver() || blocks.length === 0) return this.#end(sending, "failed");
         pages.index = blocks.at(-1)!.lastIndex + 1;
         const page = encodeBlocks(logId, blocks);
@@ -155,6 +173,15 @@ export class StateSendings {
       if (!(error instanceof Fault)) throw error;
       this.#end(sending, "failed");
     }
+  }
+
+  /** A learner that has asked for no copy may need none. */
+  #maySkip({ term, index }: Pages): boolean {
+    const isNoFurther = (id: number): boolean => {
+      const other = this.#copied.get(id);
+      return other?.term === term && other.index <= index;
+    };
+    return this.#parts.learnersOfSoleVoter()?.every(isNoFurther) ?? false;
   }
 
   /** How long the next page waits, ms: never so long that the copy counts as broken off. */

@@ -36,6 +36,7 @@ function viewOf(of: {
     active: !includes(all(of.silent ?? ""), identity),
     follows: !includes(all(of.mute ?? ""), identity),
     damaged: false,
+    atDamage: false,
     full: false,
   }));
   return {
@@ -225,6 +226,7 @@ class Group {
       active: true,
       follows: true,
       damaged: false,
+      atDamage: false,
       full: false,
     }));
     const members = { voters, learners, joint: false };

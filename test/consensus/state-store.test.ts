@@ -196,7 +196,7 @@ test("a follower that falls silent, or has lost what it had, is given up and tol
     context: { world, counters, sender } as unknown as ReplicaContext,
     logId: "g",
     replica: localReplicaId(1),
-    isSoleVoter: () => false,
+    learnersOfSoleVoter: () => null,
     isThrottled: () => false,
     onEnd: (to, outcome) => void ended.push(`${to} ${outcome}`),
   });

@@ -1,0 +1,130 @@
+// The only voter of a compacted partition loses a compacted block while replicas are added.
+
+import { expect, test } from "bun:test";
+
+import { privateSlice } from "../../src/bytes/slab-pool.ts";
+import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+const topic = "t";
+const whole = ["a1", "b1", "c1", "d1"];
+
+/** Node 3 alone has a1, b1 and c1, in one compacted block. */
+async function compacted(options: { readonly regions?: string[] } = {}) {
+  const settings = { "log.cleaner.backoff.ms": "500" };
+  const cluster = await BrokerCluster.of(5, { settings, ...options });
+  const [{ broker }, , voter, early, late] = cluster.nodes;
+  const restart = async () => {
+    voter.crash();
+    await cluster.until(voter.start());
+  };
+  cluster.journal.cacheBytesMax = 0;
+  await restart();
+  const configs = {
+    "cleanup.policy": "compact",
+    "min.cleanable.dirty.ratio": "0",
+    "min.compaction.lag.ms": "0",
+  };
+  must(await cluster.until(broker.topics.create({ name: topic, replicas: [[3]], configs })));
+  const { topicId } = broker.topics.named(topic)!;
+  const put = async (value: string) => {
+    const record = { key: Buffer.from(value[0]), value: Buffer.from(value) };
+    const records = [{ ...record, headers: [], timestamp: 1_700_000_000_000 }];
+    const bytes = new Uint8Array(batchBytes(records));
+    buildBatch(bytes, records, {});
+    const appends = [{ topic, partition: 0, batch: privateSlice(bytes) }];
+    const request = { acks: "all", timeoutMs: 30_000, appends, trusted: false } as const;
+    must((await cluster.until(broker.records.produce(request)))[0]);
+  };
+  for (const value of ["a0", "a1", "b1", "c1"]) await put(value);
+  const log = voter.host.replica(`${topicId}/0`)!.number;
+  await cluster.eventually("compaction", () => voter.journal.state(log).cleaned.offset >= 4);
+  await cluster.world.run(3_000);
+  const block = voter.store.entries().find((one) => one.log === log)!;
+  const flip = async () => {
+    await put("d1");
+    await cluster.world.run(100);
+    expect(voter.store.flip(block)).toBe(true);
+  };
+  const move = async (nodes: number[]) =>
+    must((await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes }])))[0]);
+  const read = (nodeId: number) =>
+    cluster.until(cluster.read(nodeId, topic, { consistency: "local" }));
+  const isOver = () =>
+    broker.controller.state.unsettled === 0 &&
+    [...voter.journal.replicas()].every(({ damage }) => damage.length === 0);
+  const expectOn = async (nodeIds: number[], values: string[]) => {
+    await cluster.world.run(40_000);
+    await cluster.eventually("the move and the repair", isOver, 120_000);
+    for (const nodeId of nodeIds) expect(await read(nodeId)).toEqual(values);
+  };
+  return { cluster, broker, topicId, early, late, restart, flip, move, expectOn };
+}
+
+/** Node 4 has copied the block before it is damaged; node 5 is down. */
+async function copiedByOne(nodes: number[]) {
+  const steps = await compacted();
+  await steps.move(nodes);
+  steps.late.crash();
+  await steps.cluster.world.run(5_000);
+  await steps.flip();
+  return steps;
+}
+
+test.each([[[3, 4, 5]], [[4, 5]]])(
+  "all get the records that one learner has copied before the damage: move to %j",
+  async (nodes) => {
+    const { cluster, late, expectOn } = await copiedByOne(nodes);
+    await cluster.until(late.start());
+    await expectOn(nodes, whole);
+  },
+  60_000,
+);
+
+test("a learner that is down is waited for, also by a voter that has never heard of its copy", async () => {
+  const { cluster, early, late, restart, expectOn } = await copiedByOne([3, 4, 5]);
+  early.crash();
+  await restart();
+  await cluster.until(late.start());
+  await cluster.world.run(30_000);
+  await cluster.until(early.start());
+  await expectOn([3, 4, 5], whole);
+}, 60_000);
+
+test("a learner that is not wanted any more gives its copy before it leaves", async () => {
+  const { cluster, late, move, expectOn } = await copiedByOne([3, 4, 5]);
+  await move([3, 5]);
+  await cluster.until(late.start());
+  await expectOn([3, 5], whole);
+}, 60_000);
+
+test("the wait for a learner that stays down ends when the partition is moved without it", async () => {
+  const { cluster, early, late, move, expectOn } = await copiedByOne([3, 4, 5]);
+  early.crash();
+  await cluster.until(late.start());
+  await cluster.world.run(10_000);
+  await move([3, 5, 2]);
+  await expectOn([2, 3, 5], ["d1"]);
+}, 60_000);
+
+test("a block that no learner has is given up by all alike", async () => {
+  const { flip, move, expectOn } = await compacted();
+  await flip();
+  await move([3, 4, 5]);
+  await expectOn([3, 4, 5], ["d1"]);
+}, 60_000);
+
+test("a reader votes to give its copy, and is a reader again", async () => {
+  const regions = ["eu", "eu", "eu", "us", "eu"];
+  const { cluster, broker, topicId, early, late, flip, expectOn } = await compacted({ regions });
+  const away = [cluster.nodes[1], late];
+  const changes = [{ partition: 0, nodes: [3, 2, 5], readers: [4], expected: [3] }];
+  must(await cluster.until(broker.controller.submit({ kind: "assignReplicas", topicId, changes })));
+  for (const node of away) node.crash();
+  await cluster.world.run(5_000);
+  await flip();
+  for (const node of away) await cluster.until(node.start());
+  await expectOn([2, 3, 4, 5], whole);
+  expect(early.host.replica(`${topicId}/0`)!.members.learners).toMatchObject([{ nodeId: 4 }]);
+}, 60_000);
