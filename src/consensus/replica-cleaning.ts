@@ -5,6 +5,7 @@
 
 import type { CleaningPolicy, Journal } from "../journal/journal.ts";
 import { decodeConfiguration } from "./configuration.ts";
+import { raftIdOf } from "./identity.ts";
 import type { MemberProgress, Replica } from "./replica.ts";
 
 /** How long a follower may be behind before cleaning goes on without it. */
@@ -35,7 +36,11 @@ function firstNeeded(journal: Journal, replica: Replica, { lagMsMax }: CleaningP
   // A start reads the changes of members that it has yet to apply.
   const changes = configuration === null ? [] : decodeConfiguration(configuration).changes;
   const isLarge = journal.liveBytes(replica.number) > smallLogBytes;
-  const awayMsMax = isLarge ? Math.min(followerMsMax, lagMsMax) : 0;
+  // A pass may find that a learner has the only whole copy of a block, which a new copy would take from it (state-sending.ts).
+  const { voters, learners } = replica.members;
+  const isSoleVoter = voters.length === 1 && raftIdOf(voters[0]) === raftIdOf(replica.identity);
+  if (isSoleVoter && learners.length > 0 && !replica.role.leader) return 0;
+  const awayMsMax = isLarge || isSoleVoter ? Math.min(followerMsMax, lagMsMax) : 0;
   const followers = replica
     .progress()
     .filter((one) => !one.damaged && waitedMs(one) < (one.active ? followerMsMax : awayMsMax))

@@ -160,7 +160,9 @@ export class StateSendings {
     try {
       pages.isReading = true;
       while (!isOver() && pages.index <= snapshot.index && hasRoom()) {
-        const blocks = await copy.read(pages.index, { lost: this.#maySkip(pages) ? "skip" : "fail" });
+        const blocks = await copy.read(pages.index, {
+          lost: this.#maySkip(pages) ? "skip" : "fail",
+        });
         if (isOver() || blocks.length === 0) return this.#end(sending, "failed");
         pages.index = blocks.at(-1)!.lastIndex + 1;
         const page = encodeBlocks(logId, blocks);

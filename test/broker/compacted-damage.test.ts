@@ -59,7 +59,7 @@ async function compacted(options: { readonly regions?: string[] } = {}) {
     await cluster.eventually("the move and the repair", isOver, 120_000);
     for (const nodeId of nodeIds) expect(await read(nodeId)).toEqual(values);
   };
-  return { cluster, broker, topicId, early, late, restart, flip, move, expectOn };
+  return { cluster, broker, topicId, early, late, restart, put, flip, move, expectOn };
 }
 
 /** Node 4 has copied the block before it is damaged; node 5 is down. */
@@ -90,6 +90,16 @@ test("a learner that is down is waited for, also by a voter that has never heard
   await cluster.world.run(30_000);
   await cluster.until(early.start());
   await expectOn([3, 4, 5], whole);
+}, 60_000);
+
+test("compaction does not leave a learner behind that is down and has the block", async () => {
+  const { cluster, early, late, put, expectOn } = await copiedByOne([3, 4, 5]);
+  early.crash();
+  await cluster.world.run(5_000);
+  await put("e1");
+  await cluster.world.run(30_000);
+  for (const node of [late, early]) await cluster.until(node.start());
+  await expectOn([3, 4, 5], [...whole, "e1"]);
 }, 60_000);
 
 test("a learner that is not wanted any more gives its copy before it leaves", async () => {

@@ -318,6 +318,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/compacted-damage.test.ts",
   },
   {
+    id: "a sole voter compacts past a learner that is away",
+    file: "src/consensus/replica-cleaning.ts",
+    find: "isLarge || isSoleVoter",
+    replace: "isLarge",
+    test: "test/broker/compacted-damage.test.ts",
+  },
+  {
     id: "a voter leaves while those that stay are behind",
     file: "src/cluster/reconfiguration-step.ts",
     find: "  if (behind.length * 2 < voters.length) return null;",
