@@ -164,4 +164,32 @@ export const compactionMutants: readonly Mutant[] = [
     replace: "",
     test: "test/simulation/compaction.test.ts",
   },
+  {
+    id: "a damaged compacted block is skipped though another learner has it",
+    file: "src/consensus/state-sending.ts",
+    find: "return other?.term === term && other.index <= index;",
+    replace: "return other?.term !== 0;",
+    test: "test/broker/compacted-damage.test.ts",
+  },
+  {
+    id: "a learner that has asked for no copy is taken to lack the damaged block",
+    file: "src/consensus/state-sending.ts",
+    find: "other?.term === term && other.index <= index",
+    replace: "other?.term !== term || other.index <= index",
+    test: "test/broker/compacted-damage.test.ts",
+  },
+  {
+    id: "nobody votes ahead of a copy that waits at the sole voter's damage",
+    file: "src/cluster/reconfiguration-step.ts",
+    find: "    relieveSoleVoter(view) ??\n",
+    replace: "",
+    test: "test/broker/compacted-damage.test.ts",
+  },
+  {
+    id: "a sole voter compacts past a learner that is away",
+    file: "src/consensus/replica-cleaning.ts",
+    find: "isLarge || isSoleVoter",
+    replace: "isLarge",
+    test: "test/broker/compacted-damage.test.ts",
+  },
 ];
