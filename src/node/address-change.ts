@@ -10,7 +10,7 @@
 // Left to others: who may say so (peer-side.ts).
 
 import type { NodeInfo, PeerAddress } from "../cluster/commands.ts";
-import type { ClusterState } from "../cluster/cluster-state.ts";
+import type { ClusterState, NodeState } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { isAt } from "../cluster/member-service.ts";
 import { malformedNode, registrationOf } from "../cluster/node-registry.ts";
@@ -37,6 +37,8 @@ export interface AddressChange {
   readonly incarnation?: number;
   /** Of its process, so that no signed answer serves twice. */
   readonly bootId?: string;
+  /** Of the node's row, when this process saw that current metadata named its machine. Only with `searches`. */
+  readonly registeredAt?: number;
 }
 
 /** Between two questions, ms: the first leaves time to an ordinary start. */
@@ -116,9 +118,27 @@ export async function replacementOf(
   return look() !== null && (await refreshMetadata(controller)) ? look() : null;
 }
 
+/** The row's registeredAt, if the metadata is current and names that machine; else undefined. Never rejects. */
+export async function confirmRegistration(
+  controller: Controller,
+  { moved }: AddressChange,
+): Promise<number | undefined> {
+  const look = (): number | undefined => {
+    const row = controller.state.nodes.get(moved.nodeId);
+    return row === undefined || isElsewhere(row, moved) ? undefined : row.registeredAt;
+  };
+  const isCurrent = look() !== undefined && (await refreshMetadata(controller));
+  return isCurrent ? look() : undefined;
+}
+
+/** The row names another address; or the same, on another machine or before a reboot. */
+export function isElsewhere(row: NodeState, { peer, kernel }: AddressChange["moved"]): boolean {
+  return !isAt(row, peer) || (row.kernel !== null && (kernel ?? row.kernel) !== row.kernel);
+}
+
 /** Why the news is not for this cluster; null: it is. */
 export function addressChangeFault(
-  { moved, incarnation = Infinity }: AddressChange,
+  { moved, incarnation = Infinity, registeredAt = Infinity }: AddressChange,
   state: ClusterState,
 ): Refusal | null {
   const { nodeId, clusterId } = moved;
@@ -138,7 +158,9 @@ export function addressChangeFault(
     row.key !== null &&
     moved.key !== row.key &&
     !isAt(row, moved.peer);
-  if (!isReplaced) return null;
+  // A copy of its folder has its key. The time tells that from metadata here that came back from an older copy.
+  const isSuperseded = row.registeredAt > registeredAt && isElsewhere(row, moved);
+  if (!isReplaced && !isSuperseded) return null;
   const members = { replaced: true };
   return refuse("policy_violation", `${what}: another machine has replaced it`, { members });
 }

@@ -4,15 +4,18 @@
 //                   <--"so am I, and these are the ones that I reach"--
 //
 // Promise: needs no quorum, and compares no clocks. What is heard so is a hint (cluster/peer-list.ts): whoever is at that address
-// must still prove the member's key. Left to others: the metadata, once there is a leader (cluster/register-node.ts).
+// must still prove the member's key. A process whose node has moved on to another machine hears no leader either, and the answer
+// tells it so (replaced-machine.ts). Left to others: the metadata, once there is a leader (cluster/register-node.ts).
 
 import { addressText } from "../address.ts";
 import { peersIn, type PeerList } from "../cluster/peer-list.ts";
 import { sleep } from "../world.ts";
-import type { Telling } from "./address-change.ts";
+import type { AddressChange, Telling } from "./address-change.ts";
 import type { PeerPlace } from "./joining.ts";
 
 const pauseMs = 3_000;
+/** Between two tries to confirm the registration. */
+const confirmMs = 250;
 /** A node that has a leader looks for missing members only each so many turns: their own --join may lead nowhere. */
 const turnsAtRest = 5;
 
@@ -20,28 +23,27 @@ export interface PeerSearch extends Pick<Telling, "world" | "network" | "news" |
   readonly list: PeerList;
   readonly isLost: () => boolean;
   readonly isClosed: () => boolean;
+  /** See confirmRegistration(). */
+  readonly confirm: () => Promise<number | undefined>;
+  /** Anybody may have given the answer. */
+  readonly onAnswer: (question: AddressChange, answer: unknown) => void;
 }
 
 /** For as long as the node runs. Never rejects. */
-export async function searchPeers({
-  world,
-  network,
-  news,
-  key,
-  list,
-  isLost,
-  isClosed,
-}: PeerSearch): Promise<void> {
+export async function searchPeers(search: PeerSearch): Promise<void> {
+  const { world, network, news, key, list, isLost, isClosed } = search;
+  let confirmed: Pick<AddressChange, "registeredAt"> = {};
+  void untilRegistered(search).then((registration) => (confirmed = registration));
   /** An old address may take seconds to fail: nobody waits for it, and it is not asked twice at once. */
   const busy = new Set([addressText(news.moved.peer)]);
   const ask = async ({ host, port }: PeerPlace): Promise<void> => {
     const address = addressText({ host, port });
     if (busy.has(address) || isClosed()) return;
     busy.add(address);
-    const answer = await network
-      .join({ host, port }, { ...news, searches: true }, key)
-      .catch(() => null);
+    const question = { ...news, ...confirmed, searches: true };
+    const answer = await network.join({ host, port }, question, key).catch(() => null);
     busy.delete(address);
+    search.onAnswer(question, answer);
     list.hint(peersIn(answer));
   };
   for (let turn = 1; ; turn += 1) {
@@ -51,4 +53,14 @@ export async function searchPeers({
     else if (turn % turnsAtRest !== 0 || list.reachesAll) continue;
     for (const place of (await network.discover?.()) ?? []) void ask(place);
   }
+}
+
+/** Before that, a row that names another machine may be from before this one: the node may just have moved here. */
+async function untilRegistered(search: PeerSearch): Promise<Pick<AddressChange, "registeredAt">> {
+  while (!search.isClosed()) {
+    const registeredAt = search.isLost() ? undefined : await search.confirm();
+    if (registeredAt !== undefined) return { registeredAt };
+    await sleep(search.world, confirmMs);
+  }
+  return {};
 }

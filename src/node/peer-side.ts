@@ -17,7 +17,6 @@ import type { OutPacket, Peer, Transport } from "../transport/transport.ts";
 import type { Host, HostOptions } from "../consensus/host.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { packetKinds } from "../consensus/wire/packet-kinds.ts";
-import type { Change, ClusterState } from "../cluster/cluster-state.ts";
 import { PeerList } from "../cluster/peer-list.ts";
 import { WantedIncarnation } from "../cluster/wanted-incarnation.ts";
 import { codes, Fault, refuse, type Refusal } from "../errors.ts";
@@ -30,6 +29,7 @@ import { Founding } from "./founding.ts";
 import { writePeers } from "./known-peers.ts";
 import {
   isAddressChange,
+  isElsewhere,
   addressChangeFault,
   announceAddress,
   type AddressChange,
@@ -37,10 +37,18 @@ import {
 import type { Log } from "./logs.ts";
 import { PeerEventRouter } from "./peer-event-router.ts";
 import { peerMetrics } from "./peer-metrics.ts";
+import type { Owner } from "./peer-owner.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
 import { leftBehind } from "./recovering.ts";
-import { forgottenMember, readRefusal, unlessKeyLost, writeRefusal } from "./refused-folder.ts";
+import {
+  forgottenMember,
+  readRefusal,
+  removedReason,
+  runsElsewhere,
+  unlessKeyLost,
+  writeRefusal,
+} from "./refused-folder.ts";
 import { SurvivingNode, type SurvivingNodeParts } from "./survivor.ts";
 
 export interface PeerSideNeeds {
@@ -56,24 +64,6 @@ export interface PeerSideNeeds {
   readonly news: AddressChange;
   /** null: nothing is remembered on disk. */
   readonly dir: string | null;
-}
-
-/** What this side needs of the broker, which comes later. */
-export interface Owner {
-  state(): ClusterState;
-  onChange(listener: (change: Change) => void): void;
-  /** Why this program cannot follow the cluster any more; null: it can. */
-  misfit(): string | null;
-  /** Of the controller. */
-  leaderKnown(): boolean;
-  refresh(): Promise<boolean>;
-  /** It leads the metadata as its only voter, so its state lacks nothing that is committed. */
-  decidesAlone(): boolean;
-  join(request: unknown): Promise<unknown>;
-  /** A member says where it is reached now. */
-  moved(news: AddressChange): Promise<{ readonly ok: true } | Refusal>;
-  replacement(news: AddressChange): Promise<Refusal | null>;
-  wanted(logId: string, incarnation: number): void;
 }
 
 /** Why a node must not go on as it is, and what its process does then. */
@@ -393,6 +383,8 @@ export class PeerSide {
       list: this.#peers,
       isLost: () => !owner.leaderKnown(),
       isClosed: () => this.#closed || this.#removed,
+      confirm: () => owner.confirmRegistration(this.#news),
+      onAnswer: (question, answer) => this.#onSearchAnswer(question, answer),
     });
   }
 
@@ -439,6 +431,13 @@ export class PeerSide {
           this.#dismissedBy(peerId, unlessKeyLost);
       },
     });
+  }
+
+  #onSearchAnswer(news: AddressChange, answer: unknown): void {
+    const subject = { news, cluster: nameOfCluster(this.#identity) };
+    for (const { nodeId, key } of this.#members.peers)
+      if (this.#signing.provesReplacement(answer, subject, key))
+        this.#dismissedBy(nodeId, runsElsewhere);
   }
 
   #connected(): readonly number[] {
@@ -510,7 +509,7 @@ export class PeerSide {
 
   /** A member may ask by its key; everybody else needs what lets a node join. */
   async #onJoin(request: unknown, asker: Asker): Promise<unknown> {
-    if (isAddressChange(request) && request.searches !== true) {
+    if (isAddressChange(request) && (request.searches !== true || "registeredAt" in request)) {
       const replaced = await this.#owner?.replacement(request);
       const subject = { news: request, cluster: nameOfCluster(this.#identity) };
       if (replaced) return this.#signing.signReplacement(replaced, subject, this.#key);
@@ -555,11 +554,18 @@ export class PeerSide {
 
   /** A new key that the metadata refuses must not stay good here, where nobody would see it. */
   async #move(request: AddressChange, isKnown: boolean): Promise<unknown> {
-    const refused = isKnown ? null : this.#takeKey(request);
+    const refused = isKnown ? this.#stillRuns(request) : this.#takeKey(request);
     if (refused !== null) return refused;
     const outcome = await this.#owner!.moved(request);
     if (!outcome.ok && !codes[outcome.code].retryable) this.#members.withdraw(request.moved.nodeId);
     return outcome;
+  }
+
+  /** Of two machines with copies of one folder, the one that is heard keeps the name. */
+  #stillRuns({ moved }: AddressChange): Refusal | null {
+    const row = this.#owner!.state().nodes.get(moved.nodeId)!;
+    if (!isElsewhere(row, moved) || !this.#connected().includes(moved.nodeId)) return null;
+    return refuse("node_unreachable", `Node ${moved.nodeId} still runs on another machine`);
   }
 
   /** As after a lost disk: who may join may take the place of a member that is silent, never of one that is heard. */
@@ -585,9 +591,6 @@ export class PeerSide {
     return refuse("policy_violation", detail, { members: { nodeId, removed: true } });
   }
 }
-
-const removedReason = (nodeId: number): string =>
-  `node ${nodeId} was removed from its cluster: stop it; to join anew, start it with an empty data folder and --join`;
 
 const noCertificate = refuse("peer_authentication_failed", "Only a member gets a certificate");
 

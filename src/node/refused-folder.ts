@@ -27,10 +27,17 @@ export function forgetRefusal(dir: string): void {
   rmSync(refusalFile(dir), { force: true });
 }
 
+export const removedReason = (nodeId: number): string =>
+  `node ${nodeId} was removed from its cluster: stop it; to join anew, start it with an empty data folder and --join`;
+
 /** A member judges by key and address (address-change.ts): a node that has lost its key and moved may look the same. */
 export const unlessKeyLost =
   ". But if no machine has replaced it, and it has lost its node.key and moved, keep this folder and delete refused.txt in it. " +
   'Start once with its former address as --advertise-peer, until the log has "Told a peer where this node is"; then start as now';
+
+/** For a process that was running while its node was registered elsewhere. */
+export const runsElsewhere =
+  ". Another machine has started as this node while this one was running, as after a restore of its folder there";
 
 /** A node calls that the folder does not know. After a recovery it may be a survivor that had no metadata to offer,
  *  where cluster/late-survivor.ts could not tell, as with an older program. */

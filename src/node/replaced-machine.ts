@@ -1,4 +1,5 @@
-// How a member tells a machine that another has taken its place: in the answer to its news (address-change.ts).
+// How a member tells a machine that another has taken its place: in the answer to its news (address-change.ts),
+// or to its search for a leader if it was running all the while (peer-search.ts).
 //
 // The answer stops that node for good, and a join's handshake does not prove who answers. Promise: it is signed with the member's key,
 // for one process of one recovery. Left to others: the verdict (replacementOf()), stopping (peer-side.ts).
@@ -28,8 +29,10 @@ export function provesReplacement(answer: unknown, subject: Subject, publicKey =
 }
 
 /** All that the verdict rests on, because anybody may ask about any node. */
-function messageOf({ news: { moved, incarnation, bootId }, cluster }: Subject): Uint8Array {
-  const { nodeId, key, peer } = moved;
+function messageOf({ news, cluster }: Subject): Uint8Array {
+  const { moved, incarnation, bootId, registeredAt } = news;
+  const { nodeId, key, peer, kernel } = moved;
   const facts = [cluster, nodeId, key, incarnation, peer.host, peer.port, bootId];
+  if (registeredAt !== undefined) facts.push(registeredAt, kernel);
   return Buffer.from(`rivulet replaced\n${JSON.stringify(facts)}`);
 }

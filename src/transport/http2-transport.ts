@@ -111,6 +111,7 @@ class Http2Transport implements Transport {
       auth,
       log,
       controlAckMs: timings.stallMs / 10,
+      takeoverMs: timings.takeoverMs,
       authority: options.invitations === undefined ? null : (tls?.ca ?? null),
       admit: options.admit ?? (() => null),
       onStranger: options.onStranger ?? (() => false),

@@ -27,6 +27,8 @@ export interface Timings {
   readonly stallMs: number;
   /** A silent lane says something after so long. */
   readonly pingMs: number;
+  /** Another process may take a node's place once the present one has been silent for so long. Above pingMs. */
+  readonly takeoverMs: number;
   /** Connecting and hello take at most this. */
   readonly connectMsMax: number;
   readonly backOffMsMin: number;
@@ -40,6 +42,7 @@ export interface Timings {
 export const defaultTimings: Timings = {
   stallMs: 5_000,
   pingMs: 2_000,
+  takeoverMs: 2_500,
   connectMsMax: 5_000,
   backOffMsMin: 50,
   backOffMsMax: 2_000,

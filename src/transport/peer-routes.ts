@@ -1,8 +1,8 @@
 // The routes of the peer port: hello, lanes, stripes, batches, join. One function from request to answer.
 //
 // Promise: nothing but a hello and the authority's certificate is answered to a stranger; no lane is opened without the proof that fits its session,
-// nor twice in one session; of several processes of one node the newest is believed, and the former stay out. Refusals
-// have stable codes. Left to others: sockets (peer-server.ts), what packets and join requests mean.
+// nor twice in one session; of several processes of one node the newest is believed once the former is silent, and the former stay out.
+// Refusals have stable codes. Left to others: sockets (peer-server.ts), what packets and join requests mean.
 
 import { codes, type Refusal, refuse, refusalOf } from "../errors.ts";
 import { type Levels, misfitBetween } from "../levels.ts";
@@ -48,6 +48,8 @@ export interface PeerRoutesOptions {
   readonly log: PeerLog;
   /** The control lane is acknowledged after so long: answering each heartbeat made half of an idle node's wakes. */
   readonly controlAckMs: number;
+  /** See Timings. */
+  readonly takeoverMs: number;
   /** Whether a node may connect; null: yes. */
   readonly admit: (nodeId: number) => Refusal | null;
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
@@ -282,18 +284,32 @@ export class PeerRoutes {
     const session = this.#sessionOf(request);
     if (session?.hello.purpose !== "lanes")
       return refuse("peer_authentication_failed", "Cannot open lane: a hello is wanted first");
-    const refused = this.#unproven(request, session, lane) ?? this.#strange(session.hello);
+    const { hello } = session;
+    const refused =
+      this.#unproven(request, session, lane) ?? this.#strange(hello) ?? this.#occupied(hello);
     if (refused !== null) return refused;
     if (session.opened.has(lane))
       return refuse("peer_authentication_failed", `Cannot open lane ${lane} twice in one session`);
-    this.#told.delete(session.hello.from);
+    this.#told.delete(hello.from);
     this.#believe(session);
-    this.#endFormer(session.hello.from, lane);
+    this.#endFormer(hello.from, lane);
     const inbound = this.#inboundLane(session, lane);
     session.opened.set(lane, { inbound, batches });
     this.#inbound.add(inbound);
-    this.#options.onLanes(session.hello.from);
+    this.#options.onLanes(hello.from);
     return inbound;
+  }
+
+  /** Else an old machine that wakes up would shut its successor out for good, wherever it is not remembered. The lanes of a
+   *  process that has ended are closed; those of a machine that is gone are silent. */
+  #occupied({ from, bootId }: HelloRequest): Refusal | null {
+    const isHeard = (lane: InboundLane): boolean =>
+      lane.from === from && lane.silentMs < this.#options.takeoverMs;
+    if (this.#processes.get(from) === bootId || ![...this.#inbound].some(isHeard)) return null;
+    const detail = `Cannot open lane: another process still runs as node ${from}`;
+    const refused = refuse("precondition_failed", detail);
+    this.#logRefused(from, refused);
+    return refused;
   }
 
   /** A node has one lane of each kind here. What still comes by the former would be late, behind what the new one

@@ -42,6 +42,25 @@ test("the news of a member is taken; of a stranger, of one that was removed and 
   expect(addressChangeFault(news, state)?.members).toEqual({ nodeId: 2, removed: true });
 });
 
+test("a process that was registered is replaced by a later row of another machine, and by no other", () => {
+  const state = new ClusterState();
+  state.apply({ kind: "formatCluster", clusterId: "c-1" }, 1);
+  const here = { ...moved, kernel: "boot-1" };
+  const isReplacedBy = (row: object, time: number, news: object = { registeredAt: 10 }) => {
+    state.apply({ kind: "registerNode", ...here, ...row }, time);
+    return addressChangeFault({ moved: here, ...news }, state)?.members?.["replaced"] === true;
+  };
+  const elsewhere = { peer: { host: "d", port: 2 } };
+  // The metadata of the member that is asked came back from an older copy.
+  expect(isReplacedBy(elsewhere, 5)).toBe(false);
+  expect(isReplacedBy({}, 20)).toBe(false);
+  expect(isReplacedBy({ kernel: null }, 21)).toBe(false);
+  expect(isReplacedBy({ kernel: "boot-2" }, 22)).toBe(true);
+  expect(isReplacedBy(elsewhere, 23)).toBe(true);
+  // It has just started, and may be the one that moved.
+  expect(isReplacedBy(elsewhere, 24, {})).toBe(false);
+});
+
 test("the peers are told in turn until a leader is heard, whatever they answer", async () => {
   const world = new StillWorld();
   const asked: PeerPlace[] = [];

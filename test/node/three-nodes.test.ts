@@ -214,6 +214,31 @@ describe.concurrent("three nodes", () => {
     expect(await cluster.lastWords(lost)).toContain(`Node ${nodeId} was removed from its cluster`);
   }, 90_000);
 
+  test("stop a machine that wakes up after its folder was restored on another", async () => {
+    await using cluster = await threeNodes();
+    const [first, second, old] = cluster.members;
+    await write(old, "before");
+    await allHave(cluster.members, ["before"]);
+    process.kill(old.process.pid, "SIGSTOP");
+    const peer = `127.0.0.1:${await sparePort()}`;
+    const url = `http://127.0.0.1:${await sparePort()}`;
+    const restored = { data: cluster.folder("restored"), url, peer, process: old.process };
+    cpSync(old.data, restored.data, { recursive: true });
+    cluster.members.push(restored);
+    await cluster.restart(restored);
+    // It has never heard of the old process.
+    await first.process.stop();
+    await cluster.restart(first);
+    process.kill(old.process.pid, "SIGCONT");
+    const said = async () => old.process.output().includes("Another machine has started as");
+    await until("the old one to say why it stops", said);
+    expect(await old.process.exited).not.toBe(0);
+    expect(await cluster.lastWords(old)).toContain("An earlier start found this");
+    await second.process.stop();
+    await write(first, "after");
+    await allHave([first, restored], ["before", "after"]);
+  }, 90_000);
+
   test("stop a machine that returns after another has replaced it", async () => {
     await using cluster = await threeNodes();
     const [first, , lost] = cluster.members;

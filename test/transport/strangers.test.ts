@@ -204,9 +204,24 @@ describe("a node does not talk to", () => {
     await until(() => a.told.packets.length === 1, "the packet");
   });
 
+  test("a second process of a node for as long as the first is heard", async () => {
+    const [a, first] = [await node(1, { timings: { takeoverMs: 60_000 } }), await node(2)];
+    introduce([a, first]);
+    await connected([a, first]);
+    const second = await node(2);
+    second.transport.setPeers([addressed(a)]);
+    await until(() => logged(a).includes("precondition_failed"), "the second to be refused");
+    first.transport.send(1, "control", textPacket("from the first"));
+    await until(() => a.told.packets.length === 1, "the packet");
+    await first.transport.close();
+    a.transport.setPeers([addressed(second)]);
+    await connected([a, second]);
+  });
+
   test("a process that a newer one has replaced", async () => {
     const timings = { refusedMs: 50 };
-    const [a, old] = [await node(1), await node(2, { bootId: "old", timings })];
+    const a = await node(1, { timings: { takeoverMs: 0 } });
+    const old = await node(2, { bootId: "old", timings });
     introduce([a, old]);
     await connected([a, old]);
     const next = await node(2, { bootId: "new" });
@@ -370,7 +385,7 @@ describe("a peer port", () => {
     ["every lane of a process that a newer one replaces", "control", "y"],
   ] as const)
     test(`ends ${what}`, async () => {
-      const a = await node(1);
+      const a = await node(1, { timings: { takeoverMs: 0 } });
       const first = await met(a);
       const former = await opened(first, "append");
       const ended = new Promise((resolve) => former.once("end", resolve));
