@@ -12,9 +12,9 @@ import { must } from "./harness.ts";
 setDefaultTimeout(60_000);
 
 /** A topic that holds "a". */
-async function written(count: number, replicationFactor = count) {
+async function written(count: number, replicationFactor = count, journal = {}) {
   const cluster = await BrokerCluster.of(count);
-  cluster.journal.freeBytesMin = 1_000_000;
+  Object.assign(cluster.journal, { freeBytesMin: 1_000_000 }, journal);
   for (const node of cluster.nodes) node.crash();
   await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicationFactor })));
@@ -162,6 +162,25 @@ test.each([
     expect(await cluster.until(deleteAt(fit))).toEqual({ ok: true, logStartOffset: 9 });
   },
 );
+
+test("a deletion beside a full node that lags and a dead one goes on when another topic is deleted", async () => {
+  const { cluster, leader, followers } = await written(3, 3, { fileBytesMax: 256 * 1024 });
+  const [full, dead] = followers;
+  const grow = async (topic: string, batches: number) => {
+    for (let i = 0; i < batches; i++)
+      must(await cluster.until(cluster.append(leader.nodeId, topic, ["b".repeat(100_000)])));
+  };
+  must(await cluster.until(leader.broker.topics.create({ name: "other", replicationFactor: 3 })));
+  await grow("other", 40);
+  await cluster.world.run(3_000);
+  await fill(cluster, [full]);
+  await grow("t", 15);
+  dead.crash();
+  await cluster.world.run(3_000);
+  expect(await cluster.until(deleteAt(leader), 15_000)).toMatchObject({ code: "storage_full" });
+  must(await cluster.until(leader.broker.topics.delete("other")));
+  expect(await cluster.until(deleteAt(leader))).toEqual({ ok: true, logStartOffset: 9 });
+});
 
 test("a deletion beside a replica that takes no part and a full one that lags says so", async () => {
   const { cluster, leader, followers } = await written(3);
