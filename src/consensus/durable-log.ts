@@ -40,6 +40,7 @@ import { Applier } from "./applier.ts";
 import { committedIn } from "./committed-index.ts";
 import { Configurations } from "./configurations.ts";
 import { nodeOf } from "./identity.ts";
+import { provesTime } from "./liveness/entry-times.ts";
 import { entriesToReplay, entriesToSend, type LearnerEntriesParts } from "./learner-entries.ts";
 import { LogStarts } from "./log-starts.ts";
 import { fetchFromLearners } from "./lost-commands.ts";
@@ -76,6 +77,8 @@ export class DurableLog {
   #states: StateStore | null = null;
   /** What is durable, as of now. */
   readonly #stored: ReplicaState;
+  /** The latest time of an entry that was stored at the start, or applied since, ms. */
+  #witnessed: number;
   /** Writes that the journal has not settled. */
   #writes = 0;
   #settled: (() => void)[] = [];
@@ -96,6 +99,7 @@ export class DurableLog {
     const committedAt = committedIn(this.#stored);
     this.#commitTo(committedAt, journal.term(replica, committedAt) ?? 0);
     this.configurations = new Configurations(this.#stored.configuration, initial);
+    this.#witnessed = this.#stored.lastTime;
     this.starts = new LogStarts(journal, replica, {
       save: () => this.states.save(),
       committed: () => this.#lastToCut(),
@@ -191,6 +195,14 @@ export class DurableLog {
     return Math.max(this.#parts.context.clock.now(), lastTime);
   }
 
+  /** Tells the clock of a new stamp. One that repeats the last may have been held up by it, weeks ahead. */
+  #witness(time: number): void {
+    if (time <= this.#witnessed) return;
+    this.#witnessed = time;
+    if (provesTime(this.#stored.logId, this.configurations.state))
+      this.#parts.context.clock.witness(time);
+  }
+
   /** A write is under way. */
   get writing(): boolean {
     return this.#writes > 0;
@@ -246,6 +258,7 @@ export class DurableLog {
       this.configurations.passed(last.index);
       this.#commitTo(last.index, last.term);
     }
+    if (whole.length > 0) this.#witness(whole.at(-1)!.time);
     if (whole.length > 0) this.feed.feed(whole);
     this.#writeConfiguration();
   }

@@ -30,6 +30,7 @@ import { hostMetrics } from "./host-metrics.ts";
 import { controllerLogId, nodeOf, replicaOf } from "./identity.ts";
 import { releaseBatches, type Payload } from "./payload.ts";
 import { AgreedClock } from "./liveness/agreed-clock.ts";
+import { entryTimesOf } from "./liveness/entry-times.ts";
 import { unfitWords } from "./liveness/node-health.ts";
 import { MessageSender } from "./wire/message-sender.ts";
 import { inLevel, type PacketWay } from "./wire/packet-kinds.ts";
@@ -43,10 +44,8 @@ import type { HasLeft, InitialMembers, DamagedReplica, Replica } from "./replica
 import type { AwaitedLearner, ReplicaHost, StateMachine } from "./replica.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { NodeLiveness } from "./liveness/node-liveness.ts";
-import {
-  decodeInitialConfiguration,
-  isInitialConfiguration,
-} from "./wire/initial-configuration.ts";
+import { decodeInitialConfiguration } from "./wire/initial-configuration.ts";
+import { isInitialConfiguration } from "./wire/initial-configuration.ts";
 import { LearnerWaits } from "./learner-entries.ts";
 import { fetchLastCommands } from "./lost-commands.ts";
 import { fetchTail, tailHolders } from "./lost-tail.ts";
@@ -144,9 +143,9 @@ export class Host implements ReplicaHost {
     this.#journal = journal;
     this.#incarnation = options.incarnation ?? 1;
     const catchUp = new CatchUp(new CopyThrottle(options));
-    const times = [...journal.replicas()].map(({ lastTime }) => lastTime);
-    const newest = transport === undefined ? 0 : times.reduce((a, b) => Math.max(a, b), 0);
-    const clock = new AgreedClock({ world, newest, onFault: options.onClock ?? (() => undefined) });
+    const times = entryTimesOf(journal.replicas());
+    const hasPeers = transport && (() => transport.links().length > 0);
+    const clock = new AgreedClock({ world, ...times, hasPeers, onFault: options.onClock });
     this.#damage = new DamageReports(journal, options.keep ?? null);
     const sender = new MessageSender(transport ?? null, catchUp);
     const onEnd = (mended: LocalReplicaId) => this.#replicas.get(mended)?.lookForDamage();

@@ -527,13 +527,13 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   #becomeReady(): void {
-    const confirmed = this.#role.leader && this.confirmedTerm === this.#role.term;
-    if (!confirmed || this.#ready) return;
+    if (this.#ready || !this.#role.leader || this.confirmedTerm !== this.#role.term) return;
     this.#waiters.confirmed();
     if (!this.#log.feed.loaded) {
       if (this.#waiters.any || !this.#alone) void this.load();
       return;
     }
+    if (this.#context.clock.defers(() => this.#becomeReady())) return;
     this.#ready = true;
     this.#machine.onReady(this.#role.term);
     this.#waiters.ready(this.#role.term, this.identity.nodeId);

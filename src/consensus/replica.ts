@@ -149,7 +149,7 @@ export interface Replica {
    *  known, and should be replaced by a fresh incarnation. */
   readonly damaged: boolean;
   readonly role: Role;
-  /** True when this replica leads, its own no-op is applied and the state machine has seen everything before it. */
+  /** True when this replica leads, its own no-op is applied, the state machine has seen everything before it, and the node knows the time. */
   readonly ready: boolean;
   readonly commitIndex: LogIndex;
   /** commitIndex as an offset: every record below it is committed, durable here and readable. Never goes back. */

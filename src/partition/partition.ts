@@ -243,8 +243,7 @@ export class Partition {
   /** append() without a promise: answers once, perhaps within this call. */
   submit(request: AppendRequest, answer: (outcome: AppendOutcome) => void): void {
     if (request.isOwn !== true) this.origins.count(request.origin);
-    if (request.stampTime === true) this.#stamp(request.batch.bytes);
-    if (this.replica.ready) return this.#appender.submit(request, answer);
+    if (this.replica.ready) return this.#appender.submit(this.#stamped(request), answer);
     // An election would wait for room on a full disk; who wants to append hears of it now.
     const refusal = this.replica.admit(0);
     if (refusal !== null) this.#appender.turnAway(request, refusal, answer);
@@ -423,10 +422,12 @@ export class Partition {
   }
 
   /** Its time, ms, is at least that of every entry and of every append stamped before: append times never run back
-   *  though the clock does. */
-  #stamp(batch: Uint8Array): void {
+   *  though the clock does. Only while the replica is ready: before, the time may not be known. */
+  #stamped(request: AppendRequest): AppendRequest {
+    if (request.stampTime !== true) return request;
     this.#appendTime = Math.max(this.replica.clock(), this.#appendTime);
-    stampLogAppendTime(batch, 0, this.#appendTime);
+    stampLogAppendTime(request.batch.bytes, 0, this.#appendTime);
+    return request;
   }
 
   async #behindBarrier<T>(read: () => T | Promise<T>): Promise<T | Refusal> {
@@ -472,7 +473,7 @@ export class Partition {
     answer: (outcome: AppendOutcome) => void,
   ): Promise<void> {
     request.batch.retain();
-    const submit = (): void => this.#appender.submit(request, answer);
+    const submit = (): void => this.#appender.submit(this.#stamped(request), answer);
     await this.#whenReady(submit, (refusal) => this.#appender.turnAway(request, refusal, answer));
     request.batch.release();
   }

@@ -1,7 +1,9 @@
-// A node whose clock is wrong for a while must not delete for all, nor make the others forget what was written.
+// A node whose clock is wrong for a while must not delete for all, nor make the others forget what was written. Nor
+// must anything be stamped too early: it would expire when time catches up.
 
 import { expect, test } from "bun:test";
 
+import { granted } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { batchOf } from "./batches.ts";
 
@@ -41,4 +43,79 @@ test.each([1, 3])("a leader's clock is 40 days ahead for 3 s, of %d nodes", asyn
   expect(after).toMatchObject({ baseOffset: 2, logStartOffset: 0 });
   expect(after.idempotencyExpires).toBeLessThan(cluster.world.now() + 2 * day);
   for (const { broker } of cluster.living) expect(broker.status().warnings).toEqual([]);
+});
+
+async function createStamped(cluster: BrokerCluster, replicas: readonly number[]): Promise<void> {
+  const configs = { "message.timestamp.type": "LogAppendTime" };
+  const topic = { name: "t", replicas: [replicas], configs };
+  granted(await cluster.until(cluster.broker(1).topics.create(topic)));
+}
+
+async function expectKept(cluster: BrokerCluster, key: string, baseOffset: number): Promise<void> {
+  await cluster.world.run(11_000);
+  for (const { broker } of cluster.living) await cluster.until(broker.runRetention(), 60_000);
+  expect((await write(cluster, "other")).logStartOffset).toBeLessThanOrEqual(baseOffset);
+  expect(await write(cluster, key)).toMatchObject({ duplicate: true, baseOffset });
+}
+
+test.each([
+  ["a cluster of one", { count: 1, replicas: [1], back: [1], waitMsMax: 1_000 }],
+  ["a cluster of three", { count: 3, replicas: [1, 2, 3], back: [1, 2, 3], waitMsMax: 5_000 }],
+  ["the only one of two that is back", { count: 2, replicas: [1], back: [1], waitMsMax: 11_000 }],
+])(
+  "the first write after 8 days of downtime is kept by %s",
+  async (_, { count, replicas, back, waitMsMax }) => {
+    const cluster = await BrokerCluster.of(count);
+    await createStamped(cluster, replicas);
+    await write(cluster, "before");
+    await cluster.world.run(1_000);
+    for (const node of cluster.nodes) node.crash();
+    for (const node of cluster.nodes) node.clockAheadMs = 8 * day;
+    const began = cluster.world.now();
+    await cluster.until(Promise.all(back.map((nodeId) => cluster.node(nodeId).start())));
+
+    const { logAppendTime, baseOffset } = await write(cluster, "new");
+    expect(logAppendTime).toBeGreaterThanOrEqual(began + 8 * day);
+    expect(cluster.world.now() - began).toBeLessThan(waitMsMax);
+    await expectKept(cluster, "new", baseOffset);
+  },
+);
+
+test.each([
+  ["runs on", []],
+  ["is restarted", [2]],
+  ["is restarted, as is the third", [1, 2]],
+])("a node is down, and one whose clock is 40 days behind %s", async (_, restarted) => {
+  const cluster = await BrokerCluster.of(3);
+  granted(await cluster.until(cluster.broker(1).topics.create({ name: "old", partitions: 1 })));
+  granted(await cluster.until(cluster.append(1, "old", ["a"])));
+  await cluster.world.run(1_000);
+  cluster.node(2).clockAheadMs = -40 * day;
+  for (const nodeId of [3, ...restarted]) cluster.node(nodeId).crash();
+  await cluster.until(Promise.all(restarted.map((nodeId) => cluster.node(nodeId).start())));
+  await cluster.world.run(15_000);
+  await createStamped(cluster, [2, 1, 3]);
+
+  const { logAppendTime, baseOffset } = await write(cluster, "new");
+  expect(logAppendTime).toBeGreaterThan(cluster.world.now() - 60_000);
+  expect(cluster.broker(2).status().warnings.join()).toContain("40 days behind");
+  await cluster.until(cluster.node(3).start());
+  await expectKept(cluster, "new", baseOffset);
+});
+
+test("a first node that started alone, 40 days ahead, does not take the others along", async () => {
+  const cluster = await BrokerCluster.of(1);
+  cluster.node(1).crash();
+  cluster.node(1).clockAheadMs = 40 * day;
+  await cluster.until(cluster.node(1).start());
+  await createStamped(cluster, [1]);
+  granted(await cluster.until(cluster.broker(1).topics.delete("t")));
+  await cluster.join();
+  await cluster.join();
+  await cluster.world.run(10_000);
+  for (const node of cluster.nodes) node.crash();
+  await cluster.until(Promise.all([1, 2].map((nodeId) => cluster.node(nodeId).start())));
+
+  await createStamped(cluster, [1, 2, 3]);
+  expect((await write(cluster, "new")).logAppendTime).toBeLessThan(cluster.world.now() + 60_000);
 });

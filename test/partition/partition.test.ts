@@ -3,7 +3,7 @@
 import { describe, expect, test } from "bun:test";
 
 import type { ReplicaHost, StateMachine } from "../../src/consensus/replica.ts";
-import { Fault } from "../../src/errors.ts";
+import { Fault, granted } from "../../src/errors.ts";
 import { createReplicaHost } from "../../src/consensus/host.ts";
 import { openPartition } from "../../src/partition/partition.ts";
 import type { AppendOutcome, AppendRequest } from "../../src/partition/append.ts";
@@ -58,6 +58,15 @@ describe("append()", () => {
     await bench.append({ values: ["a"] });
     expect(bench.journal.counters.flushes).toBe(2);
     expect(bench.journal.entries(bench.partition.number).map((e) => e.kind)).toEqual([1, 0]);
+  });
+
+  test("stamps the append time when the replica is ready, not while it waits for that", async () => {
+    const bench = new Bench();
+    const request = { batch: batchOf({ values: ["a"] }), acks: "all", stampTime: true } as const;
+    const outcome = bench.partition.append(request);
+    bench.world.clock.offsetMs += 30_000;
+    const later = bench.world.now();
+    expect(granted(await bench.world.until(outcome)).logAppendTime).toBeGreaterThanOrEqual(later);
   });
 
   test("joins what arrived during a flush into one entry, in order", async () => {

@@ -42,6 +42,20 @@ export const drawnMutants: readonly Mutant[] = [
     faults: ["clock-leap"],
   },
   {
+    id: "a leader takes writes before it knows the time",
+    file: "src/consensus/hosted-replica.ts",
+    find: "    if (this.#context.clock.defers(() => this.#becomeReady())) return;",
+    replace: "",
+    faults: ["downtime"],
+  },
+  {
+    id: "a clock that is behind the log tells the time",
+    file: "src/consensus/liveness/entry-times.ts",
+    find: "voters.length > 1",
+    replace: "voters.length < 0",
+    faults: ["downtime"],
+  },
+  {
     id: "records grow old by a wrong clock",
     file: "src/broker/retention.ts",
     find: "    timestampMin: retentionMs === null ? null : clock.now() - retentionMs,",

@@ -22,6 +22,7 @@ import { readingMutants } from "./reading-mutants.ts";
 import { deletionMutants } from "./deletion-mutants.ts";
 import { metadataMutants } from "./metadata-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
+import { clockMutants } from "./clock-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
 import { placementMutants } from "./placement-mutants.ts";
 import { upkeepMutants } from "./upkeep-mutants.ts";
@@ -451,6 +452,7 @@ export const mutants: readonly Mutant[] = [
   ...placementMutants,
   ...upkeepMutants,
   ...nodeMutants,
+  ...clockMutants,
   ...compactionMutants,
   ...drawnMutants,
   ...relayMutants,

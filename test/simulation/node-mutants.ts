@@ -1,4 +1,4 @@
-// Mutants of what a whole node does about its clock, its disk and its cluster: each is killed by a test of its own, or
+// Mutants of what a whole node does about its disk and its cluster: each is killed by a test of its own, or
 // by seeds of whole nodes.
 
 import type { Mutant } from "./mutant-list.ts";
@@ -7,13 +7,6 @@ const recovery = "test/simulation/recovery.test.ts";
 const secondRecovery = "test/simulation/second-recovery.test.ts";
 
 export const nodeMutants: readonly Mutant[] = [
-  {
-    id: "a leader stamps entries by a clock that is off",
-    file: "src/consensus/durable-log.ts",
-    find: "Math.max(this.#parts.context.clock.now(), ",
-    replace: "Math.max(this.#parts.context.world.now(), ",
-    test: "test/broker/wrong-clock.test.ts",
-  },
   {
     id: "a replica that a recovery left behind votes on",
     file: "src/cluster/recovery-order.ts",

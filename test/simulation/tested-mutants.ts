@@ -334,8 +334,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a member stamps by the clock with which it boots",
     file: "src/consensus/liveness/agreed-clock.ts",
-    find: "    if (newest === 0 || newest - now >= this.#own) return;",
-    replace: "    if (newest >= 0) return;",
+    find: "hasPeers !== undefined && !isNear(this.#floor, this.#own)",
+    replace: "false",
     test: "test/consensus/liveness/agreed-clock.test.ts",
   },
   {
@@ -376,8 +376,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "one slow clock stamps the records of two nodes",
     file: "src/consensus/liveness/agreed-clock.ts",
-    find: "isSteady ? this.#world.now() : this.now()",
-    replace: "this.now()",
+    find: "isSteady ? Math.max(this.#world.now(), agreed) : agreed",
+    replace: "agreed",
     test: "test/consensus/liveness/agreed-clock.test.ts",
   },
   {

@@ -32,6 +32,8 @@ export class VirtualTime {
   readonly turnMs: number;
   /** Milliseconds since the start of the simulation. */
   now = 0;
+  /** Time that passed while nothing ran, ms: only wall clocks show it. */
+  skippedMs = 0;
   steps = 0;
   /** Called after every event. */
   afterStep: () => void = () => {};
@@ -40,6 +42,11 @@ export class VirtualTime {
 
   constructor({ turnMs = 0.01 } = {}) {
     this.turnMs = turnMs;
+  }
+
+  /** What a wall clock that is right shows. */
+  get wall(): number {
+    return epochMs + this.skippedMs + this.now;
   }
 
   /** Events to come. */
@@ -127,7 +134,8 @@ export class ProcessWorld implements World {
   }
 
   now(): number {
-    return Math.floor(epochMs + this.clock.offsetMs + this.#time.now * this.clock.rate);
+    const { skippedMs, now } = this.#time;
+    return Math.floor(epochMs + skippedMs + this.clock.offsetMs + now * this.clock.rate);
   }
 
   monotonic(): number {

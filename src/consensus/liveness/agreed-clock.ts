@@ -1,20 +1,23 @@
 // The time by which this node stamps entries and lets records expire: its own wall clock, as long as that can be right.
 //
-//   heard from others     the time is the median of all clocks, the lower one of two: too early never deletes too much
-//   nobody is heard       a clock that leaps ahead is believed when it has stayed there for ten minutes; sleep is no leap
-//   nobody is heard yet   a member goes on from its newest entry for ten seconds: a machine may boot with a wrong clock
+//   clocks agree          the time is their median, the lower one of two
+//   they do not           time goes on from where they last did; if they have not yet, it is that of the earliest clock
+//                         that is not behind an entry which several nodes have accepted
+//   nobody is heard       a clock that leaps is believed when it has stayed there for ten minutes; sleep is no leap
+//   nobody is heard yet   a member whose clock is far from its newest entry takes no writes, for ten seconds at most
 //
 // Why here: a leader's stamp is the only clock that state machines know, and entry time never runs back. A leader two days ahead
 // for three seconds would make every replica forget its idempotency keys and producers, and hold all later stamps two days
-// ahead. To depose such a leader would be no help: between its first wrong stamp and its end it has written. So the stamp
-// itself is kept within a minute of what the others' clocks say, and nothing expires by the word of a clock that is off.
+// ahead. To depose such a leader would be no help: between its first wrong stamp and its end it has written. A time that is too
+// early is no safer: what it has stamped is old as soon as time catches up. So one clock moves the time in neither direction,
+// and nothing expires by the word of a clock that is off.
 //
-// Promise: O(1) for a clock that runs evenly; time that is told may stand still for a while, and never leaps ahead by more
-// than a minute unless the other clocks, or ten minutes, say so. Left to others: carrying the clocks' times (heartbeat.ts),
-// what expires (state machines, retention).
+// Promise: O(1) for a clock that runs evenly; time never leaps by more than a minute unless the other clocks, or ten minutes, say
+// so. Not promised: a slow clock that no entry and no other two have contradicted cannot be told from a right one, and what it
+// stamps expires early. Left to others: carrying the clocks' times (heartbeat.ts), what expires (state machines, retention).
 
 import { limits } from "../../limits.ts";
-import type { World } from "../../world.ts";
+import type { Timer, World } from "../../world.ts";
 
 /** A leap that nobody can confirm is believed when the clock has stayed there for so long, ms. */
 export const leapMsMin = 600_000;
@@ -26,18 +29,22 @@ const sleepMsMin = 5_000;
 const greetingMsMax = 10_000;
 
 export interface AgreedClockOptions {
-  readonly world: Pick<World, "now" | "monotonic" | "uptime">;
-  /** Time of the newest entry that a member found when it started, ms; 0 or left out: there is nothing to compare with.
-   *  */
+  readonly world: Pick<World, "now" | "monotonic" | "uptime" | "setTimer">;
+  /** Time of the newest entry that the node found when it started, ms; 0 or left out: it has none. */
   readonly newest?: number;
+  /** Likewise, of the newest that is fit for witness(). */
+  readonly proven?: number;
+  /** Whether there is anybody to wait for; left out: there never is. */
+  readonly hasPeers?: (() => boolean) | undefined;
   /** The own clock is off, in words; null: it is right again. */
-  readonly onFault?: (fault: string | null) => void;
+  readonly onFault?: ((fault: string | null) => void) | undefined;
 }
 
 /** Offsets are wall clock minus this node's monotonic one, ms: they stand still where clocks run evenly. */
 export class AgreedClock {
   readonly #world: AgreedClockOptions["world"];
   readonly #onFault: (fault: string | null) => void;
+  readonly #hasPeers: AgreedClockOptions["hasPeers"];
   readonly #peers = new Map<number, number>();
   /** The own offset when it was judged last ... */
   #own: number;
@@ -45,6 +52,16 @@ export class AgreedClock {
   #agreed: number;
   /** The own offset when it was last found right, or at the start. */
   #steady: number;
+  /** The offset on which several clocks last agreed. */
+  #confirmed = -Infinity;
+  /** The highest offset that was witnessed since then. */
+  #written = -Infinity;
+  /** A node that hears nobody doubts its clock when it is set back behind this offset. */
+  #floor: number;
+  /** The node has just started, and cannot tell a long downtime from a wrong clock until it hears another. */
+  #isGreeting: boolean;
+  readonly #deferred: (() => void)[] = [];
+  #timer: Timer | null = null;
   /** Time that the machine has slept, as far as it was counted, ms. */
   #slept: number;
   /** Since when the clock has been where it leapt to, monotonic; null: it did not leap. */
@@ -54,20 +71,35 @@ export class AgreedClock {
   /** Monotonic: nothing is said before, for every clock is ahead of the newest entry. */
   readonly #greetedAt: number;
 
-  constructor({ world, newest = 0, onFault = () => undefined }: AgreedClockOptions) {
+  constructor(options: AgreedClockOptions) {
+    const { world, newest = 0, proven = 0, hasPeers, onFault = () => undefined } = options;
     this.#world = world;
     this.#onFault = onFault;
+    this.#hasPeers = hasPeers;
     this.#own = this.#agreed = this.#steady = this.#offset();
     this.#slept = this.#asleep();
     const now = world.monotonic();
-    this.#greetedAt = newest === 0 ? -Infinity : now + greetingMsMax;
-    if (newest === 0 || newest - now >= this.#own) return;
-    this.#agreed = newest - now;
-    this.#leap = { own: this.#own, since: now + greetingMsMax - leapMsMin };
+    this.#floor = newest === 0 ? this.#own : newest - now;
+    this.#greetedAt = newest === 0 || hasPeers === undefined ? -Infinity : now + greetingMsMax;
+    if (proven > 0) this.witness(proven);
+    this.#isGreeting = hasPeers !== undefined && !isNear(this.#floor, this.#own);
     this.#judge();
   }
 
-  /** For stamps and for what expires, integer ms since the Unix epoch. */
+  /** True: the time is not known yet, so that nothing that expires may be stamped; `resume` is called when it is. */
+  defers(resume: () => void): boolean {
+    if (!this.#isGreeting) return false;
+    const leftMs = this.#greetedAt - this.#world.monotonic();
+    if (leftMs <= 0 || this.#hasPeers?.() !== true) {
+      this.#endGreeting();
+      return false;
+    }
+    this.#deferred.push(resume);
+    this.#timer ??= this.#world.setTimer(leftMs, () => this.#endGreeting());
+    return true;
+  }
+
+  /** For stamps and for what expires, integer ms since the Unix epoch. While defers() is true it may be far too early. */
   now(): number {
     const own = this.#offset();
     if (this.#fault !== null || Math.abs(own - this.#own) > noticeMs) this.#judge();
@@ -76,12 +108,14 @@ export class AgreedClock {
       : Math.floor(this.#world.monotonic() + this.#agreed);
   }
 
-  /** For what people read, such as the timestamps of records that came without: the own wall clock, unless others say
-   *  that it is off. One peer does not outvote a clock that has run evenly: records stamped too early expire too early. */
+  /** For what people read, such as the timestamps of records that came without: now(), or the own wall clock if that is later
+   *  and no majority says that it is off. One peer does not outvote a clock that has run evenly: records stamped too early
+   *  expire too early. */
   wall(): number {
-    if (this.#peers.size !== 1) return this.#peers.size === 0 ? this.#world.now() : this.now();
-    const isSteady = Math.abs(this.#offset() - this.#steady) <= limits.clockMsMax;
-    return isSteady ? this.#world.now() : this.now();
+    const agreed = this.now();
+    if (this.#fault === null || this.#peers.size > 1) return agreed;
+    const isSteady = this.#peers.size === 0 || isNear(this.#offset(), this.#steady);
+    return isSteady ? Math.max(this.#world.now(), agreed) : agreed;
   }
 
   /** Why nothing may expire by this node's clock, for a person; null: it may. */
@@ -105,7 +139,12 @@ export class AgreedClock {
   /** A peer's wall clock said so, a moment ago. */
   hear(nodeId: number, time: number): void {
     this.#peers.set(nodeId, time - this.#world.monotonic());
-    this.#judge();
+    this.#endGreeting();
+  }
+
+  /** That time, ms, has passed: an entry proves it (entry-times.ts). */
+  witness(time: number): void {
+    this.#written = Math.max(this.#written, time - this.#world.monotonic());
   }
 
   /** The peer is not heard any more. */
@@ -113,12 +152,22 @@ export class AgreedClock {
     this.#peers.delete(nodeId);
   }
 
+  /** Judges anew, and lets those go on who have waited. */
+  #endGreeting(): void {
+    if (this.#isGreeting) this.#agreed = this.#offset();
+    this.#isGreeting = false;
+    this.#judge();
+    this.#timer?.cancel();
+    this.#timer = null;
+    for (const resume of this.#deferred.splice(0)) resume();
+  }
+
   #judge(): void {
     this.#wake();
     const own = this.#offset();
     this.#own = own;
-    const agreed = this.#peers.size > 0 ? this.#median(own) : this.#believed(own);
-    const isOff = Math.abs(own - agreed) > limits.clockMsMax;
+    const agreed = this.#peers.size > 0 ? this.#voted(own) : this.#believed(own);
+    const isOff = !isNear(own, agreed);
     // A clock that is right is followed: it is nearer to the truth than a median of times that travelled.
     this.#agreed = isOff ? agreed : own;
     if (!isOff) this.#steady = own;
@@ -134,26 +183,47 @@ export class AgreedClock {
     if (slept < sleepMsMin) return;
     this.#slept = asleep;
     this.#agreed += slept;
+    this.#confirmed += slept;
+    this.#written += slept;
+    this.#floor += slept;
     for (const [nodeId, offset] of this.#peers) this.#peers.set(nodeId, offset + slept);
   }
 
-  #median(own: number): number {
+  #voted(own: number): number {
     this.#leap = null;
     const clocks = [own, ...this.#peers.values()].sort((a, b) => a - b);
     const median = clocks[(clocks.length - 1) >> 1];
-    const near = clocks.filter((clock) => Math.abs(clock - median) <= limits.clockMsMax);
-    if (near.length > 1) return median;
-    // Two clocks that are wrong by different amounts are no majority: time moves ahead only as far as all say.
-    return Math.max(clocks[0], Math.min(median, this.#agreed));
+    const near = clocks.filter((clock) => isNear(clock, median));
+    if (near.length > 1) {
+      this.#confirmed = this.#written = this.#floor = median;
+      return median;
+    }
+    const isOutdated = isBehind(this.#confirmed, this.#written);
+    const first = isOutdated ? clocks.find((clock) => !isBehind(clock, this.#written)) : undefined;
+    // Time moves ahead, or back, only as far as all say.
+    return first ?? Math.min(Math.max(this.#confirmed, clocks[0]), clocks.at(-1)!);
   }
 
-  /** Nobody else tells the time: the own clock, but for a leap ahead that is still young. */
+  /** Nobody else tells the time: the own clock, but for a leap that is still young. */
   #believed(own: number): number {
     const now = this.#world.monotonic();
-    if (own - this.#agreed <= limits.clockMsMax) this.#leap = null;
-    else if (this.#leap === null || Math.abs(own - this.#leap.own) > limits.clockMsMax)
-      this.#leap = { own, since: now };
-    return this.#leap === null || now - this.#leap.since >= leapMsMin ? own : this.#agreed;
+    if (this.#isGreeting) {
+      this.#isGreeting = now < this.#greetedAt;
+      return this.#isGreeting ? Math.min(own, this.#floor) : own;
+    }
+    if (!this.#isDoubted(own)) this.#leap = null;
+    else if (this.#leap === null || !isNear(own, this.#leap.own)) this.#leap = { own, since: now };
+    if (this.#leap !== null && now - this.#leap.since < leapMsMin) return this.#agreed;
+    if (!isBehind(this.#agreed, this.#floor)) this.#floor = Math.min(this.#floor, own);
+    return own;
+  }
+
+  /** Every leap is, but two by which a machine that has booted with a wrong clock sets it right: back to a time that its
+   *  entries allow, and ahead to one from a time that they do not allow. */
+  #isDoubted(own: number): boolean {
+    if (isNear(own, this.#agreed)) return false;
+    if (isBehind(own, this.#floor)) return true;
+    return own > this.#agreed && !isBehind(this.#agreed, this.#floor);
   }
 
   #tell(fault: string | null): void {
@@ -171,6 +241,14 @@ export class AgreedClock {
   #asleep(): number {
     return this.#world.uptime() - this.#world.monotonic();
   }
+}
+
+function isNear(offset: number, other: number): boolean {
+  return Math.abs(offset - other) <= limits.clockMsMax;
+}
+
+function isBehind(offset: number, other: number): boolean {
+  return offset < other - limits.clockMsMax;
 }
 
 /** "40 days ahead of", "3 minutes behind" */

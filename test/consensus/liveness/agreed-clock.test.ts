@@ -5,21 +5,30 @@ import { AgreedClock, leapMsMin } from "../../../src/consensus/liveness/agreed-c
 const [minute, day] = [60_000, 86_400_000];
 const birth = 1_700_000_000_000;
 
+const setTimer = () => ({ cancel: () => undefined });
+
 /** A machine whose clocks a test sets, and the others that it hears. */
 class Machine {
   awake = 0;
   asleep = 0;
   /** The wall clock against the right time. */
-  ahead = 0;
+  ahead: number;
   readonly faults: (string | null)[] = [];
-  readonly clock = new AgreedClock({
-    world: {
-      now: () => this.truth + this.ahead,
-      monotonic: () => this.awake,
-      uptime: () => Math.floor((this.awake + this.asleep) / 1_000) * 1_000,
-    },
-    onFault: (fault) => void this.faults.push(fault),
-  });
+  readonly clock: AgreedClock;
+
+  constructor({ ahead = 0, newest = 0 } = {}) {
+    this.ahead = ahead;
+    this.clock = new AgreedClock({
+      world: {
+        now: () => this.truth + this.ahead,
+        monotonic: () => this.awake,
+        uptime: () => Math.floor((this.awake + this.asleep) / 1_000) * 1_000,
+        setTimer,
+      },
+      newest,
+      onFault: (fault) => void this.faults.push(fault),
+    });
+  }
 
   get truth(): number {
     return birth + this.awake + this.asleep;
@@ -40,11 +49,17 @@ test("a member that boots with a wrong clock goes on from its newest entry until
     now: () => birth + 40 * day + awake,
     monotonic: () => awake,
     uptime: () => awake,
+    setTimer,
   };
   let awake = 5_000;
   const faults: (string | null)[] = [];
   const start = (): AgreedClock =>
-    new AgreedClock({ world, newest: birth, onFault: (fault) => void faults.push(fault) });
+    new AgreedClock({
+      world,
+      newest: birth,
+      hasPeers: () => true,
+      onFault: (fault) => void faults.push(fault),
+    });
   const [alone, member] = [start(), start()];
   awake += 500;
   expect([alone.now(), member.now()]).toEqual([birth + 500, birth + 500]);
@@ -79,7 +94,7 @@ describe("a node among others", () => {
     ["hears one that is wrong", 0, [40 * day, 0], 0, false],
     ["is seconds ahead: nobody minds", 20_000, [0, 0], 20_000, false],
     ["is the later one of two", 2 * day, [0], 0, true],
-    ["is the earlier one of two: too early deletes nothing", 0, [2 * day], 0, false],
+    ["is the earlier one of two that know nothing else", 0, [2 * day], 0, false],
     ["is one of two later ones of four", 2 * day, [2 * day, 0, 0], 0, true],
   ];
   test.each(table)("%s", (_, own, peers, time, off) => {
@@ -88,6 +103,38 @@ describe("a node among others", () => {
     machine.hear(...peers);
     expect(machine.clock.now() - machine.truth).toBe(time);
     expect(machine.clock.fault !== null).toBe(off);
+  });
+
+  test.each([
+    [0, -40],
+    [-40, 0],
+    [40, -40],
+  ])(
+    "goes on from where most agreed when it is %d days ahead and the only other %d",
+    (own, other) => {
+      const machine = new Machine().hear(0, 0);
+      machine.clock.forget(3);
+      machine.ahead = own * day;
+      expect(machine.hear(other * day).error).toBe(0);
+      expect(machine.clock.wall()).toBe(machine.truth);
+    },
+  );
+
+  test.each([
+    [0, -40],
+    [-40, 0],
+    [40, 0],
+  ])("takes the earliest clock that its log allows, of %d and %d days ahead", (own, other) => {
+    const machine = new Machine({ ahead: own * day });
+    machine.clock.witness(birth - 8 * day);
+    expect(machine.hear(other * day).error).toBe(0);
+  });
+
+  test("learns from an entry that its machine stood still", () => {
+    const machine = new Machine().hear(0, 0);
+    machine.clock.forget(3);
+    machine.clock.witness(birth + 8 * day);
+    expect(machine.hear(8 * day).clock.now()).toBe(birth + 8 * day);
   });
 
   test("says how far its clock is off, and when it is right again, once each", () => {
@@ -137,9 +184,20 @@ describe("a node alone", () => {
     expect(machine.faults).toEqual([]);
   });
 
-  test("follows a clock that is set back, and one that drifts", () => {
+  test.each([40 * day, -birth])(
+    "follows at once when the clock of its boot, %d ms ahead, is set right",
+    (ahead) => {
+      const machine = new Machine({ ahead, newest: birth - 8 * day });
+      machine.ahead = 0;
+      expect(machine.error).toBe(0);
+    },
+  );
+
+  test("follows a clock that is set back after ten minutes, and one that drifts", () => {
     const machine = new Machine();
     machine.ahead = -day;
+    expect(machine.error).toBe(0);
+    machine.awake += leapMsMin;
     expect(machine.clock.now()).toBe(machine.truth - day);
     for (let i = 0; i < 100; i += 1) {
       machine.ahead += 10_000;
@@ -151,7 +209,9 @@ describe("a node alone", () => {
 test("of two nodes the one whose clock is right gives records no timestamps by the other's", () => {
   const [right, days40] = [1_800_000_000_000, 40 * 86_400_000];
   let now = right;
-  const clock = new AgreedClock({ world: { now: () => now, monotonic: () => 0, uptime: () => 0 } });
+  const clock = new AgreedClock({
+    world: { now: () => now, monotonic: () => 0, uptime: () => 0, setTimer },
+  });
   clock.hear(2, right - days40);
   expect(clock.wall()).toBe(right);
   expect(clock.fault).not.toBeNull();

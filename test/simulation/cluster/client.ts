@@ -10,7 +10,7 @@ import type { History, Read } from "../history.ts";
 import type { SimulatedNode } from "./node.ts";
 import type { Stream } from "../../world/random.ts";
 import { Violation } from "./violation.ts";
-import { epochMs, type VirtualTime } from "../../world/virtual-time.ts";
+import type { VirtualTime } from "../../world/virtual-time.ts";
 
 export interface ClientParts {
   readonly time: VirtualTime;
@@ -260,7 +260,7 @@ export class Client {
       return null;
     }
     const name = values[0].slice(0, 12);
-    const timestamp = Math.floor(epochMs + this.#parts.time.now);
+    const timestamp = Math.floor(this.#parts.time.wall);
     const batch = batchOf({ values, timestamp, ...(producer && { producer }) });
     history.sent(values, batch.bytes.length);
     const outcome = await this.#answer(node, partition.append({ batch, ...request }));

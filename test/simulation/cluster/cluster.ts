@@ -22,7 +22,7 @@ import { SimulatedNode, type Group } from "./node.ts";
 import { Placement } from "./placement.ts";
 import { Stream } from "../../world/random.ts";
 import { scenarioOf, type FaultKind, type Scenario } from "./scenario.ts";
-import { epochMs, ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
+import { ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
 import { regionOfNode, roundTripsOf } from "../distances.ts";
 import { tellViolations, Violation } from "./violation.ts";
 import { Table } from "./table.ts";
@@ -265,7 +265,7 @@ export class Cluster {
       );
       const history = new History(logId, this.scenario.retention.retentionBytes);
       const invariants = new GroupInvariants(logId, {
-        now: () => epochMs + this.time.now,
+        now: () => this.time.wall,
         onLost: (lost) => this.#onLost(history, lost),
       });
       this.logs.set(logId, { placement, invariants });
@@ -284,7 +284,7 @@ export class Cluster {
     });
     const { logId, records } = consumers;
     const placement = new Placement(logId, [...nodes.keys()].slice(0, 3));
-    const now = (): number => epochMs + time.now;
+    const now = (): number => time.wall;
     const invariants = new GroupInvariants(logId, { now, onLost: () => consumers.lose() });
     this.logs.set(logId, { placement, invariants, records });
     time.after(0, () => consumers.start(members));

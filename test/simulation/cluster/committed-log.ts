@@ -4,14 +4,14 @@
 //   term    1      1      3      3                  content: as soon as any state machine applies it
 //
 // Promise: the first to commit or apply an index decides; whoever differs later breaks state-machine safety. Offsets
-// are dense, terms and times never run back along the log, and no time runs ahead of the true one. Cost: O(1) an entry.
-// Left to others: watching (watch-*.ts).
+// are dense, terms and times never run back along the log, and no time runs ahead of the true one, nor lies before the
+// making of its entry's records. Cost: O(1) an entry. Left to others: watching (watch-*.ts).
 
 import { entryKinds, type LogEntry } from "../../../src/journal/journal.ts";
 import { Violation } from "./violation.ts";
 
 /** Clocks jump by seconds, and nodes agree to a minute. */
-const aheadMsMax = 600_000;
+const offMsMax = 600_000;
 
 /** A majority has lost what was committed, and went on: from an offset on, what anybody said before the term is void.
  *  */
@@ -132,9 +132,13 @@ export class CommittedLog {
       if (term < before.term) throw new Violation("log matching", `${place}: term ran back`);
       if (time < before.time) throw new Violation("entry time", `${place}: time ran back`);
     }
-    if (time > this.#now() + aheadMsMax) {
+    if (time > this.#now() + offMsMax) {
       const days = Math.round((time - this.#now()) / 86_400_000);
       throw new Violation("entry time", `${who} stamps entry ${index} ${days} days ahead`);
+    }
+    if (entry.kind === entryKinds.data && time < entry.maxTimestamp - offMsMax) {
+      const minutes = Math.round((entry.maxTimestamp - time) / 60_000);
+      throw new Violation("entry time", `${who} stamps entry ${index} ${minutes} minutes early`);
     }
     this.onDecided(entry);
     this.#contents[index] = { term, hash, time, nextOffset: baseOffset + offsetCount };

@@ -15,6 +15,8 @@ import type { Clock } from "../../world/virtual-time.ts";
 
 /** Others count with what a clock said last until its node has told them anew, or is silent to them. */
 const toldMsMax = 1_500;
+/** Long enough for a stamp from before it to be found too early, and too short for anything to expire. */
+const downtimeMs = 1_800_000;
 
 export class Nemesis {
   readonly counts = new Map<FaultKind, number>();
@@ -75,6 +77,7 @@ export class Nemesis {
       "power-cut": () => this.#crash("power"),
       "crash-at-commit": () => this.#crashAtCommit(),
       "power-cut-all": () => this.#powerCutAll(),
+      downtime: () => this.#downtime(),
       stop: () => this.#stop(),
       pause: () => this.#pause(),
       "clock-jump": () => this.#jump(),
@@ -232,6 +235,24 @@ export class Nemesis {
     return true;
   }
 
+  /** Once, all nodes are off for long. One comes back late, and another perhaps with a clock that has lost days. */
+  #downtime(): boolean {
+    const { time, nodes, scenario } = this.#cluster;
+    // A log that has shrunk to one voter cannot tell a slow clock from a right one (agreed-clock.ts).
+    const mayShrink = scenario.faults.includes("membership");
+    if (time.skippedMs > 0 || (mayShrink && scenario.faults.includes("clock-leap"))) return false;
+    const [late, slow] = [this.#node(), this.#node()];
+    for (const node of nodes.values()) {
+      this.#cluster.crash(node, "power");
+      const afterMs = node === late ? this.#durationMs() : this.#random.next() * 500;
+      this.#later(afterMs, () => node.start());
+    }
+    time.skippedMs = downtimeMs;
+    if (nodes.size >= 3 && !mayShrink && this.#leapt === null)
+      this.#setOff(slow.clock, -40 * 24 * 3_600_000);
+    return true;
+  }
+
   #stop(): boolean {
     const node = this.#victim();
     if (!node.up || node.paused) return false;
@@ -257,10 +278,14 @@ export class Nemesis {
     if (this.#leapt !== null) return false;
     const { clock } = this.#victim();
     const ms = this.#random.pick([-40, -1, 1, 2, 40, 40]) * this.#random.between(2, 24) * 3_600_000;
+    this.#setOff(clock, ms);
+    return true;
+  }
+
+  #setOff(clock: Clock, ms: number): void {
     clock.offsetMs += ms;
     this.#leapt = { clock, ms, isBack: false };
     this.#later(this.#durationMs(), () => this.#leapBack());
-    return true;
   }
 
   #leapBack(): void {

@@ -42,7 +42,7 @@ const commonFaults = [
 ] as const;
 /** Aimed at single writes (interruptions.ts). Drawn from a stream of their own, so that known seeds keep the rest. */
 const interruptions = ["crash-behind-write", "writes-refused"] as const;
-export const faultKinds = [...commonFaults, ...interruptions] as const;
+export const faultKinds = [...commonFaults, ...interruptions, "downtime"] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface Scenario {
@@ -106,6 +106,7 @@ export function scenarioOf(options: {
   const drawn = [
     ...commonFaults.filter(() => draw.chance(share)),
     ...interruptions.filter(() => aimed.chance(share)),
+    ...(aimed.chance(share) ? (["downtime"] as const) : []),
   ];
   const possible = (only ?? (calm ? [] : drawn)).filter(
     (kind) => nodes >= 3 || !needThree.has(kind),

@@ -10,7 +10,7 @@ import type { Partition } from "../../../src/partition/partition.ts";
 import { eagerPolicy, keyedBatch, type Pair } from "../../compaction/keyed-log.ts";
 import { CompactionModel, recordsOf, type ModelRecord } from "../../compaction/model.ts";
 import type { Stream } from "../../world/random.ts";
-import { epochMs, type VirtualTime } from "../../world/virtual-time.ts";
+import type { VirtualTime } from "../../world/virtual-time.ts";
 import { GroupInvariants } from "./group-invariants.ts";
 import type { Group, SimulatedNode } from "./node.ts";
 import { Placement } from "./placement.ts";
@@ -47,7 +47,7 @@ export class Table {
     this.#every(300, async (node) => node.saveStates());
     if (random.chance(0.3)) this.#every(1_000, (_, partition) => this.#delete(partition));
     const invariants = new GroupInvariants(this.logId, {
-      now: () => epochMs + time.now,
+      now: () => time.wall,
       onLost: () => void (this.#isLost = true),
     });
     invariants.log.onDecided = ({ batch }) => this.model.append(batch?.bytes ?? new Uint8Array(0));
@@ -92,7 +92,7 @@ export class Table {
       `k${random.below(random.pick([5, 60]))}`,
       random.chance(0.3) ? null : `v${random.below(1e6)}`,
     ]);
-    const batch = privateSlice(keyedBatch(pairs, { timestamp: epochMs + Math.floor(time.now) }));
+    const batch = privateSlice(keyedBatch(pairs, { timestamp: Math.floor(time.wall) }));
     await partition.append({ batch, acks: "all" });
   }
 

@@ -1,0 +1,49 @@
+// Mutants of the time by which a node stamps, each killed by a test; those that seeds find are in drawn-mutants.ts.
+
+import type { Mutant } from "./mutant-list.ts";
+
+export const clockMutants: readonly Mutant[] = [
+  {
+    id: "a leader stamps entries by a clock that is off",
+    file: "src/consensus/durable-log.ts",
+    find: "Math.max(this.#parts.context.clock.now(), ",
+    replace: "Math.max(this.#parts.context.world.now(), ",
+    test: "test/broker/wrong-clock.test.ts",
+  },
+  {
+    id: "one clock moves the time from where the clocks agreed",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "Math.max(this.#confirmed, clocks[0])",
+    replace: "clocks[0]",
+    test: "test/broker/wrong-clock.test.ts",
+  },
+  {
+    id: "the first node's own stamps prove its clock right",
+    file: "src/consensus/liveness/entry-times.ts",
+    find: "logId !== controllerLogId && ",
+    replace: "",
+    test: "test/broker/wrong-clock.test.ts",
+  },
+  {
+    id: "a node forgets at its start what time its logs prove",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "    if (proven > 0) this.witness(proven);",
+    replace: "",
+    test: "test/broker/wrong-clock.test.ts",
+  },
+  {
+    id: "a node alone follows a clock that is set back behind its entries",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "    if (isBehind(own, this.#floor)) return true;",
+    replace: "",
+    test: "test/consensus/liveness/agreed-clock.test.ts",
+  },
+  {
+    id: "an append is stamped before its leader knows the time",
+    file: "src/partition/partition.ts",
+    find: "    const submit = (): void => this.#appender.submit(this.#stamped(request), answer);",
+    replace:
+      "    this.#stamped(request); const submit = (): void => this.#appender.submit(request, answer);",
+    test: "test/partition/partition.test.ts",
+  },
+];
