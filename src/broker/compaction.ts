@@ -74,8 +74,7 @@ export class Compaction {
         await partition?.replica.load();
         const isHere = partition?.replica === host.replica(candidate.state.logId);
         if (partition === null || !isHere || this.#stopped) return;
-        const stableOffset = partition.bounds().lastStableOffset;
-        await cleanReplica(journal, partition.replica, { ...policy, endIndex, stableOffset });
+        await cleanReplica(journal, partition.replica, { ...policy, endIndex, ...partition.settled() });
         this.#backoffs.delete(candidate.state);
       });
   }

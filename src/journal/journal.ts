@@ -10,6 +10,7 @@
 import type { Durations } from "../durations.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
+import type { WithdrawnAbort } from "../records/loss-batch.ts";
 import type { Block } from "./block.ts";
 import type { Cleaned } from "./cleaning/cleaned.ts";
 
@@ -206,11 +207,18 @@ export interface JournalHealth {
   readonly oldestFlushMs: number;
 }
 
-/** When a log is compacted, and how far. Times in ms. */
-export interface CleaningPolicy {
-  readonly now: number;
-  /** Nothing is cleaned from this offset on, nor from this index on. */
+/** What only a partition's state knows of its transactions. */
+export interface Settled {
+  /** Nothing is cleaned from this offset on. */
   readonly stableOffset: number;
+  /** Left out: none. */
+  readonly withdrawn?: readonly WithdrawnAbort[] | undefined;
+}
+
+/** When a log is compacted, and how far. Times in ms. */
+export interface CleaningPolicy extends Settled {
+  readonly now: number;
+  /** Nothing is cleaned from this index on. */
   readonly endIndex: number;
   /** min.cleanable.dirty.ratio */
   readonly dirtyRatioMin: number;

@@ -8,7 +8,7 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { baseOffsetAt, field } from "../records/batch-layout.ts";
 import { isTransactionData, type MarkerType } from "../records/control-batch.ts";
-import { endedAtLoss } from "../records/loss-batch.ts";
+import { endedAtLoss, type WithdrawnAbort } from "../records/loss-batch.ts";
 
 export interface AbortedTransaction {
   readonly producerId: number;
@@ -96,9 +96,9 @@ export class AbortedTransactions {
 }
 
 /** Takes out of `open`, first offsets by producer id, what the loss batch ends. Answers those that it aborts. */
-export function endAtLoss(batch: Uint8Array, open: Map<number, number>): AbortedTransaction[] {
+export function endAtLoss(batch: Uint8Array, open: Map<number, number>, withdrawn?: readonly WithdrawnAbort[]): AbortedTransaction[] {
   const markerOffset = baseOffsetAt(batch, 0);
-  return endedAtLoss(batch, open).flatMap(({ producerId, firstOffset, type }) => {
+  return endedAtLoss(batch, open, withdrawn).flatMap(({ producerId, firstOffset, type }) => {
     open.delete(producerId);
     return type === "abort" ? { producerId, firstOffset, markerOffset } : [];
   });

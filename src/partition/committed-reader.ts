@@ -10,6 +10,7 @@
 import { int64At } from "../bytes/big-endian.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { refusalOf, refuse, type Refusal } from "../errors.ts";
+import type { Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
@@ -36,6 +37,14 @@ export function lastStableOffset(replica: Replica, state: PartitionState): numbe
   const stable =
     state.producers.firstOpenOffset ?? (isLoaded(replica) ? highWatermark : state.appliedEnd);
   return Math.min(highWatermark, Math.max(logStart.offset, stable));
+}
+
+/** What compaction may go by: a transaction in doubt holds it up as an open one does. Cost: O(producers). */
+export function settledIn(replica: Replica, state: PartitionState): Settled {
+  let stableOffset = lastStableOffset(replica, state);
+  for (const offset of state.producers.doubted().values())
+    stableOffset = Math.min(stableOffset, Math.max(offset, replica.logStart.offset));
+  return { stableOffset, withdrawn: state.withdrawn };
 }
 
 /** Its state has seen all that is committed here. */
@@ -101,7 +110,7 @@ export class CommittedReader {
         const [producerId, at] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
         const firstOffset = open.get(producerId);
         if (isLossAt(batch, 0)) {
-          found.push(...endAtLoss(batch, open));
+          found.push(...endAtLoss(batch, open, this.#parts.state.withdrawn));
         } else if (firstOffset === undefined) {
           if (at < end && isTransactionData(batch)) open.set(producerId, at);
         } else if (isControlAt(batch, 0)) {

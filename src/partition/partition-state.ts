@@ -21,8 +21,8 @@ import {
   type BatchHeader,
 } from "../records/batch-layout.ts";
 import { markerAt } from "../records/control-batch.ts";
-import { endedAtLoss, isLossAt, otherProducers, staysOpen } from "../records/loss-batch.ts";
-import type { EndedAtLoss, Outcomes } from "../records/loss-batch.ts";
+import { endedAtLoss, inDoubt, isLossAt, otherProducers, staysOpen } from "../records/loss-batch.ts";
+import type { EndedAtLoss, Outcomes, WithdrawnAbort } from "../records/loss-batch.ts";
 import { AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
 import type { OutcomeAtLoss } from "./aborted-transactions.ts";
 import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
@@ -65,6 +65,8 @@ interface PartitionSnapshot {
     readonly completeFrom: number;
     /** Left out: no batch names its transaction, as in level 2. */
     readonly serials?: Uint8Array;
+    /** Left out: none. */
+    readonly withdrawn?: readonly WithdrawnAbort[];
   };
 }
 
@@ -75,6 +77,7 @@ export class PartitionState {
   #knownCount = 0;
   #time = 0;
   #aborted = new AbortedTransactions();
+  #withdrawn: readonly WithdrawnAbort[] = [];
   #appliedEnd = 0;
   #markersEnd = 0;
   #manifest: Manifest | null = null;
@@ -96,6 +99,11 @@ export class PartitionState {
 
   get aborted(): AbortedTransactions {
     return this.#aborted;
+  }
+
+  /** For those who follow the log's markers: a loss batch may call these aborted. Kept as long as their records. */
+  get withdrawn(): readonly WithdrawnAbort[] {
+    return this.#withdrawn;
   }
 
   /** Offset behind the last entry that apply() saw; a restored state may reach further. */
@@ -128,16 +136,18 @@ export class PartitionState {
    *  open transaction is aborted, until its own commit marker comes: else it would end as its producer's next one does. */
   passOver(nextOffset: number): void {
     for (const [producerId, firstOffset] of this.producers.open)
-      this.#endAtLoss({ producerId, firstOffset, type: "abort" }, nextOffset);
+      this.#endAtLoss({ producerId, firstOffset, type: "abort", isInDoubt: true }, nextOffset);
   }
 
   /** How the transactions end that are open before this offset, which the state has passed. It remembers no commits: what is
    *  neither aborted nor open was committed, unless aborts behind the offset are forgotten. */
   outcomesAt(offset: number): Outcomes {
     const outcomes = new Map<number, number>();
-    if (this.#aborted.completeFrom > offset) outcomes.set(otherProducers, offset);
+    if (this.#aborted.completeFrom > offset) outcomes.set(otherProducers, inDoubt);
     for (const { producerId, firstOffset, markerOffset } of this.#aborted.all)
       if (firstOffset < offset) outcomes.set(producerId, markerOffset);
+    for (const [producerId, firstOffset] of this.producers.doubted())
+      if (firstOffset < offset) outcomes.set(producerId, inDoubt);
     for (const [producerId, firstOffset] of this.producers.open)
       if (firstOffset < offset) outcomes.set(producerId, staysOpen);
     return outcomes;
@@ -223,19 +233,25 @@ export class PartitionState {
   #savedTransactions(): PartitionSnapshot["transactions"] {
     const producers = this.producers.transactionColumns();
     const { all, completeFrom } = this.#aborted;
-    if (producers.length === 0 && all.length === 0 && completeFrom === 0) return undefined;
+    if (producers.length + all.length + completeFrom + this.#withdrawn.length === 0)
+      return undefined;
     const aborted = Float64Array.from(
       all.flatMap((one) => [one.producerId, one.firstOffset, one.markerOffset]),
     );
     const saved = { producers: bytesOf(producers), aborted: bytesOf(aborted), completeFrom };
     const serials = this.producers.serialColumns();
-    return serials.length === 0 ? saved : { ...saved, serials: bytesOf(serials) };
+    return {
+      ...saved,
+      ...(serials.length > 0 && { serials: bytesOf(serials) }),
+      ...(this.#withdrawn.length > 0 && { withdrawn: this.#withdrawn }),
+    };
   }
 
   #restoreTransactions({ transactions }: PartitionSnapshot): void {
     this.#appliedEnd = 0;
     this.#markersEnd = transactions === undefined ? 0 : Infinity;
     this.#aborted = new AbortedTransactions([], transactions?.completeFrom);
+    this.#withdrawn = transactions?.withdrawn ?? [];
     if (transactions === undefined) return;
     this.producers.restoreTransactions(numbersOf(transactions.producers));
     if (transactions.serials) this.producers.restoreSerials(numbersOf(transactions.serials));
@@ -255,7 +271,9 @@ export class PartitionState {
 
   #applyLogStart(offset: number): void {
     this.#manifest = followLocalStart(this.#manifest, offset);
-    this.#aborted.forgetBefore(logStartWith(this.#manifest, offset));
+    const start = logStartWith(this.#manifest, offset);
+    this.#aborted.forgetBefore(start);
+    this.#withdrawn = this.#withdrawn.filter(({ markerOffset }) => markerOffset >= start);
   }
 
   #applyCommand(entry: LogEntry): void {
@@ -307,7 +325,9 @@ export class PartitionState {
     const firstOffset = state?.transaction?.doubtedOffset;
     if (firstOffset === undefined || !isOwnCommit(state, { producerEpoch, serial })) return;
     this.#aborted.withdraw(producerId, firstOffset);
-    this.#onOutcome?.({ producerId, firstOffset, markerOffset: baseOffset, type: "withdrawn" });
+    const withdrawn = { producerId, firstOffset, markerOffset: baseOffset };
+    this.#withdrawn = [...this.#withdrawn, withdrawn];
+    this.#onOutcome?.({ ...withdrawn, type: "withdrawn" });
   }
 
   #abort({ producerId, baseOffset: markerOffset }: BatchHeader): void {

@@ -20,6 +20,7 @@ import type {
 import { partsOf, whole } from "../consensus/state-parts.ts";
 import { refusalOf, refuse, type Refusal } from "../errors.ts";
 import { entryKinds, type Journal, type LogEntry, type LogStart } from "../journal/journal.ts";
+import type { Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quantities.ts";
 import { stampLogAppendTime } from "../records/batch-layout.ts";
@@ -34,7 +35,7 @@ import type {
   KeyQuestion,
 } from "./append.ts";
 import { Appender } from "./appender.ts";
-import { CommittedReader, isLoaded, lastStableOffset } from "./committed-reader.ts";
+import { CommittedReader, isLoaded, lastStableOffset, settledIn } from "./committed-reader.ts";
 import { PartitionState } from "./partition-state.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { checkSequence, hasOpen, type KnownProducer } from "./producers.ts";
@@ -140,14 +141,8 @@ export class Partition {
     this.replica = replica;
     const { state } = machine;
     this.#appender = new Appender({ replica, slabs, state, lagMsMax, levels: options.host.levels });
-    const reader = new Reader({
-      replica,
-      journal,
-      logEnd: () => this.#logEnd(),
-      state,
-      large,
-      tier,
-    });
+    const logEnd = () => this.#logEnd();
+    const reader = new Reader({ replica, journal, logEnd, state, large, tier });
     this.#reader = reader;
     this.#committed = new CommittedReader({ replica, reader, state });
     machine.attach(this, this.#appender);
@@ -202,6 +197,11 @@ export class Partition {
     const endOffset = tieredEnd(this.manifest);
     if (endOffset === null) return bounds;
     return { ...bounds, tier: { localStartOffset: logStart.offset, endOffset } };
+  }
+
+  /** What compaction must know of transactions, once the state is loaded. */
+  settled(): Settled {
+    return settledIn(this.replica, this.#machine.state);
   }
 
   /** What lies in the tier, once the state is loaded; null: nothing ever did. */

@@ -23,6 +23,9 @@ const sequenceCount = 2 ** 31;
 const batchesKept = 5;
 /** Kafka's producer.id.expiration.ms, counted in entry time. */
 const producerAgeMsMax = 24 * 3_600_000;
+/** A producer in doubt is kept so much longer, from the entry that finds it expired: that may be the first after a long
+ *  downtime, during which its transaction has committed. */
+const graceMs = 3_600_000;
 
 /** What a batch's header says of its producer. producerId -1: none. baseSequence -1: the epoch alone counts. */
 export interface ProducerBatch {
@@ -51,6 +54,8 @@ export interface ProducerState<T = unknown> {
   readonly batches: readonly WrittenBatch<T>[];
   /** undefined: it never wrote in one. */
   readonly transaction?: ProducerTransaction;
+  /** Entry time at which it is forgotten though it is in doubt; undefined: it has not expired yet. */
+  readonly graceEnd?: number | undefined;
 }
 
 interface ProducerTransaction {
@@ -99,6 +104,10 @@ export type SequenceVerdict<T> =
 /** The producer has a transaction open. */
 export function hasOpen(state: ProducerState | undefined): boolean {
   return state?.transaction !== undefined && state.transaction.firstOffset >= 0;
+}
+
+function isInDoubt(state: ProducerState): boolean {
+  return state.transaction?.doubtedOffset !== undefined;
 }
 
 /** The state that counts for the batch. What plain batches left under the id of a transactional producer was not written by it,
@@ -195,6 +204,14 @@ export class ProducerTable {
     return this.#open;
   }
 
+  /** First offsets of the transactions whose abort a commit marker may still withdraw, by producer id. Cost: O(producers). */
+  doubted(): ReadonlyMap<number, number> {
+    const doubted = new Map<number, number>();
+    for (const [producerId, state] of this.#states)
+      if (isInDoubt(state)) doubted.set(producerId, state.transaction!.doubtedOffset!);
+    return doubted;
+  }
+
   get size(): number {
     return this.#states.size;
   }
@@ -229,12 +246,13 @@ export class ProducerTable {
     if (this.#states.size > limits.producersPerPartitionMax) this.#dropOldest();
   }
 
-  /** Ends the producer's open transaction without a marker. An abort stays in doubt. */
-  end({ producerId, firstOffset, type }: EndedAtLoss): void {
+  /** Ends the producer's open transaction without a marker. */
+  end(ended: EndedAtLoss): void {
+    const { producerId, firstOffset } = ended;
     this.#open.delete(producerId);
     const state = this.#states.get(producerId)!;
     const doubtedOffset =
-      state.transaction!.doubtedOffset ?? (type === "abort" ? firstOffset : undefined);
+      state.transaction!.doubtedOffset ?? (ended.isInDoubt ? firstOffset : undefined);
     const transaction = { ...state.transaction!, firstOffset: -1, doubtedOffset };
     this.#states.set(producerId, { ...state, transaction });
   }
@@ -243,7 +261,10 @@ export class ProducerTable {
   expire(time: number): void {
     for (const [producerId, state] of this.#states) {
       if (state.time + producerAgeMsMax > time) return;
-      if (!hasOpen(state)) this.#states.delete(producerId);
+      if (hasOpen(state)) continue;
+      const graceEnd = state.graceEnd ?? (isInDoubt(state) ? time + graceMs : time);
+      if (graceEnd <= time) this.#states.delete(producerId);
+      else this.#states.set(producerId, { ...state, graceEnd });
     }
   }
 
@@ -308,28 +329,29 @@ export class ProducerTable {
     for (const one of open.sort(([, a], [, b]) => a - b)) this.#open.set(...one);
   }
 
-  /** For a snapshot: id, serial and doubted offset, or -1, of each producer whose last batch names its transaction. */
+  /** For a snapshot: id, serial, doubted offset and end of grace, or -1, of each producer whose last batch names its transaction. */
   serialColumns(): Float64Array {
     const numbers: number[] = [];
-    for (const [producerId, { transaction: own }] of this.#states)
-      if (own?.serial !== undefined) numbers.push(producerId, own.serial, own.doubtedOffset ?? -1);
+    for (const [producerId, { transaction: own, graceEnd = -1 }] of this.#states)
+      if (own?.serial !== undefined)
+        numbers.push(producerId, own.serial, own.doubtedOffset ?? -1, graceEnd);
     return Float64Array.from(numbers);
   }
 
   /** Takes serialColumns(), behind restoreTransactions(). */
   restoreSerials(numbers: Float64Array): void {
-    for (let at = 0; at < numbers.length; at += 3) {
-      const [producerId, serial, offset] = numbers.subarray(at, at + 3);
+    for (let at = 0; at < numbers.length; at += 4) {
+      const [producerId, serial, offset, end] = numbers.subarray(at, at + 4);
       const state = this.#states.get(producerId)!;
       const doubtedOffset = offset < 0 ? undefined : offset;
       const transaction = { ...state.transaction!, serial, doubtedOffset };
-      this.#states.set(producerId, { ...state, transaction });
+      this.#states.set(producerId, { ...state, transaction, graceEnd: end < 0 ? undefined : end });
     }
   }
 
   #dropOldest(): void {
     for (const [producerId, state] of this.#states) {
-      if (hasOpen(state)) continue;
+      if (hasOpen(state) || isInDoubt(state)) continue;
       this.#states.delete(producerId);
       return;
     }

@@ -5,8 +5,8 @@
 //   value   | producer id i64 | aborted up to offset i64 | ...
 //
 // Promise: whoever follows a log's markers and asks endedAtLoss() at such a batch ends transactions as its writer's state does.
-// Left to others: what is known of them, and an abort that a later commit marker withdraws, which only a state can tell
-// (partition-state.ts); when it is sent (journal/lost-entries.ts).
+// Left to others: what is known of them, and which aborts in doubt a later commit marker has withdrawn, which only a state
+// can tell (partition-state.ts); when it is sent (journal/lost-entries.ts).
 
 import { int64At, putInt16, putInt64 } from "../bytes/big-endian.ts";
 import { Fault } from "../errors.ts";
@@ -23,11 +23,22 @@ export type Outcomes = ReadonlyMap<number, number>;
 export const otherProducers = -1;
 /** In place of an offset: the transaction has not ended yet. */
 export const staysOpen = -1;
+/** In place of an offset: it counts as aborted, unless its own commit marker comes. */
+export const inDoubt = -2;
 
 export interface EndedAtLoss {
   readonly producerId: number;
   readonly firstOffset: number;
   readonly type: MarkerType;
+  /** The abort may be withdrawn. */
+  readonly isInDoubt?: boolean;
+}
+
+/** A transaction that was in doubt, and has committed with the marker at that offset. */
+export interface WithdrawnAbort {
+  readonly producerId: number;
+  readonly firstOffset: number;
+  readonly markerOffset: number;
 }
 
 const lossType = 1_000;
@@ -56,11 +67,18 @@ export function isLossAt(bytes: Uint8Array, at: number): boolean {
 export function endedAtLoss(
   batch: Uint8Array,
   open: Iterable<readonly [producerId: number, firstOffset: number]>,
+  withdrawn: readonly WithdrawnAbort[] = [],
 ): EndedAtLoss[] {
   const outcomes = outcomesIn(batch);
-  return [...open].flatMap(([producerId, firstOffset]) => {
+  return [...open].flatMap(([producerId, firstOffset]): EndedAtLoss | [] => {
     const abortedUpTo = outcomes.get(producerId) ?? outcomes.get(otherProducers) ?? -Infinity;
     if (abortedUpTo === staysOpen) return [];
+    const holdsIt = (one: WithdrawnAbort): boolean =>
+      one.producerId === producerId &&
+      one.firstOffset <= firstOffset &&
+      firstOffset < one.markerOffset;
+    if (abortedUpTo === inDoubt && !withdrawn.some(holdsIt))
+      return { producerId, firstOffset, type: "abort", isInDoubt: true };
     return { producerId, firstOffset, type: firstOffset <= abortedUpTo ? "abort" : "commit" };
   });
 }

@@ -12,8 +12,10 @@ import type { OutcomeAtLoss } from "../../src/partition/aborted-transactions.ts"
 import { encodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
+import { noSerial } from "../../src/partition/transaction-rules.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import { stampBatch } from "../../src/records/batch-layout.ts";
+import { endedAtLoss } from "../../src/records/loss-batch.ts";
 import { transactionalBatch } from "./writer.ts";
 
 /** "fence": a timeout or a new instance aborts. In version 2 every abort is like that. */
@@ -170,3 +172,42 @@ test.each<Shape>([
   },
   60_000,
 );
+
+const logWith = (...all: string[]) =>
+  logOf(
+    all.map((action) => ({ producerId: 0, action })),
+    { versions: [1], length: all.length, level: 3 },
+  );
+
+test("a lost abort that the voter has seen is final, also an administrator's before a commit", () => {
+  const [write, lost, commit] = logWith("write", "write", "commit");
+  const producer = { producerId: 0, producerEpoch: 0, coordinatorEpoch: 0 };
+  const [entry] = markerEntries([{ ...producer, type: "abort", serial: noSerial }], placeAt(1));
+  const { state } = replayed([write, { ...lost, entry }, commit]);
+  expect(added([write, null], state).producers.doubted().size).toBe(0);
+  expect(fateIn(added([write, null, commit], state), write)).toBe("aborted");
+});
+
+test("who follows the markers learns of a withdrawn abort from the state, also from a saved one", () => {
+  const [write, , commit] = logWith("write", "write", "commit");
+  const replica = added([write, null, commit], replayed([write, null]).state);
+  const restored = new PartitionState();
+  restored.restore(replica.snapshot());
+  const loss = emptyEntry(placeAt(1), replayed([write, null]).state.outcomesAt(1)).batch!.bytes;
+  const typeOf = (producerId: number, firstOffset: number) =>
+    endedAtLoss(loss, [[producerId, firstOffset]], restored.withdrawn)[0].type;
+  expect([typeOf(0, 0), typeOf(0, 3)]).toEqual(["commit", "abort"]);
+});
+
+test.each([
+  [0.9, "committed"],
+  [1, "aborted"],
+] as const)("after days of downtime a doubt lasts an hour: a commit %d hours later", (hours, fate) => {
+  const [write, , commit] = logWith("write", "write", "commit");
+  const { state } = replayed([write, null]);
+  const time = 72 * 3_600_000;
+  state.apply(emptyEntry({ ...placeAt(2), offsetCount: 0, time }));
+  state.restore(state.snapshot());
+  state.apply({ ...commit.entry, time: time + hours * 3_600_000 });
+  expect(fateIn(state, write)).toBe(fate);
+});

@@ -139,6 +139,28 @@ test.each([
   60_000,
 );
 
+test.each([
+  [1, "commit", ["before"]],
+  [2, "commit", ["before"]],
+  [2, "abort", []],
+] as const)(
+  "a new replica's compaction waits for a transaction in doubt, and follows its marker: version %d, %s",
+  async (version, outcome, wanted) => {
+    const steps = await spanning(version, compacted);
+    const { cluster, writer, done, flip, restart, move, read, cleanedOffset } = steps;
+    await flip();
+    await restart();
+    await move();
+    await cluster.world.run(10_000);
+    expect(cleanedOffset()).toBe(0);
+    await done(writer.end(outcome));
+    await cluster.eventually("compaction", () => cleanedOffset() > 3);
+    await cluster.world.run(1_000);
+    expect(await read(0, 4)).toEqual([...wanted]);
+  },
+  60_000,
+);
+
 test.each([2, 3])(
   "batches name their transaction from level 3 on: level %d",
   async (level) => {

@@ -8,7 +8,7 @@
 // markers. The last record stays whatever it is, so that every reader gets to the end.
 //
 // Promise: a pass may end after any file, for a tombstone or marker never goes before the records that it ends. It needs
-// nothing but the log. Left to others: when and how far (log-cleaner.ts), the files (segment-keeper.ts).
+// nothing but the log and its job. Left to others: when and how far (log-cleaner.ts), the files (segment-keeper.ts).
 
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
@@ -19,12 +19,12 @@ import { endedAtLoss, isLossAt } from "../../records/loss-batch.ts";
 import { openInspected, type RecordCursor } from "../../records/record-iterator.ts";
 import { blockBytesMax, cleanedBlock, nextOffsetOf, runOf } from "../block.ts";
 import type { Block, Run } from "../block.ts";
-import { isCleaned, type LogEntry } from "../journal.ts";
+import { isCleaned, type LogEntry, type Settled } from "../journal.ts";
 import type { LogName, Place, SegmentPage, SegmentRead, SizedRun } from "../segments.ts";
 import type { Cleaned } from "./cleaned.ts";
 import { OffsetMap } from "./offset-map.ts";
 
-export interface CleanJob extends LogName {
+export interface CleanJob extends LogName, Pick<Settled, "withdrawn"> {
   readonly start: Place;
   readonly cleaned: Cleaned;
   /** Entries from here on stay as they are. */
@@ -148,7 +148,7 @@ class CleanPass {
 
   #followLoss(batch: Uint8Array, open: Map<number, number[]>): void {
     const firstOffsets = [...open].map(([producerId, [first]]) => [producerId, first] as const);
-    for (const { producerId, type } of endedAtLoss(batch, firstOffsets)) {
+    for (const { producerId, type } of endedAtLoss(batch, firstOffsets, this.#job.withdrawn)) {
       if (type === "abort") this.#abort(open.get(producerId)!);
       open.delete(producerId);
     }

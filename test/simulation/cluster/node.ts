@@ -243,7 +243,7 @@ export class SimulatedNode {
     const { host, journal, stopping } = this.#life!;
     await partition.replica.load();
     if (stopping || this.partition(partition.logId) !== partition) return;
-    const at = { now: host!.clock.now(), stableOffset: partition.bounds().lastStableOffset };
+    const at = { now: host!.clock.now(), ...partition.settled() };
     await cleanReplica(journal!, partition.replica, { ...policy, ...at });
   }
 
