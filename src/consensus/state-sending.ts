@@ -76,7 +76,8 @@ export class StateSendings {
   readonly #parts: StateSendingsParts;
   /** By the follower's Raft id. */
   readonly #underWay = new Map<number, Sending>();
-  /** The pages of each follower's last copy, also if it broke off: it goes on from there. */
+  /** The pages of each follower's unfinished copy, also if it broke off: it goes on from there. Behind a finished one it takes
+   *  entries, and may have any block. */
   readonly #copied = new Map<number, Pages>();
   /** When the last whole snapshot left for each follower, by Raft id; monotonic ms. */
   readonly finishedAt = new Map<number, number>();
@@ -177,7 +178,7 @@ export class StateSendings {
     }
   }
 
-  /** A learner that has asked for no copy may need none. */
+  /** A learner that has no copy under way may need none. */
   #maySkip({ term, index }: Pages): boolean {
     const isNoFurther = (id: number): boolean => {
       const other = this.#copied.get(id);
@@ -257,7 +258,10 @@ export class StateSendings {
   #end(sending: Sending, outcome: "finished" | "failed"): void {
     if (!this.#forget(sending)) return;
     const { context, onEnd } = this.#parts;
-    if (outcome === "finished") this.finishedAt.set(sending.message.to, context.world.monotonic());
+    if (outcome === "finished") {
+      this.finishedAt.set(sending.message.to, context.world.monotonic());
+      this.#copied.delete(sending.message.to);
+    }
     onEnd(sending.message.to, outcome);
   }
 

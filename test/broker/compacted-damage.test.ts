@@ -11,7 +11,7 @@ const topic = "t";
 const whole = ["a1", "b1", "c1", "d1"];
 
 /** Node 3 alone has a1, b1 and c1, in one compacted block. */
-async function compacted(options: { readonly regions?: string[] } = {}) {
+async function compacted({ lagMsMax, ...options }: { readonly regions?: string[]; readonly lagMsMax?: number } = {}) {
   const settings = { "log.cleaner.backoff.ms": "500" };
   const cluster = await BrokerCluster.of(5, { settings, ...options });
   const [{ broker }, , voter, early, late] = cluster.nodes;
@@ -25,6 +25,7 @@ async function compacted(options: { readonly regions?: string[] } = {}) {
     "cleanup.policy": "compact",
     "min.cleanable.dirty.ratio": "0",
     "min.compaction.lag.ms": "0",
+    ...(lagMsMax && { "max.compaction.lag.ms": `${lagMsMax}` }),
   };
   must(await cluster.until(broker.topics.create({ name: topic, replicas: [[3]], configs })));
   const { topicId } = broker.topics.named(topic)!;
@@ -59,7 +60,7 @@ async function compacted(options: { readonly regions?: string[] } = {}) {
     await cluster.eventually("the move and the repair", isOver, 120_000);
     for (const nodeId of nodeIds) expect(await read(nodeId)).toEqual(values);
   };
-  return { cluster, broker, topicId, early, late, restart, put, flip, move, expectOn };
+  return { cluster, broker, topicId, voter, log, early, late, restart, put, flip, move, expectOn };
 }
 
 /** Node 4 has copied the block before it is damaged; node 5 is down. */
@@ -100,6 +101,20 @@ test("compaction does not leave a learner behind that is down and has the block"
   await cluster.world.run(30_000);
   for (const node of [late, early]) await cluster.until(node.start());
   await expectOn([3, 4, 5], [...whole, "e1"]);
+}, 60_000);
+
+test("a learner whose copy ended before the damaged block has got it as entries, and gives it", async () => {
+  const { cluster, voter, log, late, put, move, expectOn } = await compacted({ lagMsMax: 10_000 });
+  await move([3, 4, 5]);
+  late.crash();
+  await cluster.world.run(5_000);
+  const large = ["x", "y", "z"].map((key) => key.repeat(70_000));
+  for (const value of large) await put(value);
+  await cluster.eventually("compaction", () => voter.journal.state(log).cleaned.offset >= 7);
+  await cluster.world.run(3_000);
+  expect(voter.store.flip(voter.store.entries().findLast((one) => one.log === log)!)).toBe(true);
+  await cluster.until(late.start());
+  await expectOn([3, 4, 5], ["a1", "b1", "c1", ...large]);
 }, 60_000);
 
 test("a learner that is not wanted any more gives its copy before it leaves", async () => {

@@ -186,6 +186,13 @@ export const compactionMutants: readonly Mutant[] = [
     test: "test/broker/compacted-damage.test.ts",
   },
   {
+    id: "a sole voter takes a learner to be where its finished copy ended",
+    file: "src/consensus/state-sending.ts",
+    find: "this.#copied.delete(sending.message.to);",
+    replace: "",
+    test: "test/broker/compacted-damage.test.ts",
+  },
+  {
     id: "a sole voter compacts past a learner that is away",
     file: "src/consensus/replica-cleaning.ts",
     find: "isLarge || isSoleVoter",
