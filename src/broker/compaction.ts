@@ -74,7 +74,11 @@ export class Compaction {
         await partition?.replica.load();
         const isHere = partition?.replica === host.replica(candidate.state.logId);
         if (partition === null || !isHere || this.#stopped) return;
-        await cleanReplica(journal, partition.replica, { ...policy, endIndex, ...partition.settled() });
+        await cleanReplica(journal, partition.replica, {
+          ...policy,
+          endIndex,
+          ...partition.settled(),
+        });
         this.#backoffs.delete(candidate.state);
       });
   }

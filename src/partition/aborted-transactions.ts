@@ -96,7 +96,11 @@ export class AbortedTransactions {
 }
 
 /** Takes out of `open`, first offsets by producer id, what the loss batch ends. Answers those that it aborts. */
-export function endAtLoss(batch: Uint8Array, open: Map<number, number>, withdrawn?: readonly WithdrawnAbort[]): AbortedTransaction[] {
+export function endAtLoss(
+  batch: Uint8Array,
+  open: Map<number, number>,
+  withdrawn?: readonly WithdrawnAbort[],
+): AbortedTransaction[] {
   const markerOffset = baseOffsetAt(batch, 0);
   return endedAtLoss(batch, open, withdrawn).flatMap(({ producerId, firstOffset, type }) => {
     open.delete(producerId);

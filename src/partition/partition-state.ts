@@ -21,7 +21,13 @@ import {
   type BatchHeader,
 } from "../records/batch-layout.ts";
 import { markerAt } from "../records/control-batch.ts";
-import { endedAtLoss, inDoubt, isLossAt, otherProducers, staysOpen } from "../records/loss-batch.ts";
+import {
+  endedAtLoss,
+  inDoubt,
+  isLossAt,
+  otherProducers,
+  staysOpen,
+} from "../records/loss-batch.ts";
 import type { EndedAtLoss, Outcomes, WithdrawnAbort } from "../records/loss-batch.ts";
 import { AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
 import type { OutcomeAtLoss } from "./aborted-transactions.ts";

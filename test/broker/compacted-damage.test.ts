@@ -11,7 +11,10 @@ const topic = "t";
 const whole = ["a1", "b1", "c1", "d1"];
 
 /** Node 3 alone has a1, b1 and c1, in one compacted block. */
-async function compacted({ lagMsMax, ...options }: { readonly regions?: string[]; readonly lagMsMax?: number } = {}) {
+async function compacted({
+  lagMsMax,
+  ...options
+}: { readonly regions?: string[]; readonly lagMsMax?: number } = {}) {
   const settings = { "log.cleaner.backoff.ms": "500" };
   const cluster = await BrokerCluster.of(5, { settings, ...options });
   const [{ broker }, , voter, early, late] = cluster.nodes;

@@ -55,8 +55,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: an open transaction's producer is forgotten by age",
     file: "src/partition/producers.ts",
-    find: "if (!hasOpen(state)) this",
-    replace: "this",
+    find: "if (hasOpen(state)) continue;",
+    replace: "",
     test: "test/transactions/partition.test.ts",
   },
   {
@@ -106,7 +106,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: "src/partition/partition-state.ts",
     find: "if (this.#aborted.completeFrom > offset) outcomes",
     replace: "outcomes",
-    test: "test/transactions/spanned-damage.test.ts",
+    test: "test/transactions/lost-entries.test.ts",
   },
   {
     id: "transactions: forgotten aborts at a loss are passed on as commits",

@@ -202,12 +202,15 @@ test("who follows the markers learns of a withdrawn abort from the state, also f
 test.each([
   [0.9, "committed"],
   [1, "aborted"],
-] as const)("after days of downtime a doubt lasts an hour: a commit %d hours later", (hours, fate) => {
-  const [write, , commit] = logWith("write", "write", "commit");
-  const { state } = replayed([write, null]);
-  const time = 72 * 3_600_000;
-  state.apply(emptyEntry({ ...placeAt(2), offsetCount: 0, time }));
-  state.restore(state.snapshot());
-  state.apply({ ...commit.entry, time: time + hours * 3_600_000 });
-  expect(fateIn(state, write)).toBe(fate);
-});
+] as const)(
+  "after days of downtime a doubt lasts an hour: a commit %d hours later",
+  (hours, fate) => {
+    const [write, , commit] = logWith("write", "write", "commit");
+    const { state } = replayed([write, null]);
+    const time = 72 * 3_600_000;
+    state.apply(emptyEntry({ ...placeAt(2), offsetCount: 0, time }));
+    state.restore(state.snapshot());
+    state.apply({ ...commit.entry, time: time + hours * 3_600_000 });
+    expect(fateIn(state, write)).toBe(fate);
+  },
+);
