@@ -16,8 +16,8 @@ import { isGone, placeOf } from "../cluster/initial-members.ts";
 import { settingsOrFault, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
-import { Controller, type BeforeCut, type ControllerAccess } from "../cluster/controller.ts";
-import { withLastResort } from "../cluster/damaged-metadata.ts";
+import { Controller, type ControllerAccess } from "../cluster/controller.ts";
+import { withLastResort, type MetadataCopy } from "../cluster/damaged-metadata.ts";
 import { registerNode } from "../cluster/register-node.ts";
 import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
@@ -93,7 +93,7 @@ export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   readonly waitersMax?: number;
   /** File of the read model (state.db); left out: there is none. */
   readonly readModelPath?: string;
-  readonly beforeMetadataCut?: BeforeCut;
+  readonly metadataCopy?: MetadataCopy;
   readonly tier?: BrokerTier | undefined;
 }
 
@@ -252,7 +252,7 @@ async function openController(of: {
   };
   const isWarned = (): boolean => hasLostVote(metadataIn(of.journal) ?? null);
   const place = access === null ? null : { world, nodeId, isWarned, ...access };
-  const controller = await Controller.open(host, tell, place, of.options.beforeMetadataCut);
+  const controller = await Controller.open(host, tell, place, of.options.metadataCopy);
   return { controller, listen };
 }
 

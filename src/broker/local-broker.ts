@@ -14,7 +14,7 @@ import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import type { Recovery } from "../cluster/recovery.ts";
 import type { ReadModel } from "../cluster/read-model.ts";
 import { votersWarnings } from "../cluster/voters.ts";
-import { learnerAdvice } from "../consensus/replica-faults.ts";
+import { harmIn, learnerAdvice } from "../consensus/replica-faults.ts";
 import type { AwaitedLearner, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
@@ -264,7 +264,7 @@ export class LocalBroker implements Broker {
     const clock = fault === null ? [] : [`${fault}: nothing expires by it`];
     return [
       ...clock,
-      ...damageWarning(journal),
+      ...damageWarning(journal, this.#parts.nodeId),
       ...awaitedWarning(host.awaitedLearners(), logs),
       ...leaderlessWarning(logs.leaderless()),
       ...votersWarnings(controller.state),
@@ -315,13 +315,20 @@ function awaitedWarning(
   ];
 }
 
+const flushesLost =
+  "this start found that the disk has lost writes. Those that no other node has are gone: see to the disk, and check topics, configs, keys, ACLs and the last records. A restart ends this warning";
+
 /** What is damaged on this disk and not replaced yet. Cost: every replica, once there was some. */
-function damageWarning(journal: Journal): readonly string[] {
+function damageWarning(journal: Journal, nodeId: number): readonly string[] {
   if ((journal.metrics().damage ?? 0) === 0) return [];
-  const damaged = [...journal.replicas()].filter(({ damage }) => damage.length > 0);
-  if (damaged.length === 0) return [];
-  const [{ logId, damage }] = damaged;
+  const marked = [...journal.replicas()].filter(({ damage }) => damage.length > 0);
+  const isKept = marked.some((state) => harmIn(state, nodeId).length < state.damage.length);
+  const lost = isKept && journal.hasLostFlushes ? [flushesLost] : [];
+  const damaged = marked.flatMap((state) => harmIn(state, nodeId).slice(0, 1));
+  if (damaged.length === 0) return lost;
+  const [{ logId, detail }] = damaged;
   return [
-    `stored data of ${damaged.length} partitions are damaged on this node, the first is ${logId}: ${damage[0].detail}`,
+    `stored data of ${damaged.length} partitions are damaged on this node, the first is ${logId}: ${detail}`,
+    ...lost,
   ];
 }

@@ -14,7 +14,7 @@ import { assert } from "../assert.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { Proposer } from "../consensus/proposer.ts";
 import type { InitialMembers, Replica, ReplicaHost, Role } from "../consensus/replica.ts";
-import type { StateMachine, StateSink } from "../consensus/replica.ts";
+import type { CopiedState, StateMachine, StateSink } from "../consensus/replica.ts";
 import { partsOf, whole } from "../consensus/state-parts.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
 import { entryKinds, type LogEntry, type LogStart } from "../journal/journal.ts";
@@ -33,7 +33,7 @@ import {
   type Outcome,
   type CommandResult,
 } from "./controller-route.ts";
-import { behindCommit } from "./damaged-metadata.ts";
+import { behindCommit, type MetadataCopy } from "./damaged-metadata.ts";
 import { learnPeers } from "./peer-list.ts";
 import { RecentlyApplied } from "./recently-applied.ts";
 import { Successions } from "./successions.ts";
@@ -53,9 +53,6 @@ const againMs = 50;
 
 /** Hears of every committed change, in order. Called while entries are applied: it must not await or throw. */
 export type ChangeListener = (change: Change) => void;
-
-/** Gets the encoded state that leads up to `start`, before the log is cut there. If it throws, the log stays. */
-export type BeforeCut = (start: LogStart, state: Uint8Array) => void;
 
 /** This node as one of several. */
 export interface ControllerAccess extends ClusterAccess {
@@ -96,7 +93,7 @@ export class Controller implements StateMachine {
   #appliedIndex = 0;
   #appliedSinceSnapshot = 0;
   #cutting = false;
-  #beforeCut: BeforeCut | undefined;
+  #copy: MetadataCopy | undefined;
   #recovering = false;
   /** Why this program cannot follow the cluster's metadata any more; null: it can. */
   #misfit: Fault | null = null;
@@ -122,10 +119,10 @@ export class Controller implements StateMachine {
     host: ReplicaHost,
     listener: ChangeListener,
     access: ControllerAccess | null = null,
-    beforeCut?: BeforeCut,
+    copy?: MetadataCopy,
   ): Promise<Controller> {
     const controller = new Controller(host, listener);
-    controller.#beforeCut = beforeCut;
+    controller.#copy = copy;
     const known = host.logIds().includes(controllerLogId);
     const replica = known
       ? await host.open(controllerLogId, controller)
@@ -335,6 +332,8 @@ export class Controller implements StateMachine {
   cutLog(): void {
     if (this.#replica?.ready === true) void this.#cut(behindCommit(this.#replica));
   }
+
+  readonly readCopy = (): CopiedState | null => this.#copy?.read() ?? null;
 
   onRole(role: Role): void {
     for (const listener of this.#roleListeners) listener(role);
@@ -585,11 +584,11 @@ export class Controller implements StateMachine {
     this.#cutting = true;
     this.#appliedSinceSnapshot = 0;
     try {
-      const state = this.#beforeCut && encodeState(this.#state, this.#levels.program);
+      const state = this.#copy && this.alone && encodeState(this.#state, this.#levels.program);
       // apply() must return before the replica is asked for more.
       await Promise.resolve();
       if (this.#replica?.ready !== true) return;
-      if (state !== undefined) this.#beforeCut?.(start, state);
+      if (state) this.#copy?.write({ start, state });
       await this.#replica.advanceLogStart(start);
     } catch {
       // The journal's health and the next commands tell of the fault.

@@ -6,10 +6,23 @@
 import { nobody } from "../consensus/configuration.ts";
 import { Configurations } from "../consensus/configurations.ts";
 import { raftIdOf } from "../consensus/identity.ts";
-import type { Replica } from "../consensus/replica.ts";
+import type { CopiedState, Replica } from "../consensus/replica.ts";
 import { Fault, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal, LogStart, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
+
+/** Keeps the only voter's state outside the journal. */
+export interface MetadataCopy {
+  /** Before the log is cut at its start. If it throws, the log stays. */
+  write(copy: CopiedState): void;
+  read(): CopiedState | null;
+}
+
+const lastChangesLost =
+  "The last changes of topics, configs, keys or ACLs are lost. Restore the folder from a copy, or go on without them: start once with --accept-loss";
+const stateLost =
+  "The file metadata-copy is missing, damaged or too old to take its place, so topics, keys and ACLs are unknown. Restore the folder from a copy. " +
+  "Keep this one: its records can be read with SQL (docs/storage.md)";
 
 /** Never rejects. Cost: reads the controller's log, about a thousand commands at most. */
 export async function cutDamagedMetadata(
@@ -32,25 +45,29 @@ export async function cutDamagedMetadata(
   return { ok: true };
 }
 
-/** What a start throws. Another member that cannot read its metadata joins anew (node/node.ts), but the voter of two nodes has
- *  nobody who could let it in. */
+/** What a start throws. Another member that cannot read its metadata joins anew (node/node.ts), but the only voter of one or two
+ *  nodes has nobody who could let it in. */
 export function withLastResort(
   thrown: unknown,
   own: ReplicaState | undefined,
   nodeId: number,
 ): unknown {
-  const isUnreadable =
-    thrown instanceof Fault && thrown.code === "storage_damaged" && "index" in thrown.members;
-  if (!isUnreadable || own === undefined) return thrown;
+  if (!(thrown instanceof Fault) || thrown.code !== "storage_damaged" || !own) return thrown;
   const known = new Configurations(own.configuration, nobody);
   const { learners } = known.members;
-  const isSoleVoter = known.isSoleVoter(raftIdOf({ nodeId, incarnation: own.incarnation }));
-  if (!isSoleVoter || learners.length !== 1) return thrown;
-  const detail =
-    `${thrown.message}\nThe last resort is to go on with what node ${learners[0].nodeId} has, and without records that only this node has: ` +
+  if (!known.isSoleVoter(raftIdOf({ nodeId, incarnation: own.incarnation }))) return thrown;
+  const advise = (advice: string, more = {}): Fault => {
+    const members = { ...thrown.members, ...more };
+    return new Fault(thrown.code, `${thrown.message}\n${advice}`, { cause: thrown, members });
+  };
+  if (learners.length === 0 && "commit" in thrown.members)
+    return advise(lastChangesLost, { isNotGiven: true });
+  if (learners.length > 1 || !("index" in thrown.members)) return thrown;
+  if (learners.length === 0) return advise(stateLost);
+  const advice =
+    `The last resort is to go on with what node ${learners[0].nodeId} has, and without records that only this node has: ` +
     "rivulet cluster recover --accept-loss --url URL; then start this node again";
-  const members = { ...thrown.members, isOnlyVoter: true };
-  return new Fault("storage_damaged", detail, { cause: thrown, members });
+  return advise(advice, { isOnlyVoter: true });
 }
 
 /** The start of a log that keeps nothing of what is committed. */

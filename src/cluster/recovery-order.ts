@@ -53,7 +53,7 @@ export function isOutdated({ alone, aside, obeyed }: RecoveryOrder, journal: Jou
 }
 
 /** The controller's only voter goes on without what its learners alone may have (consensus/lost-commands.ts), and their replicas
- *  are replaced. Null: it has no learners, or others may vote. */
+ *  are replaced. Committed entries that are lost at the end of its log are given up. Null: others may vote. */
 export function orderWithoutLearners(
   { incarnation, configuration }: Pick<ReplicaState, "incarnation" | "configuration">,
   { nodeId, recovery = 0 }: { readonly nodeId: number; readonly recovery?: number | undefined },
@@ -61,8 +61,8 @@ export function orderWithoutLearners(
   const known = new Configurations(configuration, nobody);
   const { learners } = known.members;
   const isSoleVoter = known.isSoleVoter(raftIdOf({ nodeId, incarnation }));
-  if (!isSoleVoter || known.changes.length > 0 || learners.length === 0) return null;
-  const used = Math.max(...learners.map((learner) => learner.incarnation));
+  if (!isSoleVoter || known.changes.length > 0) return null;
+  const used = Math.max(0, ...learners.map((learner) => learner.incarnation));
   return { recovery, alone: [[controllerLogId, incarnation]], stay: null, othersStay: true, used };
 }
 

@@ -136,19 +136,26 @@ export class Applier {
     }
   }
 
-  /** From the newest durable state; where that is damaged, from the log's start, if all of it is there. Where others have
-   *  it the replica is replaced instead. */
+  /** From the newest durable state; where that is damaged, from the log's start, if all of it is there, or from the
+   *  machine's copy, if the log goes on behind that. Where others have it the replica is replaced instead. */
   async #restore(): Promise<void> {
     try {
       await this.#restoreState();
     } catch (error) {
       // A replica that was removed meanwhile is no longer in the journal.
       if (this.#stopped !== null) throw error;
-      const { journal, replica, alone } = this.#parts;
-      const whole = this.#applied === 0 && firstWholeIndex(journal.state(replica)) === 1;
+      const { journal, replica, machine, alone } = this.#parts;
       const damaged = error instanceof Fault && error.code === "storage_damaged";
-      if (!damaged || !whole || !alone()) throw error;
-      this.#restoredTo(logIndex(0));
+      if (!damaged || this.#applied > 0 || !alone()) throw error;
+      if (firstWholeIndex(journal.state(replica)) === 1) return this.#restoredTo(logIndex(0));
+      const copy = machine.readCopy?.() ?? null;
+      if (copy === null) throw error;
+      const index = logIndex(copy.start.index - 1);
+      if (journal.term(replica, index) !== copy.start.prevTerm) throw error;
+      const sink = machine.restore(index);
+      sink.take(copy.state);
+      sink.end();
+      this.#restoredTo(index);
     }
   }
 

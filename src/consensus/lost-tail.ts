@@ -1,16 +1,17 @@
 // A sole voter's disk has lost the last entries of a log. Before the log is opened it takes them back from its learners.
 //
-//   voter     40 41 | lost         its commit index is 43, or this start found flushes lost
+//   voter     40 41 | lost         its commit index is 43, or a start has found flushes lost (this one, or one that did not open the log)
 //   learner   40 41   42 43
 //
 // Promise: only entries of the voter's current term are taken. It made those itself, and has made no others at their indexes.
 // Left to others: a log that still ends before its commit index (host.ts, lost-commands.ts); holes (learner-entries.ts).
 
-import type { Journal, LogEntry, ReplicaState } from "../journal/journal.ts";
+import type { LogEntry, ReplicaState } from "../journal/journal.ts";
 import { committedIn } from "./committed-index.ts";
 import { nobody } from "./configuration.ts";
 import { Configurations } from "./configurations.ts";
 import { raftIdOf } from "./identity.ts";
+import { hasLostVote } from "./recollection.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { entryOf } from "./replica-storage.ts";
 
@@ -21,11 +22,8 @@ export const endsBeforeCommit = (state: ReplicaState): boolean =>
   committedIn(state) > state.lastIndex;
 
 /** Raft ids of the learners that may have entries behind the log's end; none where another replica votes. */
-export function tailHolders(
-  { journal, nodeId }: { readonly journal: Journal; readonly nodeId: number },
-  state: ReplicaState,
-): number[] {
-  if (!journal.hasLostFlushes && !endsBeforeCommit(state)) return [];
+export function tailHolders({ nodeId }: ReplicaContext, state: ReplicaState): number[] {
+  if (!hasLostVote(state) && !endsBeforeCommit(state)) return [];
   const known = new Configurations(state.configuration, nobody);
   const raftId = raftIdOf({ nodeId, incarnation: state.incarnation });
   return known.isSoleVoter(raftId) ? known.peersOf(raftId) : [];

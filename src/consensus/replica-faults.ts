@@ -1,7 +1,7 @@
 // What a replica answers when it is not the one that is wanted, or is not whole.
 
 import { Fault, refuse, type Refusal } from "../errors.ts";
-import type { Journal, ReplicaState } from "../journal/journal.ts";
+import type { Journal, ReplicaDamage, ReplicaState } from "../journal/journal.ts";
 import type { LocalReplicaId, Term } from "../quantities.ts";
 import { committedIn } from "./committed-index.ts";
 import { decodeConfiguration } from "./configuration.ts";
@@ -55,9 +55,7 @@ export function damageOf(
 ): FoundDamage | null {
   const state = journal.state(replica);
   const { logId, lastIndex } = state;
-  const damage = state.damage.filter(
-    ({ index }) => index !== null || !isOneOfTwoAtMost(state, nodeId),
-  );
+  const damage = harmIn(state, nodeId);
   const commit = committedIn(state);
   if (damage.length === 0 && commit <= lastIndex) return null;
   const ends = `entry ${commit} was committed, the log ends at ${lastIndex}`;
@@ -67,6 +65,10 @@ export function damageOf(
   const detail = `Replica ${logId} is damaged and ${votes ? "cannot lead" : "takes no part"}: ${why}`;
   return { fault: new Fault("storage_damaged", detail, { members: { logId } }), votes };
 }
+
+/** Its damage, without the mark of a lost vote where that stays for good and does no harm. */
+export const harmIn = (state: ReplicaState, nodeId: number): readonly ReplicaDamage[] =>
+  state.damage.filter(({ index }) => index !== null || !isOneOfTwoAtMost(state, nodeId));
 
 /** Then a lost vote does no harm: nobody is elected without the other, who knows his own and has every committed entry. The
  *  replica may have lost it when it was alone, and nobody could replace it where it takes no part. (What the disk has of the

@@ -17,6 +17,12 @@ import type { AgreedClock } from "./liveness/agreed-clock.ts";
 import type { PeerView } from "./liveness/failure-detector.ts";
 import type { TripTimes } from "./liveness/round-trips.ts";
 
+/** A machine's state in one piece, which leads up to `start`. */
+export interface CopiedState {
+  readonly start: LogStart;
+  readonly state: Uint8Array;
+}
+
 /** An entry before the core gave it index and term. The host stamps `time`. */
 export interface EntryDraft {
   readonly kind: EntryKind;
@@ -121,6 +127,8 @@ export interface StateMachine {
    *  (lost-commands.ts). A learner needs one that the sole voter has lost: the log is to be cut behind it, so that the state is
    *  sent. Comes again and again until then. */
   cutLog?(): void;
+  /** A state that is kept outside the journal, for a sole voter whose saved one is damaged. Null: there is none. */
+  readCopy?(): CopiedState | null;
   /** The state at the last applied entry, frozen: its parts, of at most limits.statePartBytesMax, are made when they
    *  are asked for, while further entries are applied. Walked once. (state-parts.ts has both for a state of one piece.)
    *  */

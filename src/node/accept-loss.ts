@@ -1,5 +1,5 @@
 // `rivulet start --accept-loss`: a node that runs alone goes on without its newest flat file (journal/salvage.ts). The
-// controller's only voter goes on without the metadata of its learners (cluster/recovery-order.ts).
+// controller's only voter goes on without the metadata of its learners, and without lost last changes (cluster/recovery-order.ts).
 //
 // Promise: a single node's journal that can be opened is left as it is, and so are the learners of a voter that can start with
 // them; where each partition's records end is written to the log.
@@ -7,6 +7,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Broker } from "../broker/broker.ts";
+import type { LocalBroker } from "../broker/local-broker.ts";
 import { manifestFinder, type FoundManifest } from "../broker/manifest-after-loss.ts";
 import { outcomesOf, type Outcome } from "../broker/outcomes-after-loss.ts";
 import type { BrokerTier } from "../broker/tiering.ts";
@@ -14,23 +15,26 @@ import { endTransactions } from "../broker/transactions-after-loss.ts";
 import type { TopicPartition } from "../broker/transactions.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
-import { logIdOf } from "../cluster/initial-members.ts";
+import { logIdOf, placeOf } from "../cluster/initial-members.ts";
 import { isForMetadataAlone, orderWithoutLearners } from "../cluster/recovery-order.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
+import { committedIn } from "../consensus/committed-index.ts";
+import { endsBeforeCommit } from "../consensus/lost-tail.ts";
 import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault } from "../errors.ts";
 import { openCatalogue } from "../journal/catalogue.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
+import type { Journal } from "../journal/journal.ts";
 import { recover } from "../journal/recovery.ts";
 import { offsetsSkipped, salvage } from "../journal/salvage.ts";
 import { LibsqlFiles } from "../journal/segment-folder.ts";
 import type { World } from "../world.ts";
 import { isMember, journalFolder, lossFile, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
-import { readMetadataCopy } from "./metadata-copy.ts";
+import { metadataCopyIn } from "./metadata-copy.ts";
 import { readOrder, writeOrder } from "./recovering.ts";
 import type { Opened } from "./storage.ts";
-import { storedTopics } from "./topic-names.ts";
+import { storedTopics, topicNames } from "./topic-names.ts";
 
 const notForMembers =
   "--accept-loss is for a node that never had --peer. A member takes what it has lost from the others; if most are gone: rivulet cluster recover";
@@ -38,6 +42,12 @@ const learnersGivenUp =
   "The other nodes take the metadata anew from this one. Changes that are damaged here are lost: check topics and configs, and leave --accept-loss out from now on";
 const onlyIfNeeded =
   "--accept-loss changes nothing unless this start needs damaged metadata and no other node gives it within a minute. If the node serves without that, leave it out";
+const noFileLost =
+  "No flat file is lost, so --accept-loss changes nothing unless the last changes of metadata are. If the node serves without that, leave it out";
+const commandsLost =
+  "The last changes of metadata are given up. Check topics, configs, keys and ACLs: what was deleted or revoked may be back. Leave --accept-loss out from now on";
+const topicUnknown =
+  "The metadata does not know this partition. Its records stay on the disk, and are not served";
 const olderMetadataLost =
   "Older changes of topics are lost too. Topics may be missing, and configs may have earlier values: check retention.ms and cleanup.policy now";
 const objectsInDoubt =
@@ -54,7 +64,7 @@ interface LossNeeds {
   readonly world: World;
   readonly log: Log;
   readonly tier?: BrokerTier | undefined;
-  /** Why a start has just failed that needed metadata of the learners; null: none has. */
+  /** Why a start has just failed that needed metadata which nobody gave; null: none has. */
   readonly notGiven: Fault | null;
 }
 
@@ -64,10 +74,11 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
   const { world, log, tier } = needs;
   const { dir, identity } = opened;
   const { disk } = opened.store;
-  if (identity !== null && isMember(identity)) return await giveUpLearners(opened, needs);
+  if (identity !== null && (isMember(identity) || needs.notGiven !== null))
+    return await giveUpCommands(opened, needs);
   const fault = await recover(disk, world.monotonic()).catch((thrown: unknown) => thrown);
   if (dir === null || !(fault instanceof Fault) || fault.code !== "storage_damaged") {
-    log.write("warn", "No flat file is lost, so --accept-loss changes nothing: leave it out");
+    log.write("warn", noFileLost);
     return;
   }
   const metadataCopy = copyOf(dir, identity?.clusterId ?? null);
@@ -118,7 +129,7 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
   }
 }
 
-async function giveUpLearners(
+async function giveUpCommands(
   { dir, identity, store }: Opened,
   { world, log, notGiven }: LossNeeds,
 ): Promise<void> {
@@ -127,12 +138,32 @@ async function giveUpLearners(
   const own = logs.findLast(({ logId }) => logId === controllerLogId);
   // A start with the option may have broken off, before its order was obeyed or after.
   const waiting = dir === null ? null : readOrder(dir);
-  const order = (own && orderWithoutLearners(own, identity!)) ?? waiting;
+  const isShort = own !== undefined && endsBeforeCommit(own);
+  const fresh = (own && orderWithoutLearners(own, identity!)) ?? null;
+  const order = fresh === null || (fresh.used === 0 && !isShort) ? (waiting ?? fresh) : fresh;
   if (dir === null || order === null || !isForMetadataAlone(waiting ?? order))
     throw new Fault("invalid_config", notForMembers);
   if (notGiven === null && waiting === null) return log.write("warn", onlyIfNeeded);
-  log.write("warn", learnersGivenUp);
-  writeOrder(dir, order);
+  if (isShort)
+    log.write("error", commandsLost, { fromIndex: own.lastIndex + 1, lastIndex: committedIn(own) });
+  if (order.used !== 0) log.write("warn", learnersGivenUp);
+  writeOrder(dir, { ...order, used: Math.max(order.used ?? 0, waiting?.used ?? 0) });
+}
+
+/** After commands were given up, and before the read model forgets the names of their topics. */
+export function tellUnknownLogs(
+  { opened: { dir }, log }: { readonly opened: Opened; readonly log: Log },
+  journal: Journal,
+  { controller }: LocalBroker,
+): void {
+  const names = dir === null ? null : topicNames(dir);
+  for (const { logId, nextOffset } of journal.replicas()) {
+    const place = placeOf(logId);
+    if (place === null || controller.isDeleted(place.topicId)) continue;
+    if (controller.state.topicById(place.topicId)?.assignments[place.partition]) continue;
+    const partition = nameOf({ ...place, topic: names?.get(place.topicId) ?? place.topicId });
+    log.write("error", topicUnknown, { partition, log: logId, nextOffset });
+  }
 }
 
 const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;
@@ -152,11 +183,10 @@ function tellOf({ taken, doubt, missing }: FoundManifest, place: TopicPartition,
 
 /** The copy of the metadata as the journal stores a state, and its topics. Null: this cluster has none. */
 function copyOf(dir: string, clusterId: string | null) {
-  const copy = readMetadataCopy(dir);
+  const copy = metadataCopyIn(dir, clusterId).read();
   if (copy === null) return null;
   const { start, state } = copy;
   const data = decodeState(state).data();
-  if (clusterId !== null && data.clusterId !== clusterId) return null;
   const topics = data.topics.map((topic) => ({ ...topic, partitions: topic.assignments.length }));
   const parts = [...partsToStore(start, partsOf(state))];
   return { index: start.index - 1, start, parts, topics, clusterId: data.clusterId };

@@ -12,7 +12,7 @@
 //   DIR/registry-port.json   the same for the schema registry (registry-port.ts)
 //   DIR/refused.txt          why the node does not serve from this folder (refused-folder.ts)
 //   DIR/journal/             the log of everything
-//   DIR/metadata-copy        for --accept-loss (metadata-copy.ts)
+//   DIR/metadata-copy        for a start without the saved state of the metadata (metadata-copy.ts)
 //   DIR/set-aside/           what the node had before it began anew (former-data.ts), and records that it alone has while its
 //                            cluster went on without them (set-aside.ts): for a person
 //   DIR/state.db             the read model; may be deleted while the node is stopped
@@ -88,6 +88,7 @@ export const newcomer: Identity = {
 
 export const journalFolder = (dir: string): string => join(dir, "journal");
 export const readModelFile = (dir: string): string => join(dir, "state.db");
+export const metadataCopyFile = (dir: string): string => join(dir, "metadata-copy");
 /** There from an accepted loss until its transactions are ended (accept-loss.ts). */
 export const lossFile = (dir: string): string => join(dir, "accepted-loss.json");
 export const authorityFile = (dir: string): string => join(dir, "tls", "ca.pem");

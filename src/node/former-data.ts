@@ -1,6 +1,6 @@
 // What a node had before it began anew: moved aside, never deleted.
 //
-//   DIR/set-aside/2026-12-17T18-00-00-000Z/    identity.json, journal/, state.db as they were
+//   DIR/set-aside/2026-12-17T18-00-00-000Z/    identity.json, journal/, state.db, metadata-copy as they were
 //
 // The others have nearly always all of it; what they do not have is only here. Promise: one rename, whatever the size;
 // `rivulet verify` reads such a folder like any other. Left to others: when a node begins anew (membership.ts), deleting
@@ -10,7 +10,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync } from "no
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
 import { syncFolder } from "../journal/file-sync.ts";
-import { identityFile, journalFolder, readModelFile } from "./data-folder.ts";
+import { identityFile, journalFolder, metadataCopyFile, readModelFile } from "./data-folder.ts";
 
 /** Whether the folder has a journal that may hold something. */
 export function hasJournal(dir: string): boolean {
@@ -28,6 +28,8 @@ export function setFormerAside(dir: string, now: number): string | null {
     for (const suffix of ["", "-wal", "-shm"])
       if (existsSync(readModelFile(dir) + suffix))
         renameSync(readModelFile(dir) + suffix, readModelFile(kept) + suffix);
+    if (existsSync(metadataCopyFile(dir)))
+      renameSync(metadataCopyFile(dir), metadataCopyFile(kept));
     renameSync(journalFolder(dir), journalFolder(kept));
     syncFolder(dir);
     return kept;

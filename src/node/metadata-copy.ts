@@ -1,5 +1,5 @@
-// A copy of the metadata outside the journal, for `start --accept-loss` alone. A node without peers writes it before each
-// cut of the metadata log: the journal's own saved state then lies in the newest flat file and nowhere else.
+// A copy of the metadata outside the journal, for a start that finds the saved state damaged (consensus/applier.ts) or lost
+// (accept-loss.ts). The only voter writes it before each cut of the metadata log, behind which that state is all there is.
 //
 //   | CRC-32C of the rest u32 | msgpackr [log start, the state that leads up to it] |
 //
@@ -7,31 +7,35 @@
 
 import { Buffer } from "node:buffer";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { pack } from "msgpackr/pack";
 import { unpack } from "msgpackr/unpack";
 import { crc32c } from "../bytes/crc32c.ts";
+import { decodeState } from "../cluster/cluster-snapshot.ts";
+import type { MetadataCopy } from "../cluster/damaged-metadata.ts";
+import type { CopiedState } from "../consensus/replica.ts";
 import type { LogStart } from "../journal/journal.ts";
-import { writeWhole } from "./data-folder.ts";
+import { metadataCopyFile, writeWhole } from "./data-folder.ts";
 
-const copyFile = (dir: string): string => join(dir, "metadata-copy");
-
-/** Durable when it returns. Throws as the disk does. */
-export function writeMetadataCopy(dir: string, start: LogStart, state: Uint8Array): void {
-  const bytes = Buffer.concat([new Uint8Array(4), pack([start, state])]);
-  bytes.writeUInt32BE(crc32c(bytes.subarray(4)));
-  writeWhole(dir, copyFile(dir), bytes);
+/** `clusterId` null: the node does not know it, and takes any cluster's copy. */
+export function metadataCopyIn(dir: string, clusterId: string | null): MetadataCopy {
+  return { write: (copy) => write(dir, copy), read: () => read(dir, clusterId) };
 }
 
-/** Null: missing, unreadable or damaged. */
-export function readMetadataCopy(
-  dir: string,
-): { readonly start: LogStart; readonly state: Uint8Array } | null {
+/** Durable when it returns. Throws as the disk does. */
+function write(dir: string, { start, state }: CopiedState): void {
+  const bytes = Buffer.concat([new Uint8Array(4), pack([start, state])]);
+  bytes.writeUInt32BE(crc32c(bytes.subarray(4)));
+  writeWhole(dir, metadataCopyFile(dir), bytes);
+}
+
+/** Null: missing, unreadable, damaged, or another cluster's. */
+function read(dir: string, clusterId: string | null): CopiedState | null {
   try {
-    const bytes = readFileSync(copyFile(dir));
+    const bytes = readFileSync(metadataCopyFile(dir));
     if (bytes.readUInt32BE() !== crc32c(bytes.subarray(4))) return null;
     const [start, state] = unpack(bytes.subarray(4)) as [LogStart, Uint8Array];
-    return { start, state };
+    const isOwn = decodeState(state).clusterId === clusterId;
+    return isOwn || clusterId === null ? { start, state } : null;
   } catch {
     return null;
   }

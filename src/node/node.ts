@@ -60,7 +60,7 @@ import {
   readOrNull,
   type Identity,
 } from "./data-folder.ts";
-import { writeMetadataCopy } from "./metadata-copy.ts";
+import { metadataCopyIn } from "./metadata-copy.ts";
 import { handOver } from "./handover.ts";
 import type { JobOptions } from "./jobs.ts";
 import { advertisedKafka, kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
@@ -75,7 +75,7 @@ import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
 import { setAsideIn } from "./set-aside.ts";
-import { leftBehind, orderObeyed, takeOrder } from "./recovering.ts";
+import { forgetOrder, leftBehind, orderObeyed, takeOrder } from "./recovering.ts";
 import { openStorage, peek, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
 export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
@@ -222,6 +222,7 @@ async function startOnce(
     // From here on clients are served: by the time that the nodes agree on.
     const timed = { ...parts, world: withWallClock(world, () => core.host.clock.wall()) };
     const broker = await openBroker(timed, core, begun);
+    if (notGiven !== null) (await loadLoss()).tellUnknownLogs(parts, core.journal, broker);
     await core.peers?.listenForMembers();
     const founding = core.peers?.founding ?? null;
     const confirmed = confirm(parts, broker, founding);
@@ -231,7 +232,7 @@ async function startOnce(
       confirmed.catch((fault) => log.write("error", "Cannot remember who this node is", { fault }));
     await finishLoss(parts, broker);
     const { openSecurity } = await import("./security.ts");
-    const security = await openSecurity(timed, broker, core.peers?.calls ?? null);
+    const security = await openSecurity({ ...timed, ...core }, broker, core.peers?.calls ?? null);
     const { door, served, kafka, tls } = await openDoors({ ...timed, security }, broker);
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
     const startMs = world.monotonic() - began;
@@ -276,7 +277,7 @@ async function openCertificates(
   });
 }
 
-/** The learners have not given metadata that is damaged here (consensus/lost-commands.ts). */
+/** No learner has given metadata that is damaged here (consensus/lost-commands.ts, cluster/damaged-metadata.ts). */
 const isNotGiven = (fault: unknown): fault is Fault =>
   fault instanceof Fault && fault.members["isNotGiven"] === true;
 
@@ -397,7 +398,8 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     const { forgetKnownCount } = await import("../broker/idempotent-placement.ts");
     const { savedStateOf } = await import("../broker/saved-state.ts");
     await obeyOrder(order, { journal, nodeId }, { metadataLost: forgetKnownCount(), savedStateOf });
-    orderObeyed(dir, order);
+    if (isMember(identity)) orderObeyed(dir, order);
+    else forgetOrder(dir);
   }
   if (peers !== null) await refuseEmpty(journal, identity);
   if (peers !== null) await resumeJoin(journal, membership);
@@ -452,10 +454,10 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
   }
 }
 
-function brokerFiles({ dir, lock }: Opened, identity: Identity) {
-  if (dir === null || lock === null) return {};
-  const copy = isMember(identity) ? {} : { beforeMetadataCut: writeMetadataCopy.bind(null, dir) };
-  return { readModelPath: readModelFile(dir), ...copy };
+function brokerFiles({ dir, lock }: Opened, { clusterId }: Identity) {
+  if (dir === null) return {};
+  const metadataCopy = metadataCopyIn(dir, clusterId);
+  return lock === null ? { metadataCopy } : { metadataCopy, readModelPath: readModelFile(dir) };
 }
 
 async function openPeers(

@@ -1,10 +1,14 @@
 // How a node's security comes up: after the broker, whose metadata holds keys and ACLs, and before the doors.
 //
 // Promise: a node whose mode is weaker than its cluster's does not start; a stricter one makes its mode the cluster's.
+// Nor does one start unchecked whose metadata may have lost the mode.
 
 import { Buffer } from "node:buffer";
+import { existsSync } from "node:fs";
 import type { LocalBroker } from "../broker/local-broker.ts";
+import { metadataIn } from "../cluster/older-metadata.ts";
 import { Fault } from "../errors.ts";
+import type { Journal } from "../journal/journal.ts";
 import { newNodeKey, type NodeKey } from "../node-key.ts";
 import { AuditQueue } from "../security/audit-queue.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "../security/auth-mode.ts";
@@ -16,12 +20,13 @@ import { Tokens, type TokenParts } from "../security/tokens.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
-import { writeLocalKey } from "./local-key.ts";
+import { localKeyFile, writeLocalKey } from "./local-key.ts";
 import type { Log } from "./logs.ts";
 
 export interface SecurityNeeds {
   readonly world: World;
   readonly log: Log;
+  readonly journal: Journal;
   readonly options: { readonly auth?: AuthOptions; readonly clusterTls?: ClusterTls };
   /** null: it is alone, and began without auth. */
   readonly key: NodeKey | null;
@@ -34,7 +39,7 @@ const keyMissing =
 
 /** `calls`: null for a node that is alone. Throws Fault policy_violation. */
 export async function openSecurity(
-  { world, log, options, opened: { dir }, key }: SecurityNeeds,
+  { world, log, journal, options, opened: { dir }, key }: SecurityNeeds,
   broker: LocalBroker,
   calls: Calls | null,
 ): Promise<Security> {
@@ -45,6 +50,8 @@ export async function openSecurity(
   const sink = new AuditQueue({ world, source, append: (events) => broker.appendAudit(events) });
   const security = new Security({ world, auth, sink, store: clusterStore({ controller, calls }) });
   if (isWeaker(auth.mode, security.clusterMode)) throw tooWeak(security.clusterMode);
+  if (dir !== null && controller.alone && mayHaveLostMode(security, journal, dir))
+    throw modeLost(dir);
   const isVoter = () => controller.alone || controller.state.controllerVoters.includes(nodeId);
   security.tlsWarning = () => (clusterTls?.authorityKey === null && isVoter() ? keyMissing : null);
   onceAuthBegins(security, () => {
@@ -66,6 +73,17 @@ export async function openSecurity(
   // Among others it needs a leader, which may not be there yet.
   if (controller.alone) await committed;
   return security;
+}
+
+/** local.key shows that callers were checked once. The secret came with the mode, and stays when a person turns that off. */
+function mayHaveLostMode(security: Security, journal: Journal, dir: string): boolean {
+  if (security.mode !== "off" || !existsSync(localKeyFile(dir))) return false;
+  return !security.rows(facts).has("secret") || metadataIn(journal)!.damage.length > 0;
+}
+
+function modeLost(dir: string): Fault {
+  const detail = `Cannot start without --auth: this node has checked its callers before, and changes of its metadata may be lost. Start it with --auth on, or with --secure, and check keys and ACLs. To let everybody in, delete ${localKeyFile(dir)}`;
+  return new Fault("policy_violation", detail);
 }
 
 function tokenPartsOf(broker: LocalBroker, key: NodeKey): TokenParts {

@@ -200,20 +200,31 @@ test.each(["a cancel", "its removal"])(
   60_000,
 );
 
-test("a voter takes the end of its log back from a learner", async () => {
-  const { cluster, broker, voter, early, late, append, read } = await growing();
-  await append("b");
-  const { log, index } = await append("c");
-  await cluster.world.run(2_000);
-  voter.crash();
-  voter.store.loseFlush({ log, index });
-  await cluster.until(voter.start());
-  await cluster.until(late.start());
-  await append("d");
-  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0, 120_000);
-  await cluster.world.run(2_000);
-  for (const node of [voter, early, late]) expect(await read(node)).toBe("a b c d");
-}, 60_000);
+test.each([1, 2])(
+  "a voter takes the end of its log back from a learner, at start %d",
+  async (starts) => {
+    const { cluster, broker, voter, early, late, append, read } = await growing();
+    await append("b");
+    const { log, index } = await append("c");
+    await cluster.world.run(2_000);
+    voter.crash();
+    voter.store.loseFlush({ log, index });
+    if (starts === 2) {
+      await cluster.until(late.start());
+      early.crash();
+      await cluster.until(voter.start());
+      voter.crash();
+      await cluster.until(early.start());
+    }
+    await cluster.until(voter.start());
+    if (starts === 1) await cluster.until(late.start());
+    await append("d");
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0, 120_000);
+    await cluster.world.run(2_000);
+    for (const node of [voter, early, late]) expect(await read(node)).toBe("a b c d");
+  },
+  60_000,
+);
 
 test("a replica gives no entries in the name of its successor", async () => {
   const { cluster, voter, early, logId } = await growing();

@@ -1,10 +1,13 @@
 // Two whole nodes in virtual time, and the disk of the controller's only voter is damaged: it heals, or its advice works.
 
 import { expect, spyOn, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { LogCopies } from "../../src/journal/log-copies.ts";
 // A start would load it in real time.
 import "../../src/node/accept-loss.ts";
+import { metadataCopyFile } from "../../src/node/data-folder.ts";
 import { batchOf } from "../broker/batches.ts";
 import type { Machine } from "./controller/machine.ts";
 import { Site } from "./controller/site.ts";
@@ -79,6 +82,20 @@ test.each(["knows", "does not know"])(
   },
 );
 
+test("the voter takes its last command back though its first start broke off", () => {
+  using site = new Site(1);
+  const { voter, learner, last, start, expectOnBoth } = twoNodes(site);
+  site.await(learner.broker!.close().then(() => true));
+  for (const machine of [voter, learner]) machine.kill();
+  voter.store.flip(last);
+  voter.start();
+  site.run(3_000);
+  voter.kill();
+  learner.start();
+  expect(start()).toBeNull();
+  expectOnBoth(["t", "u"]);
+}, 30_000);
+
 /** Both are down, and a command is damaged that the voter knows to be committed. So does the learner's disk. */
 function refusedStart(site: Site, which: "first" | "last") {
   const nodes = twoNodes(site);
@@ -120,7 +137,19 @@ test.each([
   30_000,
 );
 
-test("a voter whose state is damaged asks for a recovery, and comes back after it", () => {
+test("a voter whose state is damaged goes on from its copy", () => {
+  using site = new Site(1);
+  const { voter, write, start, expectOnBoth } = twoNodes(site);
+  voter.broker!.controller.cutLog();
+  site.run(1_000);
+  write(voter, "t");
+  voter.kill();
+  voter.store.flipStates();
+  expect(start()).toBeNull();
+  expectOnBoth(["t", "u"]);
+});
+
+test("a voter that has lost state and copy asks for a recovery, and comes back after it", () => {
   using site = new Site(1);
   const { voter, learner, write, start, expectOnBoth } = twoNodes(site);
   voter.broker!.controller.cutLog();
@@ -128,6 +157,7 @@ test("a voter whose state is damaged asks for a recovery, and comes back after i
   write(voter, "t");
   voter.kill();
   voter.store.flipStates();
+  rmSync(metadataCopyFile(join(site.dir, "1")));
   expect(start()).toMatch(/is damaged\n.* rivulet cluster recover --accept-loss/);
   site.run(10_000);
   const { cluster, controller } = learner.broker!;

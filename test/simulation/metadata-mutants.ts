@@ -3,6 +3,7 @@
 import type { Mutant } from "./mutant-list.ts";
 
 const test = "test/broker/damaged-metadata.test.ts";
+const singleNode = "test/simulation/damaged-single-node.test.ts";
 const wholeNodes = "test/simulation/damaged-voter.test.ts";
 
 export const metadataMutants: readonly (Mutant & { readonly test: string })[] = [
@@ -65,9 +66,30 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "a lost tail is fetched only if it was known to be committed",
     file: "src/consensus/lost-tail.ts",
-    find: "!journal.hasLostFlushes && ",
+    find: "!hasLostVote(state) && ",
     replace: "",
     test: wholeNodes,
+  },
+  {
+    id: "a damaged state is not taken from its copy",
+    file: "src/consensus/applier.ts",
+    find: "machine.readCopy?.() ?? null",
+    replace: "null",
+    test: singleNode,
+  },
+  {
+    id: "a copy of the state is taken that the log does not continue",
+    file: "src/consensus/applier.ts",
+    find: "journal.term(replica, index) !== copy.start.prevTerm",
+    replace: "false",
+    test: singleNode,
+  },
+  {
+    id: "a node that has lost its auth mode comes up open",
+    file: "src/node/security.ts",
+    find: "controller.alone && mayHaveLostMode",
+    replace: "false && mayHaveLostMode",
+    test: singleNode,
   },
   {
     id: "a learner that was given up refuses its voter's folder",

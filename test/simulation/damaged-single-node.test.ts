@@ -1,0 +1,171 @@
+// One whole node in virtual time, with --peer or without, and its metadata is damaged: it heals, or its advice works.
+
+import { describe, expect, test } from "bun:test";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { entryKinds } from "../../src/journal/journal.ts";
+// A start would load these in real time.
+import "../../src/node/accept-loss.ts";
+import "../../src/node/key-file.ts";
+import { metadataCopyFile } from "../../src/node/data-folder.ts";
+import { localKeyFile } from "../../src/node/local-key.ts";
+import type { NodeOptions } from "../../src/node/node.ts";
+import { batchOf } from "../broker/batches.ts";
+import { Site } from "./controller/site.ts";
+
+const secured = { auth: { mode: "on" } } as const;
+
+/** With a record in the topic t. */
+function singleNode(site: Site, kind: string) {
+  const lines: string[] = [];
+  const write = (...line: unknown[]) => void lines.push(JSON.stringify(line));
+  const configure = (more: Partial<NodeOptions>): void => {
+    site.configure = (options) => {
+      const { peer: _, network: __, ...plain } = options;
+      return {
+        ...(kind === "with --peer" ? options : plain),
+        log: { level: "info", write },
+        ...more,
+      };
+    };
+  };
+  configure({});
+  const node = site.add();
+  /** Why it has failed; null: it serves. */
+  const start = (more: Partial<NodeOptions> = {}): string | null => {
+    configure(more);
+    node.start();
+    site.waitFor(() => node.broker !== null || node.failure !== null, 60_000);
+    site.run(3_000);
+    return node.broker === null ? node.failure!.message : null;
+  };
+  /** With such a write the disk learns what is committed. */
+  const append = (topic: string) => {
+    const appends = [{ topic, partition: 0, batch: batchOf("a") }];
+    const request = { acks: "all", timeoutMs: 5_000, trusted: false, appends } as const;
+    return site.await(Promise.resolve(node.broker!.records.produce(request)));
+  };
+  const create = (name: string): void => {
+    site.await(node.broker!.topics.create({ name }));
+    append(name);
+  };
+  const loseLastCommand = (): void => {
+    node.kill();
+    node.store.flip(node.store.entries().findLast((entry) => entry.kind === entryKinds.command)!);
+  };
+  const cutLog = (): void => {
+    node.broker!.controller.cutLog();
+    site.run(1_000);
+  };
+  const names = () => node.broker!.controller.state.names.filter((name) => !name.startsWith("_"));
+  expect(start()).toBeNull();
+  create("t");
+  const dir = join(site.dir, "1");
+  return { node, dir, lines, start, append, create, loseLastCommand, cutLog, names };
+}
+
+describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
+  test("goes on without its last command when a person accepts that, and keeps all records", () => {
+    using site = new Site(1);
+    const { node, lines, start, append, create, loseLastCommand, names } = singleNode(site, kind);
+    create("u");
+    const { topicId } = node.broker!.topics.named("u")!;
+    append("t");
+    loseLastCommand();
+    expect(start()).toMatch(/was committed.*\n.* start once with --accept-loss$/);
+    expect(start({ acceptLoss: true })).toBeNull();
+    expect(lines.join()).toMatch(/last changes of metadata are given up/);
+    expect(lines.filter((line) => line.includes("does not know this partition"))).toEqual([
+      expect.stringContaining(topicId),
+    ]);
+    create("v");
+    site.run(600_000);
+    node.kill();
+    expect(node.hasOrder).toBe(false);
+    expect(start()).toBeNull();
+    expect(names()).toEqual(["t", "v"]);
+    expect(JSON.stringify(append("t"))).toContain('"baseOffset":2');
+    node.kill();
+    expect(node.replicas().find(({ logId }) => logId === `${topicId}/0`)).toMatchObject({
+      nextOffset: 1,
+    });
+  });
+
+  test("does not come up open where a lost command had turned auth on", () => {
+    using site = new Site(1);
+    const { node, dir, start, append } = singleNode(site, kind);
+    const { lastIndex } = node.broker!.controller.replica;
+    node.kill();
+    expect(start(secured)).toBeNull();
+    for (const _ of [0, 1]) append("t");
+    node.kill();
+    for (const entry of node.store.entries())
+      if (entry.kind === entryKinds.command && entry.index > lastIndex) node.store.flip(entry);
+    for (const acceptLoss of [true, false])
+      expect(start({ acceptLoss })).toMatch(/^Cannot start without --auth/);
+    rmSync(localKeyFile(dir));
+    expect(start()).toBeNull();
+  });
+
+  test("takes its damaged state from the copy, and loses nothing", () => {
+    using site = new Site(1);
+    const { node, start, append, create, cutLog, names } = singleNode(site, kind);
+    node.kill();
+    expect(start(secured)).toBeNull();
+    cutLog();
+    create("u");
+    append("t");
+    node.kill();
+    node.store.flipStates();
+    expect(start()).toMatch(/this cluster runs with --auth on/);
+    expect(start(secured)).toBeNull();
+    expect(names()).toEqual(["t", "u"]);
+  });
+
+  test.each(["missing", "older than the log"])(
+    "refuses a damaged state whose copy is %s",
+    (how) => {
+      using site = new Site(1);
+      const { node, dir, start, append, create, cutLog } = singleNode(site, kind);
+      cutLog();
+      const older = readFileSync(metadataCopyFile(dir));
+      create("u");
+      cutLog();
+      for (const _ of [0, 1]) append("t");
+      node.kill();
+      node.store.flipStates();
+      if (how === "missing") rmSync(metadataCopyFile(dir));
+      else writeFileSync(metadataCopyFile(dir), older);
+      expect(start({ acceptLoss: true })).toMatch(
+        /is damaged\n.*metadata-copy.* Restore the folder/,
+      );
+    },
+  );
+
+  test("warns of lost flushes with advice, until its next start", () => {
+    using site = new Site(1);
+    const { node, start, append } = singleNode(site, kind);
+    const warnings = () => node.broker!.status().warnings.filter((one) => /lost/.test(one));
+    append("t");
+    node.kill();
+    node.store.loseFlush(node.store.entries().find(({ batchBytes }) => batchBytes > 0)!);
+    expect(start()).toBeNull();
+    expect(warnings()).toEqual([expect.stringContaining("A restart ends")]);
+    node.kill();
+    expect(start()).toBeNull();
+    expect(warnings()).toEqual([]);
+  });
+});
+
+test("a node joins one that took its state from the copy", () => {
+  using site = new Site(1);
+  const { node, start, append, cutLog } = singleNode(site, "with --peer");
+  cutLog();
+  for (const _ of [0, 1]) append("t");
+  node.kill();
+  node.store.flipStates();
+  expect(start()).toBeNull();
+  const newcomer = site.add();
+  site.waitFor(() => newcomer.broker !== null, 60_000);
+  expect(newcomer.broker?.controller.state.names).toEqual(["t"]);
+});
