@@ -4,6 +4,7 @@
 //   learner   40 41   42 43
 //
 // Promise: only entries of the voter's current term are taken. It made those itself, and has made no others at their indexes.
+// A voter from an older copy uses terms a second time: the entries of its former life are told by their earlier times.
 // Left to others: a log that still ends before its commit index (host.ts, lost-commands.ts); holes (learner-entries.ts).
 
 import type { LogEntry, ReplicaState } from "../journal/journal.ts";
@@ -34,7 +35,10 @@ export async function fetchTail(context: ReplicaContext, state: ReplicaState): P
   const { journal, mending } = context;
   const { replica } = state;
   const peers = tailHolders(context, state);
-  const isOwn = ({ term }: LogEntry): boolean => term === state.hardState.term;
+  const isOwn = ({ index, term, time, baseOffset }: LogEntry): boolean =>
+    term === state.hardState.term &&
+    time >= state.lastTime &&
+    (index > state.lastIndex + 1 || baseOffset === state.nextOffset);
   for (;;) {
     const range = { index: state.lastIndex + 1, endIndex: state.lastIndex + 1 + entriesMax };
     const entries = await mending.entriesOf(replica, { ...range, peers, isOwn });

@@ -52,7 +52,17 @@ function twoNodes(site: Site) {
   const incarnation = () => learner.broker!.controller.replica.identity.incarnation;
   const first = create("t");
   write(voter, "t");
-  return { voter, learner, first, last: create("u"), write, start, expectOnBoth, incarnation };
+  return {
+    voter,
+    learner,
+    first,
+    last: create("u"),
+    create,
+    write,
+    start,
+    expectOnBoth,
+    incarnation,
+  };
 }
 
 test.each(["whole", "at the learner"])(
@@ -165,4 +175,25 @@ test("a voter that has lost state and copy asks for a recovery, and comes back a
   site.run(10_000);
   expect(start()).toBeNull();
   expectOnBoth(["t", "u"]);
+}, 30_000);
+
+test("a voter from an older copy takes no tail that it wrote in the same term of its former life", () => {
+  using site = new Site(1);
+  const { voter, learner, write, start, create } = twoNodes(site);
+  voter.kill();
+  voter.backUp();
+  const copy = voter.copies.at(-1)!;
+  expect(start()).toBeNull();
+  for (const name of ["a", "b", "c", "d"]) create(name);
+  site.await(learner.broker!.close().then(() => true));
+  learner.kill();
+  voter.replaceFolder(copy);
+  expect(start()).toBeNull();
+  create("x");
+  const last = create("y");
+  write(voter, "t");
+  voter.kill();
+  voter.store.flip(last);
+  learner.start();
+  expect(start()).toMatch(/has not given it/);
 }, 30_000);

@@ -71,6 +71,13 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: wholeNodes,
   },
   {
+    id: "a restored voter takes the tail of its former life",
+    file: "src/consensus/lost-tail.ts",
+    find: "time >= state.lastTime",
+    replace: "true",
+    test: wholeNodes,
+  },
+  {
     id: "a damaged state is not taken from its copy",
     file: "src/consensus/applier.ts",
     find: "machine.readCopy?.() ?? null",
