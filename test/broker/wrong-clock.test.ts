@@ -3,6 +3,7 @@
 
 import { expect, test } from "bun:test";
 
+import { leapMsMin } from "../../src/consensus/liveness/agreed-clock.ts";
 import { granted } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { batchOf } from "./batches.ts";
@@ -118,4 +119,62 @@ test("a first node that started alone, 40 days ahead, does not take the others a
 
   await createStamped(cluster, [1, 2, 3]);
   expect((await write(cluster, "new")).logAppendTime).toBeLessThan(cluster.world.now() + 60_000);
+});
+
+test("a single node that boots with the time of its shutdown keeps what is written once its clock is set", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const node = cluster.node(1);
+  await createStamped(cluster, [1]);
+  await write(cluster, "before");
+  node.crash();
+  node.bootedAt = cluster.world.uptime();
+  await cluster.until(node.start());
+  await cluster.world.run(30_000);
+  node.clockAheadMs = 8 * day;
+
+  const { baseOffset } = await write(cluster, "new");
+  await cluster.world.run(leapMsMin);
+  await expectKept(cluster, "new", baseOffset);
+});
+
+test("a single node that once started behind its entries deletes nothing for a later leap", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const node = cluster.node(1);
+  await createStamped(cluster, [1]);
+  await write(cluster, "before");
+  node.crash();
+  node.clockAheadMs = -120_000;
+  await cluster.until(node.start());
+  await cluster.world.run(180_000);
+
+  node.clockAheadMs += 40 * day;
+  await cluster.until(node.broker.runRetention(), 60_000);
+  await write(cluster, "during");
+  node.clockAheadMs -= 40 * day;
+  await expectKept(cluster, "before", 0);
+});
+
+test("a fast node that began alone deletes nothing while the only other restarts", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const fast = cluster.node(1);
+  const restart = async (): Promise<void> => {
+    fast.crash();
+    await cluster.until(fast.start());
+  };
+  fast.clockAheadMs = 40 * day;
+  await restart();
+  await createStamped(cluster, [1]);
+  const other = await cluster.join();
+  await restart();
+  granted(await cluster.until(cluster.broker(1).topics.create({ name: "u", replicas: [[1]] })));
+  await cluster.world.run(2_000);
+  const batch = batchOf({ value: "a", timestamp: cluster.world.now() });
+  const request = { acks: "all", timeoutMs: 30_000, trusted: false } as const;
+  const appends = [{ topic: "u", partition: 0, batch }];
+  granted((await cluster.until(fast.broker.records.produce({ ...request, appends })))[0]);
+
+  other.crash();
+  await cluster.world.run(15_000);
+  await cluster.until(fast.broker.runRetention(), 60_000);
+  expect(await cluster.until(cluster.read(1, "u"))).toEqual(["a"]);
 });

@@ -48,6 +48,8 @@ export abstract class VirtualNode<App> implements TransportEvents {
   readonly diskMs: Partial<Record<StoreVerb, number>> = {};
   /** Its wall clock against the others'. */
   clockAheadMs = 0;
+  /** The world's uptime when its machine booted. */
+  bootedAt = 0;
   /** Null while the node is down, or opens its journal. */
   protected process: Process | null = null;
   /** Null until it has come up. */
@@ -101,7 +103,10 @@ export abstract class VirtualNode<App> implements TransportEvents {
   async start(): Promise<void> {
     const { network, world: truth, journal: settings } = this.#surroundings;
     const { nodeId, store } = this;
-    const world = withWallClock(truth, () => truth.now() + this.clockAheadMs);
+    const world = {
+      ...withWallClock(truth, () => truth.now() + this.clockAheadMs),
+      uptime: () => truth.uptime() - this.bootedAt,
+    };
     const slabs = createSlabPool();
     const journal = await openJournal({ world, store, slabs, freeBytesMin: 0, ...settings });
     await this.beforeHost({ world, journal, slabs });

@@ -142,8 +142,9 @@ export class ProcessWorld implements World {
     return this.#time.now * this.clock.rate;
   }
 
+  /** The machine booted a day before the simulation. */
   uptime(): number {
-    return this.monotonic();
+    return 86_400_000 + this.monotonic();
   }
 
   random(): number {

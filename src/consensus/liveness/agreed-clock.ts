@@ -4,6 +4,7 @@
 //   they do not           time goes on from where they last did; if they have not yet, it is that of the earliest clock
 //                         that is not behind an entry which several nodes have accepted
 //   nobody is heard       a clock that leaps is believed when it has stayed there for ten minutes; sleep is no leap
+//   nobody ever was       likewise, but stamps follow at once where the leap looks like the setting of a wrong clock
 //   nobody is heard yet   a member whose clock is far from its newest entry takes no writes, for ten seconds at most
 //
 // Why here: a leader's stamp is the only clock that state machines know, and entry time never runs back. A leader two days ahead
@@ -12,9 +13,10 @@
 // early is no safer: what it has stamped is old as soon as time catches up. So one clock moves the time in neither direction,
 // and nothing expires by the word of a clock that is off.
 //
-// Promise: O(1) for a clock that runs evenly; time never leaps by more than a minute unless the other clocks, or ten minutes, say
-// so. Not promised: a slow clock that no entry and no other two have contradicted cannot be told from a right one, and what it
-// stamps expires early. Left to others: carrying the clocks' times (heartbeat.ts), what expires (state machines, retention).
+// Promise: O(1) for a clock that runs evenly; no record expires by a leap of over a minute unless the other clocks, or ten
+// minutes, confirm it. Not promised: a slow clock that no entry and no other two have contradicted cannot be told from a right one,
+// and what it stamps expires early; a wrong leap that looks like a setting forgets keys and producers.
+// Left to others: carrying the clocks' times (heartbeat.ts), what expires (state machines, retention).
 
 import { limits } from "../../limits.ts";
 import type { Timer, World } from "../../world.ts";
@@ -24,6 +26,8 @@ export const leapMsMin = 600_000;
 /** The own clock is judged again when it has moved by this against the monotonic one, ms. */
 const noticeMs = 1_000;
 const sleepMsMin = 5_000;
+/** A machine without a clock of its own boots with the time of its shutdown, and has the right one within this, ms. */
+const bootMsMax = 600_000;
 
 /** Whoever starts hears others within this, ms; else nobody is there, and its clock is believed. */
 const greetingMsMax = 10_000;
@@ -38,6 +42,16 @@ export interface AgreedClockOptions {
   readonly hasPeers?: (() => boolean) | undefined;
   /** The own clock is off, in words; null: it is right again. */
   readonly onFault?: ((fault: string | null) => void) | undefined;
+}
+
+/** A leap of the own clock that nobody has confirmed, between two offsets. */
+interface Leap {
+  readonly from: number;
+  readonly to: number;
+  /** Monotonic. */
+  readonly since: number;
+  /** The time has leapt with it, though nothing expires by it yet. */
+  readonly isFollowed: boolean;
 }
 
 /** Offsets are wall clock minus this node's monotonic one, ms: they stand still where clocks run evenly. */
@@ -56,16 +70,18 @@ export class AgreedClock {
   #confirmed = -Infinity;
   /** The highest offset that was witnessed since then. */
   #written = -Infinity;
-  /** A node that hears nobody doubts its clock when it is set back behind this offset. */
+  /** Time of the newest entry at the start, ms; 0: there was none. */
+  readonly #newest: number;
+  /** The earliest offset that the start allows: that entry's, or else the own clock's. */
   #floor: number;
+  #hasHeard = false;
   /** The node has just started, and cannot tell a long downtime from a wrong clock until it hears another. */
   #isGreeting: boolean;
   readonly #deferred: (() => void)[] = [];
   #timer: Timer | null = null;
   /** Time that the machine has slept, as far as it was counted, ms. */
   #slept: number;
-  /** Since when the clock has been where it leapt to, monotonic; null: it did not leap. */
-  #leap: { readonly own: number; readonly since: number } | null = null;
+  #leap: Leap | null = null;
   #fault: string | null = null;
   #isTold = false;
   /** Monotonic: nothing is said before, for every clock is ahead of the newest entry. */
@@ -79,6 +95,7 @@ export class AgreedClock {
     this.#own = this.#agreed = this.#steady = this.#offset();
     this.#slept = this.#asleep();
     const now = world.monotonic();
+    this.#newest = newest;
     this.#floor = newest === 0 ? this.#own : newest - now;
     this.#greetedAt = newest === 0 || hasPeers === undefined ? -Infinity : now + greetingMsMax;
     if (proven > 0) this.witness(proven);
@@ -139,6 +156,7 @@ export class AgreedClock {
   /** A peer's wall clock said so, a moment ago. */
   hear(nodeId: number, time: number): void {
     this.#peers.set(nodeId, time - this.#world.monotonic());
+    this.#hasHeard = true;
     this.#endGreeting();
   }
 
@@ -172,7 +190,9 @@ export class AgreedClock {
     this.#agreed = isOff ? agreed : own;
     if (!isOff) this.#steady = own;
     const others = this.#peers.size > 0 ? "the other nodes' clocks" : "where it was until it leapt";
-    this.#tell(isOff ? `this node's clock is ${distanceText(own - agreed)} ${others}` : null);
+    const trusted = this.#leap?.from ?? agreed;
+    const isTrusted = isNear(own, trusted);
+    this.#tell(isTrusted ? null : `this node's clock is ${distanceText(own - trusted)} ${others}`);
   }
 
   /** While the machine slept, every clock but the monotonic one went on. */
@@ -186,6 +206,8 @@ export class AgreedClock {
     this.#confirmed += slept;
     this.#written += slept;
     this.#floor += slept;
+    const leap = this.#leap;
+    this.#leap = leap && { ...leap, from: leap.from + slept, to: leap.to + slept };
     for (const [nodeId, offset] of this.#peers) this.#peers.set(nodeId, offset + slept);
   }
 
@@ -195,7 +217,7 @@ export class AgreedClock {
     const median = clocks[(clocks.length - 1) >> 1];
     const near = clocks.filter((clock) => isNear(clock, median));
     if (near.length > 1) {
-      this.#confirmed = this.#written = this.#floor = median;
+      this.#confirmed = this.#written = median;
       return median;
     }
     const isOutdated = isBehind(this.#confirmed, this.#written);
@@ -211,19 +233,21 @@ export class AgreedClock {
       this.#isGreeting = now < this.#greetedAt;
       return this.#isGreeting ? Math.min(own, this.#floor) : own;
     }
-    if (!this.#isDoubted(own)) this.#leap = null;
-    else if (this.#leap === null || !isNear(own, this.#leap.own)) this.#leap = { own, since: now };
-    if (this.#leap !== null && now - this.#leap.since < leapMsMin) return this.#agreed;
-    if (!isBehind(this.#agreed, this.#floor)) this.#floor = Math.min(this.#floor, own);
-    return own;
+    const from = this.#leap?.from ?? this.#agreed;
+    if (isNear(own, from)) this.#leap = null;
+    else if (this.#leap === null || !isNear(own, this.#leap.to))
+      this.#leap = { from, to: own, since: now, isFollowed: this.#isSetting(own) };
+    else if (now - this.#leap.since >= leapMsMin) this.#leap = null;
+    return this.#leap === null || this.#leap.isFollowed ? own : this.#agreed;
   }
 
-  /** Every leap is, but two by which a machine that has booted with a wrong clock sets it right: back to a time that its
-   *  entries allow, and ahead to one from a time that they do not allow. */
-  #isDoubted(own: number): boolean {
-    if (isNear(own, this.#agreed)) return false;
-    if (isBehind(own, this.#floor)) return true;
-    return own > this.#agreed && !isBehind(this.#agreed, this.#floor);
+  /** Whether a leap to that offset looks like the setting of a wrong clock: back to a time that the entries allow; ahead soon after
+   *  the boot, or from before the newest entry. Else ten minutes of stamps would be wrong. What a peer has told counts for more. */
+  #isSetting(own: number): boolean {
+    if (this.#hasHeard) return false;
+    if (own < this.#agreed) return !isBehind(own, this.#floor);
+    const isBeforeNewest = isBehind(this.#agreed, this.#newest - this.#world.monotonic());
+    return isBeforeNewest || this.#world.uptime() < bootMsMax;
   }
 
   #tell(fault: string | null): void {

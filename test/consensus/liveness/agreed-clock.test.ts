@@ -16,13 +16,13 @@ class Machine {
   readonly faults: (string | null)[] = [];
   readonly clock: AgreedClock;
 
-  constructor({ ahead = 0, newest = 0 } = {}) {
+  constructor({ ahead = 0, newest = 0, uptime = day } = {}) {
     this.ahead = ahead;
     this.clock = new AgreedClock({
       world: {
         now: () => this.truth + this.ahead,
         monotonic: () => this.awake,
-        uptime: () => Math.floor((this.awake + this.asleep) / 1_000) * 1_000,
+        uptime: () => Math.floor((uptime + this.awake + this.asleep) / 1_000) * 1_000,
         setTimer,
       },
       newest,
@@ -130,6 +130,13 @@ describe("a node among others", () => {
     expect(machine.hear(other * day).error).toBe(0);
   });
 
+  test.each([40, -5])("does not go by its clock, %d days ahead, when the others fall silent", (own) => {
+    const machine = new Machine({ ahead: own * day, newest: birth - 8 * day, uptime: minute });
+    machine.hear(0, 0);
+    for (const peer of [2, 3]) machine.clock.forget(peer);
+    expect(machine.error).toBe(0);
+  });
+
   test("learns from an entry that its machine stood still", () => {
     const machine = new Machine().hear(0, 0);
     machine.clock.forget(3);
@@ -192,6 +199,26 @@ describe("a node alone", () => {
       expect(machine.error).toBe(0);
     },
   );
+
+  test("follows a leap ahead soon after the boot at once, and lets nothing expire by it for ten minutes", () => {
+    const machine = new Machine({ ahead: -8 * day, newest: birth - 8 * day, uptime: minute });
+    machine.ahead = 0;
+    expect(machine.error).toBe(0);
+    machine.awake += leapMsMin - 1;
+    expect(machine.clock.fault).toContain("8 days ahead of where it was");
+    machine.awake += 1;
+    expect(machine.clock.fault).toBeNull();
+  });
+
+  test("follows at once when a leap that it took for a setting is taken back, also after sleep", () => {
+    const machine = new Machine({ newest: birth - 8 * day });
+    machine.ahead = -5 * day;
+    machine.clock.now();
+    machine.asleep += day;
+    machine.ahead = 0;
+    expect(machine.error).toBe(0);
+    expect(machine.clock.fault).toBeNull();
+  });
 
   test("follows a clock that is set back after ten minutes, and one that drifts", () => {
     const machine = new Machine();
