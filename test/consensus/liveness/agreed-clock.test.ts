@@ -130,12 +130,15 @@ describe("a node among others", () => {
     expect(machine.hear(other * day).error).toBe(0);
   });
 
-  test.each([40, -5])("does not go by its clock, %d days ahead, when the others fall silent", (own) => {
-    const machine = new Machine({ ahead: own * day, newest: birth - 8 * day, uptime: minute });
-    machine.hear(0, 0);
-    for (const peer of [2, 3]) machine.clock.forget(peer);
-    expect(machine.error).toBe(0);
-  });
+  test.each([40, -5])(
+    "does not go by its clock, %d days ahead, when the others fall silent",
+    (own) => {
+      const machine = new Machine({ ahead: own * day, newest: birth - 8 * day, uptime: minute });
+      machine.hear(0, 0);
+      for (const peer of [2, 3]) machine.clock.forget(peer);
+      expect(machine.error).toBe(0);
+    },
+  );
 
   test("learns from an entry that its machine stood still", () => {
     const machine = new Machine().hear(0, 0);

@@ -242,13 +242,15 @@ export class Nemesis {
     const mayShrink = scenario.faults.includes("membership");
     if (time.skippedMs > 0 || (mayShrink && scenario.faults.includes("clock-leap"))) return false;
     const [late, slow] = [this.#node(), this.#node()];
+    // Nor can nodes that have no entry yet.
+    const haveEntries = [...nodes.values()].every((node) => node.hasEntries);
     for (const node of nodes.values()) {
       this.#cluster.crash(node, "power");
       const afterMs = node === late ? this.#durationMs() : this.#random.next() * 500;
       this.#later(afterMs, () => node.start());
     }
     time.skippedMs = downtimeMs;
-    if (nodes.size >= 3 && !mayShrink && this.#leapt === null)
+    if (nodes.size >= 3 && !mayShrink && haveEntries && this.#leapt === null)
       this.#setOff(slow.clock, -40 * 24 * 3_600_000);
     return true;
   }

@@ -127,6 +127,11 @@ export class SimulatedNode {
     return this.#parts.clock;
   }
 
+  /** False while no journal is open. */
+  get hasEntries(): boolean {
+    return [...(this.#life?.journal?.replicas() ?? [])].some(({ lastTime }) => lastTime > 0);
+  }
+
   /** Null while no journal is open. */
   get interruptions(): Interruptions | null {
     return this.#life?.interruptions ?? null;
