@@ -47,6 +47,7 @@ function inDoubt(site: Site) {
     return false;
   });
   site.await(cluster.recover(1));
+  expect([6, 7].map((nodeId) => cluster.node(nodeId).hasNotice)).toEqual([true, true]);
   return cluster;
 }
 

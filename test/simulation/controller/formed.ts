@@ -11,16 +11,19 @@ import { demand } from "./upkeep.ts";
 
 export const topicId = "a54f83bb-83ec-4c72-8f14-2c369426db7c";
 
-/** So many nodes, and a topic "t" of one partition. The ledger is told of no loss but by the test. */
+/** So many nodes, and a topic "t" of one partition. Nodes above 5 are the metadata's learners. The ledger is told of no loss
+ *  but by the test. */
 export function formed(site: Site, nodes: number, replicas: number[]) {
   const ledger = new Ledger(site);
   const clients = new Clients(site, ledger);
+  const node = (nodeId: number): Machine => site.machines[nodeId - 1];
+  const fiveVote = () => node(1).broker!.controller.state.controllerVoters.length === 5;
   while (site.machines.length < nodes) {
+    if (site.machines.length === 5) demand(site, "the first five vote", fiveVote);
     const machine = site.add();
     demand(site, "it joins", () => machine.broker !== null);
   }
   site.run(2_000);
-  const node = (nodeId: number): Machine => site.machines[nodeId - 1];
   // Not by topics.create(), which would wake the partition.
   const assignments = [replicas.map((nodeId) => ({ nodeId, incarnation: 1 }))];
   const topic = { name: "t", topicId, assignments, configs: {}, explicitFactor: true } as const;
