@@ -76,8 +76,7 @@ export interface ControllerAccess extends ClusterAccess {
 
 export class Controller implements StateMachine {
   #state = new ClusterState();
-  /** The state of a replica that began anew, until it is as new as the cluster's: nobody sees topics go and come back.
-   *  */
+  /** The state of a replica that began anew, until it is as new as the cluster's: nobody sees topics go and come back. */
   #coming: ClusterState | null = null;
   #replica: Replica | null = null;
   #route: ControllerRoute | null = null;
@@ -98,7 +97,6 @@ export class Controller implements StateMachine {
   /** Why this program cannot follow the cluster's metadata any more; null: it can. */
   #misfit: Fault | null = null;
   readonly #levels: Levels;
-
   #hasCaughtUp = false;
   #renewing = false;
   #wanted = new WantedIncarnation();
@@ -143,6 +141,8 @@ export class Controller implements StateMachine {
     }
     if (controller.#misfit !== null) throw controller.#misfit;
     controller.#followLevel();
+    // Already now: the rest of the node's start may wait for a command to be applied here.
+    controller.#wanted.watch(() => controller.#renewIfReplaced());
     return controller;
   }
 
@@ -151,8 +151,7 @@ export class Controller implements StateMachine {
     return this.#state;
   }
 
-  /** Why this program cannot follow the cluster any more, for a person: it knows the metadata up to there. null: it
-   *  can. */
+  /** Why this program cannot follow the cluster any more, for a person: it knows the metadata up to there. null: it can. */
   get misfit(): string | null {
     return this.#misfit?.message ?? null;
   }
@@ -250,8 +249,7 @@ export class Controller implements StateMachine {
     const over = (): void => {
       this.#recovering = false;
     };
-    const replica = this.replica;
-    const led = this.alone ? replica.lead() : replica.leader(followMsMax);
+    const led = this.alone ? this.replica.lead() : this.replica.leader(followMsMax);
     led.then(over, over);
   }
 
@@ -260,7 +258,6 @@ export class Controller implements StateMachine {
    *  node that joins. */
   wanted(incarnation: number): void {
     this.#wanted.note(incarnation);
-    if (incarnation > this.replica.identity.incarnation) void this.#renew();
   }
 
   /** The replica here is damaged: the others give it another incarnation. */
@@ -367,6 +364,10 @@ export class Controller implements StateMachine {
       propose: (command) => this.#submitHere(command),
       applied: (told, timeoutMs) => this.#appliedHere({ told, timeoutMs, access }),
     });
+  }
+
+  #renewIfReplaced(): void {
+    if (this.#wanted.isAbove(this.replica.identity.incarnation)) void this.#renew();
   }
 
   /** One at a time. What fails is noticed again, by the reconciler or by the peer that speaks to the replica. */

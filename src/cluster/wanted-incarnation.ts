@@ -17,15 +17,19 @@ export class WantedIncarnation {
     return this.#latest > incarnation;
   }
 
+  /** Calls `look` now and after each note(), until the answer is called. */
+  watch(look: () => void): () => void {
+    look();
+    return this.#conditions.watch(look);
+  }
+
   /** What `wait` comes to, or a refusal as soon as a later incarnation than this one is wanted. */
   async unlessAbove<T>(incarnation: number, wait: Promise<T>): Promise<T | Refusal> {
     const { promise: replaced, resolve } = Promise.withResolvers<Refusal>();
-    const look = (): void => {
+    const unwatch = this.watch(() => {
       if (this.isAbove(incarnation))
         resolve(refuse("not_leader_or_follower", "The replica of the metadata here was replaced"));
-    };
-    const unwatch = this.#conditions.watch(look);
-    look();
+    });
     return await Promise.race([wait, replaced]).finally(unwatch);
   }
 }

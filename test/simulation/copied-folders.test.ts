@@ -206,15 +206,15 @@ test("a join whose answer was lost gives the same node id, and the partitions th
   expect(second.nodeId).toBe(2);
 }, 60_000);
 
-test.each([1, 3])(
-  "a node joins %d others without delay, though an earlier try is handled after its answer",
-  (nodes) => {
+test.each([1, 3].flatMap((nodes) => [0, 1, 2, 3].map((lateMs) => [nodes, lateMs])))(
+  "a node joins %d others without delay, though an earlier try is handled %d ms after its answer",
+  (nodes, lateMs) => {
     using site = new Site(1);
     const { node, check } = formed(site, nodes, [1]);
     const first = node(1).broker!;
     const join = first.join.bind(first);
     spyOn(first, "join").mockImplementationOnce((request) =>
-      join(request).finally(() => site.time.after(0, () => void join(request))),
+      join(request).finally(() => site.time.after(lateMs, () => void join(request))),
     );
     const began = site.time.now;
     const joiner = site.add();

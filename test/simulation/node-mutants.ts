@@ -568,6 +568,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/copied-folders.test.ts",
   },
   {
+    id: "a replica of the metadata that is replaced during a start stays until the node serves",
+    file: "src/cluster/controller.ts",
+    find: "controller.#wanted.watch(() => controller.#renewIfReplaced());",
+    replace: "access?.world.setTimer(10_000, () => controller.#renewIfReplaced());",
+    test: "test/simulation/copied-folders.test.ts",
+  },
+  {
     id: "a recovery goes on with other survivors than were shown",
     file: "src/cluster/recovery.ts",
     find: "!sameNumbers(plan.survivors, shown)",

@@ -191,8 +191,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a later incarnation of itself is not heard of",
     file: "src/cluster/controller.ts",
-    find: "    if (incarnation > this.replica.identity.incarnation)",
-    replace: "    if (incarnation < 0)",
+    find: "    if (this.#wanted.isAbove(this.replica.identity.incarnation))",
+    replace: "    if (this.#wanted.isAbove(Infinity))",
     test: "test/cluster/lost-rows.test.ts",
   },
   {
