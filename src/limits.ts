@@ -14,8 +14,12 @@ export const limits = {
   adminBodyBytesMax: 1 * MiB,
   /** One request of Kafka's protocol: socket.request.max.bytes ... */
   kafkaRequestBytesMax: 100 * MiB,
-  /** ... and all together that have begun and are not whole. */
+  /** ... and all together that have begun and are not answered ... */
   kafkaIncomingBytesMax: 256 * MiB,
+  /** ... or while memory is short. */
+  kafkaShortIncomingBytesMax: 112 * MiB,
+  /** What fetches take while they wait for records: 131,072 partitions. Beyond it they are answered early. */
+  kafkaWaitingBytesMax: 96 * MiB,
   /** Elements of all arrays of one such request: three for each partition of a node. */
   kafkaRequestElementsMax: 60_000,
   /** Answers of the Kafka port that lie unsent. */
@@ -146,6 +150,10 @@ assert(
 assert(
   Math.max(limits.requestBodyBytesMax, limits.responseBytesMax) < limits.shortBytesMax,
   "One body or answer must leave room for others",
+);
+assert(
+  limits.kafkaRequestBytesMax < limits.kafkaShortIncomingBytesMax,
+  "One Kafka request must leave room for others",
 );
 assert(limits.entryBytesMax <= limits.flushBytesMax, "One entry must fit into one flush");
 assert(

@@ -114,7 +114,7 @@ export class Fetching {
     }
     this.counters.waits += 1;
     try {
-      pending.onWake(waiter.wake, (stop) => waiter.onLeave(stop));
+      waiter.onLeave(pending.onWake(waiter.wake));
       // A commit may have come between the last read and the subscription: look before each pause. What is believed to
       // be there and is not brought by a read (a leader elsewhere has just changed) waits for the next wake.
       for (let isStuck = false; !waiter.over && !pending.enough;) {
@@ -232,12 +232,12 @@ class PendingFetch {
     return consistency === "linearizable" && lags(logs, ageMs) ? undefined : ageMs;
   }
 
-  onWake(wake: () => void, cleanup: (stop: () => void) => void): void {
-    for (const { log } of this.#positions) {
-      if (log === null) continue;
-      cleanup(log.onWake(wake));
-      cleanup(log.watch());
-    }
+  /** Until the answer is called, once. */
+  onWake(wake: () => void): () => void {
+    for (const { log } of this.#positions) log?.addWaiter(wake);
+    return () => {
+      for (const { log } of this.#positions) log?.removeWaiter(wake);
+    };
   }
 
   release(): void {

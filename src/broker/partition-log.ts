@@ -336,6 +336,19 @@ export class PartitionLog {
     };
   }
 
+  /** onWake() and watch() in one, until removeWaiter(). Without their closures: a fetch waits for thousands of logs. */
+  addWaiter(wake: () => void): void {
+    this.#wakes.add(wake);
+    this.#watchers += 1;
+    this.#follow();
+  }
+
+  removeWaiter(wake: () => void): void {
+    this.#wakes.delete(wake);
+    this.#watchers -= 1;
+    this.#follow();
+  }
+
   async #opened(hosting: Promise<Partition | null>): Promise<Refusal | null> {
     try {
       await hosting;

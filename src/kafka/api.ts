@@ -10,6 +10,7 @@ import type { AnswerRoom } from "./answer-room.ts";
 import type { Budget } from "./budget.ts";
 import type { Session } from "./sasl/session.ts";
 import type { Services } from "./services.ts";
+import type { WaitingFetches } from "./waiting-fetches.ts";
 
 /** One request, beside what it says. */
 export interface Call {
@@ -27,6 +28,7 @@ export interface Call {
   readonly connection: object;
   /** What answers of records may weigh. */
   readonly answerRoom: AnswerRoom;
+  readonly waitingFetches: WaitingFetches;
   /** Aborted when nobody waits for the answer any more. */
   readonly signal: AbortSignal;
   readonly session: Session;
@@ -38,6 +40,12 @@ export interface Call {
   allows(action: Action, resource: Resource): boolean;
   /** Of the connection; whatever grows with a list of the request is spent from it. */
   readonly budget: Budget;
+  /** The work is about so many elements more than the request lists: resolves when it may go on (long-requests.ts). */
+  widen(elements: number): Promise<void> | undefined;
+  /** Behind a wait for records: resolves when the work may go on. */
+  resume(): Promise<void> | undefined;
+  /** The answer is sent so much later, ms; meanwhile only its bytes are kept. */
+  delayAnswer(ms: number): void;
   /** The broker has all batches of this write: the connection's next one may begin before this one is answered. */
   readonly handedOver: () => void;
   /** The request's memory around a view that was read of it; held as long as the handler works. */

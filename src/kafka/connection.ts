@@ -76,11 +76,15 @@ const waitingBytesMax = 4 * 1024 * 1024;
 const lingerMs = 2_000;
 /** A muted connection looks so often whether its quota was raised. */
 const muteMsMax = 1_000;
+/** A write that is not begun for so long leaves its slab, of which it would keep the whole megabyte ... */
+const inSlabMsMax = 50;
+/** ... unless it fills half of it. */
+const movedBytesMax = 512 * 1024;
 /** Length and API: what is written lies in memory that the disk's thread sees. */
 const startBytes = 6;
 
 interface Frame {
-  readonly slice: Slice;
+  slice: Slice;
   readonly isWrite: boolean;
   /** Monotonic ms at which the debt is paid that its client had when its turn came. */
   mutedUntil: number;
@@ -124,6 +128,8 @@ export class Connection implements ListedConnection {
   #endedBy: "node" | "client" | null = null;
   /** The next request waits for a quota. */
   #muted: Timer | null = null;
+  /** Writes that are not begun by then leave their slabs. */
+  #moving: Timer | null = null;
   /** Monotonic ms at which it has been silent for too long. */
   #silentAt: number;
 
@@ -172,6 +178,8 @@ export class Connection implements ListedConnection {
     if (this.#isClosed) return;
     const isWhole = this.#frame === null && this.#startBytes === 0;
     this.#silentAt = this.#parts.now() + (isWhole ? idleMs : stalledMs);
+    if (this.#frame?.isWrite === true || this.#waiting.some(({ isWrite }) => isWrite))
+      this.#moving ??= this.#parts.setTimer(inSlabMsMax, () => this.#leaveSlabs());
     this.#pace();
   }
 
@@ -207,10 +215,13 @@ export class Connection implements ListedConnection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#muted?.cancel();
+    this.#moving?.cancel();
     this.#parts.unsent.leave(this);
     this.#parts.incoming.leave(this);
-    this.#frame?.slice.release();
-    for (const { slice } of this.#waiting.splice(0)) slice.release();
+    for (const { slice } of this.#waiting.splice(0).concat(this.#frame ?? [])) {
+      slice.release();
+      freeBytes(slice.bytes);
+    }
     this.#unsent.clear();
     this.#leaving.abort();
     for (const { answer } of this.#slots.splice(0))
@@ -285,6 +296,15 @@ export class Connection implements ListedConnection {
     return taken;
   }
 
+  #leaveSlabs(): void {
+    this.#moving = null;
+    for (const frame of this.#waiting.concat(this.#frame ?? [])) {
+      const { length } = frame.slice.bytes;
+      if (isInSlab(frame) && length <= movedBytesMax)
+        move(frame, privateSlice(new Uint8Array(length)));
+    }
+  }
+
   /** Who has sent nothing for longest makes room for others. */
   #hold(bytes: number): void {
     this.#heldBytes += bytes;
@@ -307,6 +327,8 @@ export class Connection implements ListedConnection {
       if (this.#slots.length > 0 && !(this.#onlyWrites && frame.isWrite)) return;
       if (this.#isMuted(frame)) return;
       this.#waiting.shift();
+      if (frame.isWrite && !isInSlab(frame))
+        move(frame, this.#parts.slabs.allocate(frame.slice.bytes.length));
       this.#onlyWrites = frame.isWrite && !this.#session.isRaw;
       const slot: Slot = { answer: null };
       this.#slots.push(slot);
@@ -348,6 +370,8 @@ export class Connection implements ListedConnection {
     }
     this.#release(slice);
     this.#parts.pressure.remove(bytes);
+    const delayMs = answer === "end" ? 0 : (answer.delayMs ?? 0);
+    if (delayMs > 0) await new Promise<void>((due) => void this.#parts.setTimer(delayMs, due));
     if (this.#isClosed) return answer === "end" ? undefined : answer.release();
     slot.answer = answer;
     if (head === null || head.api.beforeLogin) this.#followLogin();
@@ -439,4 +463,12 @@ export class Connection implements ListedConnection {
   #say(level: "warn" | "error", message: string, facts: object): void {
     this.#parts.say(level, message, { from: this.address, ...facts });
   }
+}
+
+const isInSlab = ({ slice }: Frame): boolean => slice.slab >= 0;
+
+function move(frame: Frame, to: Slice): void {
+  to.bytes.set(frame.slice.bytes);
+  frame.slice.release();
+  frame.slice = to;
 }

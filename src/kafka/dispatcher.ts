@@ -17,19 +17,21 @@ import {
   type PausingDecode,
   type PausingEncode,
 } from "../schema/compiler.ts";
-import type { Fields, Write } from "../schema/field.ts";
+import type { Fields, Read, Write } from "../schema/field.ts";
 import { WireReader } from "../schema/wire-reader.ts";
 import { WireWriter } from "../schema/wire-writer.ts";
 import type { AnswerRoom } from "./answer-room.ts";
 import { ConnectionEnd, isInLevel, type Api, type Call } from "./api.ts";
 import { apis } from "./api-table.ts";
+import { produce } from "./apis/00-produce.ts";
 import { apiVersions, unknownVersionAnswer } from "./apis/18-api-versions.ts";
 import type { HostPort } from "./addresses.ts";
 import type { Budget } from "./budget.ts";
-import { LongRequests } from "./long-requests.ts";
+import { Admission, LongRequests, type Queues } from "./long-requests.ts";
 import type { Services } from "./services.ts";
 import type { Session } from "./sasl/session.ts";
 import { meter, mutedMs } from "./throttling.ts";
+import { WaitingFetches } from "./waiting-fetches.ts";
 
 /** What was asked, before its body is read. */
 export interface RequestHead {
@@ -43,6 +45,8 @@ export interface RequestHead {
 export interface Outgoing {
   /** In order; empty: the request has no answer. */
   readonly parts: readonly Uint8Array[];
+  /** It is due so much later. */
+  readonly delayMs?: number;
   /** They were sent, or nobody takes them. */
   release(): void;
 }
@@ -100,11 +104,18 @@ export function isAcksZero(request: Uint8Array): boolean {
 
 export class Dispatcher {
   readonly #services: Services;
-  readonly #long: LongRequests;
+  readonly #queues: Queues;
+  readonly #waitingFetches: WaitingFetches;
 
   constructor(services: Services) {
     this.#services = services;
-    this.#long = new LongRequests(services.world);
+    const { world } = services;
+    this.#queues = {
+      long: new LongRequests(world),
+      longest: new LongRequests(world),
+      resumed: new LongRequests(world),
+    };
+    this.#waitingFetches = new WaitingFetches(world);
   }
 
   /** How long the request has to wait for its client's quotas, ms. */
@@ -127,7 +138,7 @@ export class Dispatcher {
     client: Client,
     wasHeldBack = false,
   ): Promise<Outgoing> {
-    const { api, version, clientId, correlationId } = head;
+    const { api, version, clientId } = head;
     const { budget, session, handedOver: ahead } = client;
     session.admit(api, wasHeldBack);
     const early =
@@ -135,18 +146,17 @@ export class Dispatcher {
     if (early !== null) throw new ConnectionEnd(early.detail);
     const { caller } = session;
     const { security } = this.#services;
-    if (version < 0) {
-      const answered = apis.filter((one) => isInLevel(one, this.#services));
-      const oldest = { api, version: 0, correlationId };
-      const parts = await budget.run(written(oldest, unknownVersionAnswer(answered)));
-      return { parts, release: () => undefined };
-    }
+    if (version < 0) return await this.#tellVersions(head, budget);
     const { promise, resolve: handedOver } = Promise.withResolvers<void>();
     client.handedOver = promise;
     const releases: (() => void)[] = [];
     const release = (): void => {
       for (const one of releases.splice(0)) one();
     };
+    const { remoteAddress: address, signal } = client;
+    const writeBytes = api === produce ? frame.bytes.length : null;
+    const admission = new Admission({ address, budget, signal, writeBytes }, this.#queues);
+    let delayMs = 0;
     const call: Call = {
       services: this.#services,
       apis,
@@ -155,12 +165,16 @@ export class Dispatcher {
       caller,
       version,
       clientId,
-      remoteAddress: client.remoteAddress,
+      remoteAddress: address,
       reachedAt: client.reachedAt,
       answerRoom: client.answerRoom,
       connection: client,
-      signal: client.signal,
+      waitingFetches: this.#waitingFetches,
+      signal,
       budget,
+      widen: (elements) => admission.widen(elements),
+      resume: () => admission.resume(),
+      delayAnswer: (ms) => void (delayMs = ms),
       handedOver,
       may: (action, resource) => security.authorize(caller, action, resource),
       allows: (action, resource) => security.allows(caller, action, resource),
@@ -171,23 +185,41 @@ export class Dispatcher {
     try {
       await ahead;
       await budget.spend(1);
-      const decoding = decoderOf(api, version)(head.reader);
-      const first = decoding.next();
-      if (first.done !== true) await this.#long.enter(call);
-      const request = first.done === true ? first.value : await budget.run(decoding);
+      const request = readAtOnce(head, admission) ?? (await readLater(frame, admission, budget));
       const answer = await api.handle(request, call);
       const throttleTimeMs = charge?.() ?? 0;
       if (answer === null) return { parts: [], release };
       const told = throttleTimeMs === 0 ? answer : { ...answer, throttleTimeMs };
-      return { parts: await budget.run(written(head, told)), release };
+      return { parts: await budget.run(written(head, told)), delayMs, release };
     } catch (thrown) {
       release();
       throw thrown;
     } finally {
-      this.#long.leave(call);
+      admission.leave();
       handedOver();
     }
   }
+
+  /** To ApiVersions in a version that is not spoken. */
+  async #tellVersions({ api, correlationId }: RequestHead, budget: Budget): Promise<Outgoing> {
+    const answered = apis.filter((one) => isInLevel(one, this.#services));
+    const oldest = { api, version: 0, correlationId };
+    const parts = await budget.run(written(oldest, unknownVersionAnswer(answered)));
+    return { parts, release: () => undefined };
+  }
+}
+
+/** null: it has to wait or takes several turns. What was read is not kept meanwhile: it is larger than the bytes. */
+function readAtOnce(head: RequestHead, admission: Admission): Read<Fields> | null {
+  const { done, value } = decoderOf(head.api, head.version)(head.reader).next();
+  const turn = admission.widen(done === true ? head.reader.elements : Infinity);
+  return done === true && turn === undefined ? value : null;
+}
+
+async function readLater(frame: Slice, admission: Admission, budget: Budget) {
+  await admission.turn;
+  const { api, version, reader } = readHead(frame.bytes);
+  return await budget.run(decoderOf(api, version)(reader));
 }
 
 /** A round of a login after SaslHandshake 0, which has no way to tell an error: throws ConnectionEnd. */

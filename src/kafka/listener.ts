@@ -9,6 +9,7 @@ import { ConnectionTable } from "../sockets/connection-table.ts";
 import { Crowd } from "../sockets/crowd.ts";
 import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
 import type { ServerTls } from "../sockets/tls.ts";
+import { shortageOf } from "../world.ts";
 import { AnswerRoom } from "./answer-room.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -49,7 +50,9 @@ export class Listener {
       strangers: new Crowd(Math.ceil(connectionsMax / 2)),
       unsent,
       answerRoom: new AnswerRoom(unsent),
-      incoming: new Crowd(limits.kafkaIncomingBytesMax),
+      incoming: new Crowd(() =>
+        shortageOf(world) > 0 ? limits.kafkaShortIncomingBytesMax : limits.kafkaIncomingBytesMax,
+      ),
       pressure: new Pressure(limits.journalQueueBytesMax / 2),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),

@@ -1,39 +1,128 @@
-// Which requests with long lists are worked on now; the others wait as bytes, in the order in which they came.
+// Which requests with long lists are worked on now; the others wait as bytes, and their addresses take turns.
 //
 // Why: a list as objects, with its answer, is many times its size on the wire. When all connections advanced side by side,
-// 200 requests of 236 KB took 730 MB.
+// 200 requests of 236 KB took 730 MB, and 1,300 writes to 1,000 partitions made one turn last for seconds.
 //
-// Promise: a request that waits for records, a rebalance or the disk keeps nobody out. Nothing stays queued for a client that
-// has left. Left to others: the work of one turn (budget.ts), the bytes that wait (connection.ts).
+// Promise: a request that waits for records, a rebalance or the disk keeps nobody out. Of clients that have left only a few
+// writes stay queued. Left to others: the work of one turn (budget.ts), the bytes that wait (connection.ts).
 
+import { elementsPerPause } from "../schema/compiler.ts";
+import { Rounds } from "../sockets/rounds.ts";
 import type { World } from "../world.ts";
 import { ConnectionEnd } from "./api.ts";
 import type { Budget } from "./budget.ts";
 
-const busyMax = 4;
+/** A request with no more elements than this is not long. */
+export const shortElementsMax = 32;
+/** Elements of the requests that are worked on in one turn ... */
+const busyElementsMax = 1_024;
+/** ... of which one counts for at most so many: the rest of it is for later turns. */
+const countedElementsMax = 512;
+/** With acks=0 a client may leave as soon as it has sent its writes. */
+const orphanBytesMax = 16 * 1024 * 1024;
 
 interface LongRequest {
+  readonly address: string;
   readonly budget: Budget;
-  /** Its connection ends. */
-  readonly signal: AbortSignal;
+  /** Its connection ends; null: it goes on in any case. */
+  readonly signal: AbortSignal | null;
+  /** Its size if it is a write; else null. */
+  readonly writeBytes: number | null;
+}
+
+interface Queued {
+  readonly request: LongRequest;
+  readonly elements: number;
+  admit(): void;
+}
+
+export interface Queues {
+  readonly long: LongRequests;
+  /** Those that are not read in one turn may be busy for hundreds: the others do not wait behind them. */
+  readonly longest: LongRequests;
+  /** One record may end hundreds of waits. These are objects already: they do not wait behind those that are bytes. */
+  readonly resumed: LongRequests;
+}
+
+/** One request's place among the long ones. */
+export class Admission {
+  /** What it has to wait for; undefined: nothing. */
+  turn: Promise<void> | undefined;
+  #request: LongRequest;
+  readonly #queues: Queues;
+  #entered: LongRequests | null = null;
+  #elements = 0;
+
+  constructor(request: LongRequest, queues: Queues) {
+    this.#request = request;
+    this.#queues = queues;
+  }
+
+  /** As LongRequests.enter(), once its elements together are too many for a short one. */
+  widen(elements: number): Promise<void> | undefined {
+    this.#elements += elements;
+    if (this.#entered !== null || this.#elements <= shortElementsMax) return this.turn;
+    this.#entered = this.#elements > elementsPerPause ? this.#queues.longest : this.#queues.long;
+    this.turn = this.#entered.enter(this.#request, this.#elements);
+    return this.turn;
+  }
+
+  /** Its wait is over: resolves when it may go on, and never rejects. */
+  resume(): Promise<void> | undefined {
+    if (this.#entered === null) return undefined;
+    this.leave();
+    this.#request = { ...this.#request, signal: null };
+    this.#entered = this.#queues.resumed;
+    return this.#entered.enter(this.#request, this.#elements);
+  }
+
+  leave(): void {
+    this.#entered?.leave(this.#request);
+  }
 }
 
 export class LongRequests {
   readonly #world: Pick<World, "defer">;
-  readonly #begun = new Set<LongRequest>();
-  readonly #queue = new Map<LongRequest, PromiseWithResolvers<void>>();
+  /** With the elements that each counts for. */
+  readonly #begun = new Map<LongRequest, number>();
+  readonly #queue = new Rounds<Queued>();
+  /** Elements that may still begin in this turn. */
+  #room = busyElementsMax;
+  #isTurnAwaited = false;
+  /** Of queued writes whose clients have left. */
+  #orphanBytes = 0;
 
   constructor(world: Pick<World, "defer">) {
     this.#world = world;
   }
 
-  /** Resolves in a later turn, when the request may go on. Rejects with ConnectionEnd when its connection ends while there
+  /** Resolves when the request may go on; undefined: at once. Rejects with ConnectionEnd when its connection ends while there
    *  is no room. */
-  enter(request: LongRequest): Promise<void> {
-    if (this.#queue.size === 0) this.#world.defer(() => this.#admit());
-    const admission = Promise.withResolvers<void>();
-    this.#queue.set(request, admission);
-    return admission.promise;
+  enter(request: LongRequest, elements: number): Promise<void> | undefined {
+    this.#awaitTurn();
+    if (this.#room > 0) return this.#begin(request, elements);
+    const { address, signal, writeBytes } = request;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    let orphanBytes = 0;
+    const admit = (): void => {
+      signal?.removeEventListener("abort", left);
+      this.#orphanBytes -= orphanBytes;
+      resolve();
+    };
+    const queued = { request, elements, admit };
+    const left = (): void => {
+      if (writeBytes !== null && this.#orphanBytes + writeBytes <= orphanBytesMax) {
+        orphanBytes = writeBytes;
+        this.#orphanBytes += writeBytes;
+        return;
+      }
+      this.#queue.remove(address, queued);
+      reject(new ConnectionEnd("A long request was given up while it waited behind others"));
+    };
+    this.#queue.add(address, queued);
+    if (signal?.aborted === true) left();
+    else signal?.addEventListener("abort", left);
+    return promise;
   }
 
   /** The request is answered. Does nothing for one that never entered. */
@@ -41,19 +130,27 @@ export class LongRequests {
     this.#begun.delete(request);
   }
 
+  #begin(request: LongRequest, elements: number): undefined {
+    const counted = Math.min(elements, countedElementsMax);
+    this.#room -= counted;
+    this.#begun.set(request, counted);
+  }
+
+  #awaitTurn(): void {
+    if (this.#isTurnAwaited) return;
+    this.#isTurnAwaited = true;
+    this.#world.defer(() => this.#admit());
+  }
+
   #admit(): void {
-    let room = busyMax;
-    for (const { budget } of this.#begun) if (budget.isUsedUp) room -= 1;
-    for (const [request, { resolve, reject }] of this.#queue) {
-      if (room > 0) {
-        room -= 1;
-        this.#begun.add(request);
-        resolve();
-      } else if (request.signal.aborted)
-        reject(new ConnectionEnd("A long request was given up while it waited behind others"));
-      else continue;
-      this.#queue.delete(request);
+    this.#isTurnAwaited = false;
+    this.#room = busyElementsMax;
+    for (const [{ budget }, counted] of this.#begun) if (budget.isUsedUp) this.#room -= counted;
+    while (this.#room > 0 && !this.#queue.isEmpty) {
+      const next = this.#queue.take()!;
+      this.#begin(next.request, next.elements);
+      next.admit();
     }
-    if (this.#queue.size > 0) this.#world.defer(() => this.#admit());
+    if (this.#room < busyElementsMax) this.#awaitTurn();
   }
 }

@@ -24,21 +24,46 @@ const crowdedWaitMs = 500;
 /** What is there already may come from the disk, and many may ask for it at once: such reads share their room. What a wait
  *  brings is new, and lies in memory for all. The caller releases the answer. */
 export async function readOrWait(asked: Asked, call: Call): Promise<Fetched> {
+  const there = await readEnough(asked, call);
+  if (typeof there !== "number") return there;
+  const { world } = call.services;
+  const dueAt = world.monotonic() + asked.maxWaitMs;
+  const maxBytes = Math.min(asked.maxBytes, limits.messageBytesMax);
+  const size = { partitions: asked.positions.length, recordBytes: Math.min(there, maxBytes) };
+  using place = call.waitingFetches.enter(call, size);
+  const waiting = { ...asked, maxBytes, signal: place?.signal ?? AbortSignal.abort() };
+  const isNarrow = size.partitions <= watchedMax;
+  const waited = place && (await (isNarrow ? wait(waiting, call) : waitForAny(waiting, call)));
+  await call.resume();
+  const fetched = waited ?? (await read({ ...waiting, maxWaitMs: 0 }, call));
+  const isCutShort = waiting.signal.aborted && !call.signal.aborted;
+  // Its consumer would ask again at once.
+  if (isCutShort && !("ok" in fetched) && bytesOf(fetched.partitions) === 0)
+    call.delayAnswer(Math.min(dueAt - world.monotonic(), crowdedWaitMs));
+  return fetched;
+}
+
+/** An answer that lies unsent keeps its records, and without any it keeps nothing of the read. */
+export function releaseWhenSent(fetched: FetchResponse, call: Call): void {
+  if (bytesOf(fetched.partitions) === 0) fetched.release();
+  else call.onSent(() => fetched.release());
+}
+
+/** A number: so many bytes are there, which are too few. */
+async function readEnough(asked: Asked, call: Call): Promise<Fetched | number> {
   const room = call.answerRoom.take();
   try {
     const maxBytes = Math.min(asked.maxBytes, room.bytesMax);
     const there = await read({ ...asked, maxBytes, maxWaitMs: 0 }, call);
     if ("ok" in there || asked.maxWaitMs <= 0) return there;
-    const isEnough = bytesOf(there.partitions) >= Math.min(asked.minBytes, maxBytes);
+    const bytes = bytesOf(there.partitions);
+    const isEnough = bytes >= Math.min(asked.minBytes, maxBytes);
     if (isEnough || there.partitions.some(({ ok }) => !ok)) return there;
     there.release();
+    return bytes;
   } finally {
     room.release();
   }
-  const waiting = { ...asked, maxBytes: Math.min(asked.maxBytes, limits.messageBytesMax) };
-  const isNarrow = asked.positions.length <= watchedMax;
-  const waited = await (isNarrow ? wait(waiting, call) : waitForAny(waiting, call));
-  return waited ?? (await read({ ...waiting, maxWaitMs: 0 }, call));
 }
 
 function read(asked: Asked, call: Call): Promise<Fetched> {
@@ -80,13 +105,14 @@ async function wait(asked: Asked, { services }: Call): Promise<Fetched | null> {
 }
 
 /** Until one portion has its share of `minBytes`, which is no later than when all together have enough. */
-async function waitForAny(asked: Asked, call: Call): Promise<null> {
+async function waitForAny(asked: Asked & { signal: AbortSignal }, call: Call): Promise<null> {
+  const { signal } = asked;
   const all = portions(asked.positions, watchedMax);
   const minBytes = Math.ceil(asked.minBytes / all.length);
   const first = Promise.withResolvers<void>();
   const end = (): void => first.resolve();
-  const timer = call.services.world.setTimer(call.signal.aborted ? 0 : asked.maxWaitMs, end);
-  call.signal.addEventListener("abort", end);
+  const timer = call.services.world.setTimer(signal.aborted ? 0 : asked.maxWaitMs, end);
+  signal.addEventListener("abort", end);
   const stops: AbortController[] = [];
   try {
     for (const positions of all) {
@@ -104,7 +130,7 @@ async function waitForAny(asked: Asked, call: Call): Promise<null> {
     return null;
   } finally {
     timer.cancel();
-    call.signal.removeEventListener("abort", end);
+    signal.removeEventListener("abort", end);
     for (const stop of stops) {
       await call.budget.spend(stepsPerTurn);
       stop.abort();

@@ -10,6 +10,7 @@ import { refuseMutation } from "./throttling.ts";
 /** The names of all topics that the caller may describe. */
 export async function visibleTopics(call: Call): Promise<readonly string[]> {
   const names = call.services.topicNames();
+  await call.widen(names.length);
   const isVisible = await call.budget.map(names, (name) =>
     call.allows("describe", { type: "topic", name }),
   );
@@ -43,6 +44,7 @@ export async function describeTopic(
     if ("ok" in made) return { ...none, errorCode: errorCode(made) };
     topic = made;
   }
+  await call.widen(topic.partitions);
   await call.budget.spend(topic.partitions);
   // Deleted meanwhile, it would be shown without an error and without partitions.
   if (services.broker.topics.withId(topic.topicId) === null)

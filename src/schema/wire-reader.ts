@@ -37,6 +37,11 @@ export class WireReader {
     return this.bytes.length - this.at;
   }
 
+  /** Of all arrays that were begun so far. */
+  get elements(): number {
+    return this.#elements;
+  }
+
   int8(): number {
     return (this.bytes[this.take(1)] << 24) >> 24;
   }

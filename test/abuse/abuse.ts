@@ -115,14 +115,14 @@ function noticed(
 }
 
 async function run(folder: string): Promise<readonly string[]> {
-  const peerPort = await sparePort();
+  const [peerPort, kafkaPort] = [await sparePort(), await sparePort()];
   await using node = await startNodeProcess({
     data: join(folder, "data"),
-    args: ["--peer", `127.0.0.1:${peerPort}`],
+    args: ["--peer", `127.0.0.1:${peerPort}`, "--kafka", `127.0.0.1:${kafkaPort}`],
   });
   await using control = await startNodeProcess({ data: join(folder, "control") });
   await fetch(`${control.url}/v1/topics/honest/records`, { method: "POST", body: "x" });
-  const target = await prepare(node.url, peerPort);
+  const target = await prepare(node.url, peerPort, kafkaPort);
   const [honest, watch] = [new HonestClients(node.url), new LivezWatch(node)];
   const unharmed = new HonestClients(control.url);
   await watch.lap();

@@ -6,6 +6,7 @@
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
 import { Callers } from "./callers.ts";
 import { dearBodies, dearReads, type Dear } from "./dearest-requests.ts";
+import { crowdedKafkaRequests } from "./kafka-port.ts";
 import { crowdedRequests, dearOfOtherApis, preparations } from "./other-routes.ts";
 
 /** Its topics: `small`, `huge` that takes records of 16 MiB, `large` with 16 MB of records, `wide` with 1,000 partitions. */
@@ -13,10 +14,11 @@ export interface Target {
   readonly url: string;
   readonly port: number;
   readonly peerPort: number;
+  readonly kafkaPort: number;
 }
 
 /** Makes the topics, and what other-routes.ts needs. */
-export async function prepare(url: string, peerPort: number): Promise<Target> {
+export async function prepare(url: string, peerPort: number, kafkaPort = 0): Promise<Target> {
   const post = async (path: string, type: string, body: string): Promise<void> => {
     const answer = await fetch(url + path, {
       method: "POST",
@@ -37,7 +39,7 @@ export async function prepare(url: string, peerPort: number): Promise<Target> {
     const answer = await fetch(url + path, asked);
     if (answer.status >= 300) throw new Error(`${path}: ${await answer.text()}`);
   }
-  return { url, port: Number(new URL(url).port), peerPort };
+  return { url, port: Number(new URL(url).port), peerPort, kafkaPort };
 }
 
 export interface Attack {
@@ -227,9 +229,16 @@ export const otherRouteAttacks: readonly Attack[] = crowdedRequests.map(
     ),
 );
 
+const kafkaAttacks = crowdedKafkaRequests.map(({ name, count, sent }): Attack => ({
+  name,
+  round: (target, ...rest) =>
+    standing(name, { count }, sent).round({ ...target, port: target.kafkaPort }, ...rest),
+}));
+
 export const attacks: readonly Attack[] = [
   ...memoryAttacks,
   ...crowdAttacks,
   ...dearAttacks,
   ...otherRouteAttacks,
+  ...kafkaAttacks,
 ];

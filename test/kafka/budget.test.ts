@@ -185,11 +185,14 @@ test("a parked long request keeps nobody out, and none is queued for a client th
   const long = new LongRequests(systemWorld);
   const { signal } = new AbortController();
   const budget = new Budget({ defer: () => undefined });
-  const begun = numbers(10).map(() => ({ budget, signal }));
-  await Promise.all(begun.map((one) => long.enter(one)));
+  const request = { address: "a", budget, signal, writeBytes: null };
+  const begun = numbers(10).map(() => ({ ...request }));
+  for (const one of begun) await long.enter(one, listLength);
   while (!budget.isUsedUp) void budget.spend(1);
-  const staying = long.enter({ budget, signal });
-  const left = await long.enter({ budget, signal: AbortSignal.abort() }).catch(String);
+  await new Promise<void>((resolve) => systemWorld.defer(resolve));
+  const staying = long.enter(request, listLength);
+  const gone = { ...request, signal: AbortSignal.abort() };
+  const left = await long.enter(gone, listLength)?.catch(String);
   expect(left).toContain("given up");
   for (const one of begun) long.leave(one);
   await staying;

@@ -6,7 +6,7 @@ import { limits } from "../../limits.ts";
 import type { Refusal } from "../../errors.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import type { Budget } from "../budget.ts";
-import { readOrWait } from "../reading.ts";
+import { readOrWait, releaseWhenSent } from "../reading.ts";
 import type { WantedPartition } from "../fetch-sessions.ts";
 import { isolationOf, type Place, type Position, type RefusedAt } from "../records.ts";
 import type { Services } from "../services.ts";
@@ -114,6 +114,7 @@ export const fetch = api({
     };
     const session = services.fetchSessions?.of(asked) ?? null;
     if (session !== null && "error" in session) return { errorCode: session.error, responses: [] };
+    if (session !== null) await call.widen(Math.max(0, session.size - asked.wanted.length));
     const wanted = session?.wanted ?? asked.wanted;
     const outcomes = await read(wanted, request, call);
     if ("ok" in outcomes) return { errorCode: errorCode(outcomes), responses: [] };
@@ -258,7 +259,7 @@ async function read(
   };
   const fetched = await readOrWait(asked, call);
   if ("ok" in fetched) return fetched;
-  call.onSent(() => fetched.release());
+  releaseWhenSent(fetched, call);
   chargeFetch(fetched, call);
   let next = 0;
   const outcomes = judged.map((one) => ("topic" in one ? fetched.partitions[next++] : one));

@@ -1,6 +1,7 @@
 // Where groups go on reading. Version 8 asks for many groups at once and has a shape of its own.
 
 import type { FetchedOffset, OfTopic } from "../../broker/groups.ts";
+import { limits } from "../../limits.ts";
 import { api, type Call } from "../api.ts";
 import { distinct, distinctPartitions } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
@@ -99,6 +100,8 @@ async function offsetsOf(wanted: WantedGroup, call: Call) {
   if (!call.may("describe", { type: "group", name: groupId }))
     return { ...none, errorCode: errorCodes.groupAuthorizationFailed };
   const { budget } = call;
+  // How many the group has is known only with the answer.
+  if (topics === null) await call.widen(limits.listPageMax);
   const named = await distinctPartitions(topics ?? [], budget);
   const found = await budget.map(named, (one) => {
     const of =

@@ -1,0 +1,56 @@
+// What the fetches that wait for records take, of all connections together.
+//
+// Why: a fetch of 1,000 partitions is 28 KB on the wire, or a few bytes in a session, and most of a megabyte while it waits.
+//
+// Promise: beyond the limit waits end early at the address that takes most; no connection ends and no error is told. Left to
+// others: that such a consumer does not ask again at once (reading.ts).
+
+import { limits } from "../limits.ts";
+import { Crowd, lessWhenShort } from "../sockets/crowd.ts";
+import type { World } from "../world.ts";
+import { shortElementsMax } from "./long-requests.ts";
+
+/** The objects of one partition, from the request's down to the broker's. */
+export const bytesPerPartition = 768;
+/** Less than its connection takes, and connections have their own limit. Counting costs such a fetch a tenth of its time. */
+const uncountedBytesMax = 4 * bytesPerPartition;
+
+export interface Wait extends Disposable {
+  /** Aborted with the request's own, or when others need the room. */
+  readonly signal: AbortSignal;
+}
+
+export class WaitingFetches {
+  readonly #bytesMax: () => number;
+  readonly #crowd: Crowd;
+
+  constructor(world: World) {
+    this.#bytesMax = lessWhenShort(world, limits.kafkaWaitingBytesMax);
+    this.#crowd = new Crowd(this.#bytesMax);
+  }
+
+  /** `recordBytes`: what it has read already. null: it would only push out another one of its own address. */
+  enter(
+    { remoteAddress: address, signal }: { remoteAddress: string; signal: AbortSignal },
+    { partitions, recordBytes }: { readonly partitions: number; readonly recordBytes: number },
+  ): Wait | null {
+    const crowd = this.#crowd;
+    const bytes = partitions * bytesPerPartition + recordBytes;
+    if (bytes <= uncountedBytesMax) return { signal, [Symbol.dispose]: () => undefined };
+    // A narrow one gets in even there, for a proxy's clients have one address.
+    const isWide = bytes > shortElementsMax * bytesPerPartition;
+    if (isWide && crowd.isCrowding(address) && crowd.taken + bytes > this.#bytesMax()) return null;
+    const stop = new AbortController();
+    const member = { address, drop: (): void => stop.abort() };
+    if (signal.aborted) member.drop();
+    signal.addEventListener("abort", member.drop);
+    crowd.take(member, bytes);
+    return {
+      signal: stop.signal,
+      [Symbol.dispose]() {
+        signal.removeEventListener("abort", member.drop);
+        crowd.leave(member);
+      },
+    };
+  }
+}
