@@ -3,7 +3,7 @@
 //   lane   POST /peer/v1/batches/{lane}  all bytes that wait  ->  the answer is the acknowledgement  -> the next POST
 //
 // Promise: peer-client.ts. One request of a lane is under way at a time, over connections that are kept alive: correct,
-// and slower by a round trip a batch. The peer notices the end of this process only by its silence.
+// and slower by a round trip a batch. The peer notices the end of this process only by its silence, or when another takes its place.
 
 import { Agent as HttpAgent, type ClientRequest, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";

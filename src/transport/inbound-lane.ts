@@ -12,6 +12,7 @@ import { type Refusal, refuse } from "../errors.ts";
 import type { Timer, World } from "../world.ts";
 import { encodeFault } from "./call-message.ts";
 import type { LaneReceiver } from "./lane-receiver.ts";
+import type { PeerRequest } from "./peer-server.ts";
 import { StripedBytes, type StripeName } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
@@ -36,6 +37,8 @@ export interface InboundLaneOptions {
 export class InboundLane {
   readonly lane: Lane;
   readonly from: number;
+  /** Of its last batch. The lane goes on: a proxy may bring the next one by another connection. */
+  hasHungUp = (): boolean => false;
   readonly #options: InboundLaneOptions;
   /** null: of batches, which are acknowledged by their answers. */
   #acks: Writable | null = null;
@@ -87,10 +90,11 @@ export class InboundLane {
   }
 
   /** Takes one batch of the lane's bytes. Answers how many bytes were taken of the lane, or what is wrong. */
-  async batch(body: Readable): Promise<number | Refusal> {
+  async batch({ body, hasHungUp }: PeerRequest): Promise<number | Refusal> {
     if (this.#busy || this.#ended)
       return refuse("invalid_request", "Cannot take batch: the lane ended, or one is under way");
     this.#busy = true;
+    this.hasHungUp = hasHungUp;
     const whole = await this.#read(body);
     this.#busy = false;
     if (!whole) this.end(null);

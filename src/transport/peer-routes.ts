@@ -264,7 +264,7 @@ export class PeerRoutes {
   async #batch(request: PeerRequest, lane: Lane): Promise<PeerAnswer> {
     const opened = this.#going(request, lane) ?? this.#open(request, lane, true);
     if ("code" in opened) return problem(opened);
-    const taken = await opened.batch(request.body);
+    const taken = await opened.batch(request);
     return typeof taken === "number" ? octets(encodeHead(taken)) : problem(taken);
   }
 
@@ -301,10 +301,10 @@ export class PeerRoutes {
   }
 
   /** Else an old machine that wakes up would shut its successor out for good, wherever it is not remembered. The lanes of a
-   *  process that has ended are closed; those of a machine that is gone are silent. */
+   *  process that has ended are closed or hung up; those of a machine that is gone are silent. */
   #occupied({ from, bootId }: HelloRequest): Refusal | null {
     const isHeard = (lane: InboundLane): boolean =>
-      lane.from === from && lane.silentMs < this.#options.takeoverMs;
+      lane.from === from && lane.silentMs < this.#options.takeoverMs && !lane.hasHungUp();
     if (this.#processes.get(from) === bootId || ![...this.#inbound].some(isHeard)) return null;
     const detail = `Cannot open lane: another process still runs as node ${from}`;
     const refused = refuse("precondition_failed", detail);

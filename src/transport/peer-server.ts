@@ -31,6 +31,8 @@ export interface PeerRequest {
   readonly body: Readable;
   /** Whoever asks has proven to be a member. */
   trust(): void;
+  /** Whether its HTTP/1.1 connection has ended since, though both sides meant to keep it. */
+  readonly hasHungUp: () => boolean;
 }
 
 export interface PeerAnswer {
@@ -115,12 +117,14 @@ export class PeerServer {
       drop: () => socket.destroy(),
       underWay: 0,
       unproven: 0,
+      isClosed: false,
       dueAt: world.monotonic() + this.#strangerMsMax,
     };
     this.#strangers.take(connection);
     this.#connections.set(key, connection);
     socket.on("error", () => undefined);
     socket.on("close", () => {
+      connection.isClosed = true;
       this.#strangers.leave(connection);
       this.#connections.delete(key);
     });
@@ -167,15 +171,17 @@ export class PeerServer {
     request.on("error", () => undefined);
     response.on("error", () => undefined);
     if (connection === undefined || !this.#tolerate(connection)) return;
+    // Deno 2.9 resets an HTTP/1.1 connection that it was handed at its second request.
+    const isLast = isDeno && request.httpVersionMajor === 1;
+    const isKept = !isLast && request.headers.connection === "keep-alive";
     const { status, body } = await this.#options.answer({
       method: request.method ?? "",
       path: request.url ?? "",
       headers: request.headers,
       body: request,
       trust: () => this.#trust(connection, response),
+      hasHungUp: () => isKept && connection.isClosed,
     });
-    // Deno 2.9 resets an HTTP/1.1 connection that it was handed at its second request.
-    const isLast = isDeno && request.httpVersionMajor === 1;
     const type = { "content-type": "application/octet-stream" };
     response.writeHead(status, isLast ? { ...type, connection: "close" } : type);
     if (typeof body === "function") return body(response);
@@ -227,4 +233,5 @@ interface Connection extends Member {
   unproven: number;
   /** Monotonic ms at which it ends. */
   dueAt: number;
+  isClosed: boolean;
 }

@@ -204,19 +204,23 @@ describe("a node does not talk to", () => {
     await until(() => a.told.packets.length === 1, "the packet");
   });
 
-  test("a second process of a node for as long as the first is heard", async () => {
-    const [a, first] = [await node(1, { timings: { takeoverMs: 60_000 } }), await node(2)];
-    introduce([a, first]);
-    await connected([a, first]);
-    const second = await node(2);
-    second.transport.setPeers([addressed(a)]);
-    await until(() => logged(a).includes("precondition_failed"), "the second to be refused");
-    first.transport.send(1, "control", textPacket("from the first"));
-    await until(() => a.told.packets.length === 1, "the packet");
-    await first.transport.close();
-    a.transport.setPeers([addressed(second)]);
-    await connected([a, second]);
-  });
+  test.each(["http2", "http1"] as const)(
+    "a second process of a node until the first has ended: %s",
+    async (protocol) => {
+      const a = await node(1, { timings: { takeoverMs: 60_000 } });
+      const first = await node(2, { protocol });
+      introduce([a, first]);
+      await connected([a, first]);
+      const second = await node(2);
+      second.transport.setPeers([addressed(a)]);
+      await until(() => logged(a).includes("precondition_failed"), "the second to be refused");
+      first.transport.send(1, "control", textPacket("from the first"));
+      await until(() => a.told.packets.length === 1, "the packet");
+      await first.transport.close();
+      a.transport.setPeers([addressed(second)]);
+      await connected([a, second]);
+    },
+  );
 
   test("a process that a newer one has replaced", async () => {
     const timings = { refusedMs: 50 };
