@@ -84,7 +84,12 @@ export type Command =
   /** The level stays until somebody raises it by hand. */
   | { readonly kind: "holdLevel" }
   /** A node started: its row is replaced. The first one ever becomes the controller's only voter. */
-  | ({ readonly kind: "registerNode"; readonly nodeId: number } & NodeInfo)
+  | ({
+      readonly kind: "registerNode";
+      readonly nodeId: number;
+      /** The row's registeredAt: refused if it is another by now. */
+      readonly expected?: number;
+    } & NodeInfo)
   /** Another node becomes a member: the state gives it its id. The same request gets the same id, however often. */
   | ({ readonly kind: "joinNode"; readonly requestId: string } & NodeInfo)
   /** Everything leaves the node; removeNode follows when nothing is left on it. */
@@ -224,7 +229,7 @@ export const commandRows: {
   formatCluster: { since: 2, repeatable: false },
   raiseLevel: { since: 2, repeatable: true },
   holdLevel: { since: 2, repeatable: true },
-  registerNode: { since: 2, repeatable: true },
+  registerNode: { since: 2, repeatable: true, later: { expected: 3 } },
   joinNode: { since: 2, repeatable: true },
   drainNode: { since: 2, repeatable: true },
   markNode: { since: 2, repeatable: true },

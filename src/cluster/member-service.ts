@@ -113,7 +113,10 @@ export class MemberService {
       return refuse("not_leader_or_follower", `${what}: no majority of the cluster answers`);
     for (const command of newMachine(controller.state, nodeId, request)) {
       const outcome = await controller.submit(command);
-      if (!outcome.ok) return outcome;
+      if (outcome.ok) continue;
+      // An earlier try may have been faster: the node must ask again.
+      const isOvertaken = outcome.code === "precondition_failed";
+      return isOvertaken ? refuse("not_leader_or_follower", outcome.detail) : outcome;
     }
     // After a lost answer, replacing would leave partitions of one or two voters without a majority, though nothing is lost.
     const quarantined = isRepeated(former, request);
@@ -273,7 +276,7 @@ function newMachine(
 ): readonly Command[] {
   const node = state.nodes.get(nodeId);
   if (node === undefined || ((key ?? node.key) === node.key && isAt(node, peer))) return [];
-  return [registrationOf({ ...node, key, peer })];
+  return [registrationOf({ ...node, key, peer }, node)];
 }
 
 const fitsRegion = (node: NodeState, region: string | null): boolean =>

@@ -94,6 +94,8 @@ export class NodeRegistry {
     const fault = toldFault("register", command) ?? idFault(nodeId);
     if (fault !== null) return fault;
     const before = this.#members.get(nodeId) ?? null;
+    if (before !== null && (command.expected ?? before.registeredAt) !== before.registeredAt)
+      return refuse("precondition_failed", `Cannot register node ${nodeId}: it has done so since`);
     const kept = {
       ...keyOf(command, before, time),
       controllerIncarnation: before?.controllerIncarnation ?? 1,
@@ -271,9 +273,11 @@ function controllerReplica({ nodeId, controllerIncarnation }: NodeState): Replic
   return { nodeId, incarnation: controllerIncarnation };
 }
 
-/** The command that gives the node this row. Nothing else that the object holds gets into the log. */
-export function registrationOf(node: NodeInfo & { readonly nodeId: number }): Command {
-  return { kind: "registerNode", nodeId: node.nodeId, ...knownFields(node) };
+/** The command that gives the node this row in place of `before`, and of no later one: the process that told it may be dead
+ *  when it is committed, and its successor would pass for replaced. Nothing else that the object holds gets into the log. */
+export function registrationOf(node: NodeInfo, before: NodeState): Command {
+  const { nodeId, registeredAt: expected } = before;
+  return { kind: "registerNode", nodeId, expected, ...knownFields(node) };
 }
 
 /** The command that makes the node a member. Nothing else that the object holds gets into the log. */

@@ -100,10 +100,12 @@ export async function registerAddress(
   controller: Controller,
   news: AddressChange,
 ): Promise<{ readonly ok: true } | Refusal> {
-  if (!(await refreshMetadata(controller)))
+  // As it is when the news comes: a later row may be of the asker's successor. One that lives asks again.
+  const before = controller.state.nodes.get(news.moved.nodeId);
+  if (before === undefined || !(await refreshMetadata(controller)))
     return refuse("not_leader_or_follower", "Cannot take the news: the metadata here may be old");
   const fault = addressChangeFault(news, controller.state) ?? malformedNode("register", news.moved);
-  return fault ?? (await controller.submit(registrationOf(news.moved)));
+  return fault ?? (await controller.submit(registrationOf(news.moved, before)));
 }
 
 /** The refusal of a machine that was replaced; null: it was not, or the metadata here may be old. Never rejects. */
