@@ -70,9 +70,13 @@ export async function takeTurn(
   return null;
 }
 
-const crowded = refuse("overloaded", "Too many large bodies wait to be read; nothing was applied", {
-  retryAfterMs: 1_000,
-});
+export const crowded = refuse(
+  "overloaded",
+  "Too many large requests wait for their turn; nothing was applied",
+  {
+    retryAfterMs: 1_000,
+  },
+);
 
 async function readDecoded(
   services: Services,

@@ -76,7 +76,14 @@ import { largeBytesMin, Turns } from "./turns.ts";
 import { topicRoutes } from "./topics.ts";
 import { beginSpan, endSpan } from "./traces.ts";
 import { transactionRoutes } from "./transactions.ts";
-import { endTurn, openRequest, traceparentOf, type RequestContext } from "./request-context.ts";
+import { takeHeavyTurn, weightOfRead } from "./heavy-requests.ts";
+import {
+  endHeavyTurn,
+  endTurn,
+  openRequest,
+  traceparentOf,
+  type RequestContext,
+} from "./request-context.ts";
 import { handleThrottled } from "./throttling.ts";
 import { userRoutes } from "./users.ts";
 import { viewRoutes } from "./views.ts";
@@ -168,6 +175,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     deadlines: new Deadlines(world),
     heads: new ResponseHeaders(broker, world),
     turns: new Turns(limits.workedBytesMax, { world, spareBytes: largeBytesMin }),
+    heavyTurns: new Turns(limits.workedBytesMax, { world, spareBytes: 2 * largeBytesMin }),
     pageTurns,
     largeReads: new LargeReads(world, pageTurns),
     pageBudget: new TurnBudget(precedence.defer),
@@ -358,6 +366,14 @@ function handle(call: RouteContext | Refusal, told: (outcome: Outcome) => HttpAn
 }
 
 function runHandler(call: RouteContext): Answering {
+  const bytes = weightOfRead(call);
+  if (bytes === 0) return runAdmitted(call);
+  return takeHeavyTurn(call, { bytes }).then((refused) =>
+    refused === null ? runAdmitted(call) : call.refuse(refused),
+  );
+}
+
+function runAdmitted(call: RouteContext): Answering {
   return call.services.security.quotas.isEmpty ? call.route.handle(call) : handleThrottled(call);
 }
 
@@ -379,6 +395,7 @@ function finish(
   outcome: Outcome,
 ): HttpAnswer {
   endTurn(context);
+  endHeavyTurn(context);
   const response = answerOf(context, outcome);
   const { metrics, options, world } = services;
   const ms = started.startedAt === 0 ? 0 : world.monotonic() - started.startedAt;

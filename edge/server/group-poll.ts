@@ -16,6 +16,7 @@ import { GroupMember } from "./group-member.ts";
 import { readGroupPage, type GroupPage } from "./group-page.ts";
 import { placeAgain, placeNew } from "./group-start.ts";
 import { followingConsistency } from "./session.ts";
+import { takeHeavyTurn, weightOfPartitions, weightOfTopics } from "./heavy-requests.ts";
 import { LongPoll } from "./long-poll.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -33,6 +34,8 @@ export async function memberOf(
   call: RouteContext,
   wants: BodyTypes["GroupJoin"],
 ): Promise<GroupMember | Refusal> {
+  // A join assigns every partition.
+  if (wants.token === undefined && weightOfTopics(call, wants.topics ?? []) > 0) await call.step();
   const member = await GroupMember.of(call, wants);
   if ("ok" in member) return member;
   const { topics } = call.services.broker;
@@ -59,8 +62,12 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
       "read",
       member.assignment.map(({ topic }) => topic),
     );
+  const assigned = member.assignment.flatMap(({ partitions }) => partitions);
   const refusal =
-    (await poll.wait.during(() => poll.run(), unreadable)) ?? call.lapsed() ?? unreadable();
+    (await takeHeavyTurn(call, { bytes: weightOfPartitions(assigned.length) })) ??
+    (await poll.wait.during(() => poll.run(), unreadable)) ??
+    call.lapsed() ??
+    unreadable();
   await member.leaveIfUntold(refusal);
   return refusal === null ? call.text(200, poll.answer()) : call.refuse(refusal);
 }

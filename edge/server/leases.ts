@@ -11,6 +11,7 @@ import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { leaseInTurn } from "./lease-turn.ts";
 import { decodeLeased, handBack, leasedTexts } from "./leased-records.ts";
+import { takeHeavyTurn, weightOfTopics } from "./heavy-requests.ts";
 import { LongPoll } from "./long-poll.ts";
 import { projectedBytesMax, shownAs, type ShownAs } from "./record-text.ts";
 import { endTurn } from "./request-context.ts";
@@ -81,6 +82,8 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   const unreadable = () => call.forbiddenTopics("read", topics);
   const failed = unreadable() ?? (await settle(call, body.value));
   if ("ok" in failed) return call.refuse(failed);
+  const crowded = await takeHeavyTurn(call, { bytes: weightOfTopics(call, topics) });
+  if (crowded !== null) return call.refuse(crowded);
   const wait = new LongPoll(call, waitMs);
   const request = {
     groupId: call.group,

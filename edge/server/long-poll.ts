@@ -6,7 +6,11 @@
 
 import type { Refusal } from "../../src/errors.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
+import { partitionBytes } from "./heavy-requests.ts";
 import type { RouteContext } from "./route-context.ts";
+
+/** A heavy one counts once more for each so much of its weight: a wait for 16 partitions holds as much as a connection. */
+const waiterBytes = 16 * partitionBytes;
 
 export class LongPoll implements Member {
   readonly address: string;
@@ -49,9 +53,17 @@ export class LongPoll implements Member {
   }
 
   async #among<T>(answer: () => Promise<T>, also?: () => Refusal | null): Promise<T> {
-    const { waiters, security } = this.#call.services;
+    const { services, context } = this.#call;
+    const { waiters, security, steps } = services;
     const unwatch = security.mode === "off" ? null : this.#call.watch(() => this.drop(), also);
-    waiters.take(this);
+    const { heavy } = context;
+    // One that waits no longer is at work again: a crowd must not begin faster than those end whom it pushes out.
+    if (heavy !== null)
+      this.signal.addEventListener("abort", () => heavy.turn.weigh?.(heavy.bytes));
+    waiters.take(this, 1 + Math.floor((heavy?.bytes ?? 0) / waiterBytes));
+    // A wait for records takes no room. Its first look is heavy work still, so the next one begins a step later.
+    if (heavy !== null)
+      void steps.next(this.address).then(() => this.signal.aborted || heavy.turn.weigh?.(0));
     try {
       return await answer();
     } finally {

@@ -57,7 +57,7 @@ export async function metricsPage(services: Services): Promise<string> {
     rivulet_http_records_read_total: metrics.recordsRead,
     rivulet_http_records_tailed_total: metrics.recordsTailed,
     rivulet_http_records_encoded_total: metrics.recordsEncoded,
-    rivulet_http_waiting: waiters.taken,
+    rivulet_http_waiting: waiters.count,
     ...security.metrics(),
   });
   const ofReplicas = broker.cluster.replicas().flatMap(replicaSamples);

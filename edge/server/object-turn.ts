@@ -8,6 +8,7 @@ import { Buffer } from "node:buffer";
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { takeTurn } from "./body.ts";
+import { takeHeavyTurn, weightOfPartitions } from "./heavy-requests.ts";
 import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import { stepBytesMin } from "./steps.ts";
@@ -18,12 +19,21 @@ export const objectBytes = 128;
 /** So many fill a lane. */
 const commasMax = limits.workedBytesMax / 2 / objectBytes;
 
-/** For a request that has a turn for this body, if that is large. null: it has one for its objects too. */
+/** For a request that has a turn for this body, if that is large. null: it has one for its objects too.
+ *  `partitions`: to how many its records may go. */
 export async function takeObjectTurn(
-  { services, context }: RouteContext,
+  call: RouteContext,
   body: Uint8Array,
+  partitions = 1,
 ): Promise<Refusal | null> {
-  const weight = body.length < stepBytesMin ? 0 : commasIn(body) * objectBytes;
+  const { services, context } = call;
+  const commas = commasIn(body);
+  const weight = commas * objectBytes;
+  if (body.length < stepBytesMin) {
+    const all = weight + weightOfPartitions(Math.min(commas, partitions));
+    const size = { bytes: all, heldBytes: body.length };
+    return all < stepBytesMin ? null : await takeHeavyTurn(call, size);
+  }
   if (weight <= body.length) return null;
   endTurn(context);
   // What is nearly all objects is slow to read too: it waits with the large ones, and holds up no ordinary batch.
@@ -36,7 +46,10 @@ export function weighObjects(
   { context }: RouteContext,
   { bytes, objects }: { readonly bytes: number; readonly objects: number },
 ): void {
-  context.turn?.weigh?.(bytes + objects * objectBytes);
+  const { turn, heavy } = context;
+  const weight = bytes + objects * objectBytes;
+  turn?.weigh?.(weight);
+  heavy?.turn.weigh?.(Math.min(heavy.bytes, weight + weightOfPartitions(objects)));
 }
 
 export function objectsIn(records: readonly { readonly headers: readonly unknown[] }[]): number {

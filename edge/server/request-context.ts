@@ -26,6 +26,8 @@ export interface RequestContext {
   caller: Caller;
   /** Of its large body, or of a large page; ends with the answer. */
   turn: Turn | null;
+  /** Its turn and weight as a heavy request (heavy-requests.ts); ends with the answer. */
+  heavy: { readonly turn: Turn; readonly bytes: number } | null;
   /** Under which name its steps wait and are counted (steps.ts). */
   stepsOf: string;
   /** null: it is not traced. */
@@ -61,6 +63,12 @@ export function endTurn(context: Pick<RequestContext, "turn">): void {
   context.turn = null;
 }
 
+/** Idempotent. */
+export function endHeavyTurn(context: Pick<RequestContext, "heavy">): void {
+  context.heavy?.turn.end();
+  context.heavy = null;
+}
+
 const saneRequestId = /^[A-Za-z0-9._:@/+=-]{1,128}$/;
 
 export function openRequest(services: Services, request: HttpRequest): RequestContext {
@@ -80,6 +88,7 @@ export function openRequest(services: Services, request: HttpRequest): RequestCo
     ownHeaders: {},
     caller: anonymous,
     turn: null,
+    heavy: null,
     stepsOf: request.address,
     span: null,
   };

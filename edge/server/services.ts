@@ -105,6 +105,7 @@ export interface Services {
   readonly heads: ResponseHeaders;
   /** For large bodies. */
   readonly turns: Turns;
+  readonly heavyTurns: Turns;
   /** For large pages, until they are on their way to their reader. */
   readonly pageTurns: Turns;
   readonly largeReads: LargeReads;

@@ -33,7 +33,7 @@ const lookAheadMax = 32;
  *  second whenever a few other addresses began anew. */
 const passedMax = 6;
 /** One that must be woken first takes a tenth of a millisecond. */
-const partitionsPerStep = 64;
+export const partitionsPerStep = 64;
 
 export class Steps {
   readonly #world: World;

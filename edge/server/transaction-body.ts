@@ -54,7 +54,7 @@ export async function readTransaction(
 async function readJson(call: RouteContext, hash: Hash | null): Promise<TransactionBody | Refusal> {
   const bytes = await call.body();
   if (!(bytes instanceof Uint8Array)) return bytes;
-  const crowded = await takeObjectTurn(call, bytes);
+  const crowded = await takeObjectTurn(call, bytes, limits.commitPartitionsMax);
   if (crowded !== null) return crowded;
   hash?.update(bytes);
   const text = decodeUtf8(asUtf8(bytes, call.context.headers[headerNames.contentType]));

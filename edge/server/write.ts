@@ -46,7 +46,8 @@ import { topicForWrite } from "./topic-for-write.ts";
 import { carryTrace, produce, traceField } from "./traces.ts";
 import { challengeOf, webhookLine, webhookMechanism, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
-import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
+import { ownStepBytesMin, partitionsPerStep, stepBytesMin } from "./steps.ts";
+import { partitionsOf } from "./throttling.ts";
 import { encodeRecords, usesSchemas } from "./schema-write.ts";
 
 const writeQuery = {
@@ -259,9 +260,10 @@ async function writeWhole(
   bytes: Uint8Array | Refusal,
 ): Promise<HttpAnswer> {
   if (!(bytes instanceof Uint8Array)) return call.refuse(bytes);
-  const isDear =
-    bytes.length >= stepBytesMin && parse === parseBody && call.mediaType === mediaTypes.json;
-  const crowded = isDear ? await takeObjectTurn(call, bytes) : null;
+  const isJson = parse === parseBody && call.mediaType === mediaTypes.json;
+  const partitions = isJson && call.partition < 0 ? partitionsOf(call) : 1;
+  const isDear = isJson && (bytes.length >= stepBytesMin || partitions > partitionsPerStep);
+  const crowded = isDear ? await takeObjectTurn(call, bytes, partitions) : null;
   if (crowded !== null) return call.refuse(crowded);
   let tries = 0;
   for (;;) {
@@ -286,7 +288,8 @@ async function writeBody(
   const foreign = call.keys?.refusedRecord(call, input.records);
   if (foreign) return call.refuse(foreign.refusal);
   const isLong = bytes.length >= stepBytesMin;
-  if (isLong) weighObjects(call, { bytes: bytes.length, objects: objectsIn(input.records) });
+  if (isLong || call.context.heavy !== null)
+    weighObjects(call, { bytes: bytes.length, objects: objectsIn(input.records) });
   if (isLong) await call.step();
   const found = topicForWrite(call);
   const view = found instanceof Promise ? await found : found;

@@ -59,6 +59,11 @@ export class Crowd {
     return this.#taken;
   }
 
+  /** Members. Cost: O(addresses). */
+  get count(): number {
+    return this.#byAddress.values().reduce((sum, { members }) => sum + members.size, 0);
+  }
+
   /** The address has had to make room, and room is still short: more for it is likely to push more of its own out. */
   isCrowding(address: string): boolean {
     return this.#crowding.has(address);

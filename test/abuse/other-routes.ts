@@ -101,6 +101,17 @@ export const dearOfOtherApis: readonly Dear[] = [
   post("objects for ksqlDB", "/compat/ksql/ksql", objects),
 ];
 
+const wide = "/v1/topics/wide";
+const keys = Array.from({ length: 2_000 }, (_, i) => `{"value":"v","key":"${i}"}`).join(",");
+
+/** Small on the wire, and heavy at work. */
+const heavyRequests: readonly Dear[] = [
+  { name: "searches of a wide topic by time", path: `${wide}/offsets?at=1` },
+  { name: "long polls of a wide topic", path: `${wide}/records?from=latest&waitMs=30000` },
+  { name: "large records backwards", path: "/v1/topics/large/records?before=latest&last=100" },
+  post("short writes to every partition", `${wide}/records`, () => `{"records":[${keys}]}`),
+];
+
 /** Sent by `count` callers at once, who read the answer or do not. */
 export const crowdedRequests: readonly (Dear & { count: number; reads: boolean })[] = [
   { ...lease("leases that nobody reads"), count: 100, reads: false },
@@ -121,4 +132,5 @@ export const crowdedRequests: readonly (Dear & { count: number; reads: boolean }
   { ...shortRecords, count: 200, reads: true },
   { ...recordHeaders, count: 30, reads: true },
   { ...registryObjects, count: 100, reads: true },
+  ...heavyRequests.map((one) => ({ ...one, count: 2_000, reads: true })),
 ];

@@ -12,7 +12,7 @@ test.each([
   async ({ count, isLong }) => {
     let steps = 0;
     const step = async () => void (steps += 1);
-    const context = { turn: null, request: { address: "a" } };
+    const context = { turn: null, heavy: null, request: { address: "a" } };
     const http = { context, step, services: { turns: new Turns(1_000), steps: { next: step } } };
     const texts = Array.from({ length: count }, (_, at) => (at % 2 === 0 ? `${at}` : `"é😀${at}"`));
     const body = encodeUtf8(`[ ${texts.join(" , ")} ]`);

@@ -5,14 +5,14 @@
 
 import { refuse, type Refusal } from "../../errors.ts";
 import type { Place } from "../../shares/state-machine.ts";
-import type { Timer } from "../../world.ts";
+import { cacheLimit, type Timer } from "../../world.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { stopping } from "../shutdown.ts";
 import { unknownLog } from "../unknown-names.ts";
 import { notLed, openShare, type LedParts, type LedShare } from "./led-share.ts";
 import { keyOf, type Answer, type Question, type Taken } from "./share-calls.ts";
 
-/** Open at one node; some kilobytes each at rest. */
+/** Open at one node, some kilobytes each at rest. While memory is short none is opened beyond a quarter of it. */
 const sharesMax = 100_000;
 /** What nobody has used for so long goes, ms. */
 const idleMs = 300_000;
@@ -128,8 +128,9 @@ export class LedShares {
     const known = this.#entries.get(key);
     if (known !== undefined) return known.share ?? (await known.opening);
     if (log === null || "ok" in log) return log ?? notLed;
-    if (this.#entries.size >= sharesMax)
-      return refuse("overloaded", `This node leads its ${sharesMax} partitions of share groups`);
+    const max = cacheLimit(this.#parts.world, sharesMax)();
+    if (this.#entries.size >= max)
+      return refuse("overloaded", `This node leads its ${max} partitions of share groups`);
     const isOwn = (): boolean => this.#entries.get(key) === entry;
     const opening = openShare(this.#parts, {
       groupId,

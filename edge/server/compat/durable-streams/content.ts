@@ -12,20 +12,16 @@ import { streamLimits } from "../../../../src/durable-streams/limits.ts";
 import { isJsonType, mediaTypeOf } from "../../../../src/durable-streams/names.ts";
 import { invalid, Rejection } from "../../../../src/durable-streams/rejection.ts";
 import { granted } from "../../../../src/errors.ts";
-import { takeTurn } from "../../body.ts";
 import { isJson, JsonFault, JsonReader } from "../../json-reader.ts";
-import { endTurn } from "../../request-context.ts";
+import { takeObjectTurn, weighObjects } from "../../object-turn.ts";
 import type { RouteContext } from "../../route-context.ts";
-import { stepBytesMin } from "../../steps.ts";
 
 const { messagesPerStep } = streamLimits;
-/** What a message weighs beside its text until it is written: a view and a record. */
-const messageBytes = 256;
 /** Of an answer, made between two looks at the clock. */
 const pieceChars = 8_192;
 
 /** None for an empty body, and for an empty list. Messages keep their text, so no number loses a digit. Many are read in steps,
- *  and the request then has a turn for what they weigh. */
+ *  and the request has a turn for what they weigh. */
 export async function valuesOf(
   http: RouteContext,
   body: Uint8Array,
@@ -35,12 +31,10 @@ export async function valuesOf(
   if (body.length > appendBytesMax) throw tooLarge(`${appendBytesMax} bytes, got ${body.length}`);
   if (body.length === 0) return [];
   if (!isJsonType(contentType)) return [body];
+  granted((await takeObjectTurn(http, body)) ?? {});
   const { bytes, ends } = await messagesOf(http, body);
-  if (ends.length * messageBytes > stepBytesMin) {
-    const size = { bytes: body.length + ends.length * messageBytes, heldBytes: 2 * body.length };
-    endTurn(http.context);
-    granted((await takeTurn(http.services, http.context, size)) ?? {});
-  }
+  // A view and a record each.
+  weighObjects(http, { bytes: body.length, objects: 2 * ends.length });
   const values: Uint8Array[] = [];
   for (let start = 0; values.length < ends.length; start = ends[values.length - 1])
     if (values.push(bytes.subarray(start, ends[values.length])) % messagesPerStep === 0)

@@ -9,7 +9,7 @@ import { int32, listOf, members, text, type Reader } from "../../../../src/regis
 import { JsonFault, TooLong } from "../../json-reader.ts";
 import { TooMuch, valuesAtOnce, valuesInSteps, type ValuesWanted } from "../../json-values.ts";
 import { takeObjectTurn, weighObjects } from "../../object-turn.ts";
-import { endTurn } from "../../request-context.ts";
+import { endHeavyTurn, endTurn } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { ownStepBytesMin } from "../../steps.ts";
 
@@ -59,7 +59,7 @@ export async function recordsBody(http: RouteContext, raw: readonly string[]): P
   const bytes = await bytesOf(http);
   if (bytes.length === 0) return undefined;
   const { length } = bytes;
-  granted((await takeObjectTurn(http, bytes)) ?? {});
+  granted((await takeObjectTurn(http, bytes, limits.partitionsPerTopicMax)) ?? {});
   const wanted = wantedWith(raw);
   const body = await parseLong(http, bytes, wanted);
   weighObjects(http, { bytes: length, objects: wanted.values });
@@ -79,6 +79,7 @@ export async function smallBody(http: RouteContext): Promise<unknown> {
   const body = await parseLong(http, bytes, wantedWith([]));
   // What follows may wait for long, and large writes must not wait with it.
   endTurn(http.context);
+  endHeavyTurn(http.context);
   http.context.request.body?.keep(length);
   return body;
 }

@@ -3,6 +3,7 @@
 import { faultOf, granted } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
 import { members, objectOf } from "../../../../src/registry/json-fields.ts";
+import { takeHeavyTurn, weightOfPartitions } from "../../heavy-requests.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { throttle } from "../../throttling.ts";
 import { moved } from "../kafka-rest/consumer.ts";
@@ -61,6 +62,7 @@ async function fetchMessages(call: RestCall) {
   const places = await known(http, "read", [...own, ...listed]);
   granted((await throttle(http, "consumer_byte_rate")) ?? {});
   const unreadable = () => http.forbiddenTopics("read", new Set(places.map(({ topic }) => topic)));
+  granted((await takeHeavyTurn(http, { bytes: weightOfPartitions(places.length) })) ?? {});
   const waitMs = Math.min(timeoutOf(call, timeout), limits.waitMsMax);
   const wait = new LongPoll(http, waitMs);
   const room = { maxBytes: pageBytesMax, minBytes: 1, signal: wait.signal };

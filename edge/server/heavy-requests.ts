@@ -1,0 +1,63 @@
+// Requests that are small on the wire and heavy at work: over many partitions, backwards, or with a short body of many records.
+// They begin in turns (turns.ts) of their own, so that those who wait hold nothing but what they sent.
+//
+// Why: each made its lists first and then waited for steps. 5,000 searches of a topic with 1,000 partitions took 650 MB, and 1,000
+// reads backwards 900. Not the turns of large bodies: a partition without a leader holds these up for seconds.
+//
+// Promise: a light request pays a comparison. Left to others: ending the turn (with the answer, or by long-poll.ts).
+
+import type { Refusal } from "../../src/errors.ts";
+import { crowded } from "./body.ts";
+import { endHeavyTurn, endTurn } from "./request-context.ts";
+import type { RouteContext } from "./route-context.ts";
+import { partitionsPerStep } from "./steps.ts";
+import { largeBytesMin, type Size } from "./turns.ts";
+
+/** What a request holds for each of its partitions, about: a position or a batch, the question to the broker, its answer. */
+export const partitionBytes = 512;
+
+/** So a thousand may wait. */
+const waitingBytesMin = 32_768;
+
+/** Of work on so many partitions; 0: they are done in one go, and wait for no step. */
+export const weightOfPartitions = (count: number): number =>
+  count > partitionsPerStep ? count * partitionBytes : 0;
+
+/** Of a GET, by what its URL tells. */
+export function weightOfRead({ services, route, topic, partition, query }: RouteContext): number {
+  if (route.method !== "GET" || topic === "") return 0;
+  const named = query["partition"] as readonly unknown[] | undefined;
+  const all = services.broker.topics.named(topic)?.partitions ?? 0;
+  // A page backwards is made in one piece, beside the windows that wait for their turn.
+  const pageBytes = query["before"] === undefined ? 0 : largeBytesMin;
+  return pageBytes + weightOfPartitions(partition >= 0 ? 1 : (named?.length ?? all));
+}
+
+/** Of all partitions of these topics. */
+export function weightOfTopics({ services }: RouteContext, names: readonly string[]): number {
+  const { topics } = services.broker;
+  return weightOfPartitions(
+    names.reduce((sum, name) => sum + (topics.named(name)?.partitions ?? 0), 0),
+  );
+}
+
+/** null: it has its turn, or weighs nothing. Refused with `overloaded` when too much waits, or too many whose callers have left. */
+export async function takeHeavyTurn(
+  call: RouteContext,
+  { bytes, heldBytes = 0 }: Size,
+): Promise<Refusal | null> {
+  if (bytes === 0) return null;
+  const { services, context } = call;
+  const { request } = context;
+  endTurn(context);
+  endHeavyTurn(context);
+  const { heavyTurns } = services;
+  const size = { bytes, heldBytes: Math.max(heldBytes, waitingBytesMin) };
+  const free = heavyTurns.now(request.address, bytes);
+  const turn = free ?? (await heavyTurns.take(request.address, size, request.signal));
+  if (turn === null) return crowded;
+  context.heavy = { turn, bytes };
+  if (free !== null) return null;
+  await call.step();
+  return call.lapsed();
+}

@@ -1,0 +1,87 @@
+// Requests that are small on the wire and heavy at work begin a few at a time, and all are answered.
+
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { nextTurn, systemWorld } from "../../src/world.ts";
+import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
+
+let node: DoorUnderTest;
+/** While it is pending, the broker answers nothing about a topic's first partition. */
+let stuck: PromiseWithResolvers<void>;
+let begun: number;
+
+beforeEach(async () => {
+  [stuck, begun] = [Promise.withResolvers(), 0];
+  const hold = async (topic: string, partition = 0): Promise<void> => {
+    if (topic === "light" || partition > 0) return;
+    begun += 1;
+    await stuck.promise;
+  };
+  node = await openDoor({}, (broker) => {
+    const { records } = broker;
+    return overriding(broker, {
+      records: {
+        currentBounds: (...all) => hold(all[0]).then(() => records.currentBounds(...all)),
+        listOffsets: (some, how) =>
+          hold(some[0].topic, some[0].partition).then(() => records.listOffsets(some, how)),
+        produce: async (request) => {
+          const [first] = request.appends;
+          await hold(first.topic, first.partition);
+          // One stands for all: 50,000 appends would take seconds.
+          const [outcome] = await records.produce({ ...request, appends: [first] });
+          return request.appends.map(({ partition }) => ({ ...outcome, partition }));
+        },
+      },
+    });
+  });
+  await node.ask("PUT /v1/topics/wide", { partitions: 500 });
+  await node.ask("PUT /v1/topics/narrow", { partitions: 1 });
+});
+afterEach(() => node.close());
+
+/** The door's clock goes on, so that its steps do. */
+async function turn(): Promise<void> {
+  await nextTurn(systemWorld);
+  node.world.advance(1);
+}
+
+async function whenDone<T>(promise: Promise<T>): Promise<T> {
+  while (Bun.peek.status(promise) === "pending") await turn();
+  return await promise;
+}
+
+const records = Array.from({ length: 500 }, (_, partition) => ({ value: "v", partition }));
+const crowd = 100;
+
+test.each([
+  ["GET /v1/topics/wide/offsets?at=1", undefined, 16_777_216 / 256_000],
+  ["GET /v1/topics/wide/histogram", undefined, 16_777_216 / 256_000],
+  ["GET /v1/topics/narrow/records?before=latest", undefined, 8],
+  ["POST /v1/topics/wide/records", { records }, 16_777_216 / 320_000],
+  ["POST /compat/upstash/produce/wide", records, 16_777_216 / 320_000],
+])("of a crowd of %s only some begin, and light requests pass", async (line, body, begunMax) => {
+  const init = { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
+  const all = Array.from({ length: crowd }, () => node.send(line, body && init));
+  while (begun < begunMax / 2) await turn();
+  for (let before = -1; before < begun;) {
+    before = begun;
+    for (let i = 0; i < 200; i += 1) await turn();
+  }
+  // An address of which nobody waited had the spare room.
+  expect(begun).toBeLessThanOrEqual(Math.min(crowd - 1, begunMax * 1.25));
+  const light = node.ask("POST /v1/topics/light/records", { records: [{ value: "v" }] });
+  expect((await whenDone(light)).status).toBe(200);
+  stuck.resolve();
+  const answers = await whenDone(Promise.all(all));
+  expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([200]));
+});
+
+test("a long poll takes no turn from others, and counts among the waiters by its partitions", async () => {
+  stuck.resolve();
+  const poll = () => node.send("GET /v1/topics/wide/records?from=latest&waitMs=30000");
+  const polls = Array.from({ length: 313 }, poll);
+  // 32 each, of 10,000.
+  const first = await whenDone(Promise.race(polls));
+  expect(await first.json()).toMatchObject({ records: [] });
+  const { text } = await whenDone(node.ask("GET /metrics"));
+  expect(text).toContain("\nrivulet_http_waiting 312\n");
+});
