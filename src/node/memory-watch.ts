@@ -20,7 +20,8 @@ interface Stage {
   readonly aboveBytes: number;
   readonly growthBytes: number;
   readonly restMs: number;
-  readonly onlyWhenShort?: true;
+  /** Given: only while memory is short, or only while it is not. */
+  readonly whenShort?: boolean;
 }
 
 const stages: readonly Stage[] = [
@@ -30,9 +31,9 @@ const stages: readonly Stage[] = [
   // One step of a dear body may add 40 MB before the next look.
   { part: "all", aboveBytes: 450e6, growthBytes: 25e6, restMs: 400 },
   // A dear body beside a crowd: 45 MB came during one rest.
-  { part: "all", aboveBytes: 475e6, growthBytes: 8e6, restMs: 100, onlyWhenShort: true },
-  // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes.
-  { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000 },
+  { part: "all", aboveBytes: 475e6, growthBytes: 8e6, restMs: 100, whenShort: true },
+  // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes. Not so under a crowd.
+  { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000, whenShort: false },
 ];
 
 /** Within `sinceMs` after a caller was cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and
@@ -84,9 +85,10 @@ export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWat
     let bytes = memory.bytes();
     shortage.note({ bytes, dropped: memory.dropped(), now: world.monotonic() });
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
+    const isShort = shortage.level > 0;
     const due = stages.findLastIndex(
-      ({ aboveBytes, growthBytes, restMs, onlyWhenShort }, i) =>
-        (!onlyWhenShort || shortage.level > 0) &&
+      ({ aboveBytes, growthBytes, restMs, whenShort }, i) =>
+        (whenShort ?? isShort) === isShort &&
         world.monotonic() >= ranAt[i] + restMs &&
         bytes > Math.max(aboveBytes, floors[i] + growthBytes),
     );
