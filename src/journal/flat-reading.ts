@@ -6,7 +6,8 @@ import type { EntryKind, LogEntry } from "./journal.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { entryKindOf } from "./control-rows.ts";
 import { batchFault, type RowHead } from "./frame.ts";
-import { FrameReader, type FileReading, type HeadsCopy } from "./frame-reader.ts";
+import { FrameReader, windowBytes, type FileReading, type HeadsCopy } from "./frame-reader.ts";
+import { withOwnBatches } from "./own-batches.ts";
 import { damagedEntry, type DamagedRange } from "./replica-log.ts";
 import type { PlacedRow, RowPlace } from "./row-table.ts";
 
@@ -25,9 +26,14 @@ export function* readEntries(
 ): FileReading<EntriesRead> {
   const file = new FrameReader(bytes);
   const entries: LogEntry[] = [];
+  const ofWindow: LogEntry[] = [];
+  let window: ArrayBufferLike | null = null;
+  let damage: DamagedRange | null = null;
   let frame: HeadsCopy | null = null;
   let framePosition = -1;
-  for (const place of places) {
+  const runEnds = runEndsOf(places);
+  for (const [i, place] of places.entries()) {
+    file.wantedEnd = runEnds[i];
     if (framePosition !== place.framePosition) {
       framePosition = place.framePosition;
       frame = yield* file.frameAt(framePosition);
@@ -37,11 +43,24 @@ export function* readEntries(
     );
     const batch = yield* file.at(place.batchPosition, place.batchBytes);
     const detail = head === undefined ? "its head cannot be read" : batchFault(batch, head);
-    if (detail !== null)
-      return { entries, damage: damagedEntry(head ?? { ...place, offsetCount: 0 }, detail) };
-    entries.push(entryOf(head!, batch));
+    if (detail !== null) {
+      damage = damagedEntry(head ?? { ...place, offsetCount: 0 }, detail);
+      break;
+    }
+    if (batch.buffer !== window) entries.push(...withOwnBatches(ofWindow.splice(0)));
+    window = batch.buffer;
+    ofWindow.push(entryOf(head!, batch));
   }
-  return { entries, damage: null };
+  entries.push(...withOwnBatches(ofWindow));
+  return { entries, damage };
+}
+
+/** For each place: where the last batch ends that follows it without a long gap. */
+function runEndsOf(places: readonly PlacedRow[]): readonly number[] {
+  const ends = places.map(({ batchPosition, batchBytes }) => batchPosition + batchBytes);
+  for (let i = ends.length - 2; i >= 0; i--)
+    if (places[i + 1].framePosition - ends[i] < windowBytes.small) ends[i] = ends[i + 1];
+  return ends;
 }
 
 /** A part of a state; null when it is not as it was written. */

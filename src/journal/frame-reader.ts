@@ -62,11 +62,13 @@ export async function readLater<T>(
 export type HeadsCopy = FrameHeader & { readonly heads: readonly RowHead[] };
 
 /** Small frames are read a window at a time; where they are large, their heads alone. */
-const windowBytes = { small: 64 * 1024, large: 1024 * 1024 } as const;
+export const windowBytes = { small: 64 * 1024, large: 1024 * 1024 } as const;
 const sectorBytes = 512;
 
 /** The file as ranges that are asked for, and the heads in them. */
 export class FrameReader {
+  /** Nothing is read ahead beyond this position. */
+  wantedEnd = Infinity;
   readonly #bytes: number;
   #window: Uint8Array = new Uint8Array(0);
   #position = 0;
@@ -83,7 +85,10 @@ export class FrameReader {
     const end = Math.min(position + length, this.#bytes);
     if (position < this.#position || end > this.#position + this.#window.length) {
       const near = position - this.#lastAt < windowBytes.small;
-      const ahead = near ? windowBytes.large : windowBytes.small;
+      const ahead = Math.min(
+        near ? windowBytes.large : windowBytes.small,
+        this.wantedEnd - position,
+      );
       const wanted = Math.min(Math.max(length, ahead), Math.max(0, this.#bytes - position));
       this.#window = yield { position, length: wanted };
       this.#position = position;

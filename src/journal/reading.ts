@@ -15,6 +15,7 @@ import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
 import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
 import { readLater, type FileReading } from "./frame-reader.ts";
+import { batchBytesOf, withOwnBatches } from "./own-batches.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { Place, SegmentRead, Segments, Wanted } from "./segments.ts";
 import { Semaphore } from "../semaphore.ts";
@@ -76,7 +77,7 @@ export class Reading {
     const { world } = this.#parts;
     const shortage = shortageOf(world);
     if (shortage === 0) return undefined;
-    const bytes = entries.reduce((sum, { batch }) => sum + (batch?.bytes.length ?? 0), 0);
+    const bytes = batchBytesOf(entries);
     return bytes < restBytesPerMs ? undefined : sleep(world, (shortage * bytes) / restBytesPerMs);
   }
 
@@ -107,7 +108,8 @@ export class Reading {
     const endIndex = Math.min(request.endIndex, sealedIndex + 1);
     const { maxBytes, dataOnly } = request;
     const read = { log: sealedAs, logId, from, endIndex, maxBytes, dataOnly };
-    return this.#parts.segments.read(read);
+    const page = await this.#parts.segments.read(read);
+    return { ...page, entries: withOwnBatches(page.entries) };
   }
 
   async #flatPage(log: ReplicaLog, index: number, request: ReadRequest): Promise<Page> {

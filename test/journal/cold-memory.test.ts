@@ -1,0 +1,35 @@
+// What a read from the disk keeps alive, and reads, stays in proportion to what it brings.
+
+import { expect, spyOn, test } from "bun:test";
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { createMemoryStore } from "../../src/journal/memory-store.ts";
+import { openJournal } from "../../src/journal/open-journal.ts";
+import { logIndex, term } from "../../src/quantities.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
+import { oneEntry } from "./flat-file.ts";
+
+test.each([
+  { where: "a flat file", fileBytesMax: 8_000_000 },
+  { where: "a segment", fileBytesMax: 1_000_000 },
+])("a small batch from $where comes without its neighbours", async ({ where, fileBytesMax }) => {
+  const [world, store] = [new VirtualWorld(1), createMemoryStore()];
+  const settings = { freeBytesMin: 0, cacheBytesMax: 0, fileBytesMax };
+  const journal = await world.until(
+    openJournal({ world, store, slabs: createSlabPool(), ...settings }),
+  );
+  const replica = journal.createReplica({ logId: "topic/0", incarnation: 1 });
+  for (let index = 1; index <= 30; index++) {
+    const hardState = { term: term(1), vote: 1, commit: logIndex(index) };
+    const entries = [oneEntry({ index, bytes: index <= 10 ? 100 : 100_000 })];
+    await world.until(journal.enqueue({ replica, entries, hardState }));
+  }
+  await world.run(10_000);
+  using reads = spyOn(store.disk, "read");
+  const range = { from: { index: logIndex(5) }, endIndex: logIndex(7) };
+  const read = journal.read({ replica, ...range, maxBytes: 1_000, dataOnly: true });
+  const { entries } = await world.until(Promise.resolve(read));
+  expect(entries.map(({ batch }) => batch!.bytes.buffer.byteLength)).toEqual([98, 98]);
+  const readBytes = reads.mock.calls.reduce((sum, [, , length]) => sum + length, 0);
+  expect(readBytes > 0).toBe(where === "a flat file");
+  expect(readBytes).toBeLessThan(8_192);
+});
