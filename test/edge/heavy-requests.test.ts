@@ -61,7 +61,8 @@ test.each([
 ])("of a crowd of %s only some begin, and light requests pass", async (line, body, begunMax) => {
   const init = { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
   const all = Array.from({ length: crowd }, () => node.send(line, body && init));
-  while (begun < begunMax / 2) await turn();
+  const haveBegun = (): boolean => begun >= begunMax / 2;
+  while (!haveBegun()) await turn();
   for (let before = -1; before < begun;) {
     before = begun;
     for (let i = 0; i < 200; i += 1) await turn();
