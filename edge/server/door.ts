@@ -73,6 +73,7 @@ import { sqlRoutes } from "./sql/routes.ts";
 import { statsRoutes } from "./stats.ts";
 import { Steps } from "./steps.ts";
 import { largeBytesMin, Turns } from "./turns.ts";
+import { TurnsByTarget } from "./turns-by-target.ts";
 import { topicRoutes } from "./topics.ts";
 import { beginSpan, endSpan } from "./traces.ts";
 import { transactionRoutes } from "./transactions.ts";
@@ -175,7 +176,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     deadlines: new Deadlines(world),
     heads: new ResponseHeaders(broker, world),
     turns: new Turns(limits.workedBytesMax, { world, spareBytes: largeBytesMin }),
-    heavyTurns: new Turns(limits.workedBytesMax, { world, spareBytes: 2 * largeBytesMin }),
+    heavyTurns: new TurnsByTarget(limits.workedBytesMax, world),
     pageTurns,
     largeReads: new LargeReads(world, pageTurns),
     pageBudget: new TurnBudget(precedence.defer),
@@ -365,16 +366,17 @@ function handle(call: RouteContext | Refusal, told: (outcome: Outcome) => HttpAn
   }
 }
 
+/** Quotas first: who sleeps off a debt must not hold a turn. */
 function runHandler(call: RouteContext): Answering {
-  const bytes = weightOfRead(call);
-  if (bytes === 0) return runAdmitted(call);
-  return takeHeavyTurn(call, { bytes }).then((refused) =>
-    refused === null ? runAdmitted(call) : call.refuse(refused),
-  );
+  return call.services.security.quotas.isEmpty ? runInTurn(call) : handleThrottled(call, runInTurn);
 }
 
-function runAdmitted(call: RouteContext): Answering {
-  return call.services.security.quotas.isEmpty ? call.route.handle(call) : handleThrottled(call);
+function runInTurn(call: RouteContext): Answering {
+  const bytes = weightOfRead(call);
+  if (bytes === 0) return call.route.handle(call);
+  return takeHeavyTurn(call, { bytes }).then((refused) =>
+    refused === null ? call.route.handle(call) : call.refuse(refused),
+  );
 }
 
 const stopping = refuse(

@@ -1,5 +1,5 @@
 // Requests that are small on the wire and heavy at work: over many partitions, backwards, or with a short body of many records.
-// They begin in turns (turns.ts) of their own, so that those who wait hold nothing but what they sent.
+// They begin in turns (turns-by-target.ts) of their own, so that those who wait hold nothing but what they sent.
 //
 // Why: each made its lists first and then waited for steps. 5,000 searches of a topic with 1,000 partitions took 650 MB, and 1,000
 // reads backwards 900. Not the turns of large bodies: a partition without a leader holds these up for seconds.
@@ -33,6 +33,15 @@ export function weightOfRead({ services, route, topic, partition, query }: Route
   return pageBytes + weightOfPartitions(partition >= 0 ? 1 : (named?.length ?? all));
 }
 
+/** A read forwards has turned out to be of so many partitions: its cursor may name fewer than its URL tells. */
+export function weighPartitions({ context }: RouteContext, count: number): void {
+  const [{ heavy }, bytes] = [context, weightOfPartitions(count)];
+  if (heavy === null) return;
+  if (bytes === 0) return endHeavyTurn(context);
+  heavy.turn.weigh?.(bytes);
+  context.heavy = { turn: heavy.turn, bytes };
+}
+
 /** Of all partitions of these topics. */
 export function weightOfTopics({ services }: RouteContext, names: readonly string[]): number {
   const { topics } = services.broker;
@@ -53,8 +62,9 @@ export async function takeHeavyTurn(
   endHeavyTurn(context);
   const { heavyTurns } = services;
   const size = { bytes, heldBytes: Math.max(heldBytes, waitingBytesMin) };
-  const free = heavyTurns.now(request.address, bytes);
-  const turn = free ?? (await heavyTurns.take(request.address, size, request.signal));
+  const asker = { address: request.address, target: `${request.method} ${context.path}` };
+  const free = heavyTurns.now(asker, bytes);
+  const turn = free ?? (await heavyTurns.take(asker, size, request.signal));
   if (turn === null) return crowded;
   context.heavy = { turn, bytes };
   if (free !== null) return null;

@@ -6,21 +6,27 @@
 
 import type { Refusal } from "../../src/errors.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
+import { pause } from "../../src/world.ts";
 import { partitionBytes } from "./heavy-requests.ts";
+import { endHeavyTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 
 /** A heavy one counts once more for each so much of its weight: a wait for 16 partitions holds as much as a connection. */
 const waiterBytes = 16 * partitionBytes;
+/** A heavy one that had to make room answers so much later. Its caller asks again at once and pushes the next one out: one consumer
+ *  too many kept the node busy for ever. */
+const pushedOutMs = 1_000;
 
 export class LongPoll implements Member {
   readonly address: string;
-  /** Aborted: it waits no longer. */
+  /** Aborted: it waits no longer. A listener must be removed: with one, the signal and all that it holds live as long as the door. */
   readonly signal: AbortSignal;
   readonly #call: RouteContext;
   /** world.monotonic() */
   readonly #until: number;
   /** null: it does not wait. */
   readonly #early: AbortController | null;
+  #isPushedOut = false;
 
   constructor(call: RouteContext, waitMs: number) {
     const { services, context } = call;
@@ -44,6 +50,7 @@ export class LongPoll implements Member {
 
   /** Others need the room: it answers with what there is. */
   drop(): void {
+    this.#isPushedOut = true;
     this.#early?.abort();
   }
 
@@ -55,18 +62,26 @@ export class LongPoll implements Member {
   async #among<T>(answer: () => Promise<T>, also?: () => Refusal | null): Promise<T> {
     const { services, context } = this.#call;
     const { waiters, security, steps } = services;
-    const unwatch = security.mode === "off" ? null : this.#call.watch(() => this.drop(), also);
+    const unwatch =
+      security.mode === "off" ? null : this.#call.watch(() => this.#early?.abort(), also);
     const { heavy } = context;
     // One that waits no longer is at work again: a crowd must not begin faster than those end whom it pushes out.
-    if (heavy !== null)
-      this.signal.addEventListener("abort", () => heavy.turn.weigh?.(heavy.bytes));
+    const atWork = (): void => heavy?.turn.weigh?.(heavy.bytes);
+    if (heavy !== null) this.signal.addEventListener("abort", atWork);
     waiters.take(this, 1 + Math.floor((heavy?.bytes ?? 0) / waiterBytes));
     // A wait for records takes no room. Its first look is heavy work still, so the next one begins a step later.
     if (heavy !== null)
       void steps.next(this.address).then(() => this.signal.aborted || heavy.turn.weigh?.(0));
     try {
-      return await answer();
+      const answered = await answer();
+      // One with a turn has found a large page meanwhile.
+      if (heavy !== null && this.#isPushedOut && context.turn === null) {
+        endHeavyTurn(context);
+        await pause(services.world, Math.min(this.leftMs, pushedOutMs), services.closing);
+      }
+      return answered;
     } finally {
+      if (heavy !== null) this.signal.removeEventListener("abort", atWork);
       unwatch?.();
       waiters.leave(this);
     }

@@ -11,6 +11,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { RouteContext } from "./route-context.ts";
+import { weighPartitions } from "./heavy-requests.ts";
 import { ReadAnswer, type ReadRequest } from "./read-answer.ts";
 import { placeOfBefore, readBackwards } from "./read-backwards.ts";
 import { readRawValue } from "./raw-value.ts";
@@ -197,6 +198,7 @@ function readFrom(
     const maxRecords = Math.min(last, query.maxRecords ?? (last === Infinity ? usual : maximum));
     return readBackwards(call, { view, end: start, as, decode, filter, maxRecords, maxBytes });
   }
+  weighPartitions(call, start.positions.length);
   return readForwards(call, start, { view, as, filter });
 }
 

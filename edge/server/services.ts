@@ -22,6 +22,7 @@ import type { LiveFeeds } from "./live-feed.ts";
 import type { LiveStats } from "./live-stats.ts";
 import type { Steps } from "./steps.ts";
 import type { Turns } from "./turns.ts";
+import type { TurnsByTarget } from "./turns-by-target.ts";
 import type { Crowd } from "../../src/sockets/crowd.ts";
 import type { Views } from "../../src/views/views.ts";
 import type { Jobs } from "../../src/jobs/job.ts";
@@ -105,7 +106,7 @@ export interface Services {
   readonly heads: ResponseHeaders;
   /** For large bodies. */
   readonly turns: Turns;
-  readonly heavyTurns: Turns;
+  readonly heavyTurns: TurnsByTarget;
   /** For large pages, until they are on their way to their reader. */
   readonly pageTurns: Turns;
   readonly largeReads: LargeReads;

@@ -12,17 +12,20 @@ import type { Route } from "./route.ts";
 
 const delayMsMax = 1_000;
 
-/** As route.handle(call), while there are quotas. */
-export async function handleThrottled(call: RouteContext): Promise<HttpAnswer> {
+/** As handle(call), while there are quotas. */
+export async function handleThrottled(
+  call: RouteContext,
+  handle: (call: RouteContext) => HttpAnswer | Promise<HttpAnswer>,
+): Promise<HttpAnswer> {
   const { route, caller } = call;
   const { quotas } = call.services.security;
   const rate = route.quota ?? usualQuota(route);
-  if (rate === "exempt") return await route.handle(call);
+  if (rate === "exempt") return await handle(call);
   const ms = delayOf(call, ["request_percentage", rate]);
   if (typeof ms !== "number") return call.refuse(ms);
   quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
   if (ms > 0) await sleep(call.services.world, ms);
-  return await route.handle(call);
+  return await handle(call);
 }
 
 /** For a rate of which only the body tells that the request uses it. null: it has waited, and may go on. */

@@ -31,6 +31,8 @@ interface TurnsOptions {
   /** Given: while its memory is very short less may wait, and only a quarter of the room is given out. */
   readonly world?: World;
   readonly spareBytes?: number;
+  /** Who waits, if that has one bound with other turns. */
+  readonly waiting?: Crowd;
 }
 
 export class Turns {
@@ -39,8 +41,9 @@ export class Turns {
   readonly #spare: Lane;
   readonly #spareBytes: number;
 
-  constructor(bytesMax: number, { world, spareBytes = 0 }: TurnsOptions = {}) {
-    const waiting = new Crowd(world ? lessWhenShort(world, bytesMax) : bytesMax);
+  constructor(bytesMax: number, options: TurnsOptions = {}) {
+    const { world, spareBytes = 0 } = options;
+    const waiting = options.waiting ?? new Crowd(world ? lessWhenShort(world, bytesMax) : bytesMax);
     const isShort = (): boolean => world !== undefined && isVeryShort(world);
     this.#spareBytes = spareBytes;
     this.#spare = new Lane(spareBytes, waiting, () => false);

@@ -1,8 +1,13 @@
 // Requests that are small on the wire and heavy at work begin a few at a time, and all are answered.
 
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
+import { createDoor } from "../../edge/server/door.ts";
+import { Turns } from "../../edge/server/turns.ts";
+import { Security } from "../../src/security/security.ts";
+import { Crowd } from "../../src/sockets/crowd.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
 import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
+import { expectPollsCollected } from "./kept-polls.ts";
 
 let node: DoorUnderTest;
 /** While it is pending, the broker answers nothing about a topic's first partition. */
@@ -12,7 +17,7 @@ let begun: number;
 beforeEach(async () => {
   [stuck, begun] = [Promise.withResolvers(), 0];
   const hold = async (topic: string, partition = 0): Promise<void> => {
-    if (topic === "light" || partition > 0) return;
+    if (topic.startsWith("light") || partition > 0) return;
     begun += 1;
     await stuck.promise;
   };
@@ -53,11 +58,11 @@ const records = Array.from({ length: 500 }, (_, partition) => ({ value: "v", par
 const crowd = 100;
 
 test.each([
-  ["GET /v1/topics/wide/offsets?at=1", undefined, 16_777_216 / 256_000],
-  ["GET /v1/topics/wide/histogram", undefined, 16_777_216 / 256_000],
-  ["GET /v1/topics/narrow/records?before=latest", undefined, 8],
-  ["POST /v1/topics/wide/records", { records }, 16_777_216 / 320_000],
-  ["POST /compat/upstash/produce/wide", records, 16_777_216 / 320_000],
+  ["GET /v1/topics/wide/offsets?at=1", undefined, 8_388_608 / 256_000],
+  ["GET /v1/topics/wide/histogram", undefined, 8_388_608 / 256_000],
+  ["GET /v1/topics/narrow/records?before=latest", undefined, 4],
+  ["POST /v1/topics/wide/records", { records }, 8_388_608 / 320_000],
+  ["POST /compat/upstash/produce/wide", records, 8_388_608 / 320_000],
 ])("of a crowd of %s only some begin, and light requests pass", async (line, body, begunMax) => {
   const init = { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
   const all = Array.from({ length: crowd }, () => node.send(line, body && init));
@@ -85,4 +90,75 @@ test("a long poll takes no turn from others, and counts among the waiters by its
   expect(await first.json()).toMatchObject({ records: [] });
   const { text } = await whenDone(node.ask("GET /metrics"));
   expect(text).toContain("\nrivulet_http_waiting 312\n");
+});
+
+const hasBegun = (): boolean => begun > 0;
+
+const turns = async (count: number): Promise<void> => {
+  for (let i = 0; i < count; i += 1) await turn();
+};
+
+test("writes that wait for a partition hold up no heavy request for another topic", async () => {
+  await node.ask("PUT /v1/topics/light-wide", { partitions: 500 });
+  const writes = Array.from({ length: crowd }, () =>
+    node.ask("POST /v1/topics/wide/records", { records }),
+  );
+  while (!hasBegun()) await turn();
+  const other = await whenDone(node.ask("GET /v1/topics/light-wide/offsets?at=1"));
+  expect(other.status).toBe(200);
+  stuck.resolve();
+  await whenDone(Promise.all(writes));
+});
+
+test("a heavy poll that is pushed out answers a second later, so that consumers do not chase each other", async () => {
+  stuck.resolve();
+  const beganAt = node.world.monotonic();
+  const poll = () => node.send("GET /v1/topics/wide/records?from=latest&waitMs=30000");
+  const first = Promise.race(Array.from({ length: 313 }, poll));
+  const fetches = spyOn(node.broker.records, "fetch");
+  const isAnswered = (): boolean => Bun.peek.status(first) !== "pending";
+  const isPushedOut = (): boolean => fetches.mock.calls.some(([{ signal }]) => signal?.aborted);
+  while (!isPushedOut() && !isAnswered()) await turn();
+  await turns(500);
+  expect(isAnswered()).toBe(false);
+  expect((await whenDone(first)).status).toBe(200);
+  expect(node.world.monotonic() - beganAt).toBeLessThan(30_000);
+});
+
+test("a poll whose cursor names one partition of a wide topic counts as one waiter", async () => {
+  stuck.resolve();
+  const { json } = await whenDone(node.ask("GET /v1/topics/wide/records?partition=3"));
+  using takes = spyOn(Crowd.prototype, "take");
+  await whenDone(
+    node
+      .ask(`GET /v1/topics/wide/records?cursor=${json.cursor}&waitMs=50`)
+      .then(({ status }) => expect(status).toBe(200)),
+  );
+  expect(takes.mock.calls.map(([, amount]) => amount)).toEqual([1]);
+});
+
+test("a heavy poll is not kept alive once it is answered", async () => {
+  stuck.resolve();
+  await whenDone(
+    node.ask("POST /v1/topics/wide/partitions/1/records", { records: [{ value: "v" }] }),
+  );
+  await expectPollsCollected(() =>
+    whenDone(node.ask("GET /v1/topics/wide/records?waitMs=30000")).then(() => turns(20)),
+  );
+});
+
+test("a caller sleeps off its debt before it takes a turn", async () => {
+  const security = new Security({ world: node.world });
+  Object.defineProperty(security.quotas, "isEmpty", { value: false });
+  spyOn(security.quotas, "charge").mockReturnValue(900);
+  const door = createDoor({ ...node, options: { security } });
+  using taken = spyOn(Turns.prototype, "now");
+  stuck.resolve();
+  const answer = door.fetch(new Request("http://127.0.0.1/v1/topics/wide/offsets?at=1"));
+  await turns(100);
+  expect(taken).not.toHaveBeenCalled();
+  node.world.advance(900);
+  expect((await whenDone(Promise.resolve(answer))).status).toBe(200);
+  expect(taken).toHaveBeenCalled();
+  door.close();
 });
