@@ -12,9 +12,13 @@ export const limits = {
   requestBodyBytesMax: 16 * MiB,
   /** Body of a request about topics, offsets or nodes: it is checked in one go. */
   adminBodyBytesMax: 1 * MiB,
-  /** One request of Kafka's protocol: socket.request.max.bytes ... */
+  /** One request of Kafka's protocol: socket.request.max.bytes. */
   kafkaRequestBytesMax: 100 * MiB,
-  /** ... and all together that have begun and are not answered ... */
+  /** Large ones are not read while those that are not answered take so much: queued.max.request.bytes. */
+  kafkaQueuedBytesMax: 32 * MiB,
+  /** Those above it wait for room of their own, so that one of them does not keep all others out. */
+  kafkaHugeRequestBytes: 8 * MiB,
+  /** All that was read and is not answered, small requests too; beyond it connections are closed ... */
   kafkaIncomingBytesMax: 256 * MiB,
   /** ... or while memory is short. */
   kafkaShortIncomingBytesMax: 112 * MiB,

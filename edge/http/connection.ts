@@ -29,7 +29,7 @@ import type {
 } from "./message.ts";
 import type { RefusedSenders } from "./refused-senders.ts";
 import { headEndOf, parseHead, type HeadFault, type RequestHead } from "./request-head.ts";
-import { costs, type TurnBudget } from "./turn-budget.ts";
+import { costs, type TurnBudget } from "../../src/sockets/turn-budget.ts";
 
 /** What the connections of a server share. */
 export interface ConnectionParts {

@@ -16,7 +16,7 @@ import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
 import { RefusedSenders } from "./refused-senders.ts";
-import { costsMax, crowdingMs, TurnBudget } from "./turn-budget.ts";
+import { costsMax, crowdingMs, TurnBudget } from "../../src/sockets/turn-budget.ts";
 
 export interface HttpServerOptions {
   /** Where, and on which runtime. */

@@ -22,7 +22,7 @@ import { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
 import { Precedence } from "../http/precedence.ts";
-import { TurnBudget } from "../http/turn-budget.ts";
+import { TurnBudget } from "../../src/sockets/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
 import { appRoutes } from "./apps.ts";

@@ -18,7 +18,7 @@ import { utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { recordCountAt } from "../../src/records/batch-layout.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
-import { costs } from "../http/turn-budget.ts";
+import { costs } from "../../src/sockets/turn-budget.ts";
 import type { Position } from "../../src/records/cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import type { Read } from "./large-reads.ts";

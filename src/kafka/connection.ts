@@ -3,7 +3,8 @@
 //   bytes -> frame -> waiting -> handler -> slot -> socket
 //                        ^          \--- the next one begins when this one is answered; a write begins at once behind a write,
 //                        |               so that five batches in flight share one flush
-//                        \--- the socket is not read while much waits here, or while the node has enough to write
+//                        \--- the socket is not read while much waits here, while the node has enough to write, or while a
+//                              large request has no room (request-room.ts)
 //
 // Promise: a parked fetch holds up its own connection alone; whatever comes, the worst is the end of this connection; what
 // is unsent is counted, and who reads nothing for longest makes room. Left to others: what a request means (dispatcher.ts),
@@ -17,6 +18,7 @@ import { limits } from "../limits.ts";
 import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Crowd } from "../sockets/crowd.ts";
 import type { Wire } from "../sockets/listen.ts";
+import { costs, type TurnBudget } from "../sockets/turn-budget.ts";
 import { WireFault } from "../schema/wire-reader.ts";
 import type { AnswerRoom } from "./answer-room.ts";
 import { ConnectionEnd } from "./api.ts";
@@ -34,6 +36,7 @@ import {
 } from "./dispatcher.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pressure } from "./pressure.ts";
+import type { Claim, RequestRoom } from "./request-room.ts";
 import { foreignProtocol } from "./foreign-protocol.ts";
 import type { Logins } from "./sasl/logins.ts";
 import { Session } from "./sasl/session.ts";
@@ -50,8 +53,14 @@ export interface ConnectionParts {
   /** Unsent answers. */
   readonly unsent: Crowd;
   readonly answerRoom: AnswerRoom;
-  /** Requests until they are answered; one that is not whole yet counts as long as it says it is. */
+  /** Requests until they are answered; one that has its room counts as long as it says it is. The last resort. */
   readonly incoming: Crowd;
+  /** Where a request of so many bytes waits until it is read. */
+  readonly roomFor: (bytes: number) => RequestRoom;
+  /** Of new connections, and their first reads. */
+  readonly newcomers: TurnBudget;
+  /** Of reads within a large request. */
+  readonly largeReads: TurnBudget;
   /** Writes under way. */
   readonly pressure: Pressure;
   /** Monotonic ms. */
@@ -72,6 +81,8 @@ const stalledMs = 30_000;
 /** Requests that are here and were not begun, and their bytes: beyond it the socket is not read. */
 const waitingMax = 64;
 const waitingBytesMax = 4 * 1024 * 1024;
+/** A connection needs no room for so much. */
+const smallBytesMax = 32 * 1024;
 /** Behind the last answer, for the client to close its side. */
 const lingerMs = 2_000;
 /** A muted connection looks so often whether its quota was raised. */
@@ -86,6 +97,8 @@ const startBytes = 6;
 interface Frame {
   slice: Slice;
   readonly isWrite: boolean;
+  /** null: it takes no room. */
+  claim: Claim | null;
   /** Monotonic ms at which the debt is paid that its client had when its turn came. */
   mutedUntil: number;
   /** It was whole before its session ended. */
@@ -110,6 +123,10 @@ export class Connection implements ListedConnection {
   #startBytes = 0;
   #frame: Frame | null = null;
   #frameBytes = 0;
+  /** The next request, while it waits for room ... */
+  #claim: Claim | null = null;
+  /** ... and what the socket has brought behind its start. */
+  readonly #unread: Uint8Array[] = [];
   readonly #waiting: Frame[] = [];
   /** Of all requests that are not answered. */
   #heldBytes = 0;
@@ -118,6 +135,8 @@ export class Connection implements ListedConnection {
   #onlyWrites = true;
   readonly #unsent = new Outbox();
   #isPaused = false;
+  /** It is not read before a budget allows. */
+  #isHeldBack = false;
   #isClosed = false;
   /** Nothing more is begun: the node stops. */
   #isEnding = false;
@@ -148,6 +167,7 @@ export class Connection implements ListedConnection {
       signal: this.#leaving.signal,
     };
     this.#silentAt = parts.now() + idleMs;
+    this.#readInTurn(parts.newcomers, costs.open);
   }
 
   /** No request is here. */
@@ -158,7 +178,8 @@ export class Connection implements ListedConnection {
   /** A parked request may take its time. */
   get dueAt(): number {
     if (this.#session.isOver) return 0;
-    return this.#slots.length === 0 && this.#muted === null ? this.#silentAt : Infinity;
+    const waits = this.#slots.length > 0 || this.#muted !== null || this.#claim !== null;
+    return waits ? Infinity : this.#silentAt;
   }
 
   /** Who has just changed its own password still gets the answer. */
@@ -167,19 +188,23 @@ export class Connection implements ListedConnection {
     else this.drop();
   }
 
-  /** The socket brings bytes, which are freed within the call. */
+  /** The socket brings bytes, which are its own from now on. */
   data(bytes: Uint8Array): void {
+    const cost = bytes.length * costs.byte;
+    if (this.#isFirst) this.#parts.newcomers.spend(cost);
     let at = 0;
-    while (at < bytes.length && !this.#isClosed) {
+    while (at < bytes.length && !this.#isClosed && this.#claim === null) {
       if (this.#frame === null) at += this.#readStart(bytes.subarray(at));
       else at += this.#fill(this.#frame, bytes.subarray(at));
     }
+    if (this.#claim !== null) this.#keep(this.#claim, new Uint8Array(bytes.subarray(at)));
     freeBytes(bytes);
     if (this.#isClosed) return;
     const isWhole = this.#frame === null && this.#startBytes === 0;
     this.#silentAt = this.#parts.now() + (isWhole ? idleMs : stalledMs);
     if (this.#frame?.isWrite === true || this.#waiting.some(({ isWrite }) => isWrite))
       this.#moving ??= this.#parts.setTimer(inSlabMsMax, () => this.#leaveSlabs());
+    if (this.#frame?.claim) this.#readInTurn(this.#parts.largeReads, cost);
     this.#pace();
   }
 
@@ -191,14 +216,15 @@ export class Connection implements ListedConnection {
   /** The socket is gone. A client with acks=0 takes its writes for done, so those that wait for a quota still run at its pace;
    *  any other client sends them again. Until it calls `unlist`, the connection is counted and can be ended like any other. */
   disconnected(unlist: () => void): void {
+    if (this.#endedBy !== "node") this.#readLastWrites();
     const isThrottled = this.#muted !== null || this.#waiting.at(0)?.wasMuted === true;
     if (!isThrottled || this.#endedBy === "node") return unlist();
     this.#endedBy = "client";
     for (const frame of this.#waiting.splice(0))
       if (frame.isWrite && isAcksZero(frame.slice.bytes)) this.#waiting.push(frame);
-      else this.#release(frame.slice);
+      else this.#release(frame);
     if (this.#waiting.length === 0) return unlist();
-    if (this.#frame !== null) this.#release(this.#frame.slice);
+    if (this.#frame !== null) this.#release(this.#frame);
     this.#frame = null;
     this.#wire = {
       write: ({ length }) => length,
@@ -218,9 +244,10 @@ export class Connection implements ListedConnection {
     this.#moving?.cancel();
     this.#parts.unsent.leave(this);
     this.#parts.incoming.leave(this);
-    for (const { slice } of this.#waiting.splice(0).concat(this.#frame ?? [])) {
-      slice.release();
-      freeBytes(slice.bytes);
+    this.#giveUpClaim();
+    for (const frame of this.#waiting.splice(0).concat(this.#frame ?? [])) {
+      this.#release(frame);
+      freeBytes(frame.slice.bytes);
     }
     this.#unsent.clear();
     this.#leaving.abort();
@@ -232,7 +259,7 @@ export class Connection implements ListedConnection {
   /** The node stops: what is under way is answered, nothing else is begun. */
   finish(): void {
     this.#isEnding = true;
-    for (const { slice } of this.#waiting.splice(0)) slice.release();
+    for (const frame of this.#waiting.splice(0)) this.#release(frame);
     // A parked fetch tells what it has.
     this.#leaving.abort();
     if (this.isIdle) this.#wire.end();
@@ -247,6 +274,17 @@ export class Connection implements ListedConnection {
   /** The node has less to write: requests are read again. */
   relieved(): void {
     this.#pace();
+  }
+
+  #readInTurn(budget: TurnBudget, cost: number): void {
+    const turn = this.#isHeldBack ? null : budget.take(this.address, cost);
+    if (turn === null) return;
+    this.#isHeldBack = true;
+    this.#pace();
+    void turn.finally(() => {
+      this.#isHeldBack = false;
+      this.#pace();
+    });
   }
 
   #readStart(bytes: Uint8Array): number {
@@ -271,16 +309,90 @@ export class Connection implements ListedConnection {
     }
     if (this.#startBytes < startBytes) return taken;
     this.#isFirst = false;
-    const isWrite = int16At(this.#start, 4) === produce.key;
+    const claim = this.#heldBytes + length > smallBytesMax ? this.#claimOf(length) : null;
+    if (claim === null || this.#parts.roomFor(length).enter(claim)) this.#beginFrame(claim);
+    else this.#claim = claim;
+    return taken;
+  }
+
+  #claimOf(bytes: number): Claim {
+    const claim: Claim = {
+      address: this.address,
+      bytes,
+      unreadBytes: () => this.#unreadBytes,
+      progress: () => {
+        const isWriting = this.#slots.length > 0 && this.#onlyWrites;
+        if (isWriting || this.#isHeldBack || this.#client.budget.isUsedUp) return null;
+        return this.#frame?.claim === claim ? this.#frameBytes : 0;
+      },
+      admitted: () =>
+        this.#parts.defer(() => {
+          if (this.#claim === claim) this.#readOn();
+        }),
+      drop: () => this.drop(),
+    };
+    return claim;
+  }
+
+  get #unreadBytes(): number {
+    return this.#unread.reduce((sum, { length }) => sum + length, 0);
+  }
+
+  #keep(claim: Claim, bytes: Uint8Array): void {
+    this.#unread.push(bytes);
+    this.#hold(0);
+    this.#parts.roomFor(claim.bytes).waits(claim);
+  }
+
+  /** Begins the request that has waited for room. */
+  #readOn(): void {
+    const [claim, unread] = [this.#claim, this.#unread.splice(0)];
+    this.#claim = null;
+    this.#beginFrame(claim);
+    for (const bytes of unread) this.data(bytes);
+  }
+
+  /** Whole writes that wait for room are in memory anyway, and with acks=0 their client takes them for done. */
+  #readLastWrites(): void {
+    while (
+      this.#claim !== null &&
+      this.#startsWrite &&
+      this.#unreadBytes + 2 >= this.#claim.bytes
+    ) {
+      this.#parts.roomFor(this.#claim.bytes).leave(this.#claim);
+      this.#readOn();
+    }
+    this.#giveUpClaim();
+  }
+
+  #giveUpClaim(): void {
+    if (this.#claim !== null) this.#parts.roomFor(this.#claim.bytes).leave(this.#claim);
+    this.#claim = null;
+    for (const bytes of this.#unread.splice(0)) freeBytes(bytes);
+  }
+
+  get #startsWrite(): boolean {
+    return int16At(this.#start, 4) === produce.key;
+  }
+
+  #beginFrame(claim: Claim | null): void {
+    const length = int32At(this.#start, 0);
+    const isWrite = this.#startsWrite;
     const slice = isWrite
       ? this.#parts.slabs.allocate(length)
       : privateSlice(new Uint8Array(length));
     slice.bytes.set(this.#start.subarray(4));
-    this.#frame = { slice, isWrite, mutedUntil: Infinity, cameInTime: false, wasMuted: false };
+    this.#frame = {
+      slice,
+      isWrite,
+      claim,
+      mutedUntil: Infinity,
+      cameInTime: false,
+      wasMuted: false,
+    };
     this.#hold(length);
     this.#frameBytes = 2;
     this.#startBytes = 0;
-    return taken;
   }
 
   #fill(frame: Frame, bytes: Uint8Array): number {
@@ -308,13 +420,20 @@ export class Connection implements ListedConnection {
   /** Who has sent nothing for longest makes room for others. */
   #hold(bytes: number): void {
     this.#heldBytes += bytes;
-    if (this.#heldBytes === 0 || this.#isClosed) this.#parts.incoming.leave(this);
-    else this.#parts.incoming.take(this, this.#heldBytes);
+    const all = this.#heldBytes + this.#unreadBytes;
+    if (all === 0 || this.#isClosed) this.#parts.incoming.leave(this);
+    else this.#parts.incoming.take(this, all);
   }
 
-  #release(slice: Slice): void {
-    this.#hold(-slice.bytes.length);
-    slice.release();
+  #release(frame: Frame): void {
+    this.#leaveRoom(frame);
+    this.#hold(-frame.slice.bytes.length);
+    frame.slice.release();
+  }
+
+  #leaveRoom(frame: Frame): void {
+    if (frame.claim !== null) this.#parts.roomFor(frame.claim.bytes).leave(frame.claim);
+    frame.claim = null;
   }
 
   /** Begins what may begin. */
@@ -354,7 +473,8 @@ export class Connection implements ListedConnection {
     return true;
   }
 
-  async #answer({ slice, isWrite, cameInTime, wasMuted }: Frame, slot: Slot): Promise<void> {
+  async #answer(frame: Frame, slot: Slot): Promise<void> {
+    const { slice, isWrite, cameInTime, wasMuted } = frame;
     this.#parts.crowd.take(this);
     const bytes = isWrite ? slice.bytes.length : 0;
     this.#parts.pressure.add(bytes);
@@ -368,7 +488,7 @@ export class Connection implements ListedConnection {
     } catch (thrown) {
       answer = this.#fault(thrown, head);
     }
-    this.#release(slice);
+    this.#release(frame);
     this.#parts.pressure.remove(bytes);
     const delayMs = answer === "end" ? 0 : (answer.delayMs ?? 0);
     if (delayMs > 0) await new Promise<void>((due) => void this.#parts.setTimer(delayMs, due));
@@ -434,7 +554,12 @@ export class Connection implements ListedConnection {
   /** Reads the socket, or lets the client wait. */
   #pace(): void {
     if (this.#isClosed) return;
+    // One client's quota must not hold up the others.
+    if (this.#muted !== null)
+      for (const frame of this.#waiting.concat(this.#frame ?? [])) this.#leaveRoom(frame);
     const isCrowded =
+      this.#isHeldBack ||
+      this.#claim !== null ||
       this.#waiting.length >= waitingMax ||
       this.#slots.length >= waitingMax ||
       this.#waiting.reduce((sum, { slice }) => sum + slice.bytes.length, 0) > waitingBytesMax;

@@ -24,6 +24,7 @@ import type { AnswerRoom } from "./answer-room.ts";
 import { ConnectionEnd, isInLevel, type Api, type Call } from "./api.ts";
 import { apis } from "./api-table.ts";
 import { produce } from "./apis/00-produce.ts";
+import { fetch } from "./apis/01-fetch.ts";
 import { apiVersions, unknownVersionAnswer } from "./apis/18-api-versions.ts";
 import type { HostPort } from "./addresses.ts";
 import type { Budget } from "./budget.ts";
@@ -68,6 +69,10 @@ export class UnknownRequest extends Error {
   override readonly name = "UnknownRequest";
 }
 
+/** Wide fetches of an address that crowds begin by the clock, 50,000 to 100,000 partitions a second. At full speed their garbage
+ *  was two collections a second, and most of them are answered with nothing. */
+const crowdingMs = 20;
+
 const byKey = new Map(apis.map((api) => [api.key, api]));
 const decoders = new Map<number, PausingDecode<Fields>>();
 const encoders = new Map<number, PausingEncode<Fields>>();
@@ -105,16 +110,20 @@ export function isAcksZero(request: Uint8Array): boolean {
 export class Dispatcher {
   readonly #services: Services;
   readonly #queues: Queues;
+  readonly #crowdingQueues: Queues;
   readonly #waitingFetches: WaitingFetches;
 
-  constructor(services: Services) {
+  /** `defer` calls back in a later turn in which long requests may begin. */
+  constructor(services: Services, defer: (work: () => void) => void) {
     this.#services = services;
     const { world } = services;
     this.#queues = {
-      long: new LongRequests(world),
-      longest: new LongRequests(world),
-      resumed: new LongRequests(world),
+      long: new LongRequests({ defer }),
+      longest: new LongRequests({ defer }),
+      resumed: new LongRequests({ defer }),
     };
+    const long = new LongRequests({ defer: (work) => void world.setTimer(crowdingMs, work) });
+    this.#crowdingQueues = { ...this.#queues, long };
     this.#waitingFetches = new WaitingFetches(world);
   }
 
@@ -155,7 +164,9 @@ export class Dispatcher {
     };
     const { remoteAddress: address, signal } = client;
     const writeBytes = api === produce ? frame.bytes.length : null;
-    const admission = new Admission({ address, budget, signal, writeBytes }, this.#queues);
+    const isCrowding = api === fetch && this.#waitingFetches.isCrowding(address);
+    const queues = isCrowding ? this.#crowdingQueues : this.#queues;
+    const admission = new Admission({ address, budget, signal, writeBytes }, queues);
     let delayMs = 0;
     const call: Call = {
       services: this.#services,

@@ -9,11 +9,13 @@ import { ConnectionTable } from "../sockets/connection-table.ts";
 import { Crowd } from "../sockets/crowd.ts";
 import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
 import type { ServerTls } from "../sockets/tls.ts";
+import { costsMax, TurnBudget } from "../sockets/turn-budget.ts";
 import { shortageOf } from "../world.ts";
 import { AnswerRoom } from "./answer-room.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { Pressure } from "./pressure.ts";
+import { RequestRoom } from "./request-room.ts";
 import { Logins } from "./sasl/logins.ts";
 import type { Services } from "./services.ts";
 
@@ -27,6 +29,8 @@ export interface ListenerOptions {
   readonly slabs: SlabPool;
   readonly connectionsMax: number;
   readonly httpUrl: () => string;
+  /** Calls back in a later turn in which long work may be done (edge/http/precedence.ts). */
+  readonly deferDear: (work: () => void) => void;
   readonly say: ConnectionParts["say"];
 }
 
@@ -35,15 +39,17 @@ export class Listener {
   readonly #sockets: Sockets;
 
   private constructor(
-    { services, slabs, connectionsMax, httpUrl, say }: ListenerOptions,
+    { services, slabs, connectionsMax, httpUrl, deferDear, say }: ListenerOptions,
     listen: Listen,
   ) {
     const { world } = services;
     const table = new ConnectionTable<Connection>(world, connectionsMax);
     this.#table = table;
     const unsent = new Crowd(limits.kafkaUnsentBytesMax);
+    const room = new RequestRoom(world, limits.kafkaQueuedBytesMax);
+    const hugeRoom = new RequestRoom(world, limits.kafkaHugeRequestBytes * 2);
     const parts: ConnectionParts = {
-      dispatcher: new Dispatcher(services),
+      dispatcher: new Dispatcher(services, deferDear),
       slabs,
       crowd: table.crowd,
       logins: new Logins(services.security, services.config.sessionMsMax),
@@ -53,6 +59,9 @@ export class Listener {
       incoming: new Crowd(() =>
         shortageOf(world) > 0 ? limits.kafkaShortIncomingBytesMax : limits.kafkaIncomingBytesMax,
       ),
+      roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
+      newcomers: new TurnBudget(deferDear, costsMax.dear),
+      largeReads: new TurnBudget((work) => world.defer(work)),
       pressure: new Pressure(limits.journalQueueBytesMax / 2),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),

@@ -29,6 +29,11 @@ export class WaitingFetches {
     this.#crowd = new Crowd(this.#bytesMax);
   }
 
+  /** Its fetches wait for more than there is room for. */
+  isCrowding(address: string): boolean {
+    return this.#crowd.isCrowding(address);
+  }
+
   /** `recordBytes`: what it has read already. null: it would only push out another one of its own address. */
   enter(
     { remoteAddress: address, signal }: { remoteAddress: string; signal: AbortSignal },

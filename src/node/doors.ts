@@ -39,7 +39,7 @@ export async function openDoors(parts: DoorParts, broker: LocalBroker) {
   const jobs = new NodeJobs(parts, broker);
   const { door, served: http } = await openDoor(parts, broker, { told: tls, onKafkaClient, jobs });
   const served = await jobs.start(door, await withRegistryPort(parts, { broker, door, http }));
-  kafka = await openKafka(parts, broker, served);
+  kafka = await openKafka(parts, broker, { door, served });
   return { door, served, tls, kafka };
 }
 
@@ -163,14 +163,14 @@ async function withRegistryPort(
 async function openKafka(
   { options: { kafka = null, settings = {}, tls }, opened, slabs, world, log, security }: DoorParts,
   broker: LocalBroker,
-  served: Served,
+  { door, served }: { readonly door: Door; readonly served: Served },
 ): Promise<KafkaPort | null> {
   if (kafka === null) return null;
   try {
     const { openKafkaPort } = await import("./kafka-port.ts");
     const logDir = opened.dir ?? "memory";
     const given = { broker, security, slabs, world, log, httpUrl: served.url, settings, logDir };
-    const port = await openKafkaPort(kafka, { ...given, tls });
+    const port = await openKafkaPort(kafka, { ...given, tls, deferDear: door.precedence.defer });
     if (opened.dir !== null) rememberPort(opened.dir, kafka, port.port);
     return port;
   } catch (fault) {

@@ -30,6 +30,7 @@ export async function openKafkaPort(
     readonly world: World;
     readonly log: Log;
     readonly httpUrl: string;
+    readonly deferDear: (work: () => void) => void;
     readonly settings: Readonly<Record<string, string>>;
     readonly logDir: string;
     readonly tls?: ServerTls | undefined;
@@ -57,6 +58,7 @@ export async function openKafkaPort(
         slabs,
         connectionsMax: doorConnectionsMax(settings).kafka,
         httpUrl: () => httpUrl,
+        deferDear: node.deferDear,
         say: (level, message, facts) => log.write(level, message, { ...facts }),
       });
       return { host, port: listener.port, stop: (graceMs) => listener.stop(graceMs) };

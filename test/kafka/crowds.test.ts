@@ -10,6 +10,7 @@ import { AnswerRoom } from "../../src/kafka/answer-room.ts";
 import { Connection, type ConnectionParts } from "../../src/kafka/connection.ts";
 import { Dispatcher } from "../../src/kafka/dispatcher.ts";
 import { Pressure } from "../../src/kafka/pressure.ts";
+import { RequestRoom } from "../../src/kafka/request-room.ts";
 import { Logins } from "../../src/kafka/sasl/logins.ts";
 import { Services } from "../../src/kafka/services.ts";
 import { bytesPerPartition, WaitingFetches } from "../../src/kafka/waiting-fetches.ts";
@@ -17,9 +18,11 @@ import { limits } from "../../src/limits.ts";
 import { startNode } from "../../src/node/node.ts";
 import { Security } from "../../src/security/security.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
+import { costsMax, TurnBudget } from "../../src/sockets/turn-budget.ts";
 import { systemWorld } from "../../src/world.ts";
 import { until } from "../node/cluster-processes.ts";
 import { batchOf } from "../partition/batches.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 import { answerOf, requestBytes, type Asked } from "./wire-client.ts";
 
 const node = await startNode({
@@ -38,15 +41,18 @@ const ignore = (): void => undefined;
 const met = (what: string, isMet: () => boolean) => until(what, () => Promise.resolve(isMet()));
 
 /** Memory is very short there. The timers of its connections run when the test says so. */
-function openPort() {
+function openPort({ roomBytes = Infinity, turnCost = Infinity } = {}) {
   const world = { ...systemWorld, memoryShortage: () => 3 };
   const security = new Security({ world, auth: { mode: "off" } });
   const addresses = new Addresses(broker, { advertise: null });
   const services = new Services({ broker, addresses, security, world, settings: {}, logDir: "" });
   const timers: { readonly ms: number; readonly fn: () => void }[] = [];
   const unsent = new Crowd(Infinity);
+  const clock = new VirtualWorld();
+  const room = new RequestRoom(clock, roomBytes);
+  const defer = (work: () => void): void => world.defer(work);
   const parts: ConnectionParts = {
-    dispatcher: new Dispatcher(services),
+    dispatcher: new Dispatcher(services, defer),
     slabs: createSlabPool(),
     crowd: new Crowd(Infinity),
     logins: new Logins(security, Infinity),
@@ -54,9 +60,12 @@ function openPort() {
     unsent,
     answerRoom: new AnswerRoom(unsent),
     incoming: new Crowd(Infinity),
+    roomFor: () => room,
+    newcomers: new TurnBudget(defer, turnCost),
+    largeReads: new TurnBudget(defer, turnCost),
     pressure: new Pressure(Infinity),
     now: () => world.monotonic(),
-    defer: (fn) => world.defer(fn),
+    defer,
     setTimer(ms, fn) {
       timers.push({ ms, fn });
       return { cancel: ignore };
@@ -66,12 +75,19 @@ function openPort() {
   };
   const connections: Connection[] = [];
   const answers: { readonly address: string; readonly frame: Buffer }[] = [];
+  /** By the order in which they called. */
+  const [paused, dropped] = [new Set<number>(), new Set<number>()];
   return {
+    world,
+    clock,
+    paused,
+    dropped,
     slabs: parts.slabs,
     timers,
     answers,
     call(address: string, bytes: Uint8Array): Connection {
-      const connection = new Connection(parts, {
+      const at = connections.length;
+      const connection: Connection = new Connection(parts, {
         remoteAddress: address,
         localAddress: "::1",
         localPort: 1,
@@ -80,11 +96,14 @@ function openPort() {
           answers.push({ address, frame: Buffer.from(sent).subarray(4) });
           return sent.length;
         },
-        pause: ignore,
-        resume: ignore,
+        pause: () => void paused.add(at),
+        resume: () => void paused.delete(at),
         shutdown: ignore,
         end: ignore,
-        terminate: ignore,
+        terminate() {
+          dropped.add(at);
+          connection.closed();
+        },
       });
       connections.push(connection);
       connection.data(new Uint8Array(bytes));
@@ -205,3 +224,106 @@ test("a small write that stalls keeps no slab, and is written when it goes on", 
     responses: [{ partitionResponses: [{ errorCode: 0, baseOffset: 0 }] }],
   });
 });
+
+/** Of 100 KB. */
+function largeWrite(partition: number, acks = -1): Buffer {
+  const records = [batchOf({ values: ["v".repeat(100_000)], timestamp: Date.now() }).bytes];
+  const topicData = [{ name: "written", partitionData: [{ index: partition, records }] }];
+  return requestBytes({
+    name: "Produce",
+    version: 8,
+    body: { acks, timeoutMs: 60_000, topicData },
+  });
+}
+
+function endOf(partition: number): number {
+  const bounds = broker.records.bounds("written", [partition]);
+  return "ok" in bounds ? -1 : bounds[0].highWatermark;
+}
+
+test("producers beyond the room wait unread, and all that they sent is written", async () => {
+  using port = openPort({ roomBytes: 150_000 });
+  const small = requestBytes(write([1]));
+  const bytes = Buffer.concat([largeWrite(1), small, largeWrite(1), largeWrite(1)]);
+  for (let n = 0; n < 10; n += 1) {
+    // A socket that is paused may still bring what the runtime had read.
+    const connection = port.call(`producer ${n}`, bytes.subarray(0, 150_000));
+    connection.data(new Uint8Array(bytes.subarray(150_000)));
+  }
+  expect(port.paused.size).toBe(10);
+  port.clock.advance(60_000);
+  await met("all is written", () => endOf(1) === 40);
+  expect([port.paused.size, port.dropped.size]).toEqual([0, 0]);
+});
+
+test("small requests and other addresses pass a crowd that has filled the room", async () => {
+  using port = openPort({ roomBytes: 1e6 });
+  for (let n = 0; n < 20; n += 1) port.call("crowd", largeWrite(2).subarray(0, -1));
+  port.call("crowd", requestBytes(write([2])));
+  port.call("other", largeWrite(2));
+  expect([...port.paused]).toEqual([10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
+  await met("both are answered", () => port.answers.length === 2);
+});
+
+test("who stands still is cut off only while others wait, and who is slow is not", async () => {
+  using port = openPort({ roomBytes: 150_000 });
+  const bytes = largeWrite(3);
+  const slow = port.call("proxy", bytes.subarray(0, 100));
+  port.call("proxy", bytes.subarray(0, 100));
+  port.clock.advance(20_000);
+  expect(port.dropped.size).toBe(0);
+  port.call("proxy", bytes);
+  for (let at = 100; at < 20_000; at += 2_000) {
+    slow.data(new Uint8Array(bytes.subarray(at, at + 2_000)));
+    port.clock.advance(500);
+  }
+  expect([...port.dropped]).toEqual([1]);
+  await met("the third is answered", () => port.answers.length === 1);
+});
+
+test("what was read of those who wait is limited at an address that was cut off", () => {
+  using port = openPort({ roomBytes: 150_000 });
+  const bytes = largeWrite(4).subarray(0, -1);
+  for (let n = 0; n < 200; n += 1) port.call("crowd", bytes);
+  port.clock.advance(2_000);
+  expect(port.dropped.size).toBeGreaterThan(100);
+});
+
+test("whole writes with acks=0 that wait for room outlive their client", async () => {
+  using port = openPort({ roomBytes: 1 });
+  const bytes = largeWrite(5, 0);
+  port.call("other", bytes.subarray(0, -1));
+  const leaving = port.call("leaving", Buffer.concat([bytes, bytes, bytes.subarray(0, -1)]));
+  leaving.disconnected(() => leaving.closed());
+  await met("both are written", () => endOf(5) === 2);
+});
+
+test("a few new connections are read in a turn", async () => {
+  using port = openPort({ turnCost: costsMax.dear });
+  for (let n = 0; n < 100; n += 1) port.call("crowd", new Uint8Array(0));
+  expect(port.paused.size).toBe(92);
+  await met("all are read", () => port.paused.size === 0);
+});
+
+test("a few large requests are read on in a turn", async () => {
+  using port = openPort({ turnCost: costsMax.steady });
+  const callers = Array.from({ length: 20 }, () =>
+    port.call("crowd", largeWrite(6).subarray(0, 9)),
+  );
+  for (const one of callers) one.data(new Uint8Array(90_000));
+  expect(port.paused.size).toBe(8);
+  await met("all are read", () => port.paused.size === 0);
+});
+
+test("wide fetches of an address that crowds begin by the clock", async () => {
+  using port = openPort();
+  for (let n = 0; n < 45; n += 1) port.call("crowd", requestBytes(fetch(30_000)));
+  await met("five are beyond the room", () => port.timers.length === 5);
+  port.world.setTimer = (ms, work) => port.clock.setTimer(ms, work);
+  for (const address of ["crowd", "other"])
+    for (let n = 0; n < 4; n += 1) port.call(address, requestBytes(fetch(0)));
+  await met("six are answered", () => port.answers.length >= 6);
+  expect(port.answers.filter(({ address }) => address === "crowd")).toHaveLength(2);
+  port.clock.advance(20);
+  await met("all are", () => port.answers.length === 8);
+}, 30_000);

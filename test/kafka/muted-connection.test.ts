@@ -8,10 +8,12 @@ import { AnswerRoom } from "../../src/kafka/answer-room.ts";
 import { Connection } from "../../src/kafka/connection.ts";
 import type { Dispatcher } from "../../src/kafka/dispatcher.ts";
 import { Pressure } from "../../src/kafka/pressure.ts";
+import { RequestRoom } from "../../src/kafka/request-room.ts";
 import { Logins } from "../../src/kafka/sasl/logins.ts";
 import { Security } from "../../src/security/security.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
+import { TurnBudget } from "../../src/sockets/turn-budget.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { bearerMessage, handshake } from "./sasl-client.ts";
 import { requestBytes } from "./wire-client.ts";
@@ -55,6 +57,7 @@ async function open(tokenMs = Infinity) {
   };
   const table = new ConnectionTable<Connection>(world, 1);
   const [unsent, incoming] = [new Crowd(1e6), new Crowd(1e6)];
+  const room = new RequestRoom(world, 1);
   const close = (): void => connection.disconnected(() => table.closed(connection));
   const connection = new Connection(
     {
@@ -66,6 +69,9 @@ async function open(tokenMs = Infinity) {
       unsent,
       answerRoom: new AnswerRoom(unsent),
       incoming,
+      roomFor: () => room,
+      newcomers: new TurnBudget((work) => world.defer(work)),
+      largeReads: new TurnBudget(ignore, Infinity),
       pressure: new Pressure(1e6),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),
@@ -94,6 +100,7 @@ async function open(tokenMs = Infinity) {
     world,
     table,
     token,
+    room,
     served,
     send,
     close,
@@ -142,3 +149,12 @@ test.each([
     expect([served, table.size]).toEqual([seconds, connections]);
   },
 );
+
+test("a large write that waits for a quota leaves its room to others", async () => {
+  const { room, send } = await open();
+  const partitionData = [{ index: 0, records: [new Uint8Array(100_000)] }];
+  const body = { acks: 1, topicData: [{ name: "t", partitionData }] };
+  send(requestBytes({ name: "Produce", version: 12, body }));
+  const other = { address: "other", bytes: 1, unreadBytes: () => 0, progress: () => null };
+  expect(room.enter({ ...other, admitted: ignore, drop: ignore })).toBe(true);
+});

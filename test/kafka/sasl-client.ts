@@ -23,6 +23,7 @@ export async function startSaslNode(options: Partial<NodeOptions> = {}) {
       slabs: createSlabPool(),
       log: options.log ?? silentLog,
       httpUrl,
+      deferDear: (work) => security.world.defer(work),
       settings: options.settings ?? {},
       logDir: "memory",
       tls: { cert, key, clientCa: tlsOf("clients").ca },

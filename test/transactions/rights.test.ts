@@ -37,7 +37,8 @@ async function ask(asked: Asked, denied: string): Promise<string> {
     logDir: "",
   });
   const frame = privateSlice(new Uint8Array(requestBytes(asked).subarray(4)));
-  const { parts } = await new Dispatcher(services).answer(readHead(frame.bytes), frame, {
+  const dispatcher = new Dispatcher(services, (work) => systemWorld.defer(work));
+  const { parts } = await dispatcher.answer(readHead(frame.bytes), frame, {
     budget: new Budget(systemWorld),
     session: new Session(new Logins(services.security, Infinity), { remoteAddress: "" }),
   } as Client);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { TurnBudget } from "../../../edge/http/turn-budget.ts";
+import { TurnBudget } from "../../../src/sockets/turn-budget.ts";
 
 test("work beyond the budget is done in later turns, and addresses take turns", async () => {
   let done = "";

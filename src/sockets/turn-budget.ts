@@ -3,9 +3,10 @@
 // Why: one turn brings the events of a thousand sockets, and a short write takes five turns.
 //
 // Promise: work beyond the budget is done in later turns; addresses take turns, and each keeps its order. Cost while the budget
-// lasts: an addition. Left to others: long work of one request (../server/steps.ts), who goes first (precedence.ts).
+// lasts: an addition. Left to others: long work of one request (edge/server/steps.ts), who goes first
+// (edge/http/precedence.ts).
 
-import { Rounds } from "../../src/sockets/rounds.ts";
+import { Rounds } from "./rounds.ts";
 
 /** What one turn may cost. */
 export const costsMax = {

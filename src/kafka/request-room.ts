@@ -1,0 +1,152 @@
+// Room for large requests, from their first byte until they are answered: Kafka's queued.max.request.bytes.
+//
+// Promise: who finds no room waits with its socket unread, and addresses take turns. A request is let in while any room is
+// left, so each size passes. Nobody is cut off unless others wait and requests that stand still take half of the room. Cost of
+// a request that need not wait: one entry of a map. Left to others: pausing a socket (connection.ts).
+
+import { Crowd, type Member } from "../sockets/crowd.ts";
+import { Rounds } from "../sockets/rounds.ts";
+import type { World } from "../world.ts";
+
+/** One request. */
+export interface Claim extends Member {
+  readonly bytes: number;
+  /** What has been read of it and behind it, and lies in memory while it waits. */
+  unreadBytes(): number;
+  /** Its bytes that have come; null: it is the node that takes its time. */
+  progress(): number | null;
+  /** It has waited, and has its room now. */
+  admitted(): void;
+}
+
+/** An address that has nothing in the room gets in until it is so full: a crowd elsewhere does not hold it up. */
+const overbooking = 1.25;
+const checkMs = 500;
+/** A request stands still when so many checks in a row (one may follow a pause of this process) ... */
+const idleChecksMax = 3;
+/** ... have not seen this part of it come. At that pace it misses its client's request.timeout.ms of 30 s. */
+const progressMin = 1 / 32;
+/** Read already, of all who wait at addresses that were cut off: a socket brings up to 512 KB before it can be paused. */
+const suspectBytesMax = 8 * 1024 * 1024;
+
+interface Holder extends Member {
+  /** Its progress when it last had moved. */
+  movedTo: number;
+  idleChecks: number;
+}
+
+export class RequestRoom {
+  readonly #world: Pick<World, "setTimer">;
+  readonly #bytesMax: number;
+  readonly #holders = new Map<Claim, Holder>();
+  /** Holders of each address; none is 0. */
+  readonly #counts = new Map<string, number>();
+  readonly #line = new Rounds<Claim>();
+  readonly #waiting = new Set<Claim>();
+  readonly #stalled: Crowd;
+  readonly #suspects = new Crowd(suspectBytesMax);
+  #bytes = 0;
+  #isChecking = false;
+
+  constructor(world: Pick<World, "setTimer">, bytesMax: number) {
+    this.#world = world;
+    this.#bytesMax = bytesMax;
+    this.#stalled = new Crowd(bytesMax / 2);
+  }
+
+  /** false: it waits, and admitted() follows. Either way until leave(). */
+  enter(claim: Claim): boolean {
+    if (this.#hasRoomFor(claim.address)) {
+      this.#hold(claim);
+      return true;
+    }
+    this.#line.add(claim.address, claim);
+    this.#waiting.add(claim);
+    this.#checkLater();
+    return false;
+  }
+
+  /** Its `unreadBytes` are known now. */
+  waits(claim: Claim): void {
+    if (this.#waiting.has(claim) && this.#stalled.isCrowding(claim.address))
+      this.#suspects.take(claim, claim.unreadBytes());
+  }
+
+  /** Idempotent. */
+  leave(claim: Claim): void {
+    const holder = this.#holders.get(claim);
+    if (holder === undefined) return this.#leaveLine(claim);
+    this.#holders.delete(claim);
+    this.#stalled.leave(holder);
+    this.#bytes -= claim.bytes;
+    const count = this.#counts.get(claim.address)! - 1;
+    if (count === 0) this.#counts.delete(claim.address);
+    else this.#counts.set(claim.address, count);
+    if (!this.#line.isEmpty) this.#admit();
+  }
+
+  /** Never true for an address that waits: it would have been let in. So nobody overtakes at its own address. */
+  #hasRoomFor(address: string): boolean {
+    return this.#bytes < this.#bytesMax * (this.#counts.has(address) ? 1 : overbooking);
+  }
+
+  #hold(claim: Claim): void {
+    const { address } = claim;
+    const drop = (): void => {
+      claim.drop();
+      this.leave(claim);
+    };
+    this.#holders.set(claim, { address, drop, movedTo: 0, idleChecks: 0 });
+    this.#counts.set(address, (this.#counts.get(address) ?? 0) + 1);
+    this.#bytes += claim.bytes;
+  }
+
+  #leaveLine(claim: Claim): void {
+    this.#line.remove(claim.address, claim);
+    this.#waiting.delete(claim);
+    this.#suspects.leave(claim);
+  }
+
+  /** An address that was served stands last, and is met again by this loop. */
+  #admit(): void {
+    for (const address of this.#line.addresses()) {
+      if (this.#bytes >= this.#bytesMax * overbooking) return;
+      if (!this.#hasRoomFor(address)) continue;
+      const claim = this.#line.takeOf(address)!;
+      this.#leaveLine(claim);
+      this.#hold(claim);
+      claim.admitted();
+    }
+  }
+
+  #checkLater(): void {
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    this.#world.setTimer(checkMs, () => {
+      this.#isChecking = false;
+      if (this.#line.isEmpty) return;
+      this.#check();
+      this.#checkLater();
+    });
+  }
+
+  #check(): void {
+    const idle: [Claim, Holder][] = [];
+    for (const [claim, holder] of this.#holders) {
+      const progress = claim.progress();
+      holder.idleChecks += 1;
+      if (progress === null || progress - holder.movedTo >= claim.bytes * progressMin) {
+        holder.movedTo = progress ?? holder.movedTo;
+        holder.idleChecks = 0;
+        this.#stalled.leave(holder);
+      } else if (holder.idleChecks >= idleChecksMax) idle.push([claim, holder]);
+    }
+    for (const [claim, holder] of idle)
+      if (this.#holders.has(claim)) this.#stalled.take(holder, claim.bytes);
+    // A crowd spares its newest member, which may be too large by itself.
+    this.#stalled.take(nobody, 0);
+    for (const claim of this.#waiting) this.waits(claim);
+  }
+}
+
+const nobody: Member = { address: "", drop: () => undefined };
