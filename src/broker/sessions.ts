@@ -9,6 +9,7 @@
 // what a session looks like (edge/contract/session.ts).
 
 import type { Controller } from "../cluster/controller.ts";
+import { metadataBarrier } from "../cluster/refresh-metadata.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
 import type { ReadConsistency, SeenOffset } from "./broker.ts";
@@ -61,7 +62,7 @@ export class Sessions {
     this.#following ??= this.#underWay.then(() => {
       this.#following = null;
       const asked = this.#regions.withController(
-        () => this.#controller.replica.readBarrier(waitMs),
+        () => metadataBarrier(this.#controller, waitMs),
         "none",
       );
       this.#underWay = asked;

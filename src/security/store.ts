@@ -4,6 +4,7 @@
 // say so within hearMs.
 
 import type { Controller } from "../cluster/controller.ts";
+import { metadataBarrier } from "../cluster/refresh-metadata.ts";
 import { SecurityState, type RowChange } from "../cluster/security-state.ts";
 import type { Refusal } from "../errors.ts";
 import type { Calls } from "../transport/calls.ts";
@@ -57,7 +58,7 @@ export function clusterStore(member: Member): SecurityStore {
     },
     async catchUp() {
       if (controller.alone) return null;
-      const barrier = await controller.replica.readBarrier(catchUpMs);
+      const barrier = await metadataBarrier(controller, catchUpMs);
       return barrier.ok ? null : barrier;
     },
     onChange(listener) {

@@ -261,3 +261,23 @@ test("the first join of a machine that was replaced does not take the node back"
   expect(site.await(first.join(machine(2)))).toMatchObject({ code: "policy_violation" });
   expect(first.controller.state.nodes.get(2)!.key).toBe("key-3");
 }, 60_000);
+
+test("a node that learns late that its folder is old asks for another try while its metadata is replaced", () => {
+  using site = new Site(1);
+  const { node, write, check } = formed(site, 3, [1, 2, 3]);
+  node(3).backUp();
+  const copy = node(3).copies.at(-1)!;
+  site.await(node(1).broker!.topics.create({ name: "later" }));
+  site.await(write(1));
+  site.run(3_000);
+  site.network.isolate(3);
+  node(3).replaceFolder(copy);
+  node(3).start();
+  demand(site, "it serves", () => node(3).broker !== null);
+  site.network.heal();
+  const { controller, topics } = node(3).broker!;
+  site.time.runUntil(() => controller.replica.damaged, 30_000);
+  expect(controller.replica.damaged).toBe(true);
+  expect(site.await(topics.delete("later"))).toMatchObject({ code: "not_leader_or_follower" });
+  check();
+}, 60_000);

@@ -112,4 +112,11 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     replace: "isOnlyVoter: false",
     test: wholeNodes,
   },
+  {
+    id: "a read hears of damage while the metadata is replaced",
+    file: "src/cluster/refresh-metadata.ts",
+    find: "!barrier.ok && controller.isBeingReplaced",
+    replace: "false",
+    test: "test/simulation/copied-folders.test.ts",
+  },
 ];
