@@ -378,7 +378,9 @@ function servicesOf(
   const { topics, shutdown, schemas } = of;
   const { regions } = logs;
   const sessions = new Sessions({ world, topics, controller, regions });
-  const admin = new TopicAdmin({ ...needs, ...of, sessions, hasTier: options.tier !== undefined });
+  const isRecovering = () => needs.access?.survivor?.isRecovering === true;
+  const hasTier = options.tier !== undefined;
+  const admin = new TopicAdmin({ ...needs, ...of, sessions, hasTier, isRecovering });
   const transactions = transactionVerbs({ world, topics, admin, shutdown, levels: host.levels });
   const calls = needs.access?.calls ?? alone;
   const reads = new ReadSurvey({ world, controller, calls, nodeId: options.nodeId });

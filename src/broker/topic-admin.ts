@@ -8,7 +8,7 @@
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment, ByMirror, Command, NewCopy } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
-import { chosenFactor, defaultFactorMax, Layout } from "../cluster/layout.ts";
+import { chosenFactor, defaultFactorMax, hasMajority, idsOf, Layout } from "../cluster/layout.ts";
 import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
@@ -55,6 +55,8 @@ export interface TopicAdminParts {
   readonly hasTier: boolean;
   /** Whether packets reach a node now, or it is this one: new replicas go to those first. */
   readonly reachable: (nodeId: number) => boolean;
+  /** A recovery has not ended here: the metadata may not say yet which nodes it gave up. */
+  readonly isRecovering: () => boolean;
 }
 
 export class TopicAdmin {
@@ -166,7 +168,9 @@ export class TopicAdmin {
     const { topicId, configs } = topic.state;
     const assignments =
       replicas?.map(assignmentOn) ??
-      this.#place(total - first, { factor: chosenFactor(topic.state), configs });
+      this.#place(total - first, { factor: chosenFactor(topic.state), configs }, this.#lost());
+    const leaderless = this.#checkMajorities(name, assignments);
+    if (leaderless !== null) return leaderless;
     const changed = await this.#change(topic, {
       kind: "addPartitions",
       topicId,
@@ -293,8 +297,13 @@ export class TopicAdmin {
     const homeless = this.#checkPlaces(topic, topic.partitions);
     if (homeless !== null) return homeless;
     const topicId = copy?.topicId ?? uuidV4(world);
-    const assignments = topic.replicas?.map(assignmentOn) ?? this.#place(topic.partitions, topic);
     const explicitFactor = factor !== null;
+    // A chosen factor is read from the first assignment: a topic that began smaller would stay so.
+    const lost = explicitFactor ? new Set<number>() : this.#lost();
+    const assignments =
+      topic.replicas?.map(assignmentOn) ?? this.#place(topic.partitions, topic, lost);
+    const leaderless = this.#checkMajorities(name, assignments);
+    if (leaderless !== null) return leaderless;
     const applied = await this.#createWhenFree({
       kind: "createTopic",
       name,
@@ -408,15 +417,33 @@ export class TopicAdmin {
     return state === "full" ? refuse("storage_full", detail, { retryAfterMs: 5_000 }) : null;
   }
 
+  /** Nodes that are away, and whose replicas are replaced when they return, even those that were assigned meanwhile. */
+  #lost(): ReadonlySet<number> {
+    const { controller, reachable, isRecovering } = this.#parts;
+    const away = [...controller.state.nodes.values()].filter(({ nodeId }) => !reachable(nodeId));
+    return new Set(idsOf(away.filter(({ quarantined }) => quarantined || isRecovering())));
+  }
+
+  /** A partition that needs the vote of a lost node would never get a leader. */
+  #checkMajorities(name: string, assignments: readonly Assignment[]): Refusal | null {
+    const lost = this.#lost();
+    const voters = assignments.map(idsOf).find((nodeIds) => !hasMajority(nodeIds, lost));
+    if (voters === undefined) return null;
+    const named = voters.filter((nodeId) => lost.has(nodeId)).join(" and ");
+    const detail = `Cannot place ${name} on node ${voters.join(", ")}: no majority is left without node ${named}, whose data is lost. Bring nodes back or add some, or leave the number and places of its replicas to the cluster`;
+    return refuse("policy_violation", detail);
+  }
+
   #place(
     partitions: number,
     { factor, configs }: Pick<CheckedTopic, "factor" | "configs">,
+    lost: ReadonlySet<number>,
   ): readonly Assignment[] {
     const { controller, reachable, host } = this.#parts;
     const { state } = controller;
     const down = [...state.nodes.keys()].filter((nodeId) => !reachable(nodeId));
     const wish = { partitions, factor: factor ?? defaultFactorMax, configs, avoid: new Set(down) };
-    return place(state, { ...wish, tripMs: (from, to) => host.tripBetween(from, to) });
+    return place(state, { ...wish, lost, tripMs: (from, to) => host.tripBetween(from, to) });
   }
 }
 

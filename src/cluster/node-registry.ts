@@ -39,7 +39,8 @@ export interface NodeState {
   readonly keySince: number;
   /** Its replica of the controller's log: (node id, this). */
   readonly controllerIncarnation: number;
-  /** Its disk has lost something, and not all of its partitions' replicas are checked yet (quarantine.ts). */
+  /** Its disk has lost something, and not all of its partitions' replicas are checked yet (quarantine.ts). Or a recovery has
+   *  given it up, and it has not joined anew yet. */
   readonly quarantined: boolean;
   /** The request by which it joined; null for the first node. */
   readonly requestId: string | null;

@@ -53,6 +53,9 @@ export interface PlacementWish extends Pick<PlacementView, "tripMs"> {
   readonly configs?: ConfigValues;
   /** Nodes that are down as far as the proposer knows: chosen only when the others do not suffice, also to survive a region. */
   readonly avoid?: ReadonlySet<number>;
+  /** Of those, the ones whose replicas are replaced when they return. A partition that would need their votes begins on the
+   *  others alone, if there are any; reassignments() brings it up to its factor later. */
+  readonly lost?: ReadonlySet<number>;
 }
 
 /** Voters of new partitions, the preferred leader first, every replica in its first incarnation.
@@ -62,7 +65,9 @@ export function place(state: ClusterState, wish: PlacementWish): readonly Assign
   assert(layout.machines > 0, "A cluster without nodes has no place for partitions");
   const plan = new Plan(state, { silent: wish.avoid, tripMs: wish.tripMs });
   return Array.from({ length: wish.partitions }, () =>
-    plan.add(layout, layout.factor(wish.factor)).map((nodeId) => ({ nodeId, incarnation: 1 })),
+    plan
+      .add(layout, layout.factor(wish.factor), wish.lost ?? nobody)
+      .map((nodeId) => ({ nodeId, incarnation: 1 })),
   );
 }
 
@@ -157,7 +162,7 @@ class Plan {
   }
 
   /** Node ids of a new partition's voters. */
-  add(layout: Layout, size: number): readonly number[] {
+  add(layout: Layout, size: number, lost: ReadonlySet<number>): readonly number[] {
     const choose = (avoid: ReadonlySet<number>) =>
       layout.choose({
         size,
@@ -174,7 +179,9 @@ class Plan {
     const heard = choose(this.#silent);
     // A silent region gets its voter all the same: with two in another one, that one alone would acknowledge writes.
     const chosen = isSafe(heard) ? heard : ([choose(nobody)].find(isSafe) ?? heard);
-    const voters = this.#leaderFirst(layout, chosen);
+    const left = chosen.filter(({ nodeId }) => !lost.has(nodeId));
+    const beginsSmall = left.length > 0 && !hasMajority(idsOf(chosen), lost);
+    const voters = this.#leaderFirst(layout, beginsSmall ? left : chosen);
     this.#count(voters, 1);
     return voters;
   }

@@ -114,24 +114,34 @@ export async function endOrder(order: RecoveryOrder, controller: Controller): Pr
   const replace = (place: LogPlace) => replaceBeside(controller, place, stay[logIdOf(place)]);
   for (let at = 0; at < places.length; at += partitionsAtOnce)
     await Promise.all(places.slice(at, at + partitionsAtOnce).map(replace));
-  await replaceOthersMetadata(controller, used);
+  await replaceOthersMetadata(controller, used, order.survivors);
 }
 
-async function replaceOthersMetadata(controller: Controller, used: number): Promise<void> {
+/** Those that are no `survivors` stay quarantined until they have joined anew: so new partitions do not count on their votes
+ *  (broker/topic-admin.ts). */
+async function replaceOthersMetadata(
+  controller: Controller,
+  used: number,
+  survivors?: readonly number[],
+): Promise<void> {
   const { state, replica: own } = controller;
   for (const nodeId of state.nodes.keys())
-    if (nodeId !== own.identity.nodeId) await replaceMetadata(controller, { nodeId, used });
+    if (nodeId !== own.identity.nodeId) {
+      const quarantined = survivors?.includes(nodeId) === false;
+      await replaceMetadata(controller, { nodeId, quarantined }, used);
+    }
 }
 
 /** A leader that is lost may have given out incarnations of which the metadata here knows nothing, and a node takes only a later
  *  one for a successor. Each command counts one up. */
 async function replaceMetadata(
   controller: Controller,
-  { nodeId, used }: { readonly nodeId: number; readonly used: number },
+  node: { readonly nodeId: number; readonly quarantined: boolean },
+  used: number,
 ): Promise<void> {
-  const current = () => controller.state.nodes.get(nodeId)?.controllerIncarnation ?? Infinity;
+  const current = () => controller.state.nodes.get(node.nodeId)?.controllerIncarnation ?? Infinity;
   do {
-    const command = { kind: "replaceControllerReplica", nodeId, incarnation: current() } as const;
+    const command = { kind: "replaceControllerReplica", ...node, incarnation: current() } as const;
     granted(await controller.submit(command));
   } while (current() <= used);
 }

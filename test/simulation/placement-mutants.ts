@@ -59,4 +59,18 @@ export const placementMutants: readonly Mutant[] = [
     replace: "",
     test: "test/broker/placement.test.ts",
   },
+  {
+    id: "a recovery does not note which nodes it gave up",
+    file: "src/cluster/recovery-order.ts",
+    find: "survivors?.includes(nodeId) === false",
+    replace: "survivors?.length === 0",
+    test: "test/simulation/topics-after-recovery.test.ts",
+  },
+  {
+    id: "a topic that is made before a recovery has ended counts on the lost nodes",
+    file: "src/broker/topic-admin.ts",
+    find: "quarantined || isRecovering()",
+    replace: "quarantined",
+    test: "test/simulation/topics-after-recovery.test.ts",
+  },
 ];

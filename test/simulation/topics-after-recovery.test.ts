@@ -1,0 +1,69 @@
+// Partitions that are made after `cluster recover` do not count on the nodes that it gave up.
+
+import { expect, spyOn, test } from "bun:test";
+
+import { SurvivingNode } from "../../src/node/survivor.ts";
+import { placesAt } from "./controller/clients.ts";
+import { formed } from "./controller/formed.ts";
+import { Site } from "./controller/site.ts";
+import { demand } from "./controller/upkeep.ts";
+
+/** Node 1 is the only survivor of three. */
+function recovered(site: Site) {
+  const cluster = formed(site, 3, [1, 2, 3]);
+  site.await(cluster.write(1));
+  cluster.lose([2, 3]);
+  site.await(cluster.recover(1));
+  site.run(8_000);
+  const broker = () => cluster.node(1).broker!;
+  return {
+    ...cluster,
+    broker,
+    writeTo: (name: string) => {
+      const place = placesAt(broker()).findLast(({ topic }) => topic === name)!;
+      return site.await(cluster.write(1, place));
+    },
+    factorOf: (name: string) => broker().controller.state.topic(name)!.assignments.at(-1)!.length,
+  };
+}
+
+test("new partitions take writes at once, and get their replicas when the lost nodes return", () => {
+  using site = new Site(1);
+  const { broker, writeTo, factorOf, check } = recovered(site);
+  site.await(broker().topics.create({ name: "fresh" }));
+  site.await(broker().topics.addPartitions("t", 2));
+  expect(["fresh", "t"].map(writeTo)).toMatchObject([{ offset: 0 }, { offset: 0 }]);
+  check();
+  demand(site, "both have grown", () => factorOf("fresh") === 3 && factorOf("t") === 3);
+  check();
+}, 60_000);
+
+test("so does a topic that is made before the recovery has ended", () => {
+  using site = new Site(1);
+  using _unfinished = spyOn(SurvivingNode.prototype, "end").mockResolvedValue();
+  const { broker, factorOf } = recovered(site);
+  site.await(broker().topics.create({ name: "fresh" }));
+  expect(factorOf("fresh")).toBe(1);
+}, 60_000);
+
+test("and one that is made when only one of the lost nodes was removed", () => {
+  using site = new Site(1);
+  const { broker, writeTo } = recovered(site);
+  site.await(broker().cluster.removeNode(2, { force: true }));
+  site.await(broker().topics.create({ name: "fresh" }));
+  expect(writeTo("fresh")).toMatchObject({ offset: 0 });
+}, 60_000);
+
+test("a chosen factor or assignment that needs the lost nodes is refused until one is back", () => {
+  using site = new Site(1);
+  const { node, broker, writeTo, factorOf, check } = recovered(site);
+  const create = (wish: object) => site.await(broker().topics.create({ name: "fresh", ...wish }));
+  for (const wish of [{ replicationFactor: 3 }, { replicas: [[1, 2]] }])
+    expect(create(wish)).toMatchObject({ code: "policy_violation" });
+  node(2).start();
+  site.run(10_000);
+  create({ replicationFactor: 3 });
+  expect(factorOf("fresh")).toBe(3);
+  expect(writeTo("fresh")).toMatchObject({ offset: 0 });
+  check();
+}, 60_000);
