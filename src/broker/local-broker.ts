@@ -14,7 +14,7 @@ import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import type { Recovery } from "../cluster/recovery.ts";
 import type { ReadModel } from "../cluster/read-model.ts";
 import { votersWarnings } from "../cluster/voters.ts";
-import { harmIn, learnerAdvice } from "../consensus/replica-faults.ts";
+import { harmIn, missingTailOf, learnerAdvice } from "../consensus/replica-faults.ts";
 import type { AwaitedLearner, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
@@ -324,7 +324,9 @@ function damageWarning(journal: Journal, nodeId: number): readonly string[] {
   const marked = [...journal.replicas()].filter(({ damage }) => damage.length > 0);
   const isKept = marked.some((state) => harmIn(state, nodeId).length < state.damage.length);
   const lost = isKept && journal.hasLostFlushes ? [flushesLost] : [];
-  const damaged = marked.flatMap((state) => harmIn(state, nodeId).slice(0, 1));
+  const damaged = marked.flatMap((state) =>
+    [...harmIn(state, nodeId), ...missingTailOf(state)].slice(0, 1),
+  );
   if (damaged.length === 0) return lost;
   const [{ logId, detail }] = damaged;
   return [

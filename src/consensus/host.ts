@@ -48,7 +48,7 @@ import { decodeInitialConfiguration } from "./wire/initial-configuration.ts";
 import { isInitialConfiguration } from "./wire/initial-configuration.ts";
 import { LearnerWaits } from "./learner-entries.ts";
 import { fetchLastCommands } from "./lost-commands.ts";
-import { fetchTail, tailHolders } from "./lost-tail.ts";
+import { mayLackTail, restoreTail } from "./lost-tail.ts";
 import { Mending } from "./mending.ts";
 import { Relays } from "./relays.ts";
 import { decoderOf } from "./wire/relay-packets.ts";
@@ -202,7 +202,7 @@ export class Host implements ReplicaHost {
     assert(number !== undefined, () => `Log ${logId} is not in the journal`);
     assert(!this.#replicas.has(number), () => `Log ${logId} is open already`);
     const state = this.#journal.state(number);
-    if (tailHolders(this.#context, state).length > 0) await fetchTail(this.#context, state);
+    if (mayLackTail(state)) await restoreTail(this.#context, state);
     const commit = committedIn(state);
     const replica = this.#host(state, machine);
     if (commit > state.lastIndex && !replica.damaged) {

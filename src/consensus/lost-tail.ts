@@ -1,17 +1,18 @@
-// A sole voter's disk has lost the last entries of a log. Before the log is opened it takes them back from its learners.
+// A sole voter's disk has lost the last entries of a log. Before the log is opened it takes them back from its learners,
+// or gives them up.
 //
 //   voter     40 41 | lost         its commit index is 43, or a start has found flushes lost (this one, or one that did not open the log)
 //   learner   40 41   42 43
 //
 // Promise: only entries of the voter's current term are taken. It made those itself, and has made no others at their indexes.
 // A voter from an older copy uses terms a second time: the entries of its former life are told by their earlier times.
-// Left to others: a log that still ends before its commit index (host.ts, lost-commands.ts); holes (learner-entries.ts).
+// Left to others: a log that even then ends before its commit index (host.ts, lost-commands.ts); holes (learner-entries.ts).
 
 import type { LogEntry, ReplicaState } from "../journal/journal.ts";
 import { committedIn } from "./committed-index.ts";
-import { nobody } from "./configuration.ts";
+import { nobody, soleVoter } from "./configuration.ts";
 import { Configurations } from "./configurations.ts";
-import { raftIdOf } from "./identity.ts";
+import { controllerLogId, raftIdOf } from "./identity.ts";
 import { hasLostVote } from "./recollection.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { entryOf } from "./replica-storage.ts";
@@ -22,9 +23,29 @@ const entriesMax = 1_000;
 export const endsBeforeCommit = (state: ReplicaState): boolean =>
   committedIn(state) > state.lastIndex;
 
+export const mayLackTail = (state: ReplicaState): boolean =>
+  hasLostVote(state) || endsBeforeCommit(state);
+
+/** Fetches the tail. Where lost flushes have held a partition's, and no learner has it, it is given up: it counts as damage, and
+ *  offsets go on far behind. Rejects as the journal's writes. */
+export async function restoreTail(context: ReplicaContext, state: ReplicaState): Promise<void> {
+  const { journal, nodeId } = context;
+  const hasLearners = tailHolders(context, state).length > 0;
+  if (hasLearners && !(await fetchTail(context, state))) return;
+  if (state.logId === controllerLogId || !hasLostVote(state)) return;
+  // A learner may have entries of a former term, which were not taken.
+  if (hasLearners && state.lastTerm < state.hardState.term) return;
+  const raftId = raftIdOf({ nodeId, incarnation: state.incarnation });
+  const isSoleVoter = new Configurations(state.configuration, soleVoter(raftId)).isSoleVoter(
+    raftId,
+  );
+  if (isSoleVoter && state.hardState.commit > state.lastIndex)
+    await journal.giveUpTail(state.replica);
+}
+
 /** Raft ids of the learners that may have entries behind the log's end; none where another replica votes. */
 export function tailHolders({ nodeId }: ReplicaContext, state: ReplicaState): number[] {
-  if (!hasLostVote(state) && !endsBeforeCommit(state)) return [];
+  if (!mayLackTail(state)) return [];
   const known = new Configurations(state.configuration, nobody);
   const raftId = raftIdOf({ nodeId, incarnation: state.incarnation });
   return known.isSoleVoter(raftId) ? known.peersOf(raftId) : [];

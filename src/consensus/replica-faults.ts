@@ -2,7 +2,7 @@
 
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import type { Journal, ReplicaDamage, ReplicaState } from "../journal/journal.ts";
-import type { LocalReplicaId, Term } from "../quantities.ts";
+import { logIndex, type LocalReplicaId, type Term } from "../quantities.ts";
 import { committedIn } from "./committed-index.ts";
 import { decodeConfiguration } from "./configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "./identity.ts";
@@ -69,6 +69,16 @@ export function damageOf(
 /** Its damage, without the mark of a lost vote where that stays for good and does no harm. */
 export const harmIn = (state: ReplicaState, nodeId: number): readonly ReplicaDamage[] =>
   state.damage.filter(({ index }) => index !== null || !isOneOfTwoAtMost(state, nodeId));
+
+/** Committed entries behind the log's end, until they are fetched or given up when it is opened (lost-tail.ts). */
+export function missingTailOf(
+  state: ReplicaState,
+): Pick<ReplicaDamage, "logId" | "index" | "baseOffset" | "detail">[] {
+  const { logId, lastIndex, nextOffset: baseOffset } = state;
+  const detail = `the disk has lost its last writes, from offset ${baseOffset} on`;
+  const index = logIndex(lastIndex + 1);
+  return committedIn(state) > lastIndex ? [{ logId, index, baseOffset, detail }] : [];
+}
 
 /** Then a lost vote does no harm: nobody is elected without the other, who knows his own and has every committed entry. The
  *  replica may have lost it when it was alone, and nobody could replace it where it takes no part. (What the disk has of the

@@ -13,6 +13,7 @@
 //   part         log, index, first offset: number,         a part of a state, which stands as the batch
 //                records: 1 for the last
 //   damage       log, index, first offset, records         [last index, what was wrong]
+//   lost tail    as damage                                 the log goes on behind these entries, which are nowhere
 //   mended       log                                       (first index, last index) are whole again
 //   drop         log                                       the log ends
 //   cleaned      log, index: the number of its segments    how far it is compacted (cleaning/cleaned.ts)
@@ -48,6 +49,7 @@ export const rowKinds = {
   reserved: 43,
   copied: 44,
   mended: 45,
+  lostTail: 46,
 } as const;
 
 /** Added to the kind of an entry that is written again. */
@@ -95,11 +97,11 @@ export function unpackIdentity({ meta }: Pick<Row, "meta">): LogIdentity {
   return { logId, incarnation, configuration: bytesOrNull(configuration) };
 }
 
-export function damageRow(range: DamagedRange): Row {
+export function damageRow(range: DamagedRange, kind: "damage" | "lostTail" = "damage"): Row {
   const { firstIndex, lastIndex, firstOffset, nextOffset, detail } = range;
   const place = { index: logIndex(firstIndex), baseOffset: offset(firstOffset) };
   const meta = pack([lastIndex, detail]);
-  return controlRow("damage", { ...place, offsetCount: nextOffset - firstOffset, meta });
+  return controlRow(kind, { ...place, offsetCount: nextOffset - firstOffset, meta });
 }
 
 export function unpackDamage(row: Omit<Row, "batch">): DamagedRange {

@@ -34,6 +34,8 @@ export class Flush {
   /** Holds a vote, a term, a note, or a row for which older files are deleted (a drop, a log start, the end of a state): synced
    *  under any durability. */
   sync: boolean;
+  /** Rows that say nothing new. */
+  repeats = 0;
   /** How many rows stand when each write is complete. */
   readonly #ends: number[] = [];
   readonly #declared = new Set<ReplicaLog>();
@@ -73,8 +75,10 @@ export class Flush {
     this.rows.push({ log: log.replica, row });
   }
 
+  /** Again and again for a new log: else its first flush, if the disk lost it, would take all later ones along. */
   #declare(log: ReplicaLog, changed: Uint8Array | null): void {
-    if (changed === null && (log.declared || this.#declared.has(log))) return;
+    if (changed === null && (log.isInCheckpoint || log.dropped || this.#declared.has(log))) return;
+    if (changed === null && log.declared) this.repeats++;
     this.#declared.add(log);
     const { logId, incarnation, configuration } = log;
     const identity = { logId, incarnation, configuration: changed ?? configuration };

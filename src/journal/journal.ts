@@ -25,6 +25,9 @@ export const entryKinds = {
 } as const;
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
 
+/** How far offsets go on behind a loss of unknown size: more than the records of a flat file, however small and well compressed. */
+export const offsetsSkipped = 100_000_000;
+
 /** Whether the entry has records, or had some. */
 export const takesOffsets = ({ kind }: Pick<LogEntry, "kind">): boolean =>
   kind === entryKinds.data || kind === entryKinds.gap;
@@ -315,6 +318,9 @@ export interface Journal {
   /** Writes down that the replica lacks what it once had, as others know: it is damaged, now and after every start.
    *  Settles when that is durable. */
   noteLoss(replica: LocalReplicaId, detail: string): Promise<void>;
+  /** The log ends before its commit index, and nobody has the rest: those entries become damage, which takes
+   *  `offsetsSkipped` offsets. Nothing of the replica may be queued. Settles when that is durable. */
+  giveUpTail(replica: LocalReplicaId): Promise<void>;
   /** Ends the replica: its rows are dead once durable. On a full disk it waits for room. */
   drop(replica: LocalReplicaId): Promise<void>;
   /** Moves the log start forward (a committed log-start entry was applied). Never beyond the newest durable snapshot

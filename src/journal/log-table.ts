@@ -7,7 +7,7 @@
 
 import { Fault } from "../errors.ts";
 import { entryKinds } from "./journal.ts";
-import { logIndex, offset, localReplicaId } from "../quantities.ts";
+import { logIndex, offset, localReplicaId, term } from "../quantities.ts";
 import {
   entryKindOf,
   isMoved,
@@ -21,7 +21,7 @@ import {
   unpackStarts,
 } from "./control-rows.ts";
 import type { Row } from "./frame.ts";
-import { ReplicaLog, startsLater } from "./replica-log.ts";
+import { ReplicaLog, startsLater, type DamagedRange } from "./replica-log.ts";
 import type { RowPlace } from "./row-table.ts";
 import { cleanedOf } from "./cleaning/cleaned.ts";
 
@@ -73,6 +73,8 @@ export class LogTable {
         return log === undefined ? undefined : this.#part(log, row, place);
       case rowKinds.damage:
         return void log?.noteDamage(unpackDamage(row));
+      case rowKinds.lostTail:
+        return log === undefined ? undefined : endWithHole(log, unpackDamage(row));
       case rowKinds.mended:
         return log?.noteMended(unpackNumbers(row.meta));
       case rowKinds.cleaned:
@@ -172,8 +174,20 @@ function bridge(log: ReplicaLog, row: RowFacts): void {
   keepHole(log, { endIndex: row.index, nextOffset: row.baseOffset });
 }
 
+function endWithHole(log: ReplicaLog, range: DamagedRange): void {
+  log.nextOffset = offset(range.firstOffset);
+  keepHole(log, { endIndex: range.lastIndex + 1, nextOffset: range.nextOffset });
+  log.noteDamage(range);
+  log.queued = log.durableEnd();
+}
+
 /** Entries up to endIndex (exclusive) are nowhere: nobody gets their indexes and offsets again. */
 export function keepHole(log: ReplicaLog, end: { endIndex: number; nextOffset: number }): void {
+  // A hole has the term of the entry before it, and there may be none.
+  if (log.epochs.length === 0 && log.rows.end < end.endIndex) {
+    log.lastTerm = term(Math.max(1, log.lastTerm));
+    log.epochs.push({ term: log.lastTerm, index: logIndex(log.rows.end), offset: log.nextOffset });
+  }
   for (let index = log.rows.end; index < end.endIndex; index++)
     log.rows.push(
       { index, baseOffset: log.nextOffset, maxTimestamp: -1 },

@@ -39,7 +39,7 @@ import { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import { followsState, queuedDrop, queuedWrite } from "./queued-write.ts";
 import { Reading } from "./reading.ts";
-import { nameHoles, recover, type Recovered } from "./recovery.ts";
+import { missingTail, nameHoles, recover, type Recovered } from "./recovery.ts";
 import { noEntry, ReplicaLog, startsLater, type DamagedRange } from "./replica-log.ts";
 import { journalSettings, type JournalSettings } from "./settings.ts";
 import { SpaceWatch } from "./space-watch.ts";
@@ -280,6 +280,12 @@ class OpenJournal implements Journal {
     const log = this.#log(replica);
     const range = { ...noEntry, detail };
     if (log.noteDamage(range)) await this.#noteDamage(log, range);
+  }
+
+  giveUpTail(replica: LocalReplicaId): Promise<void> {
+    const row = damageRow(missingTail(this.#log(replica)), "lostTail");
+    this.#damageMet++;
+    return this.#writer.note([{ log: replica, row }]);
   }
 
   drop(replica: LocalReplicaId): Promise<void> {

@@ -16,6 +16,7 @@ import { rowKinds } from "./control-rows.ts";
 import type { Disk, FoundFile } from "./disk.ts";
 import { frameFlags, isOtherFormat, type LogRow, type RowHead } from "./frame.ts";
 import { FrameReader, readLater, type FileReading } from "./frame-reader.ts";
+import { offsetsSkipped } from "./journal.ts";
 import { LogTable, nowhere } from "./log-table.ts";
 import { damagedEntry, noEntry } from "./replica-log.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
@@ -88,7 +89,7 @@ class Recovery {
     const again = last !== null && last.frame.damaged.length === 0 && !this.#table.gapped;
     const rows = again ? await this.#rowsAgain(last) : [];
     if (last !== null && !again) this.#follow(last);
-    if (this.#table.gapped) for (const log of this.#table.logs.values()) log.noteDamage(voteLost);
+    if (this.#table.gapped) for (const log of this.#table.logs.values()) loseVote(log);
     return {
       table: this.#table,
       rows,
@@ -247,6 +248,14 @@ class Recovery {
   }
 }
 
+/** Its term may be lost too, and is at least that of its last entry. */
+function loseVote(log: ReplicaLog): void {
+  log.noteDamage(voteLost);
+  if (log.hardState.term >= log.lastTerm) return;
+  log.hardState = { ...log.hardState, term: log.lastTerm, vote: 0 };
+  log.packed = null;
+}
+
 const placeOf = (
   { batchPosition, batchBytes }: RowHead,
   { position }: Frame,
@@ -266,6 +275,14 @@ export function nameHoles(log: ReplicaLog): void {
     const detail = "it is in no flat file";
     log.noteDamage({ firstIndex, lastIndex: index, firstOffset, nextOffset, detail });
   }
+}
+
+/** What lies between a log's end and its commit index. Nothing tells how many records that were. */
+export function missingTail({ rows, logStart, hardState, ...end }: ReplicaLog): DamagedRange {
+  const firstOffset = Math.max(end.nextOffset, logStart.offset);
+  const nextOffset = firstOffset + offsetsSkipped;
+  const detail = `the disk has lost its last writes, from offset ${firstOffset} on; offsets go on at ${nextOffset}`;
+  return { firstIndex: rows.end, lastIndex: hardState.commit, firstOffset, nextOffset, detail };
 }
 
 /** What was written before there were flat files is not taken for an empty journal. */

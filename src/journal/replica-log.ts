@@ -109,6 +109,8 @@ export class ReplicaLog implements ReplicaState {
   queued: QueuedEnd;
   /** A row `log` is durable, or a checkpoint names it. */
   declared = false;
+  /** The newest checkpoint names it. Until then each flush that writes for it does: its other rows have the number alone. */
+  isInCheckpoint = false;
   /** The commit index moved since the last row `hard state`. */
   commitMoved = false;
   /** Log start that is durable: what may be deleted after a crash. */

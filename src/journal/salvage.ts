@@ -22,6 +22,7 @@ import type { LogRow, RowHead } from "./frame.ts";
 import {
   firstWholeIndex,
   isCleaned,
+  offsetsSkipped,
   type LogEntry,
   type LogStart,
   type StatePart,
@@ -36,8 +37,6 @@ import { openSqlite } from "./sqlite.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { Wal, walNumber } from "./wal.ts";
 
-/** More than the records of a flat file, however small and well compressed. */
-export const offsetsSkipped = 100_000_000;
 /** Kafka's clients refuse a leader epoch below one that they have seen. */
 const termsSkipped = 1_000;
 

@@ -263,6 +263,7 @@ export class Writer {
     const places = await wal.begin([...checkpoint, ...rows]);
     this.#news = { bytes: 0, rows: 0 };
     this.#rollWanted = false;
+    for (const log of table.logs.values()) log.isInCheckpoint = log.declared;
     rows.forEach(({ log, row }, i) => table.follow(log, row, places[checkpoint.length + i]));
     for (const [log, start] of starts) log.durableStart = start;
     for (const [log, told] of commits) if (log.hardState === told) log.commitMoved = false;
@@ -306,7 +307,7 @@ export class Writer {
     }
   }
 
-  #count({ rows, notes }: Flush, grownBytes: number): void {
+  #count({ rows, notes, repeats }: Flush, grownBytes: number): void {
     this.counters.flushes++;
     const ms = this.oldestFlushMs;
     this.counters.flushMs += ms;
@@ -316,7 +317,7 @@ export class Writer {
     if (rows.length === notes.length) return;
     const noted = notes.reduce((sum, { row }) => sum + (row.batch?.bytes.length ?? 0), 0);
     this.#news.bytes += grownBytes - noted;
-    this.#news.rows += rows.length - notes.length;
+    this.#news.rows += rows.length - notes.length - repeats;
   }
 
   #flushed(flush: Flush, places: readonly RowPlace[]): void {

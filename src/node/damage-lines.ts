@@ -1,15 +1,16 @@
 // What the node's log says of damaged data, and of the transactions that it costs.
 
 import type { OnAbortedAtLoss } from "../broker/create-broker.ts";
-import { learnerAdvice } from "../consensus/replica-faults.ts";
+import { learnerAdvice, missingTailOf } from "../consensus/replica-faults.ts";
 import type { AwaitedLearner } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Log } from "./logs.ts";
 
 /** Damage that stops no start must not go unsaid. */
 export function tellDamage(journal: Journal, log: Log): void {
-  for (const { logId, damage } of journal.replicas()) {
-    for (const { index, baseOffset, detail } of damage) {
+  for (const state of journal.replicas()) {
+    const { logId, damage } = state;
+    for (const { index, baseOffset, detail } of [...damage, ...missingTailOf(state)]) {
       const place = { log: logId, index, offset: baseOffset };
       log.write("error", "Stored data is damaged", { ...place, detail });
     }

@@ -439,7 +439,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       settings,
       tier: options.tier,
       ...brokerFiles(opened, identity),
-      ...toldOf(parts),
+      ...toldOf(parts, journal),
     };
     const access = peers === null ? {} : { access: seatOf(peers, host, parts) };
     const needs = { world, journal, host, slabs, options: brokerOptions, ...access };
@@ -473,12 +473,14 @@ async function openPeers(
 }
 
 /** What the node's row in the cluster says; a node that is alone tells its key at most. */
-function toldOf({ options, key, membership: { identity } }: Parts) {
+function toldOf({ options, key, membership: { identity } }: Parts, journal: Journal) {
   const { peer = null } = options;
   const keyed = key === null ? {} : { key: key.publicKey };
-  if (peer === null) return { told: keyed };
-  const told = { ...placeOf(peer, options), ...keyed };
-  return { told, ...(identity.clusterId === null ? {} : { clusterId: identity.clusterId }) };
+  const named = identity.clusterId === null ? {} : { clusterId: identity.clusterId };
+  if (peer !== null) return { told: { ...placeOf(peer, options), ...keyed }, ...named };
+  // Damage may have held the cluster's id. A journal that is empty gets another, and is refused.
+  const isDamaged = [...journal.replicas()].some(({ damage }) => damage.length > 0);
+  return { told: keyed, ...(isDamaged ? named : {}) };
 }
 
 function placeOf(peer: PeerOptions, options: NodeOptions) {

@@ -6,6 +6,7 @@ import { visibleBatches } from "../../src/broker/fetch.ts";
 import { Fault, granted } from "../../src/errors.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import { Mending } from "../../src/consensus/mending.ts";
+import type { StateMachine } from "../../src/consensus/replica.ts";
 import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { topic, Writer, type Answer } from "../transactions/writer.ts";
@@ -222,6 +223,35 @@ test.each([1, 2])(
     await cluster.eventually("the move", () => broker.controller.state.unsettled === 0, 120_000);
     await cluster.world.run(2_000);
     for (const node of [voter, early, late]) expect(await read(node)).toBe("a b c d");
+  },
+  60_000,
+);
+
+test.each([
+  ["has it", "a b c d"],
+  ["lacks it", "a b d"],
+])(
+  "a committed end of a log waits for a silent learner, which %s",
+  async (how, values) => {
+    const { cluster, broker, voter, early, late, logId, append, stopEarly, read } = await growing();
+    await append("b");
+    if (how === "lacks it") await stopEarly();
+    const lost = await append("c");
+    if (early.alive) await stopEarly();
+    await cluster.until(voter.journal.sync());
+    voter.crash();
+    voter.store.loseFlush(lost);
+    await cluster.until(late.start());
+    await cluster.until(voter.start());
+    // The node itself keeps it in quarantine meanwhile; a learner may fall silent after that too.
+    const opened = voter.host.open(logId, {} as StateMachine);
+    expect(await cluster.until(opened.catch(String))).toContain("was committed");
+    await cluster.until(early.start());
+    await cluster.world.run(30_000);
+    await append("d");
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0, 120_000);
+    await cluster.world.run(2_000);
+    for (const node of [voter, early, late]) expect(await read(node)).toBe(values);
   },
   60_000,
 );

@@ -187,6 +187,8 @@ export class ArrayJournal implements Journal {
 
   async noteLoss(): Promise<void> {}
 
+  async giveUpTail(): Promise<void> {}
+
   async sync(): Promise<void> {}
 
   async drop(replica: LocalReplicaId): Promise<void> {

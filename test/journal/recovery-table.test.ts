@@ -20,7 +20,7 @@ import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { Fault } from "../../src/errors.ts";
 import { folderStore } from "../../src/journal/folder-store.ts";
 import { readNow } from "../../src/journal/frame-reader.ts";
-import type { Journal } from "../../src/journal/journal.ts";
+import { offsetsSkipped, type Journal } from "../../src/journal/journal.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { hardStateRow } from "../../src/journal/flush.ts";
 import { bytesOf } from "../../src/journal/disk.ts";
@@ -39,7 +39,7 @@ import { contentOf, entryOf, releaseAll } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
 import { openFlatFile } from "../../src/journal/flat-file.ts";
 import { flatFile } from "../../src/journal/memory-store.ts";
-import { offsetsSkipped, salvage, type SalvageParts } from "../../src/journal/salvage.ts";
+import { salvage, type SalvageParts } from "../../src/journal/salvage.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 
 // Real files and Workers on a machine that others use too.
@@ -266,6 +266,16 @@ const cases: readonly Case[] = [
         spoilHeads(bytes, frameWith(frames, b, 8), [1, 2]),
       ),
     outcome: { a: all, b: without(8), lost: [[null], [null, 8]] },
+  },
+  {
+    found: "both copies of the first flush of a log are bad: the later ones name it too",
+    harm(ground, files) {
+      // As if the second file had never begun.
+      ground.remove(spareOf(ground));
+      ground.write(files[1], new Uint8Array(0));
+      harm(ground, files[0], (bytes, frames) => spoilHeads(bytes, frameWith(frames, b, 1), [1, 2]));
+    },
+    outcome: { a: all.slice(0, 5), b: without(1).slice(0, 5), lost: [[null], [null, 1]] },
   },
   {
     found: "an older flat file is missing: the next checkpoint tells each log's hole",

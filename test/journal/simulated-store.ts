@@ -99,6 +99,17 @@ export class SimulatedStore implements Store {
           for (const place of bothCopies(frame)) this.disk.flip(name, place);
   }
 
+  /** Those of all flat files, oldest first. `zero` makes one a write that the disk has lost. */
+  flushes(): { readonly heads: readonly RowHead[]; readonly zero: () => void }[] {
+    const names = [...this.disk.files.keys()].filter((name) => walNumber(name) !== null).sort();
+    return names.flatMap((name) =>
+      this.#frames(name).map(({ heads, position, end }) => ({
+        heads,
+        zero: () => this.disk.files.get(name)!.write(position, [new Uint8Array(end - position)]),
+      })),
+    );
+  }
+
   /** Flips a bit in every part of a state that flat files hold; false when there is none. */
   flipStates(): boolean {
     const parts = [...this.disk.files.keys()].flatMap((name) =>

@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { offsetsSkipped } from "../../src/journal/salvage.ts";
+import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { offsetsSkipped } from "../../src/journal/salvage.ts";
+import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { segmentName } from "../../src/journal/segment-job.ts";
 import { walName } from "../../src/journal/wal.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";

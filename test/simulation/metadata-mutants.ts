@@ -66,7 +66,7 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "a lost tail is fetched only if it was known to be committed",
     file: "src/consensus/lost-tail.ts",
-    find: "!hasLostVote(state) && ",
+    find: "hasLostVote(state) || ",
     replace: "",
     test: wholeNodes,
   },

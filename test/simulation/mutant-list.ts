@@ -15,6 +15,7 @@ import { groupMutants } from "./group-mutants.ts";
 import { interruptionMutants } from "./interruption-mutants.ts";
 import { jobMutants } from "./job-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
+import { lostWriteMutants } from "./lost-write-mutants.ts";
 import { registryMutants } from "./registry-mutants.ts";
 import { relayMutants } from "./relay-mutants.ts";
 import { secondVoterMutants } from "./second-voter-mutants.ts";
@@ -448,6 +449,7 @@ export const mutants: readonly Mutant[] = [
   ...coreMutants,
   ...hostMutants,
   ...journalMutants,
+  ...lostWriteMutants,
   ...tierMutants,
   ...placementMutants,
   ...upkeepMutants,

@@ -1,0 +1,205 @@
+// One whole node in virtual time, whose disk loses one write: each in turn. Only what stood in that write may be missed.
+//
+// Left out: the last write, which nothing tells from one that a crash has cut off, and the newest checkpoint (test/node/accept-loss.test.ts).
+
+import { expect, test } from "bun:test";
+import { granted } from "../../src/errors.ts";
+import { entryKindOf, rowKinds } from "../../src/journal/control-rows.ts";
+import type { RowHead } from "../../src/journal/frame.ts";
+// A start would load these in real time.
+import "../../src/node/accept-loss.ts";
+import "../../src/node/key-file.ts";
+import { batchOf, valuesOf } from "../broker/batches.ts";
+import { must } from "../broker/harness.ts";
+import { fetchOffset, Writer, type Answer } from "../transactions/writer.ts";
+import { Site } from "./controller/site.ts";
+
+/** Whether a lost row is the one that made it. */
+type IsIn = (head: RowHead) => boolean;
+
+interface Written {
+  readonly topic: string;
+  readonly offset: number;
+  readonly value: string;
+  readonly isIn: IsIn;
+}
+
+class SingleNode {
+  readonly machine;
+  readonly records: Written[] = [];
+  /** The last command that made or deleted each topic. */
+  readonly commands = new Map<string, IsIn>();
+  /** What else must work after each start. */
+  goOn: ((start: number) => void) | null = null;
+  readonly #site: Site;
+  #acceptLoss = false;
+
+  constructor(site: Site, kind: string) {
+    this.#site = site;
+    site.configure = (options) => {
+      const { peer: _, network: __, ...plain } = options;
+      return { ...(kind === "with --peer" ? options : plain), acceptLoss: this.#acceptLoss };
+    };
+    this.machine = site.add();
+  }
+
+  get broker() {
+    return this.machine.broker!;
+  }
+
+  /** Follows the advice of a start that fails. */
+  start(): void {
+    const { machine } = this;
+    machine.start();
+    this.#site.waitFor(() => machine.broker !== null || machine.failure !== null, 60_000);
+    const advice = machine.failure?.message ?? null;
+    this.#acceptLoss = !this.#acceptLoss && advice?.endsWith("once with --accept-loss") === true;
+    if (this.#acceptLoss) return this.start();
+    expect(advice).toBeNull();
+    this.#site.run(3_000);
+  }
+
+  change(verb: "create" | "delete", name: string): void {
+    const { topics, controller } = this.broker;
+    const index = controller.replica.lastIndex + 1;
+    if (verb === "create") must(this.#site.await(topics.create({ name }))!);
+    else must(this.#site.await(topics.delete(name))!);
+    const log = controller.replica.number;
+    this.commands.set(name, (head) => head.log === log && head.index === index);
+  }
+
+  append(topic: string, value: string): Written {
+    const appends = [{ topic, partition: 0, batch: batchOf(value) }];
+    const request = { acks: "all", timeoutMs: 5_000, trusted: false, appends } as const;
+    const answer = this.#site.await(Promise.resolve(this.broker.records.produce(request)))!;
+    const offset = granted(must(answer)[0]).baseOffset;
+    const { log } = this.machine.store.entries().findLast(({ batchBytes }) => batchBytes > 0)!;
+    const isIn: IsIn = (head) =>
+      head.log === log && head.baseOffset === offset && head.offsetCount > 0;
+    return { topic, offset, value, isIn };
+  }
+
+  write(...topics: string[]): void {
+    for (const topic of topics) this.records.push(this.append(topic, `r${this.records.length}`));
+  }
+
+  /** A transaction in the topic t, and a group's offset. */
+  transact(offset: number): void {
+    const done = <A extends Answer>(work: Promise<A>) => must(this.#site.await(work)!);
+    if (!this.broker.topics.named("t")) this.change("create", "t");
+    const writer = new Writer((ask) => ask(this.broker), { transactionalId: "w", version: 2 });
+    done(writer.init());
+    done(writer.send("x"));
+    done(writer.commitOffset("g", offset));
+    done(writer.end("commit"));
+    this.#site.run(1_000);
+    expect(done(fetchOffset(this.broker, "g"))).toMatchObject({ offset });
+    const [{ lastStableOffset, highWatermark }] = must(this.broker.records.bounds("t"));
+    expect(lastStableOffset).toBe(highWatermark);
+  }
+
+  /** The value, or the code of the refusal. */
+  read({ topic, offset }: Written): string {
+    const positions = [{ topic, partition: 0, offset, maxBytes: 1 }];
+    const request = { positions, maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
+    const [found] = valuesOf(
+      this.#site.await(Promise.resolve(this.broker.records.fetch(request)))!,
+    );
+    return typeof found === "string" ? found : found[0];
+  }
+}
+
+const histories: Record<string, (node: SingleNode, site: Site) => void> = {
+  "in its first run"(node) {
+    for (const name of ["a", "b", "gone"]) node.change("create", name);
+    node.write("a", "gone", "a", "b", "gone", "a");
+    node.change("delete", "gone");
+    node.change("create", "c");
+    node.write("c", "b", "b");
+  },
+  "after a restart"(node) {
+    for (const name of ["a", "b", "gone"]) node.change("create", name);
+    node.write("a", "gone", "b", "a");
+    node.machine.kill();
+    node.start();
+    node.change("create", "c");
+    node.write("a", "c", "c", "b");
+    node.change("delete", "gone");
+    node.write("c", "c");
+  },
+  "among saved states and deleted records"(node, site) {
+    for (const name of ["a", "b", "c", "gone"]) node.change("create", name);
+    node.append("a", "deleted");
+    node.write("a", "b", "c", "a", "b");
+    node.change("delete", "gone");
+    must(site.await(node.broker.records.deleteRecords("a", 0, 1))!);
+    node.write("c");
+    site.await(node.broker.close().then(() => true));
+  },
+  "among transactions"(node) {
+    for (const name of ["a", "b", "c", "gone"]) node.change("create", name);
+    node.write("a", "b", "c");
+    node.change("delete", "gone");
+    for (const offset of [1, 2]) node.transact(offset);
+    node.goOn = (start) => node.transact(10 + start);
+  },
+};
+
+/** Starts twice: what the first start has found must outlast the file that showed it. */
+function check(node: SingleNode, lost: readonly RowHead[]): void {
+  const entries = lost.filter(({ kind }) => entryKindOf(kind) !== null);
+  const isLost = (isIn: IsIn) => entries.some(isIn);
+  const topics = ["a", "b", "c"].filter((topic) => !isLost(node.commands.get(topic)!));
+  const records = node.records.filter(({ topic }) => topics.includes(topic));
+  for (const start of [1, 2]) {
+    node.start();
+    const warnings = node.broker.status().warnings.join();
+    if (!isLost(node.commands.get("gone")!)) expect(node.broker.topics.named("gone")).toBeFalsy();
+    for (const record of records) {
+      const found = node.read(record);
+      // A segment may have it too.
+      if (found === "storage_damaged" && isLost(record.isIn)) expect(warnings).toContain("damaged");
+      else expect(found).toBe(record.value);
+    }
+    for (const topic of topics) {
+      const fresh = { ...node.append(topic, `new${start}`), isIn: () => false };
+      const given = records.filter((record) => record.topic === topic).map(({ offset }) => offset);
+      expect(fresh.offset).toBeGreaterThan(Math.max(...given));
+      records.push(fresh);
+    }
+    node.change("create", `after${start}`);
+    node.goOn?.(start);
+    node.machine.kill();
+  }
+}
+
+for (const kind of ["with --peer", "without --peer"])
+  test.each(Object.keys(histories))(
+    `a single node ${kind} loses any one write %s, and nothing else`,
+    (history) => {
+      using site = new Site(1);
+      const node = new SingleNode(site, kind);
+      const { machine } = node;
+      node.start();
+      histories[history](node, site);
+      machine.kill();
+      machine.backUp();
+      const folder = machine.copies.at(-1)!;
+      const flushes = machine.store.flushes();
+      const newest = flushes.findLastIndex(({ heads }) => heads[0].kind === rowKinds.checkpoint);
+      expect(flushes.length).toBeGreaterThan(10);
+      for (let number = 0; number < flushes.length - 1; number++) {
+        if (number === newest) continue;
+        machine.replaceFolder(folder);
+        const { heads, zero } = machine.store.flushes()[number];
+        zero();
+        try {
+          check(node, heads);
+        } catch (cause) {
+          const rows = heads.map(({ log, kind: of, index }) => `log ${log} kind ${of} at ${index}`);
+          throw new Error(`Write ${number} was lost: ${rows.join(", ")}`, { cause });
+        }
+      }
+    },
+    120_000,
+  );
