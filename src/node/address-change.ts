@@ -138,6 +138,17 @@ export function isElsewhere(row: NodeState, { peer, kernel }: AddressChange["mov
   return !isAt(row, peer) || (row.kernel !== null && (kernel ?? row.kernel) !== row.kernel);
 }
 
+/** Of two machines with copies of one folder, the one that is heard keeps the name. */
+export function stillRuns(
+  { moved }: AddressChange,
+  state: ClusterState,
+  connected: readonly number[],
+): Refusal | null {
+  const row = state.nodes.get(moved.nodeId)!;
+  if (!isElsewhere(row, moved) || !connected.includes(moved.nodeId)) return null;
+  return refuse("node_unreachable", `Node ${moved.nodeId} still runs on another machine`);
+}
+
 /** Why the news is not for this cluster; null: it is. */
 export function addressChangeFault(
   { moved, incarnation = Infinity, registeredAt = Infinity }: AddressChange,

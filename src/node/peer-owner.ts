@@ -5,7 +5,7 @@ import type { Change, ClusterState } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
 import type { JoinRequest } from "../cluster/membership.ts";
 import { refreshMetadata } from "../cluster/refresh-metadata.ts";
-import type { Refusal } from "../errors.ts";
+import { refuse, type Refusal } from "../errors.ts";
 import {
   confirmRegistration,
   registerAddress,
@@ -31,6 +31,12 @@ export interface Owner {
   confirmRegistration(news: AddressChange): Promise<number | undefined>;
   wanted(logId: string, incarnation: number): void;
 }
+
+/** To those who ask before there is one. */
+export const starting = refuse(
+  "not_leader_or_follower",
+  "Cannot join: the node that was asked is starting",
+);
 
 export function ownerOf(broker: LocalBroker): Owner {
   const { controller } = broker;

@@ -32,12 +32,13 @@ import {
   isElsewhere,
   addressChangeFault,
   announceAddress,
+  stillRuns,
   type AddressChange,
 } from "./address-change.ts";
 import type { Log } from "./logs.ts";
 import { PeerEventRouter } from "./peer-event-router.ts";
 import { peerMetrics } from "./peer-metrics.ts";
-import type { Owner } from "./peer-owner.ts";
+import { starting, type Owner } from "./peer-owner.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
 import { leftBehind } from "./recovering.ts";
@@ -46,6 +47,7 @@ import {
   readRefusal,
   removedReason,
   runsElsewhere,
+  secondProcess,
   unlessKeyLost,
   writeRefusal,
 } from "./refused-folder.ts";
@@ -488,6 +490,7 @@ export class PeerSide {
 
   #onRefused(peerId: number, why: Fault): void {
     if (why instanceof Dismissal) this.#dismissedBy(peerId);
+    if (why.code === "precondition_failed") this.#stopIfSecond(peerId);
     this.#refusals.set(peerId, why);
     if (why.members.key !== undefined && why.members.nodeId === this.#nodeId)
       void this.#tellKey(peerId);
@@ -554,18 +557,20 @@ export class PeerSide {
 
   /** A new key that the metadata refuses must not stay good here, where nobody would see it. */
   async #move(request: AddressChange, isKnown: boolean): Promise<unknown> {
-    const refused = isKnown ? this.#stillRuns(request) : this.#takeKey(request);
+    const state = this.#owner!.state();
+    const refused = isKnown ? stillRuns(request, state, this.#connected()) : this.#takeKey(request);
     if (refused !== null) return refused;
     const outcome = await this.#owner!.moved(request);
     if (!outcome.ok && !codes[outcome.code].retryable) this.#members.withdraw(request.moved.nodeId);
     return outcome;
   }
 
-  /** Of two machines with copies of one folder, the one that is heard keeps the name. */
-  #stillRuns({ moved }: AddressChange): Refusal | null {
-    const row = this.#owner!.state().nodes.get(moved.nodeId)!;
-    if (!isElsewhere(row, moved) || !this.#connected().includes(moved.nodeId)) return null;
-    return refuse("node_unreachable", `Node ${moved.nodeId} still runs on another machine`);
+  /** A second process that waited would be let in by the next member that restarts, and shut the node out there. */
+  #stopIfSecond(peerId: number): void {
+    const row = this.#owner?.state().nodes.get(this.#nodeId);
+    const isCalled = this.#senders.size > 0;
+    if (row === undefined || (isCalled && !isElsewhere(row, this.#news.moved))) return;
+    this.refuseFolder(secondProcess(this.#nodeId, peerId));
   }
 
   /** As after a lost disk: who may join may take the place of a member that is silent, never of one that is heard. */
@@ -593,8 +598,3 @@ export class PeerSide {
 }
 
 const noCertificate = refuse("peer_authentication_failed", "Only a member gets a certificate");
-
-const starting = refuse(
-  "not_leader_or_follower",
-  "Cannot join: the node that was asked is starting",
-);

@@ -39,6 +39,13 @@ export const unlessKeyLost =
 export const runsElsewhere =
   ". Another machine has started as this node while this one was running, as after a restore of its folder there";
 
+export function secondProcess(nodeId: number, peerId: number): Fault {
+  const detail =
+    `Another process runs as node ${nodeId} (node ${peerId} hears it). Is this folder a copy? To add a node, start with an empty folder and --join. ` +
+    "To move the node here, stop the other process for good, and copy its folder then";
+  return new Fault("policy_violation", detail);
+}
+
 /** A node calls that the folder does not know. After a recovery it may be a survivor that had no metadata to offer,
  *  where cluster/late-survivor.ts could not tell, as with an older program. */
 export function forgottenMember(

@@ -48,7 +48,8 @@ export interface Http2TransportOptions extends PeerAuthOptions {
   readonly onJoin?: (request: unknown, asker: Asker) => Promise<unknown>;
   /** Why a node of the cluster may not connect, e.g. because it was removed; null: it may. Default: every node may. */
   readonly admit?: (nodeId: number) => Refusal | null;
-  /** A peer refuses this node for a reason that lasts, e.g. because it was removed: unproven, unless it is a Dismissal. */
+  /** A peer refuses this node for a reason that lasts, e.g. because it was removed: unproven, unless it is a Dismissal.
+   *  precondition_failed: it has heard another process of this node for twice takeoverMs. */
   readonly onRefused?: (peerId: number, why: Fault) => void;
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
   readonly onStranger?: (from: number, clusterId: string, asker: Asker) => boolean;

@@ -92,6 +92,8 @@ export class PeerConnection {
   #failures = 0;
   /** Why it is not open; null: it is, or was never tried. */
   #trouble: Fault | null = null;
+  /** When the peer first said that another process runs as this node, monotonic ms; null: not since it was last open. */
+  #occupiedAt: number | null = null;
   #timer: Timer | null = null;
   /** Attempts in a row in which something was reached that did not speak HTTP/2 to the end. */
   #http2Failures = 0;
@@ -296,6 +298,7 @@ export class PeerConnection {
     this.#bootId = bootId;
     this.#probedAt = this.#self.world.monotonic();
     this.#failures = 0;
+    this.#occupiedAt = null;
     this.#http2Failures = 0;
     this.#trouble = null;
     this.#events.onOpen(bootId);
@@ -329,10 +332,18 @@ export class PeerConnection {
     const doubled = Math.min(timings.backOffMsMin * 2 ** this.#failures, timings.backOffMsMax);
     const longest = isLasting(why) ? timings.refusedMs : doubled;
     this.#failures += 1;
-    if (lasting.has(why.code)) this.#self.onRefused(this.#peerId, why);
+    if (lasting.has(why.code) || this.#staysOccupied(why)) this.#self.onRefused(this.#peerId, why);
     this.#trouble = why;
     const waitMs = longest * (0.5 + world.random() / 2);
     this.#timer = world.setTimer(waitMs, () => this.start());
+  }
+
+  /** A process that had ended before the first such refusal would long be silent: the other one lives. */
+  #staysOccupied(why: Fault): boolean {
+    if (why.code !== "precondition_failed") return false;
+    const now = this.#self.world.monotonic();
+    this.#occupiedAt ??= now;
+    return now - this.#occupiedAt > 2 * this.#self.timings.takeoverMs;
   }
 
   #dropLanes(): void {

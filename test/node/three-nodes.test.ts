@@ -239,6 +239,24 @@ describe.concurrent("three nodes", () => {
     await allHave([first, restored], ["before", "after"]);
   }, 90_000);
 
+  test("stop a copy of a folder whose node still runs, so that no restart lets it in", async () => {
+    await using cluster = await threeNodes();
+    const [first, second, real] = cluster.members;
+    await write(real, "before");
+    await allHave(cluster.members, ["before"]);
+    const peer = `127.0.0.1:${await sparePort()}`;
+    const url = `http://127.0.0.1:${await sparePort()}`;
+    const copy = { data: cluster.folder("copy"), url, peer, process: real.process };
+    process.kill(real.process.pid, "SIGSTOP");
+    cpSync(real.data, copy.data, { recursive: true });
+    process.kill(real.process.pid, "SIGCONT");
+    expect(await cluster.lastWords(copy)).toContain("Another process runs as node");
+    expect(await cluster.lastWords(copy)).toContain("An earlier start found this");
+    await second.process.stop();
+    await write(first, "after");
+    await allHave([first, real], ["before", "after"]);
+  }, 90_000);
+
   test("stop a machine that returns after another has replaced it", async () => {
     await using cluster = await threeNodes();
     const [first, , lost] = cluster.members;

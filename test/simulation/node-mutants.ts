@@ -148,6 +148,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a copy waits while its node runs",
+    file: "src/node/peer-side.ts",
+    find: "this.refuseFolder(secondProcess(this.#nodeId, peerId));",
+    replace: "",
+    test: "test/node/three-nodes.test.ts",
+  },
+  {
     id: "a preferred replica asks no other for the leader",
     file: "src/broker/leader-finder.ts",
     find: "this.#nodeId, ...nodes]",

@@ -211,9 +211,15 @@ describe("a node does not talk to", () => {
       const first = await node(2, { protocol });
       introduce([a, first]);
       await connected([a, first]);
-      const second = await node(2);
+      const seen = { aheadMs: 0, refusals: [] as string[] };
+      const world = { ...systemWorld, monotonic: () => systemWorld.monotonic() + seen.aheadMs };
+      const onRefused = (_: number, { code }: Fault) => void seen.refusals.push(code);
+      const second = await node(2, { world, onRefused, timings: { takeoverMs: 60_000 } });
       second.transport.setPeers([addressed(a)]);
-      await until(() => logged(a).includes("precondition_failed"), "the second to be refused");
+      await until(() => logged(second).includes("precondition_failed"), "the second's refusal");
+      expect(seen.refusals).toEqual([]);
+      seen.aheadMs = 120_000;
+      await until(() => seen.refusals.includes("precondition_failed"), "the refusal to last");
       first.transport.send(1, "control", textPacket("from the first"));
       await until(() => a.told.packets.length === 1, "the packet");
       await first.transport.close();
