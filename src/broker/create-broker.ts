@@ -63,6 +63,7 @@ import { Offsets } from "./offsets.ts";
 import { PartitionLogs } from "./partition-logs.ts";
 import { PartitionServer } from "./partition-server.ts";
 import { Producing } from "./produce.ts";
+import { unlessHeld } from "./cleanup-hold.ts";
 import { Compaction, type CompactionParts } from "./compaction.ts";
 import type { RegistryParts } from "./registry/lazy-registry.ts";
 import { DeletionConfirmer } from "./deletion-confirmer.ts";
@@ -94,6 +95,8 @@ export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   /** File of the read model (state.db); left out: there is none. */
   readonly readModelPath?: string;
   readonly metadataCopy?: MetadataCopy;
+  /** Asked once, when the metadata is read: whether nothing is deleted by configs in this run (cleanup-hold.ts). */
+  readonly holdsCleanup?: (controller: Controller) => boolean;
   readonly tier?: BrokerTier | undefined;
 }
 
@@ -302,9 +305,16 @@ async function build(needs: BuildNeeds): Promise<{
   const schemas: Schemas = () => broker.schemas();
   const services = servicesOf(needs, { topics, schemas, shutdown, reachable });
   const markers = { world, topics, sessions: services.sessions };
-  const tiered = { ...needs, ...markers, nodeId, intervalMs: settings.tierIntervalMs };
+  const isHeld = options.holdsCleanup?.(controller) === true;
+  const sessions = unlessHeld({ ...markers, controller, calls, isHeld });
+  const cleaning = { ...needs, topics, sessions, nodeId };
   const tier = await startTiering(
-    { ...tiered, reachable, recovery: access?.recovery ?? 0 },
+    {
+      ...cleaning,
+      intervalMs: settings.tierIntervalMs,
+      reachable,
+      recovery: access?.recovery ?? 0,
+    },
     options.tier,
   );
   const broker = new LocalBroker({
@@ -312,7 +322,8 @@ async function build(needs: BuildNeeds): Promise<{
     ...services,
     shutdown,
     topics,
-    ...startCleanup({ ...needs, ...markers, nodeId, purged: tier?.purged }),
+    ...startCleanup({ ...cleaning, purged: tier?.purged }),
+    isCleanupHeld: isHeld,
     cluster,
     stats,
     calls,

@@ -37,6 +37,7 @@ import type { PartitionServer } from "./partition-server.ts";
 import { LazyShares } from "./shares/lazy-shares.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Stats, StatsVerbs } from "./stats.ts";
+import { cleanupHeld } from "./cleanup-hold.ts";
 import type { Compaction } from "./compaction.ts";
 import { LazyRegistry, type RegistryParts } from "./registry/lazy-registry.ts";
 import type { Retention } from "./retention.ts";
@@ -68,6 +69,7 @@ export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"
   readonly idempotentPlacement: IdempotentPlacement;
   readonly retention: Retention;
   readonly compaction: Compaction;
+  readonly isCleanupHeld: boolean;
   readonly cluster: ClusterView;
   readonly stats: Stats;
   readonly members: MemberService;
@@ -265,6 +267,7 @@ export class LocalBroker implements Broker {
     return [
       ...clock,
       ...damageWarning(journal, this.#parts.nodeId),
+      ...(this.#parts.isCleanupHeld ? [cleanupHeld] : []),
       ...awaitedWarning(host.awaitedLearners(), logs),
       ...leaderlessWarning(logs.leaderless()),
       ...votersWarnings(controller.state),

@@ -32,7 +32,7 @@ export interface RoundsParts
   readonly nodeId: number;
   readonly intervalMs: number;
   readonly controller: Controller;
-  readonly sessions: Sessions;
+  readonly sessions: Pick<Sessions, "catchUp">;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly partitions: Partitions;

@@ -111,8 +111,9 @@ async function compareWith(
   const has = commit > lastIndex ? commit : `another entry ${commit}`;
   const detail =
     `Cannot use this folder: the metadata here ends at entry ${lastIndex}, and node ${to} has ${has}. Did it come back from an ` +
-    `older copy? If the other nodes have a leader (rivulet cluster status --url URL), move this folder away and start with --join URL. ` +
-    `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again`;
+    `older copy, or has its disk lost writes? If the other nodes have a leader (rivulet cluster status --url URL), move this folder away and start with --join URL. ` +
+    `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again. ` +
+    "Either way what only this node has, records too, is no longer served";
   return new Fault("policy_violation", detail, { members: { nodeId: to } });
 }
 

@@ -87,6 +87,8 @@ export interface HostOptions extends CopyRate {
   readonly onClock?: (fault: string | null) => void;
   /** A wait for the learner begins. */
   readonly onAwaited?: (learner: AwaitedLearner) => void;
+  /** A replay is about to pass over this entry of the metadata, which nobody has. What it throws ends the replay. */
+  readonly onLostCommand?: (index: number) => void;
   /** Keeps records that a replica here has and its log has lost; left out: they go with the replica. */
   readonly keep?: KeepBatches;
   /** Every core that starts, for those who check invariants. */
@@ -159,6 +161,7 @@ export class Host implements ReplicaHost {
       sender,
       mending: new Mending({ world, journal, sender, nodeId, onEnd }),
       learnerWaits: new LearnerWaits(world, options.onAwaited),
+      onLostCommand: options.onLostCommand,
       relays: new Relays({ journal, sender, catchUp, numberOf: (id) => this.#numbers.get(id) }),
       catchUp,
       nodeId,

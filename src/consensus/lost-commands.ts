@@ -1,6 +1,6 @@
 // A sole voter's replay meets a damaged entry, and its state machine must be its learners' to the letter (the metadata).
 //
-//   no learner has the entry in its log   it is passed over; they get the state when they come to it (StateMachine.cutLog)
+//   no learner has the entry in its log   it is passed over if the host's owner agrees; they get the state (StateMachine.cutLog)
 //   a learner gives it                    the replay goes on with it; the log is mended if learners give all that is damaged
 //   neither, for a while                  the replay fails: a learner may have applied what this replica would never see
 //
@@ -30,13 +30,16 @@ export async function fetchFromLearners(
   log: DurableLog,
   range: Range,
 ): Promise<readonly LogEntry[] | null> {
-  const { world, mending } = learnersNow().context;
+  const { world, mending, onLostCommand } = learnersNow().context;
   const end = world.monotonic() + waitMsMax;
   for (;;) {
     if (log.feed.stopped !== null) throw log.feed.stopped;
     const { replica, learners, node } = learnersNow();
     const holders = learners.filter((id) => mayHave(node, id, range.lo));
-    if (holders.length === 0) return [];
+    if (holders.length === 0) {
+      onLostCommand?.(range.lo);
+      return [];
+    }
     if (world.monotonic() >= end) throw notGiven(range.lo, holders);
     if (await mending.mend(replica, log)) return null;
     if (log.feed.stopped !== null) throw log.feed.stopped;

@@ -37,6 +37,8 @@ export interface ReplicaContext {
   readonly catchUp: CatchUp;
   readonly mending: Mending;
   readonly learnerWaits: LearnerWaits;
+  /** See HostOptions. */
+  readonly onLostCommand?: ((index: number) => void) | undefined;
   readonly relays: Relays;
   readonly nodeId: number;
   /** What is known of the other nodes; null: this node is alone. */

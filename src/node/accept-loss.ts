@@ -43,7 +43,7 @@ const learnersGivenUp =
 const onlyIfNeeded =
   "--accept-loss changes nothing unless this start needs damaged metadata and no other node gives it within a minute. If the node serves without that, leave it out";
 const noFileLost =
-  "No flat file is lost, so --accept-loss changes nothing unless the last changes of metadata are. If the node serves without that, leave it out";
+  "No flat file is lost, so --accept-loss changes nothing unless changes of metadata are. If the node serves without that, leave it out";
 const commandsLost =
   "The last changes of metadata are given up. Check topics, configs, keys and ACLs: what was deleted or revoked may be back. Leave --accept-loss out from now on";
 const topicUnknown =

@@ -61,6 +61,7 @@ import {
   type Identity,
 } from "./data-folder.ts";
 import { metadataCopyIn } from "./metadata-copy.ts";
+import { MetadataLoss } from "./metadata-loss.ts";
 import { handOver } from "./handover.ts";
 import type { JobOptions } from "./jobs.ts";
 import { advertisedKafka, kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
@@ -222,7 +223,8 @@ async function startOnce(
     // From here on clients are served: by the time that the nodes agree on.
     const timed = { ...parts, world: withWallClock(world, () => core.host.clock.wall()) };
     const broker = await openBroker(timed, core, begun);
-    if (notGiven !== null) (await loadLoss()).tellUnknownLogs(parts, core.journal, broker);
+    if (notGiven !== null || core.loss.hasPassedOver)
+      (await loadLoss()).tellUnknownLogs(parts, core.journal, broker);
     await core.peers?.listenForMembers();
     const founding = core.peers?.founding ?? null;
     const confirmed = confirm(parts, broker, founding);
@@ -233,6 +235,8 @@ async function startOnce(
     await finishLoss(parts, broker);
     const { openSecurity } = await import("./security.ts");
     const security = await openSecurity({ ...timed, ...core }, broker, core.peers?.calls ?? null);
+    // Only now: the damage is what keeps a node that has lost its auth mode from coming up open.
+    if (core.loss.hasPassedOver) broker.controller.cutLog();
     const { door, served, kafka, tls } = await openDoors({ ...timed, security }, broker);
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
     const startMs = world.monotonic() - began;
@@ -365,6 +369,7 @@ interface Core {
   readonly journal: Journal;
   readonly host: Host;
   readonly peers: PeerSide | null;
+  readonly loss: MetadataLoss;
 }
 
 async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core> {
@@ -405,6 +410,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   if (peers !== null) await resumeJoin(journal, membership);
   const ways = peers === null ? {} : peers.forHost;
   const keep = opened.dir === null ? {} : { keep: setAsideIn(opened.dir) };
+  const loss = new MetadataLoss(parts, journal);
   const host = createReplicaHost({
     world,
     journal,
@@ -414,13 +420,14 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     moveBytesPerSecond,
     onClock: (fault) => tellClock(fault, log),
     onAwaited: tellAwaited(log),
+    onLostCommand: loss.onLostCommand,
     ...ways,
     ...keep,
   });
   host.onDamage(({ logId, identity: replica, fault }) =>
     log.write("error", fault.message, { log: logId, ...replica }),
   );
-  return { journal, host, peers };
+  return { journal, host, peers, loss };
 }
 
 async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<LocalBroker> {
@@ -438,6 +445,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       version,
       settings,
       tier: options.tier,
+      holdsCleanup: core.loss.holdsCleanup,
       ...brokerFiles(opened, identity),
       ...toldOf(parts, journal),
     };

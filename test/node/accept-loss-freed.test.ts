@@ -167,9 +167,9 @@ test.each([
   const goOn = async (node: RunningNode): Promise<void> => {
     await write(node, 1);
     expect(await read(node)).toEqual(all);
-    await evict(node);
   };
   await site.live(goOn, { acceptLoss: true });
+  await site.live(evict);
   await site.live(async (node) => expect(await read(node)).toEqual(all));
   expect(verifyFolder(site.dir)).toMatchObject({ damage: [] });
 });
@@ -212,11 +212,12 @@ test("objects of a former history do not take the place of tiered records, and s
   site.loseNewest();
   const keys = [...site.bucket.objects.keys()];
   const goOn = async (node: RunningNode): Promise<void> => {
-    await write(node, 1).then(() => evict(node));
+    await evict(node);
     expect(await read(node)).toEqual([offsetsSkipped]);
     expect([...site.bucket.objects.keys()]).toEqual(expect.arrayContaining(keys));
   };
-  await site.live(goOn, { acceptLoss: true });
+  await site.live((node) => write(node, 1), { acceptLoss: true });
+  await site.live(goOn);
   expect(site.errors).toEqual([expect.stringContaining("from before a restore")]);
 });
 

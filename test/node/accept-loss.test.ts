@@ -122,7 +122,10 @@ test("a compacted topic goes on, and is compacted on, though its saved state is 
   keepSegments(join(data, "journal"));
   deleteStates(join(data, "journal"));
   await using second = await startNodeProcess({ data, args: [...cleaning, "--accept-loss"] });
-  await overwrite(second, "b", ["a"]);
+  expect(await (await fetch(`${second.url}/readyz`)).text()).toContain("delete nothing");
+  await second.stop();
+  await using third = await startNodeProcess({ data, args: cleaning });
+  await overwrite(third, "b", ["a"]);
 });
 
 test("where the list of topics has lost its middle, it says so", async () => {

@@ -11,6 +11,7 @@ import { metadataCopyFile } from "../../src/node/data-folder.ts";
 import { localKeyFile } from "../../src/node/local-key.ts";
 import type { NodeOptions } from "../../src/node/node.ts";
 import { batchOf } from "../broker/batches.ts";
+import { logStartOf, retainFor } from "./controller/retention.ts";
 import { Site } from "./controller/site.ts";
 
 const secured = { auth: { mode: "on" } } as const;
@@ -91,6 +92,37 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     });
   });
 
+  test.each(["in the middle", "last, and noted as committed", "in the last write"])(
+    "deletes no record for want of a longer retention that was %s",
+    (where) => {
+      using site = new Site(1);
+      const { node, lines, start, append, create } = singleNode(site, kind);
+      const retain = (ms: number) => retainFor(site, node, { topic: "t", ms });
+      const logStart = () => logStartOf(node, "t");
+      const holds = () => node.broker!.status().warnings.some((one) => /delete nothing/.test(one));
+      retain(60_000);
+      const longer = retain(86_400_000);
+      if (where === "in the middle") create("u");
+      if (where !== "in the last write") append("t");
+      node.kill();
+      node.store.flip(longer);
+      const acceptLoss = where !== "in the last write";
+      if (acceptLoss)
+        for (const _ of [0, 1]) expect(start()).toMatch(/start once with --accept-loss$/);
+      expect(start({ acceptLoss })).toBeNull();
+      site.run(900_000);
+      expect(logStart()).toBe(0);
+      expect(holds()).toBe(true);
+      expect(lines.join()).toMatch(/Cleanup is held/);
+      node.kill();
+      expect(start()).toBeNull();
+      site.run(900_000);
+      expect(logStart()).toBeGreaterThan(0);
+      expect(holds()).toBe(false);
+    },
+    30_000,
+  );
+
   test("does not come up open where a lost command had turned auth on", () => {
     using site = new Site(1);
     const { node, dir, start, append } = singleNode(site, kind);
@@ -150,7 +182,10 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     node.kill();
     node.store.loseFlush(node.store.entries().find(({ batchBytes }) => batchBytes > 0)!);
     expect(start()).toBeNull();
-    expect(warnings()).toEqual([expect.stringContaining("A restart ends")]);
+    expect(warnings()).toEqual([
+      expect.stringContaining("A restart ends"),
+      expect.stringContaining("delete nothing"),
+    ]);
     node.kill();
     expect(start()).toBeNull();
     expect(warnings()).toEqual([]);

@@ -10,6 +10,7 @@ import "../../src/node/accept-loss.ts";
 import { metadataCopyFile } from "../../src/node/data-folder.ts";
 import { batchOf } from "../broker/batches.ts";
 import type { Machine } from "./controller/machine.ts";
+import { logStartOf, retainFor } from "./controller/retention.ts";
 import { Site } from "./controller/site.ts";
 
 /** With the topics t and u, whose commands are `first` and `last`. */
@@ -146,6 +147,50 @@ test.each([
   },
   30_000,
 );
+
+test("a command that the learner never got takes --accept-loss, and the learner deletes nothing then", () => {
+  using site = new Site(1);
+  const { voter, learner, create, write, start } = twoNodes(site);
+  site.await(voter.broker!.topics.create({ name: "far", replicas: [[2]] }));
+  site.run(1_000);
+  write(learner, "far");
+  retainFor(site, voter, { topic: "far", ms: 120_000 });
+  site.run(1_000);
+  learner.kill();
+  const longer = retainFor(site, voter, { topic: "far", ms: 86_400_000 });
+  create("v");
+  write(voter, "t");
+  voter.kill();
+  voter.store.flip(longer);
+  learner.start();
+  expect(start()).toMatch(/no other node has it\n.* start once with --accept-loss$/);
+  expect(start("--accept-loss")).toBeNull();
+  site.run(700_000);
+  expect(logStartOf(learner, "far")).toBe(0);
+  voter.kill();
+  expect(start()).toBeNull();
+  site.run(400_000);
+  expect(logStartOf(learner, "far")).toBe(1);
+}, 60_000);
+
+test("a voter that went on without its last command stops for a late learner, and its advice works", () => {
+  using site = new Site(1);
+  const { voter, learner, last, create, start, expectOnBoth } = twoNodes(site);
+  site.await(learner.broker!.close().then(() => true));
+  for (const machine of [voter, learner]) machine.kill();
+  voter.store.flip(last);
+  expect(start()).toBeNull();
+  create("meanwhile");
+  learner.start();
+  site.waitFor(() => voter.broker === null, 60_000);
+  expect(start("--accept-loss")).toMatch(/lost writes\?.* rivulet cluster recover --accept-loss/);
+  site.run(10_000);
+  const { cluster, controller } = learner.broker!;
+  expect(site.await(cluster.recover(controller.state.clusterId!))).toMatchObject({ ok: true });
+  site.run(10_000);
+  expect(start()).toBeNull();
+  expectOnBoth(["t", "u"]);
+}, 30_000);
 
 test("a voter whose state is damaged goes on from its copy", () => {
   using site = new Site(1);

@@ -24,8 +24,8 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "a replay passes over a command that a learner has",
     file: "src/consensus/lost-commands.ts",
-    find: "holders.length === 0) return []",
-    replace: "holders.length >= 0) return []",
+    find: "holders.length === 0) {",
+    replace: "holders.length >= 0) {",
     test,
   },
   {
@@ -75,6 +75,41 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     file: "src/consensus/lost-tail.ts",
     find: "time >= state.lastTime",
     replace: "true",
+    test: wholeNodes,
+  },
+  {
+    id: "a start passes over a damaged command unasked",
+    file: "src/node/metadata-loss.ts",
+    find: "options.acceptLoss !== true && !isOrdered",
+    replace: "false",
+    test: singleNode,
+  },
+  {
+    id: "a command that was given up ends the next start too",
+    file: "src/node/node.ts",
+    find: "if (core.loss.hasPassedOver) broker.controller.cutLog();",
+    replace: "",
+    test: singleNode,
+  },
+  {
+    id: "retention goes by configs that may lack a change",
+    file: "src/broker/cleanup-hold.ts",
+    find: "if (isHeld) return",
+    replace: "if (false) return",
+    test: singleNode,
+  },
+  {
+    id: "retention goes on after the disk has lost its last write",
+    file: "src/node/metadata-loss.ts",
+    find: " || mayBeShort",
+    replace: "",
+    test: singleNode,
+  },
+  {
+    id: "a learner deletes while its voter holds cleanup",
+    file: "src/broker/cleanup-hold.ts",
+    find: "head === true",
+    replace: "false",
     test: wholeNodes,
   },
   {
