@@ -42,6 +42,8 @@ export interface Call {
   readonly budget: Budget;
   /** The work is about so many elements more than the request lists: resolves when it may go on (long-requests.ts). */
   widen(elements: number): Promise<void> | undefined;
+  /** What the reads bring; meanwhile it counts as work under way. */
+  reading<T>(reads: Promise<T>): Promise<T>;
   /** Behind a wait for records: resolves when the work may go on. */
   resume(): Promise<void> | undefined;
   /** The answer is sent so much later, ms; meanwhile only its bytes are kept. */

@@ -110,6 +110,8 @@ export function isAcksZero(request: Uint8Array): boolean {
 export class Dispatcher {
   readonly #services: Services;
   readonly #queues: Queues;
+  /** A slow disk holds up no other request. */
+  readonly #fetchQueues: Queues;
   readonly #crowdingQueues: Queues;
   readonly #waitingFetches: WaitingFetches;
 
@@ -117,13 +119,15 @@ export class Dispatcher {
   constructor(services: Services, defer: (work: () => void) => void) {
     this.#services = services;
     const { world } = services;
-    this.#queues = {
+    const queuesOf = (): Queues => ({
       long: new LongRequests({ defer }),
       longest: new LongRequests({ defer }),
       resumed: new LongRequests({ defer }),
-    };
+    });
+    this.#queues = queuesOf();
+    this.#fetchQueues = queuesOf();
     const long = new LongRequests({ defer: (work) => void world.setTimer(crowdingMs, work) });
-    this.#crowdingQueues = { ...this.#queues, long };
+    this.#crowdingQueues = { ...this.#fetchQueues, long };
     this.#waitingFetches = new WaitingFetches(world);
   }
 
@@ -164,8 +168,7 @@ export class Dispatcher {
     };
     const { remoteAddress: address, signal } = client;
     const writeBytes = api === produce ? frame.bytes.length : null;
-    const isCrowding = api === fetch && this.#waitingFetches.isCrowding(address);
-    const queues = isCrowding ? this.#crowdingQueues : this.#queues;
+    const queues = api === fetch ? this.#fetchQueuesOf(address) : this.#queues;
     const admission = new Admission({ address, budget, signal, writeBytes }, queues);
     let delayMs = 0;
     const call: Call = {
@@ -184,6 +187,7 @@ export class Dispatcher {
       signal,
       budget,
       widen: (elements) => admission.widen(elements),
+      reading: (reads) => admission.reading(reads),
       resume: () => admission.resume(),
       delayAnswer: (ms) => void (delayMs = ms),
       handedOver,
@@ -217,6 +221,10 @@ export class Dispatcher {
     const oldest = { api, version: 0, correlationId };
     const parts = await budget.run(written(oldest, unknownVersionAnswer(answered)));
     return { parts, release: () => undefined };
+  }
+
+  #fetchQueuesOf(address: string): Queues {
+    return this.#waitingFetches.isCrowding(address) ? this.#crowdingQueues : this.#fetchQueues;
   }
 }
 

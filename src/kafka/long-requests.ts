@@ -3,7 +3,8 @@
 // Why: a list as objects, with its answer, is many times its size on the wire. When all connections advanced side by side,
 // 200 requests of 236 KB took 730 MB, and 1,300 writes to 1,000 partitions made one turn last for seconds.
 //
-// Promise: a request that waits for records, a rebalance or the disk keeps nobody out. Of clients that have left only a few
+// Promise: a request that waits for records, a rebalance or a flush keeps nobody out; those that wait for reads do once they have
+// 32,768 elements together. Of clients that have left only a few
 // writes stay queued. Left to others: the work of one turn (budget.ts), the bytes that wait (connection.ts).
 
 import { elementsPerPause } from "../schema/compiler.ts";
@@ -18,6 +19,10 @@ export const shortElementsMax = 32;
 const busyElementsMax = 1_024;
 /** ... of which one counts for at most so many: the rest of it is for later turns. */
 const countedElementsMax = 512;
+/** Those of a request that waits for reads count for less: it takes no time, but its memory. */
+const readingWeight = 1 / 32;
+/** Of one: how many the longest have is not known. */
+const readingElementsMax = 4_096;
 /** With acks=0 a client may leave as soon as it has sent its writes. */
 const orphanBytesMax = 16 * 1024 * 1024;
 
@@ -67,6 +72,11 @@ export class Admission {
     return this.turn;
   }
 
+  /** What the reads bring. */
+  reading<T>(reads: Promise<T>): Promise<T> {
+    return this.#entered?.reading(reads, this.#elements) ?? reads;
+  }
+
   /** Its wait is over: resolves when it may go on, and never rejects. */
   resume(): Promise<void> | undefined {
     if (this.#entered === null) return undefined;
@@ -89,6 +99,8 @@ export class LongRequests {
   /** Elements that may still begin in this turn. */
   #room = busyElementsMax;
   #isTurnAwaited = false;
+  /** Elements of the requests that wait for reads. */
+  #reading = 0;
   /** Of queued writes whose clients have left. */
   #orphanBytes = 0;
 
@@ -100,7 +112,7 @@ export class LongRequests {
    *  is no room. */
   enter(request: LongRequest, elements: number): Promise<void> | undefined {
     this.#awaitTurn();
-    if (this.#room > 0) return this.#begin(request, elements);
+    if (this.#hasRoom && this.#queue.isEmpty) return this.#begin(request, elements);
     const { address, signal, writeBytes } = request;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     let orphanBytes = 0;
@@ -125,6 +137,21 @@ export class LongRequests {
     return promise;
   }
 
+  async reading<T>(reads: Promise<T>, elements: number): Promise<T> {
+    const counted = Math.min(elements, readingElementsMax);
+    this.#reading += counted;
+    try {
+      return await reads;
+    } finally {
+      this.#reading -= counted;
+      if (!this.#queue.isEmpty) this.#awaitTurn();
+    }
+  }
+
+  get #hasRoom(): boolean {
+    return this.#room > this.#reading * readingWeight;
+  }
+
   /** The request is answered. Does nothing for one that never entered. */
   leave(request: LongRequest): void {
     this.#begun.delete(request);
@@ -146,7 +173,7 @@ export class LongRequests {
     this.#isTurnAwaited = false;
     this.#room = busyElementsMax;
     for (const [{ budget }, counted] of this.#begun) if (budget.isUsedUp) this.#room -= counted;
-    while (this.#room > 0 && !this.#queue.isEmpty) {
+    while (this.#hasRoom && !this.#queue.isEmpty) {
       const next = this.#queue.take()!;
       this.#begin(next.request, next.elements);
       next.admit();

@@ -68,7 +68,7 @@ async function readEnough(asked: Asked, call: Call): Promise<Fetched | number> {
 
 function read(asked: Asked, call: Call): Promise<Fetched> {
   const isNarrow = asked.positions.length <= readMax;
-  return isNarrow ? call.services.records.fetch(asked) : readInPortions(asked, call);
+  return call.reading(isNarrow ? call.services.records.fetch(asked) : readInPortions(asked, call));
 }
 
 async function readInPortions(asked: Asked, { budget, services }: Call): Promise<Fetched> {

@@ -1,10 +1,11 @@
 // Room for large requests, from their first byte until they are answered: Kafka's queued.max.request.bytes.
 //
 // Promise: who finds no room waits with its socket unread, and addresses take turns. A request is let in while any room is
-// left, so each size passes. Nobody is cut off unless others wait and requests that stand still take half of the room. Cost of
+// left, so each size passes. Nobody is cut off unless others wait and requests that stand still take half of the room, or memory
+// is very short. Cost of
 // a request that need not wait: one entry of a map. Left to others: pausing a socket (connection.ts).
 
-import { Crowd, type Member } from "../sockets/crowd.ts";
+import { Crowd, lessWhenShort, type Member } from "../sockets/crowd.ts";
 import { Rounds } from "../sockets/rounds.ts";
 import type { World } from "../world.ts";
 
@@ -45,10 +46,13 @@ export class RequestRoom {
   readonly #waiting = new Set<Claim>();
   readonly #stalled: Crowd;
   readonly #suspects = new Crowd(suspectBytesMax);
+  /** The same of all who wait; it has a limit only while memory is very short. */
+  readonly #unread: Crowd;
   #bytes = 0;
   #isChecking = false;
 
-  constructor(world: Pick<World, "setTimer">, bytesMax: number) {
+  constructor(world: World, bytesMax: number) {
+    this.#unread = new Crowd(lessWhenShort(world, Infinity));
     this.#world = world;
     this.#bytesMax = bytesMax;
     this.#stalled = new Crowd(bytesMax / 2);
@@ -68,8 +72,9 @@ export class RequestRoom {
 
   /** Its `unreadBytes` are known now. */
   waits(claim: Claim): void {
-    if (this.#waiting.has(claim) && this.#stalled.isCrowding(claim.address))
-      this.#suspects.take(claim, claim.unreadBytes());
+    if (!this.#waiting.has(claim)) return;
+    this.#unread.take(claim, claim.unreadBytes());
+    if (this.#stalled.isCrowding(claim.address)) this.#suspects.take(claim, claim.unreadBytes());
   }
 
   /** Idempotent. */
@@ -105,6 +110,7 @@ export class RequestRoom {
     this.#line.remove(claim.address, claim);
     this.#waiting.delete(claim);
     this.#suspects.leave(claim);
+    this.#unread.leave(claim);
   }
 
   /** An address that was served stands last, and is met again by this loop. */
