@@ -94,6 +94,8 @@ export class PeerConnection {
   #trouble: Fault | null = null;
   /** When the peer first said that another process runs as this node, monotonic ms; null: not since it was last open. */
   #occupiedAt: number | null = null;
+  /** When this attempt asked for its lanes, monotonic ms; null: the peer has not proven who it is. */
+  #askedAt: number | null = null;
   #timer: Timer | null = null;
   /** Attempts in a row in which something was reached that did not speak HTTP/2 to the end. */
   #http2Failures = 0;
@@ -200,11 +202,13 @@ export class PeerConnection {
     this.#state = "connecting";
     this.#timer = null;
     this.#early = null;
+    this.#askedAt = null;
     const wire = this.#newWire();
     this.#wire = wire;
     const late = world.setTimer(timings.connectMsMax, () => wire.close());
     try {
       const handshake = await shakeHands(wire, this.#who, { world, auth, target: this.#target });
+      this.#askedAt = world.monotonic();
       await this.#openLanes(wire, handshake);
       if (this.#wire !== wire || this.#state !== "connecting") return wire.close();
       if (this.#early !== null) throw this.#early;
@@ -338,12 +342,12 @@ export class PeerConnection {
     this.#timer = world.setTimer(waitMs, () => this.start());
   }
 
-  /** A process that had ended before the first such refusal would long be silent: the other one lives. */
+  /** A process that had ended before the first such refusal would long be silent: the other one lives. It counts when this
+   *  one asked, for an answer may be read after a pause. */
   #staysOccupied(why: Fault): boolean {
-    if (why.code !== "precondition_failed") return false;
-    const now = this.#self.world.monotonic();
-    this.#occupiedAt ??= now;
-    return now - this.#occupiedAt > 2 * this.#self.timings.takeoverMs;
+    if (why.code !== "precondition_failed" || this.#askedAt === null) return false;
+    this.#occupiedAt ??= this.#self.world.monotonic();
+    return this.#askedAt - this.#occupiedAt > 2 * this.#self.timings.takeoverMs;
   }
 
   #dropLanes(): void {
