@@ -21,10 +21,17 @@ interface CleanupHoldParts {
   readonly isHeld: boolean;
 }
 
+/** Before the metadata is opened: a voter that leads and does not know the verb yet would pass for an older program. Answers wait
+ *  until the function that is returned is called. */
+export function serveHold(calls: Calls): (isHeld: boolean) => void {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  calls.serve(verb, async () => ({ head: await promise }));
+  return resolve;
+}
+
 /** For those who catch up with the metadata before they delete by it: refused while this node or its only voter holds cleanup. */
 export function unlessHeld(parts: CleanupHoldParts): Pick<Sessions, "catchUp"> {
   const { controller, calls, sessions, isHeld } = parts;
-  calls.serve(verb, async () => ({ head: isHeld }));
   const catchUp: Sessions["catchUp"] = async () => {
     if (isHeld) return heldBy(controller.replica.identity.nodeId);
     const caught = await sessions.catchUp();

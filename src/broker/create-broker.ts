@@ -63,7 +63,7 @@ import { Offsets } from "./offsets.ts";
 import { PartitionLogs } from "./partition-logs.ts";
 import { PartitionServer } from "./partition-server.ts";
 import { Producing } from "./produce.ts";
-import { unlessHeld } from "./cleanup-hold.ts";
+import { serveHold, unlessHeld } from "./cleanup-hold.ts";
 import { Compaction, type CompactionParts } from "./compaction.ts";
 import type { RegistryParts } from "./registry/lazy-registry.ts";
 import { DeletionConfirmer } from "./deletion-confirmer.ts";
@@ -160,6 +160,7 @@ export async function startBroker(
   const { nodeId } = options;
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
+  const tellHold = serveHold(calls);
   const starting = { world, journal: needs.journal, nodeId, calls };
   const metadata = await openMetadata(starting, needs, access).catch((thrown: unknown) => {
     throw withLastResort(thrown, metadataIn(needs.journal), nodeId);
@@ -197,6 +198,7 @@ export async function startBroker(
     settings,
     logs,
     server,
+    tellHold,
     access,
     ...metadata,
     large,
@@ -266,6 +268,7 @@ interface BuildNeeds extends Needs {
   readonly logs: PartitionLogs;
   /** Who answers other nodes about them. */
   readonly server: PartitionServer;
+  readonly tellHold: (isHeld: boolean) => void;
   readonly access: PeerAccess | null;
   readonly controller: Controller;
   readonly assignments: Assignments;
@@ -306,6 +309,7 @@ async function build(needs: BuildNeeds): Promise<{
   const services = servicesOf(needs, { topics, schemas, shutdown, reachable });
   const markers = { world, topics, sessions: services.sessions };
   const isHeld = options.holdsCleanup?.(controller) === true;
+  needs.tellHold(isHeld);
   const sessions = unlessHeld({ ...markers, controller, calls, isHeld });
   const cleaning = { ...needs, topics, sessions, nodeId };
   const tier = await startTiering(

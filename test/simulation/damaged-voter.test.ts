@@ -173,6 +173,36 @@ test("a command that the learner never got takes --accept-loss, and the learner 
   expect(logStartOf(learner, "far")).toBe(1);
 }, 60_000);
 
+test.each([10, 17, 19, 24])(
+  "the learner deletes nothing while a voter that has lost its last write is starting: seed %i",
+  (seed) => {
+    using site = new Site(seed);
+    const { voter, learner, write } = twoNodes(site);
+    site.await(voter.broker!.topics.create({ name: "far", replicas: [[2]] }));
+    site.run(1_000);
+    write(learner, "far");
+    retainFor(site, voter, { topic: "far", ms: 20_000 });
+    site.run(1_000);
+    learner.kill();
+    const longer = retainFor(site, voter, { topic: "far", ms: 86_400_000 });
+    voter.kill();
+    voter.store.flip(longer);
+    learner.start();
+    site.run(30_000);
+    // It registers anew, as after a reboot: so it leads for a while before its broker is built.
+    site.configure = (options) => ({ ...options, version: "0.1.1" });
+    voter.start();
+    for (let ms = 0; ms < 20_000 && voter.broker === null; ms++) {
+      void learner.broker!.runRetention();
+      site.run(1);
+    }
+    site.run(5_000);
+    expect(voter.broker!.status().warnings.join()).toContain("delete nothing");
+    expect(logStartOf(learner, "far")).toBe(0);
+  },
+  60_000,
+);
+
 test("a voter that went on without its last command stops for a late learner, and its advice works", () => {
   using site = new Site(1);
   const { voter, learner, last, create, start, expectOnBoth } = twoNodes(site);

@@ -113,6 +113,13 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: wholeNodes,
   },
   {
+    id: "a voter that is starting passes for an older program, which holds no cleanup",
+    file: "src/broker/create-broker.ts",
+    find: "= serveHold(calls);",
+    replace: "= (isHeld: boolean) => serveHold(calls)(isHeld);",
+    test: wholeNodes,
+  },
+  {
     id: "a damaged state is not taken from its copy",
     file: "src/consensus/applier.ts",
     find: "machine.readCopy?.() ?? null",
