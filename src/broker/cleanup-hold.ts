@@ -19,6 +19,8 @@ interface CleanupHoldParts {
   readonly calls: Calls;
   readonly sessions: Pick<Sessions, "catchUp">;
   readonly isHeld: boolean;
+  /** From serveHold(). */
+  readonly tellHold: (isHeld: boolean) => void;
 }
 
 /** Before the metadata is opened: a voter that leads and does not know the verb yet would pass for an older program. Answers wait
@@ -31,7 +33,8 @@ export function serveHold(calls: Calls): (isHeld: boolean) => void {
 
 /** For those who catch up with the metadata before they delete by it: refused while this node or its only voter holds cleanup. */
 export function unlessHeld(parts: CleanupHoldParts): Pick<Sessions, "catchUp"> {
-  const { controller, calls, sessions, isHeld } = parts;
+  const { controller, calls, sessions, isHeld, tellHold } = parts;
+  tellHold(isHeld);
   const catchUp: Sessions["catchUp"] = async () => {
     if (isHeld) return heldBy(controller.replica.identity.nodeId);
     const caught = await sessions.catchUp();

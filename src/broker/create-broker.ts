@@ -309,8 +309,7 @@ async function build(needs: BuildNeeds): Promise<{
   const services = servicesOf(needs, { topics, schemas, shutdown, reachable });
   const markers = { world, topics, sessions: services.sessions };
   const isHeld = options.holdsCleanup?.(controller) === true;
-  needs.tellHold(isHeld);
-  const sessions = unlessHeld({ ...markers, controller, calls, isHeld });
+  const sessions = unlessHeld({ ...needs, ...markers, calls, isHeld });
   const cleaning = { ...needs, topics, sessions, nodeId };
   const tier = await startTiering(
     {

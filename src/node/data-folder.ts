@@ -11,6 +11,7 @@
 //   DIR/kafka-port.json      where Kafka's clients first found the node (known-kafka-port.ts); may be deleted
 //   DIR/registry-port.json   the same for the schema registry (registry-port.ts)
 //   DIR/refused.txt          why the node does not serve from this folder (refused-folder.ts)
+//   DIR/cleanup-hold         a start has found a loss, and none has served since (metadata-loss.ts)
 //   DIR/journal/             the log of everything
 //   DIR/metadata-copy        for a start without the saved state of the metadata (metadata-copy.ts)
 //   DIR/set-aside/           what the node had before it began anew (former-data.ts), and records that it alone has while its
@@ -91,6 +92,7 @@ export const readModelFile = (dir: string): string => join(dir, "state.db");
 export const metadataCopyFile = (dir: string): string => join(dir, "metadata-copy");
 /** There from an accepted loss until its transactions are ended (accept-loss.ts). */
 export const lossFile = (dir: string): string => join(dir, "accepted-loss.json");
+export const holdFile = (dir: string): string => join(dir, "cleanup-hold");
 export const authorityFile = (dir: string): string => join(dir, "tls", "ca.pem");
 export const identityFile = (dir: string): string => join(dir, "identity.json");
 

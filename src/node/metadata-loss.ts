@@ -3,6 +3,7 @@
 // Promise: a replay passes over none unless a person has accepted a loss; a run that may lack one deletes nothing by configs.
 // Left to others: asking the learners (consensus/lost-commands.ts), lost last changes (accept-loss.ts), the hold (broker/cleanup-hold.ts).
 
+import { rmSync } from "node:fs";
 import { cleanupHeld } from "../broker/cleanup-hold.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { metadataIn } from "../cluster/older-metadata.ts";
@@ -10,7 +11,7 @@ import { isForMetadataAlone, type RecoveryOrder } from "../cluster/recovery-orde
 import { controllerLogId } from "../consensus/identity.ts";
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
-import { lossFile, readOrNull } from "./data-folder.ts";
+import { holdFile, lossFile, readOrNull, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
 
 const advice =
@@ -28,11 +29,16 @@ interface Start {
 export class MetadataLoss {
   readonly #start: Start;
   readonly #journal: Journal;
+  /** An earlier start found a loss, and never served. */
+  readonly #wasFound: boolean;
   hasPassedOver = false;
 
   constructor(start: Start, journal: Journal) {
     this.#start = start;
     this.#journal = journal;
+    const { dir } = start.opened;
+    this.#wasFound = dir !== null && readOrNull(holdFile(dir)) !== null;
+    if (journal.hasLostFlushes) this.#remember();
   }
 
   /** See HostOptions. */
@@ -56,9 +62,28 @@ export class MetadataLoss {
     const isSalvaged = opened.dir !== null && readOrNull(lossFile(opened.dir)) !== null;
     const isShortened = order !== null && isForMetadataAlone(order);
     // Of a change in the disk's very last write nothing tells that it was committed.
-    const mayBeShort = alone && this.#journal.hasLostFlushes;
+    const mayBeShort = alone && (this.#journal.hasLostFlushes || this.#wasFound);
     const isHeld = this.hasPassedOver || isSalvaged || isShortened || mayBeShort;
-    if (isHeld) log.write("warn", "Cleanup is held", { detail: cleanupHeld });
-    return isHeld;
+    if (!isHeld) return false;
+    this.#remember();
+    log.write("warn", "Cleanup is held", { detail: cleanupHeld });
+    return true;
   };
+
+  /** A person can see the warning now, and check the configs: the next start holds nothing. */
+  onServed(): void {
+    const { dir } = this.#start.opened;
+    if (dir !== null) rmSync(holdFile(dir), { force: true });
+  }
+
+  /** This start wipes out the signs of the loss, and may yet fail or be killed. */
+  #remember(): void {
+    const { opened, log } = this.#start;
+    try {
+      if (opened.dir !== null) writeWhole(opened.dir, holdFile(opened.dir), "");
+    } catch (fault) {
+      // A node must start on a full disk.
+      log.write("warn", "Cannot note the loss for the next start", { fault });
+    }
+  }
 }

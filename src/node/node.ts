@@ -239,12 +239,12 @@ async function startOnce(
     if (core.loss.hasPassedOver) broker.controller.cutLog();
     const { door, served, kafka, tls } = await openDoors({ ...timed, security }, broker);
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
-    const startMs = world.monotonic() - began;
+    core.loss.onServed();
     const { host, peers } = core;
     const ends = { ...parts, security, served, kafka, door, broker, host, peers };
     const identity = withClusterId(membership.identity, clusterIdOf(broker));
     const ended = peers?.ended ?? new Promise<never>(() => undefined);
-    const running = { broker, security, tls, identity, startMs, ended };
+    const running = { broker, security, tls, identity, startMs: world.monotonic() - began, ended };
     return { ...reachedAt(served, kafka), ...running, ...endsOf(ends) };
   } catch (thrown) {
     const fault = begun.peers?.leftBehind ?? thrown;

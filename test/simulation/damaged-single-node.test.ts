@@ -3,6 +3,7 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Fault } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 // A start would load these in real time.
 import "../../src/node/accept-loss.ts";
@@ -122,6 +123,20 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     },
     30_000,
   );
+
+  test("holds cleanup also where the start that found the loss has failed", () => {
+    using site = new Site(1);
+    const { node, start } = singleNode(site, kind);
+    retainFor(site, node, { topic: "t", ms: 60_000 });
+    const longer = retainFor(site, node, { topic: "t", ms: 86_400_000 });
+    node.kill();
+    node.store.flip(longer);
+    const taken = new Fault("invalid_config", "The port is taken");
+    expect(start({ serve: () => Promise.reject(taken) })).toMatch(/port is taken/);
+    expect(start()).toBeNull();
+    site.run(900_000);
+    expect(logStartOf(node, "t")).toBe(0);
+  }, 30_000);
 
   test("does not come up open where a lost command had turned auth on", () => {
     using site = new Site(1);

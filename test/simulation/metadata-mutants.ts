@@ -106,6 +106,13 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: singleNode,
   },
   {
+    id: "a start that fails uses up the hold of cleanup",
+    file: "src/node/metadata-loss.ts",
+    find: " || this.#wasFound",
+    replace: "",
+    test: singleNode,
+  },
+  {
     id: "a learner deletes while its voter holds cleanup",
     file: "src/broker/cleanup-hold.ts",
     find: "head === true",

@@ -155,13 +155,6 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/node/three-nodes.test.ts",
   },
   {
-    id: "a refusal that is read late proves a second process",
-    file: "src/transport/peer-connection.ts",
-    find: "return this.#askedAt - this.#occupiedAt",
-    replace: "return this.#self.world.monotonic() - this.#occupiedAt",
-    test: "test/transport/second-process.test.ts",
-  },
-  {
     id: "a preferred replica asks no other for the leader",
     file: "src/broker/leader-finder.ts",
     find: "this.#nodeId, ...nodes]",

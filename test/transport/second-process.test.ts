@@ -36,15 +36,15 @@ test("a refusal that is read late does not prove that the former process lives",
   const [peer, former, next] = [await node(1), await node(2), await node(2)];
   introduce([peer, former]);
   await connected([peer, former]);
-  const { answer } = PeerRoutes.prototype;
-  const refused = new Set<unknown>();
+  const answer = Reflect.get(PeerRoutes.prototype, "answer");
+  let refusals = 0;
   spyOn(PeerRoutes.prototype, "answer").mockImplementation(async function (
     this: PeerRoutes,
     request,
   ) {
     const answered = await answer.call(this, request);
     if (answered.status !== status || !request.path.endsWith("/control")) return answered;
-    if (refused.add(request).size !== 2) return answered;
+    if (++refusals !== 2) return answered;
     await former.transport.close();
     seen.aheadMs += 3 * takeoverMs;
     return answered;
