@@ -76,7 +76,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a sole voter with a learner reads before its tail is committed",
-    file: "src/partition/partition.ts",
+    file: "src/partition/partition-machine.ts",
     find: " + members.learners.length",
     replace: "",
     test: "test/broker/slow-links.test.ts",
