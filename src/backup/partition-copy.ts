@@ -11,8 +11,14 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
+import { faultOf } from "../errors.ts";
 import { committedBatches } from "../mirror/committed-batches.ts";
-import { AbortedTransactions, endAtLoss } from "../partition/aborted-transactions.ts";
+import {
+  AbortedTransactions,
+  endAtLoss,
+  refuseDoubt,
+  type AbortedTransaction,
+} from "../partition/aborted-transactions.ts";
 import {
   baseOffsetAt,
   field,
@@ -127,7 +133,8 @@ export class PartitionCopy {
         const [producerId, offset] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
         const firstOffset = firstOffsets.get(producerId);
         if (isTransactionData(batch)) firstOffsets.set(producerId, firstOffset ?? offset);
-        if (isLossAt(batch, 0)) for (const one of endAtLoss(batch, firstOffsets)) found.add(one);
+        if (isLossAt(batch, 0))
+          for (const one of this.#endAtLoss(batch, firstOffsets)) found.add(one);
         if (!isControlAt(batch, 0) || recordCountAt(batch, 0) === 0) continue;
         if (firstOffset !== undefined && markerAt(batch, 0).type === "abort")
           found.add({ producerId, firstOffset, markerOffset: offset });
@@ -136,6 +143,15 @@ export class PartitionCopy {
     for (const [producerId, firstOffset] of firstOffsets)
       found.add({ producerId, firstOffset, markerOffset: Infinity });
     return found;
+  }
+
+  /** Only a committed read tells how a doubt has ended, and none comes here while an older transaction is open. */
+  #endAtLoss(batch: Uint8Array, open: Map<number, number>): AbortedTransaction[] {
+    const aborted = endAtLoss(batch, open);
+    const doubt = aborted.find(({ isInDoubt }) => isInDoubt);
+    if (doubt === undefined) return aborted;
+    const { topic, partition } = this.#place;
+    throw faultOf(refuseDoubt(`${topic}-${partition}`, doubt.firstOffset, doubt));
   }
 
   /** Whether the first open transaction is still one. Compaction goes from the front, so it has not been at the others either. */

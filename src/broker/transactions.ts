@@ -70,8 +70,8 @@ export interface TransactionVerbs {
   coordinatorOf(
     transactionalId: string,
   ): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal>;
-  /** An administrator ends what a producer has open in one partition, whatever its coordinator knows (KIP-664). Refuses
-   *  invalid_producer_epoch, transaction_coordinator_fenced, and as appends do. */
+  /** An administrator ends what a producer has open in one partition, whatever its coordinator knows (KIP-664); if that is
+   *  nothing, what it has in doubt there. Refuses invalid_producer_epoch, transaction_coordinator_fenced, and as appends do. */
   writeMarker(
     place: TopicPartition,
     marker: Omit<TransactionMarker, "serial">,

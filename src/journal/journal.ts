@@ -10,7 +10,7 @@
 import type { Durations } from "../durations.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
-import type { WithdrawnAbort } from "../records/loss-batch.ts";
+import type { SettledDoubt } from "../records/loss-batch.ts";
 import type { Block } from "./block.ts";
 import type { Cleaned } from "./cleaning/cleaned.ts";
 
@@ -215,7 +215,7 @@ export interface Settled {
   /** Nothing is cleaned from this offset on. */
   readonly stableOffset: number;
   /** Left out: none. */
-  readonly withdrawn?: readonly WithdrawnAbort[] | undefined;
+  readonly settledDoubts?: readonly SettledDoubt[] | undefined;
 }
 
 /** When a log is compacted, and how far. Times in ms. */

@@ -27,9 +27,10 @@ export function tellAwaited(log: Log): (learner: AwaitedLearner) => void {
 
 export function tellAborted(log: Log): OnAbortedAtLoss {
   const open = "A transaction that was open where records are lost";
-  return (logId, { type, producerId, firstOffset: fromOffset, markerOffset }) => {
+  return (logId, { type, isInDoubt, producerId, firstOffset: fromOffset, markerOffset }) => {
     const place = { log: logId, producerId, fromOffset, nextOffset: markerOffset + 1 };
     if (type === "withdrawn") log.write("warn", `${open} has committed after all`, place);
+    else if (isInDoubt) log.write("error", `${open} is in doubt`, place);
     else log.write("error", `${open} counts as aborted`, place);
   };
 }

@@ -6,9 +6,10 @@
 // Promise: complete for every batch from `completeFrom` on. Left to others: what lies before it (committed-reader.ts).
 
 import { int64At } from "../bytes/big-endian.ts";
+import { refuse, type Refusal } from "../errors.ts";
 import { baseOffsetAt, field } from "../records/batch-layout.ts";
 import { isTransactionData, type MarkerType } from "../records/control-batch.ts";
-import { endedAtLoss, type WithdrawnAbort } from "../records/loss-batch.ts";
+import { endedAtLoss, type EndedAtLoss, type SettledDoubt } from "../records/loss-batch.ts";
 
 export interface AbortedTransaction {
   readonly producerId: number;
@@ -16,13 +17,21 @@ export interface AbortedTransaction {
   readonly markerOffset: number;
 }
 
-/** A transaction ends without a marker where entries are lost, the last of them at `markerOffset`. Or such an abort is
- *  withdrawn by the commit marker at that offset. */
-export interface OutcomeAtLoss extends AbortedTransaction {
-  readonly type: MarkerType | "withdrawn";
+export type AbortedAtLoss = AbortedTransaction & Pick<EndedAtLoss, "isInDoubt">;
+
+/** A transaction ends without a marker where entries are lost, the last of them at `markerOffset`. Or such an abort, which was
+ *  in doubt, is withdrawn or upheld. */
+export interface OutcomeAtLoss extends AbortedAtLoss {
+  readonly type: MarkerType | "withdrawn" | "upheld";
 }
 
-/** Hears of those aborts, and of each that is withdrawn. Each replay over the loss tells them again. */
+/** How transactions in doubt have ended. */
+export interface Settlement {
+  readonly type: MarkerType;
+  readonly doubts: readonly AbortedTransaction[];
+}
+
+/** Hears of those aborts, and of how each doubt ends. Each replay over the loss tells them again. */
 export type OnAbortedAtLoss = (logId: string, outcome: OutcomeAtLoss) => void;
 
 export class AbortedTransactions {
@@ -53,11 +62,11 @@ export class AbortedTransactions {
     else own.push(aborted);
   }
 
-  /** Those of the producer that begin at or behind the offset were not aborted after all. */
-  withdraw(producerId: number, offset: number): void {
+  /** Takes out the producer's that begins there, unless it is forgotten. */
+  remove({ producerId, firstOffset }: AbortedTransaction): void {
     const own = this.#byProducer.get(producerId) ?? [];
-    while (own.length > 0 && own.at(-1)!.firstOffset >= offset)
-      this.#all.splice(this.#all.lastIndexOf(own.pop()!), 1);
+    const at = own.findLastIndex((one) => one.firstOffset === firstOffset);
+    if (at >= 0) this.#all.splice(this.#all.lastIndexOf(own.splice(at, 1)[0]), 1);
     if (own.length === 0) this.#byProducer.delete(producerId);
   }
 
@@ -95,15 +104,36 @@ export class AbortedTransactions {
   }
 }
 
+/** What a committed reader of that log hears at an offset of the transaction in doubt. */
+export function refuseDoubt(log: string, offset: number, doubt: AbortedTransaction): Refusal {
+  const [{ producerId }, nextOffset] = [doubt, doubt.markerOffset + 1];
+  const detail = `Cannot tell whether offset ${offset} of ${log} is committed: the marker of producer ${producerId} may be among the records that are lost before offset ${nextOffset}`;
+  return refuse("storage_damaged", detail, { members: { log, offset, nextOffset, producerId } });
+}
+
+/** Producer id, first offset and marker's offset of each. */
+export function abortedColumns(all: readonly AbortedTransaction[]): number[] {
+  return all.flatMap((one) => [one.producerId, one.firstOffset, one.markerOffset]);
+}
+
+/** Of abortedColumns(). */
+export function abortedOf(numbers: ArrayLike<number>): AbortedTransaction[] {
+  return Array.from({ length: numbers.length / 3 }, (_, n) => ({
+    producerId: numbers[3 * n],
+    firstOffset: numbers[3 * n + 1],
+    markerOffset: numbers[3 * n + 2],
+  }));
+}
+
 /** Takes out of `open`, first offsets by producer id, what the loss batch ends. Answers those that it aborts. */
 export function endAtLoss(
   batch: Uint8Array,
   open: Map<number, number>,
-  withdrawn?: readonly WithdrawnAbort[],
-): AbortedTransaction[] {
+  settledDoubts?: readonly SettledDoubt[],
+): AbortedAtLoss[] {
   const markerOffset = baseOffsetAt(batch, 0);
-  return endedAtLoss(batch, open, withdrawn).flatMap(({ producerId, firstOffset, type }) => {
-    open.delete(producerId);
-    return type === "abort" ? { producerId, firstOffset, markerOffset } : [];
+  return endedAtLoss(batch, open, settledDoubts).flatMap(({ type, ...ended }) => {
+    open.delete(ended.producerId);
+    return type === "abort" ? { ...ended, markerOffset } : [];
   });
 }

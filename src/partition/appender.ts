@@ -19,6 +19,7 @@ import type { Levels } from "../levels.ts";
 import { limits } from "../limits.ts";
 import type { LogIndex } from "../quantities.ts";
 import { inspectBatch, type BatchHeader } from "../records/batch-layout.ts";
+import type { Settlement } from "./aborted-transactions.ts";
 import {
   decide,
   keyExpiry,
@@ -170,6 +171,13 @@ export class Appender {
 
   changeManifest(change: ManifestChange, answer: PendingCommand["answer"]): void {
     this.#push({ kind: "tier", change, answer });
+  }
+
+  /** Answers once it is committed. Refuses unsupported_version. */
+  settle(settlement: Settlement, answer: PendingCommand["answer"]): void {
+    const refusal = this.#parts.levels.refusal("the settling of transactions in doubt", 3);
+    if (refusal === null) this.#push({ kind: "settle", ...settlement, answer });
+    else answer(refusal);
   }
 
   /** From now on refuses keyed appends that were placed without knowing that count. Answers once that is committed. */

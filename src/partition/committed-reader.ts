@@ -4,7 +4,8 @@
 //      | aborts are read from the log | aborts are in memory |   a transaction is open   |
 //
 // Promise: no batch of an open transaction is returned, and none of an aborted one without being listed, however many
-// aborts the log holds. Where nothing was aborted it costs what a plain read costs. Left to others: finding batches
+// aborts the log holds. A batch of a transaction in doubt is a refusal, as damage is, and what lies before it is served.
+// Where nothing was aborted it costs what a plain read costs. Left to others: finding batches
 // (reader.ts), leaving the aborted ones out (the broker, or Kafka's clients).
 
 import { int64At } from "../bytes/big-endian.ts";
@@ -15,7 +16,8 @@ import { limits } from "../limits.ts";
 import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
 import { isLossAt } from "../records/loss-batch.ts";
-import { AbortedTransactions, endAtLoss, type AbortedTransaction } from "./aborted-transactions.ts";
+import { AbortedTransactions, endAtLoss, refuseDoubt } from "./aborted-transactions.ts";
+import type { AbortedAtLoss, AbortedTransaction } from "./aborted-transactions.ts";
 import type { LogFetch } from "./append.ts";
 import type { PartitionState } from "./partition-state.ts";
 import type { FetchedBatches, Reader } from "./reader.ts";
@@ -39,12 +41,12 @@ export function lastStableOffset(replica: Replica, state: PartitionState): numbe
   return Math.min(highWatermark, Math.max(logStart.offset, stable));
 }
 
-/** What compaction may go by: a transaction in doubt holds it up as an open one does. Cost: O(producers). */
+/** What compaction may go by: a transaction in doubt holds it up as an open one does. */
 export function settledIn(replica: Replica, state: PartitionState): Settled {
   let stableOffset = lastStableOffset(replica, state);
-  for (const offset of state.producers.doubted().values())
-    stableOffset = Math.min(stableOffset, Math.max(offset, replica.logStart.offset));
-  return { stableOffset, withdrawn: state.withdrawn };
+  for (const { firstOffset } of state.doubts.all)
+    stableOffset = Math.min(stableOffset, Math.max(firstOffset, replica.logStart.offset));
+  return { stableOffset, settledDoubts: state.settledDoubts };
 }
 
 /** Its state has seen all that is committed here. */
@@ -81,12 +83,27 @@ export class CommittedReader {
       : this.#withAborted(read, from);
   }
 
-  #withAborted(read: Read, from: LogFetch): Read | Promise<Read> {
+  #withAborted(whole: Read, from: LogFetch): Read | Promise<Read> {
+    const read = this.#beforeDoubt(whole, this.#parts.state.doubts);
     if (!read.ok) return read;
     const { aborted } = this.#parts.state;
     if (from.offset < aborted.completeFrom && read.batches.some(isTransactionData))
       return this.#withForgotten(read, from);
     return aborted.all.length === 0 ? read : listing(read, aborted);
+  }
+
+  #beforeDoubt(read: Read, doubts: AbortedTransactions): Read {
+    if (!read.ok || doubts.all.length === 0) return read;
+    const at = read.batches.findIndex((batch) => doubts.of(batch) !== null);
+    if (at !== 0) return at < 0 ? read : { ...read, batches: read.batches.slice(0, at) };
+    const [first] = read.batches;
+    const refusal = refuseDoubt(
+      this.#parts.replica.logId,
+      baseOffsetAt(first, 0),
+      doubts.of(first)!,
+    );
+    read.release();
+    return refusal;
   }
 
   /** The batches are read again behind the scan: of those that compaction has left, the scan has seen the markers. */
@@ -95,13 +112,15 @@ export class CommittedReader {
     first.release();
     const found = await this.#scan(from.offset, end);
     if ("ok" in found) return found;
-    const read = await this.#parts.reader.fetch(from, end);
+    // A state that was sent ahead of a loss batch has not met its doubts.
+    const doubts = new AbortedTransactions(found.filter(({ isInDoubt }) => isInDoubt));
+    const read = this.#beforeDoubt(await this.#parts.reader.fetch(from, end), doubts);
     return read.ok ? listing(read, new AbortedTransactions(found)) : read;
   }
 
   /** Reads on until every transaction with a batch before `end` has met its marker. */
-  async #scan(from: number, end: number): Promise<readonly AbortedTransaction[] | Refusal> {
-    const found: AbortedTransaction[] = [];
+  async #scan(from: number, end: number): Promise<readonly AbortedAtLoss[] | Refusal> {
+    const found: AbortedAtLoss[] = [];
     const open = new Map<number, number>();
     for (let offset = from; offset < end || open.size > 0;) {
       const read = await this.#parts.reader.fetch({ offset, maxBytes: limits.entryBytesMax });
@@ -110,7 +129,7 @@ export class CommittedReader {
         const [producerId, at] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
         const firstOffset = open.get(producerId);
         if (isLossAt(batch, 0)) {
-          found.push(...endAtLoss(batch, open, this.#parts.state.withdrawn));
+          found.push(...endAtLoss(batch, open, this.#parts.state.settledDoubts));
         } else if (firstOffset === undefined) {
           if (at < end && isTransactionData(batch)) open.set(producerId, at);
         } else if (isControlAt(batch, 0)) {

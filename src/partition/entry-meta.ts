@@ -4,6 +4,7 @@
 //             with markers: { receipts: the same, serials: [of the transaction that each marker ends] }
 //             from level 3 on, with batches of transactions: also { batchSerials: [delta, serial of its transaction] * n, flat }
 //   command   ["fence", token | null], ["knownCount", count], ["seal", epoch, sealed] or ["tier", change]
+//             from level 3 on: also ["settle", "commit" | "abort", [producerId, firstOffset, markerOffset] * n, flat]
 //
 // Offsets are relative to the entry's base offset, so that a meta can be packed before the entry has one.
 // Promise: decode(encode(x)) equals x; a command that this program does not know halts the replica instead of being
@@ -14,6 +15,7 @@ import { unpack } from "msgpackr/unpack";
 
 import { Fault } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
+import { abortedColumns, abortedOf, type Settlement } from "./aborted-transactions.ts";
 import { hashBytes, type KeyReceipt } from "./idempotency.ts";
 import { isManifestChange, type ManifestChange } from "./tier-manifest.ts";
 import type { Seal } from "./seal.ts";
@@ -21,6 +23,7 @@ import type { Seal } from "./seal.ts";
 const valuesPerReceipt = 6;
 
 export type PartitionCommand =
+  | ({ readonly kind: "settle" } & Settlement)
   | { readonly kind: "seal"; readonly seal: Seal }
   | { readonly kind: "tier"; readonly change: ManifestChange }
   | { readonly kind: "fence"; readonly token: string | null }
@@ -76,18 +79,22 @@ export function decodeDataMeta(entry: LogEntry): DataMeta {
 
 export function encodeCommand(command: PartitionCommand): Uint8Array {
   if (command.kind === "seal") return pack([command.kind, command.seal.epoch, command.seal.sealed]);
+  if (command.kind === "settle")
+    return pack([command.kind, command.type, abortedColumns(command.doubts)]);
   if (command.kind === "tier") return pack([command.kind, command.change]);
   return pack([command.kind, command.kind === "fence" ? command.token : command.count]);
 }
 
 export function decodeCommand(entry: LogEntry): PartitionCommand {
   const values: unknown = entry.meta === null ? null : unpack(entry.meta);
-  const [kind, value, sealed]: readonly unknown[] = Array.isArray(values) ? values : [];
+  const [kind, value, more]: readonly unknown[] = Array.isArray(values) ? values : [];
   if (kind === "fence" && (value === null || typeof value === "string"))
     return { kind, token: value };
   if (kind === "knownCount" && typeof value === "number") return { kind, count: value };
-  if (kind === "seal" && typeof value === "number" && typeof sealed === "boolean")
-    return { kind, seal: { epoch: value, sealed } };
+  if (kind === "seal" && typeof value === "number" && typeof more === "boolean")
+    return { kind, seal: { epoch: value, sealed: more } };
+  if (kind === "settle" && (value === "commit" || value === "abort") && isNumbers(more))
+    return { kind, type: value, doubts: abortedOf(more) };
   if (kind === "tier" && isManifestChange(value)) return { kind, change: value };
   throw malformed(entry);
 }

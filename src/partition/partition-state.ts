@@ -28,15 +28,15 @@ import {
   otherProducers,
   staysOpen,
 } from "../records/loss-batch.ts";
-import type { EndedAtLoss, Outcomes, WithdrawnAbort } from "../records/loss-batch.ts";
-import { AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
-import type { OutcomeAtLoss } from "./aborted-transactions.ts";
+import type { EndedAtLoss, Outcomes, SettledDoubt } from "../records/loss-batch.ts";
+import { abortedColumns, abortedOf, AbortedTransactions } from "./aborted-transactions.ts";
+import type { AbortedTransaction, OutcomeAtLoss, Settlement } from "./aborted-transactions.ts";
 import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
 import { changeManifest, followLocalStart, logStartWith, type Manifest } from "./tier-manifest.ts";
 import { tieredEnd } from "./tier-manifest.ts";
-import { isOwnCommit } from "./transaction-rules.ts";
+import { isOwnMarker, type TransactionMarker } from "./transaction-rules.ts";
 import { neverSealed, rankOf, type Seal } from "./seal.ts";
 
 /** A partition that never saw a transaction is saved as programs without them read it. */
@@ -72,7 +72,9 @@ interface PartitionSnapshot {
     /** Left out: no batch names its transaction, as in level 2. */
     readonly serials?: Uint8Array;
     /** Left out: none. */
-    readonly withdrawn?: readonly WithdrawnAbort[];
+    readonly settledDoubts?: readonly SettledDoubt[];
+    /** As `aborted`. Left out: none. */
+    readonly doubts?: Uint8Array;
   };
 }
 
@@ -83,7 +85,8 @@ export class PartitionState {
   #knownCount = 0;
   #time = 0;
   #aborted = new AbortedTransactions();
-  #withdrawn: readonly WithdrawnAbort[] = [];
+  #doubts = new AbortedTransactions();
+  #settledDoubts: readonly SettledDoubt[] = [];
   #appliedEnd = 0;
   #markersEnd = 0;
   #manifest: Manifest | null = null;
@@ -107,9 +110,14 @@ export class PartitionState {
     return this.#aborted;
   }
 
-  /** For those who follow the log's markers: a loss batch may call these aborted. Kept as long as their records. */
-  get withdrawn(): readonly WithdrawnAbort[] {
-    return this.#withdrawn;
+  /** Those aborts at a loss of which nobody knows whether they are true. Kept until they are settled, or their records go. */
+  get doubts(): AbortedTransactions {
+    return this.#doubts;
+  }
+
+  /** For those who follow the log's markers: a loss batch may have these in doubt. Kept as long as their records. */
+  get settledDoubts(): readonly SettledDoubt[] {
+    return this.#settledDoubts;
   }
 
   /** Offset behind the last entry that apply() saw; a restored state may reach further. */
@@ -139,7 +147,7 @@ export class PartitionState {
   }
 
   /** Entries are lost that held the offsets before this one, and perhaps markers, and this state has never seen them. Every
-   *  open transaction is aborted, until its own commit marker comes: else it would end as its producer's next one does. */
+   *  open transaction is in doubt, until its own marker comes: else it would end as its producer's next one does. */
   passOver(nextOffset: number): void {
     for (const [producerId, firstOffset] of this.producers.open)
       this.#endAtLoss({ producerId, firstOffset, type: "abort", isInDoubt: true }, nextOffset);
@@ -152,11 +160,25 @@ export class PartitionState {
     if (this.#aborted.completeFrom > offset) outcomes.set(otherProducers, inDoubt);
     for (const { producerId, firstOffset, markerOffset } of this.#aborted.all)
       if (firstOffset < offset) outcomes.set(producerId, markerOffset);
-    for (const [producerId, firstOffset] of this.producers.doubted())
-      if (firstOffset < offset) outcomes.set(producerId, inDoubt);
+    for (const { producerId, firstOffset, markerOffset } of this.#doubts.all)
+      if (firstOffset < offset && offset <= markerOffset) outcomes.set(producerId, inDoubt);
     for (const [producerId, firstOffset] of this.producers.open)
       if (firstOffset < offset) outcomes.set(producerId, staysOpen);
     return outcomes;
+  }
+
+  doubtsOf(producerId: number): readonly AbortedTransaction[] {
+    return this.#doubts.all.filter((one) => one.producerId === producerId);
+  }
+
+  /** The parts in doubt of the marker's own transaction. */
+  doubtsEndedBy(
+    marker: Omit<TransactionMarker, "coordinatorEpoch">,
+  ): readonly AbortedTransaction[] {
+    const state = this.producers.get(marker.producerId);
+    const from = state?.transaction?.doubtedOffset;
+    if (from === undefined || !isOwnMarker(state, marker)) return [];
+    return this.doubtsOf(marker.producerId).filter(({ firstOffset }) => firstOffset >= from);
   }
 
   /** One committed entry. Cost: the number of batches plus receipts; nothing per record. */
@@ -232,6 +254,7 @@ export class PartitionState {
     this.#manifest = manifest;
     if (end === null) return;
     this.#aborted.forgetBefore(end);
+    this.#doubts.forgetBefore(end);
     const { all, completeFrom } = this.#aborted;
     this.#aborted = new AbortedTransactions(all, Math.max(completeFrom, end));
   }
@@ -239,33 +262,32 @@ export class PartitionState {
   #savedTransactions(): PartitionSnapshot["transactions"] {
     const producers = this.producers.transactionColumns();
     const { all, completeFrom } = this.#aborted;
-    if (producers.length + all.length + completeFrom + this.#withdrawn.length === 0)
+    if (producers.length + all.length + completeFrom + this.#settledDoubts.length === 0)
       return undefined;
-    const aborted = Float64Array.from(
-      all.flatMap((one) => [one.producerId, one.firstOffset, one.markerOffset]),
-    );
+    const aborted = Float64Array.from(abortedColumns(all));
+    const doubts = Float64Array.from(abortedColumns(this.#doubts.all));
     const saved = { producers: bytesOf(producers), aborted: bytesOf(aborted), completeFrom };
     const serials = this.producers.serialColumns();
     return {
       ...saved,
       ...(serials.length > 0 && { serials: bytesOf(serials) }),
-      ...(this.#withdrawn.length > 0 && { withdrawn: this.#withdrawn }),
+      ...(this.#settledDoubts.length > 0 && { settledDoubts: this.#settledDoubts }),
+      ...(doubts.length > 0 && { doubts: bytesOf(doubts) }),
     };
   }
 
   #restoreTransactions({ transactions }: PartitionSnapshot): void {
     this.#appliedEnd = 0;
     this.#markersEnd = transactions === undefined ? 0 : Infinity;
-    this.#aborted = new AbortedTransactions([], transactions?.completeFrom);
-    this.#withdrawn = transactions?.withdrawn ?? [];
+    this.#aborted = new AbortedTransactions(
+      listIn(transactions?.aborted),
+      transactions?.completeFrom,
+    );
+    this.#doubts = new AbortedTransactions(listIn(transactions?.doubts));
+    this.#settledDoubts = transactions?.settledDoubts ?? [];
     if (transactions === undefined) return;
     this.producers.restoreTransactions(numbersOf(transactions.producers));
     if (transactions.serials) this.producers.restoreSerials(numbersOf(transactions.serials));
-    const numbers = numbersOf(transactions.aborted);
-    for (let at = 0; at < numbers.length; at += 3) {
-      const [producerId, firstOffset, markerOffset] = numbers.subarray(at, at + 3);
-      this.#aborted.add({ producerId, firstOffset, markerOffset });
-    }
   }
 
   /** A leader's state arrives ahead of the records that it covers. If a recovery went on without those, the first entry after
@@ -279,7 +301,8 @@ export class PartitionState {
     this.#manifest = followLocalStart(this.#manifest, offset);
     const start = logStartWith(this.#manifest, offset);
     this.#aborted.forgetBefore(start);
-    this.#withdrawn = this.#withdrawn.filter(({ markerOffset }) => markerOffset >= start);
+    this.#doubts.forgetBefore(start);
+    this.#settledDoubts = this.#settledDoubts.filter(({ markerOffset }) => markerOffset >= start);
   }
 
   #applyCommand(entry: LogEntry): void {
@@ -288,6 +311,7 @@ export class PartitionState {
     else if (command.kind === "tier")
       this.#manifest = changeManifest(this.#manifest, command.change);
     else if (command.kind === "knownCount") this.#knownCount = command.count;
+    else if (command.kind === "settle") this.#settle(command);
     else if (rankOf(command.seal) > rankOf(this.#seal))
       this.#seal = { ...command.seal, offset: entry.baseOffset };
   }
@@ -306,7 +330,8 @@ export class PartitionState {
       const marker = control ? { ...markerAt(bytes, at), serial: serials[markers++] } : undefined;
       if (control) this.#markersEnd = baseOffset + 1;
       if (marker?.type === "abort") this.#abort(header);
-      if (marker?.type === "commit") this.#commitDoubted(header, marker.serial);
+      if (marker !== undefined && this.#doubts.all.length > 0)
+        this.#settle({ type: marker.type, doubts: this.doubtsEndedBy({ ...header, ...marker }) });
       const serial = batchSerials?.get(baseOffset);
       this.producers.apply(header, { baseOffset, maxTimestamp, time: entry.time, marker, serial });
     }
@@ -322,18 +347,22 @@ export class PartitionState {
     const markerOffset = nextOffset - 1;
     this.producers.end(ended);
     if (type === "abort") this.#addAborted({ producerId, firstOffset, markerOffset });
+    if (ended.isInDoubt) this.#doubts.add({ producerId, firstOffset, markerOffset });
     this.#markersEnd = Math.max(this.#markersEnd, nextOffset);
     this.#onOutcome?.({ ...ended, markerOffset });
   }
 
-  #commitDoubted({ producerId, producerEpoch, baseOffset }: BatchHeader, serial: number): void {
-    const state = this.producers.get(producerId);
-    const firstOffset = state?.transaction?.doubtedOffset;
-    if (firstOffset === undefined || !isOwnCommit(state, { producerEpoch, serial })) return;
-    this.#aborted.withdraw(producerId, firstOffset);
-    const withdrawn = { producerId, firstOffset, markerOffset: baseOffset };
-    this.#withdrawn = [...this.#withdrawn, withdrawn];
-    this.#onOutcome?.({ ...withdrawn, type: "withdrawn" });
+  /** Other damage may have moved the bounds of a doubt, but within those that are named its producer had one transaction. */
+  #settle({ type, doubts }: Settlement): void {
+    for (const named of doubts)
+      for (const doubt of this.doubtsOf(named.producerId)) {
+        const { firstOffset } = doubt;
+        if (firstOffset < named.firstOffset || firstOffset > named.markerOffset) continue;
+        this.#doubts.remove(doubt);
+        if (type === "commit") this.#aborted.remove(doubt);
+        this.#settledDoubts = [...this.#settledDoubts, { ...doubt, type }];
+        this.#onOutcome?.({ ...doubt, type: type === "commit" ? "withdrawn" : "upheld" });
+      }
   }
 
   #abort({ producerId, baseOffset: markerOffset }: BatchHeader): void {
@@ -354,6 +383,10 @@ export function hasProducer(bytes: Uint8Array, at: number): boolean {
 
 function bytesOf(numbers: Float64Array): Uint8Array {
   return new Uint8Array(numbers.buffer, numbers.byteOffset, numbers.byteLength);
+}
+
+function listIn(bytes: Uint8Array | undefined): AbortedTransaction[] {
+  return bytes === undefined ? [] : abortedOf(numbersOf(bytes));
 }
 
 /** Copies: an unpacked view need not be aligned to eight bytes. */

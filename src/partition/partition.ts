@@ -16,7 +16,7 @@ import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import { stampLogAppendTime } from "../records/batch-layout.ts";
 import { buildControlBatch, controlBatchBytes } from "../records/control-batch.ts";
-import type { OnAbortedAtLoss } from "./aborted-transactions.ts";
+import type { AbortedTransaction, OnAbortedAtLoss } from "./aborted-transactions.ts";
 import type {
   AppendOutcome,
   AppendRequest,
@@ -45,6 +45,7 @@ import { tieredEnd, type Manifest, type ManifestChange } from "./tier-manifest.t
 import {
   hasEnded,
   isOpenIn,
+  noSerial,
   refuseBatch,
   refuseMarker,
   type TransactionMarker,
@@ -254,8 +255,8 @@ export class Partition {
     return verdict.kind === "refused" ? verdict.refusal : refuseBatch(state, batch, producer);
   }
 
-  /** Appends the marker, unless the log has it already; committed when it resolves. Refuses as refuseMarker() and
-   *  append() do. */
+  /** Appends the marker, unless the log has it already; committed when it resolves. An administrator's for a producer that has
+   *  nothing open settles all that is in doubt of it. Refuses as refuseMarker() and append() do. */
   async endTransaction(marker: TransactionMarker): Promise<Done> {
     const led = this.replica.ready ? null : await this.warm();
     if (led?.ok === false) return led;
@@ -264,8 +265,13 @@ export class Partition {
     if (hasEnded(this.#machine.state.producers.get(producerId), serial)) return { ok: true };
     const refusal = refuseMarker(this.#appender.producer(producerId), marker);
     if (refusal !== null) return refusal;
-    if (this.#appender.seal.sealed && !hasOpen(this.#appender.producer(producerId)))
-      return await this.#endWithoutMarker(producerId);
+    if (!hasOpen(this.#appender.producer(producerId))) {
+      const [{ state }, { sealed }] = [this.#machine, this.#appender.seal];
+      const doubts = serial === noSerial ? state.doubtsOf(producerId) : state.doubtsEndedBy(marker);
+      if (doubts.length > 0 && (sealed || serial === noSerial))
+        return await this.#settle(marker, doubts);
+      if (sealed) return await this.#endWithoutMarker(producerId);
+    }
     const batch = this.#slabs.allocate(controlBatchBytes);
     buildControlBatch(batch.bytes, { ...marker, timestamp: Math.floor(this.replica.clock()) });
     const request = { batch, acks: "all", isOwn: true, marker } as const;
@@ -424,6 +430,15 @@ export class Partition {
   async #behindBarrier<T>(read: () => T | Promise<T>): Promise<T | Refusal> {
     const barrier = await this.replica.readBarrier(barrierMs);
     return barrier.ok ? await read() : barrier;
+  }
+
+  /** By a command, which takes no offset, and names what it ends: a later replay may have more doubts. */
+  async #settle(marker: TransactionMarker, doubts: readonly AbortedTransaction[]): Promise<Done> {
+    const { type, producerId, serial } = marker;
+    const done = await new Promise<Done>((answer) =>
+      this.#appender.settle({ type, doubts }, answer),
+    );
+    return done.ok && serial !== noSerial ? await this.#endWithoutMarker(producerId) : done;
   }
 
   /** In a sealed log it would take an offset that belongs to the next owner. But a seal that is lost with its leader, or that a

@@ -204,14 +204,6 @@ export class ProducerTable {
     return this.#open;
   }
 
-  /** First offsets of the transactions whose abort a commit marker may still withdraw, by producer id. Cost: O(producers). */
-  doubted(): ReadonlyMap<number, number> {
-    const doubted = new Map<number, number>();
-    for (const [producerId, state] of this.#states)
-      if (isInDoubt(state)) doubted.set(producerId, state.transaction!.doubtedOffset!);
-    return doubted;
-  }
-
   get size(): number {
     return this.#states.size;
   }

@@ -41,8 +41,8 @@ export function tellOutcome(
   outcome: OutcomeAtLoss,
 ): void {
   const { type } = outcome;
-  if (type !== "withdrawn") records?.end({ ...outcome, type });
-  if (type === "abort" || (type === "withdrawn" && !records)) onAbortedAtLoss?.(logId, outcome);
+  if (type === "abort" || type === "commit") records?.end({ ...outcome, type });
+  if (type === "abort" || (type !== "commit" && !records)) onAbortedAtLoss?.(logId, outcome);
 }
 
 const lengthBytes = 4;

@@ -7,11 +7,11 @@
 // not come. So a delayed batch cannot open a transaction that nobody ends, and a delayed marker cannot end the next one.
 // Epochs cannot tell: in version 1 of the protocol all transactions of a producer have the same.
 //
-// Where entries are lost, any of them may have been a marker. What is open there counts as aborted, until a commit marker
-// shows that it had not ended:
+// Where entries are lost, any of them may have been a marker. What is open there is in doubt, neither shown nor passed over
+// (committed-reader.ts), until its own marker shows that it had not ended, or an administrator settles it:
 //
 //   | batch, serial 12 | lost | commit, serial 12 |                        committed
-//   | batch, serial 12 | lost | batch, serial 13 | commit, serial 13 |     12 stays aborted: nothing here tells how it ended
+//   | batch, serial 12 | lost | batch, serial 13 | commit, serial 13 |     12 stays in doubt: nothing here tells how it ended
 //
 // Promise: pure. Left to others: sequences (producers.ts), asking the coordinator (broker).
 
@@ -91,17 +91,17 @@ export function hasEnded(state: ProducerState | undefined, serial: number): bool
   return serial !== noSerial && serial <= (state?.transaction?.endedSerial ?? noSerial);
 }
 
-/** Whether the commit marker is that of the transaction of the producer's last batch, also if entries were lost since. */
-export function isOwnCommit(
+/** Whether the marker is that of the transaction of the producer's last batch, also if entries were lost since. */
+export function isOwnMarker(
   state: ProducerState | undefined,
-  { producerEpoch, serial }: Pick<TransactionMarker, "producerEpoch" | "serial">,
+  { type, producerEpoch, serial }: Pick<TransactionMarker, "type" | "producerEpoch" | "serial">,
 ): boolean {
   const named = state?.transaction?.serial;
   if (named !== undefined) return serial === named;
   // Batches of level 2 name none. Only in version 2 of the protocol has a coordinator's commit the epoch behind that of its
   // records, and there an epoch has one transaction. Without records behind the loss, this may be the commit of a new
   // producer of version 1 that wrote only what is lost.
-  return serial !== noSerial && isOpenIn(state, producerEpoch - 1);
+  return type === "commit" && serial !== noSerial && isOpenIn(state, producerEpoch - 1);
 }
 
 /** Why a marker may not be appended; null: it may. A coordinator's is never refused for its epochs: the outcome is

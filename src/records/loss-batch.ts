@@ -5,7 +5,7 @@
 //   value   | producer id i64 | aborted up to offset i64 | ...
 //
 // Promise: whoever follows a log's markers and asks endedAtLoss() at such a batch ends transactions as its writer's state does.
-// Left to others: what is known of them, and which aborts in doubt a later commit marker has withdrawn, which only a state
+// Left to others: what is known of them, and which doubts have been settled since, which only a state
 // can tell (partition-state.ts); when it is sent (journal/lost-entries.ts).
 
 import { int64At, putInt16, putInt64 } from "../bytes/big-endian.ts";
@@ -23,22 +23,23 @@ export type Outcomes = ReadonlyMap<number, number>;
 export const otherProducers = -1;
 /** In place of an offset: the transaction has not ended yet. */
 export const staysOpen = -1;
-/** In place of an offset: it counts as aborted, unless its own commit marker comes. */
+/** In place of an offset: nobody knows, unless its own marker comes. */
 export const inDoubt = -2;
 
 export interface EndedAtLoss {
   readonly producerId: number;
   readonly firstOffset: number;
   readonly type: MarkerType;
-  /** The abort may be withdrawn. */
+  /** Nobody knows whether the abort is true: its records may be neither shown, nor passed over, nor removed. */
   readonly isInDoubt?: boolean;
 }
 
-/** A transaction that was in doubt, and has committed with the marker at that offset. */
-export interface WithdrawnAbort {
+/** A transaction that was in doubt at the loss that ends at `markerOffset`, and how it has ended. */
+export interface SettledDoubt {
   readonly producerId: number;
   readonly firstOffset: number;
   readonly markerOffset: number;
+  readonly type: MarkerType;
 }
 
 const lossType = 1_000;
@@ -67,19 +68,21 @@ export function isLossAt(bytes: Uint8Array, at: number): boolean {
 export function endedAtLoss(
   batch: Uint8Array,
   open: Iterable<readonly [producerId: number, firstOffset: number]>,
-  withdrawn: readonly WithdrawnAbort[] = [],
+  settledDoubts: readonly SettledDoubt[] = [],
 ): EndedAtLoss[] {
   const outcomes = outcomesIn(batch);
   return [...open].flatMap(([producerId, firstOffset]): EndedAtLoss | [] => {
     const abortedUpTo = outcomes.get(producerId) ?? outcomes.get(otherProducers) ?? -Infinity;
     if (abortedUpTo === staysOpen) return [];
-    const holdsIt = (one: WithdrawnAbort): boolean =>
+    const holdsIt = (one: SettledDoubt): boolean =>
       one.producerId === producerId &&
       one.firstOffset <= firstOffset &&
       firstOffset < one.markerOffset;
-    if (abortedUpTo === inDoubt && !withdrawn.some(holdsIt))
-      return { producerId, firstOffset, type: "abort", isInDoubt: true };
-    return { producerId, firstOffset, type: firstOffset <= abortedUpTo ? "abort" : "commit" };
+    if (abortedUpTo !== inDoubt)
+      return { producerId, firstOffset, type: firstOffset <= abortedUpTo ? "abort" : "commit" };
+    const type = settledDoubts.find(holdsIt)?.type;
+    if (type !== undefined) return { producerId, firstOffset, type };
+    return { producerId, firstOffset, type: "abort", isInDoubt: true };
   });
 }
 

@@ -276,7 +276,19 @@ function namedTransactionFormats(): Readonly<Record<string, Uint8Array>> {
   const fold = new PartitionState();
   fold.apply({ ...entry, kind: entryKinds.data, meta, batch, offsetCount: 1 });
   fold.passOver(2);
-  return { "serials of batches": meta, "state of a partition with a doubt": fold.snapshot() };
+  const inDoubt = fold.snapshot();
+  const settle = encodePartitionCommand({
+    kind: "settle",
+    type: "commit",
+    doubts: fold.doubts.all,
+  });
+  fold.apply({ ...entry, baseOffset: offset(2), kind: entryKinds.command, meta: settle });
+  return {
+    "serials of batches": meta,
+    "state of a partition with a doubt": inDoubt,
+    "settling of a doubt": settle,
+    "state of a partition with a settled doubt": fold.snapshot(),
+  };
 }
 
 /** The controller's snapshot after all of the commands. */

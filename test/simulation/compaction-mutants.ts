@@ -62,8 +62,8 @@ export const compactionMutants: readonly Mutant[] = [
   {
     id: "cleaning passes an open transaction",
     file: "src/journal/cleaning/clean-pass.ts",
-    find: "    return firstOpen(open, end);",
-    replace: "    return end;",
+    find: "Math.min(firstOpen(open, end), ",
+    replace: "Math.min(end, ",
     test: "test/compaction/cleaning.test.ts",
   },
   {

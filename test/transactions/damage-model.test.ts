@@ -1,15 +1,15 @@
 // Every short history of transactions in one partition, with every choice of lost entries, replayed by a sole voter.
 //
 // The oracle knows no rule. It groups the histories by what is left of them: a record that has committed in all of a group must be
-// shown, any other must not. So only what the partition's log cannot tell is excused, and that must be reported.
+// shown, and only one that was aborted in all may be passed over. What the partition's log cannot tell is in doubt, and reported.
 
 import { expect, test } from "bun:test";
 
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
-import type { LogEntry } from "../../src/journal/journal.ts";
+import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
 import { emptyEntry } from "../../src/journal/lost-entries.ts";
 import type { OutcomeAtLoss } from "../../src/partition/aborted-transactions.ts";
-import { encodeDataMeta } from "../../src/partition/entry-meta.ts";
+import { encodeCommand, encodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { noSerial } from "../../src/partition/transaction-rules.ts";
@@ -40,7 +40,7 @@ interface Written extends Step {
   readonly text: string;
 }
 
-type Fate = "committed" | "aborted" | "open";
+type Fate = "committed" | "aborted" | "open" | "in doubt";
 
 function* histories(shape: Shape, before: readonly Step[] = []): Generator<readonly Step[]> {
   yield before;
@@ -87,7 +87,11 @@ function trueFate(log: readonly Written[], at: number): Fate {
   return end.action === "commit" ? "committed" : "aborted";
 }
 
-function fateIn({ producers, aborted }: PartitionState, { producerId, entry }: Written): Fate {
+function fateIn(
+  { producers, aborted, doubts }: PartitionState,
+  { producerId, entry }: Written,
+): Fate {
+  if (doubts.of(entry.batch!.bytes) !== null) return "in doubt";
   if (aborted.of(entry.batch!.bytes) !== null) return "aborted";
   return entry.baseOffset >= (producers.open.get(producerId) ?? Infinity) ? "open" : "committed";
 }
@@ -129,7 +133,7 @@ function remainsOf(shape: Shape) {
   return remains;
 }
 
-function faultsOf(left: Left, truths: readonly Set<Fate>[], { level }: Shape): string[] {
+function faultsOf(left: Left, truths: readonly Set<Fate>[], { level, versions }: Shape): string[] {
   const { state, told } = replayed(left);
   const restored = replayed(left, (one) => one.restore(one.snapshot())).state;
   const replica = added(left, state);
@@ -141,13 +145,16 @@ function faultsOf(left: Left, truths: readonly Set<Fate>[], { level }: Shape): s
       ({ producerId, firstOffset, markerOffset }) =>
         producerId === one.producerId && firstOffset <= at && at <= markerOffset,
     );
+    const isAborted = truth.size === 1 && truth.has("aborted");
     const faults = {
       "is shown": !isCommitted && [fate, fateIn(restored, one)].includes("committed"),
       "is hidden": level === 3 && isCommitted && fate !== "committed",
       "holds readers up": fate === "open" && (truth.size > 1 || !truth.has("open")),
-      "is hidden in silence":
-        fate === "aborted" && (truth.size > 1 || !truth.has(fate)) && report?.type !== "abort",
-      "is reported as aborted": fate !== "aborted" && report?.type === "abort",
+      "is passed over": !isAborted && [fate, fateIn(restored, one)].includes("aborted"),
+      // In version 1 the model takes a raised epoch for proof of an abort, but a new instance raises it behind a commit too.
+      "is in doubt without need":
+        level === 3 && versions[one.producerId] === 2 && isAborted && fate !== "aborted",
+      "is misreported": (fate === "in doubt") !== (report?.isInDoubt === true),
       "differs behind a snapshot": level === 3 && fateIn(restored, one) !== fate,
       "differs on a new replica": fateIn(replica, one) !== fate,
     };
@@ -184,7 +191,7 @@ test("a lost abort that the voter has seen is final, also an administrator's bef
   const producer = { producerId: 0, producerEpoch: 0, coordinatorEpoch: 0 };
   const [entry] = markerEntries([{ ...producer, type: "abort", serial: noSerial }], placeAt(1));
   const { state } = replayed([write, { ...lost, entry }, commit]);
-  expect(added([write, null], state).producers.doubted().size).toBe(0);
+  expect(added([write, null], state).doubts.all).toEqual([]);
   expect(fateIn(added([write, null, commit], state), write)).toBe("aborted");
 });
 
@@ -195,15 +202,24 @@ test("who follows the markers learns of a withdrawn abort from the state, also f
   restored.restore(replica.snapshot());
   const loss = emptyEntry(placeAt(1), replayed([write, null]).state.outcomesAt(1)).batch!.bytes;
   const typeOf = (producerId: number, firstOffset: number) =>
-    endedAtLoss(loss, [[producerId, firstOffset]], restored.withdrawn)[0].type;
+    endedAtLoss(loss, [[producerId, firstOffset]], restored.settledDoubts)[0].type;
   expect([typeOf(0, 0), typeOf(0, 3)]).toEqual(["commit", "abort"]);
+});
+
+test("a settlement ends the doubts that it names, and no marker undoes it", () => {
+  const [first, , second, , commit] = logWith("write", "commit", "write", "write", "commit");
+  const { state } = replayed([first, null, second, null]);
+  const meta = encodeCommand({ kind: "settle", type: "abort", doubts: state.doubts.all.slice(1) });
+  state.apply({ ...emptyEntry({ ...placeAt(4), offsetCount: 0 }), kind: entryKinds.command, meta });
+  state.apply(commit.entry);
+  expect([fateIn(state, first), fateIn(state, second)]).toEqual(["in doubt", "aborted"]);
 });
 
 test.each([
   [0.9, "committed"],
-  [1, "aborted"],
+  [1, "in doubt"],
 ] as const)(
-  "after days of downtime a doubt lasts an hour: a commit %d hours later",
+  "after days of downtime a doubt waits an hour for its marker: a commit %d hours later",
   (hours, fate) => {
     const [write, , commit] = logWith("write", "write", "commit");
     const { state } = replayed([write, null]);

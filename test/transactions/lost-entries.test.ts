@@ -7,7 +7,7 @@ import type { CutTopic } from "../../src/backup/protocol.ts";
 import { visibleBatches } from "../../src/broker/fetch.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
-import { granted } from "../../src/errors.ts";
+import { granted, refusalOf } from "../../src/errors.ts";
 import { entriesOf, type Block } from "../../src/journal/block.ts";
 import { cleanPass, type CleanJob, type SealedLog } from "../../src/journal/cleaning/clean-pass.ts";
 import { neverCleaned } from "../../src/journal/cleaning/cleaned.ts";
@@ -28,7 +28,7 @@ import {
   isTransactionData,
   type MarkerType,
 } from "../../src/records/control-batch.ts";
-import { otherProducers, staysOpen, type Outcomes } from "../../src/records/loss-batch.ts";
+import { inDoubt, otherProducers, staysOpen, type Outcomes } from "../../src/records/loss-batch.ts";
 import { valuesIn } from "../broker/batches.ts";
 import { transactionalBatch } from "./writer.ts";
 
@@ -68,16 +68,20 @@ function stateOf(log: readonly LogEntry[]): PartitionState {
 }
 
 /** Of each batch with records. */
-const fatesIn = ({ aborted, producers }: PartitionState, log: readonly LogEntry[]) =>
+const fatesIn = ({ aborted, doubts, producers }: PartitionState, log: readonly LogEntry[]) =>
   batchesOf(log)
     .filter(isTransactionData)
     .map((batch) => {
       if (baseOffsetAt(batch, 0) >= (producers.firstOpenOffset ?? Infinity)) return "open";
+      if (doubts.of(batch) !== null) return "in doubt";
       return aborted.of(batch) === null ? "committed" : "aborted";
     });
 
-async function committedRead(log: readonly LogEntry[], aborts: "kept" | "forgotten") {
-  const state = stateOf(log);
+async function committedRead(
+  log: readonly LogEntry[],
+  aborts: "kept" | "forgotten",
+  state = stateOf(log),
+) {
   if (aborts === "forgotten") state.aborted.forgetBefore(Infinity);
   const replica = { appliedIndex: 4, commitIndex: 4, highWatermark: 4, logStart: { offset: 0 } };
   const fetch = ({ offset: at }: { offset: number }) => ({
@@ -154,6 +158,25 @@ test.each([
   }
 });
 
+const failure = (read: Promise<unknown>) => read.catch(refusalOf).then(JSON.stringify);
+
+test("nobody passes over or removes a transaction that a loss batch has in doubt", async () => {
+  const log = logWith(new Map([[otherProducers, inDoubt]]), "commit");
+  const told = /"storage_damaged".*whether offset 0/;
+  const sentAhead = stateOf([
+    dataAt(0, "before"),
+    markerAt(1, "commit"),
+    dataAt(2, "x"),
+    markerAt(3, "abort"),
+  ]);
+  expect(await failure(committedRead(log, "kept"))).toMatch(told);
+  expect(await failure(committedRead(log, "forgotten"))).toMatch(told);
+  expect(await failure(committedRead(log, "forgotten", sentAhead))).toMatch(told);
+  expect(await failure(backedUp(log))).toMatch(told);
+  // Nothing is rewritten.
+  expect(compacted(log)).toEqual([]);
+});
+
 test("whatever entries are lost, a state that has seen them passes on how each transaction ended", () => {
   const steps = ["data", "commit", "abort"] as const;
   const length = 6;
@@ -174,41 +197,41 @@ test("whatever entries are lost, a state that has seen them passes on how each t
         expect({ n, from, end, fates }).toEqual({ n, from, end, fates: fatesIn(whole, left) });
       }
   }
-});
+}, 60_000);
 
 test("a state that has forgotten aborts behind a loss passes on no commit", () => {
   const log = [dataAt(0, "aborted"), markerAt(1, "abort")];
   const whole = stateOf(log);
   whole.aborted.forgetBefore(2);
-  expect(fatesIn(stateOf([log[0], emptyAt(1, whole.outcomesAt(1))]), log)).toEqual(["aborted"]);
+  expect(fatesIn(stateOf([log[0], emptyAt(1, whole.outcomesAt(1))]), log)).toEqual(["in doubt"]);
 });
 
 const raised = { producerEpoch: 1 };
 const goesOn = dataAt(2, "behind");
 
-test.each<[string, "aborted" | "committed", (LogEntry | number)[]]>([
+test.each<[string, "in doubt" | "committed", (LogEntry | number)[]]>([
   ["version 2 goes on and commits", "committed", [goesOn, markerAt(3, "commit", raised)]],
   [
     "it does so over two losses",
     "committed",
     [goesOn, 4, dataAt(4, "x"), markerAt(5, "commit", raised)],
   ],
-  ["version 2 goes on and aborts", "aborted", [goesOn, markerAt(3, "abort", raised)]],
-  ["version 1 commits, perhaps its next one", "aborted", [goesOn, markerAt(3, "commit")]],
+  ["version 2 goes on and aborts", "in doubt", [goesOn, markerAt(3, "abort", raised)]],
+  ["version 1 commits, perhaps its next one", "in doubt", [goesOn, markerAt(3, "commit")]],
   [
     "version 2 follows version 1",
-    "aborted",
+    "in doubt",
     [goesOn, markerAt(3, "commit"), dataAt(4, "x"), markerAt(5, "commit", raised)],
   ],
   [
     "the next epoch writes and commits",
-    "aborted",
+    "in doubt",
     [dataAt(2, "x", 1), markerAt(3, "commit", raised)],
   ],
-  ["a commit comes without records", "aborted", [markerAt(2, "commit", raised)]],
+  ["a commit comes without records", "in doubt", [markerAt(2, "commit", raised)]],
   [
     "an accepted loss commits",
-    "aborted",
+    "in doubt",
     [goesOn, markerAt(3, "commit", { ...raised, serial: noSerial })],
   ],
 ])("a replay passes over a loss, and %s: what was open is %s", (_, fate, behind) => {

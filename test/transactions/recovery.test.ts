@@ -179,11 +179,11 @@ test.each(["saved behind it", "none"] as const)(
 );
 
 test.each(["saved before it", "none"] as const)(
-  "a sole voter's replay ends a transaction as aborted whose marker it has lost: state %s",
+  "a sole voter's replay has a transaction in doubt whose marker it has lost: state %s",
   async (state) => {
     const { node, restart, read } = await withLostMarker(state);
     await restart();
-    expect(await read(1, 2)).toEqual([[], []]);
+    expect(await read(1, 2).catch(String)).toContain("Cannot tell whether offset 1");
     expect(await read(3, 5)).toEqual([["committed"], ["committed"]]);
     expect(node.abortedAtLoss).toMatchObject([{ firstOffset: 1, markerOffset: 2 }]);
   },

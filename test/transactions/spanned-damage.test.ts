@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 
 import { visibleBatches } from "../../src/broker/fetch.ts";
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import { granted } from "../../src/errors.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
@@ -46,21 +47,22 @@ async function spanning(version: 1 | 2, configs = {}) {
   await done(other.send("damaged"));
   const { number: log, lastIndex: index } = node.host.replica(logId)!;
   await done(other.end("commit"));
-  const flip = async () => {
+  const flip = async (at = index) => {
     await cluster.world.run(1_000);
-    expect(node.store.flip({ log, index })).toBe(true);
+    expect(node.store.flip({ log, index: at })).toBe(true);
   };
   const move = async () => {
     await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes: [heir.nodeId] }]));
     await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
   };
-  const page = async (offset: number) => {
-    const positions = [{ topic, partition: 0, offset, maxBytes: 1 }];
-    const request = { positions, maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
+  const answerAt = async (offset: number, maxBytes = 1) => {
+    const positions = [{ topic, partition: 0, offset, maxBytes }];
+    const request = { positions, maxBytes, minBytes: 1, maxWaitMs: 0 };
     const fetched = await cluster.until(broker.records.fetch(request));
     if ("ok" in fetched) throw new Error(fetched.detail);
-    return granted(fetched.partitions[0]);
+    return fetched.partitions[0];
   };
+  const page = async (offset: number, maxBytes = 1) => granted(await answerAt(offset, maxBytes));
   const read = async (from: number, end: number) => {
     const values: string[] = [];
     for (let next = from; next < end;) {
@@ -77,8 +79,11 @@ async function spanning(version: 1 | 2, configs = {}) {
     const reading = node.journal.read({ replica, ...range, maxBytes: 1, dataOnly: false });
     return (await cluster.until(reading)).entries[0];
   };
-  return { cluster, node, writer, done, restart, flip, move, page, read, cleanedOffset, lastEntry };
+  const reads = { page, read, answerAt, cleanedOffset, lastEntry };
+  return { cluster, broker, node, writer, done, restart, flip, move, ...reads };
 }
+
+const inDoubt = { code: "storage_damaged", members: { offset: 0 } };
 
 test.each([
   ["commit", "before", ["before", "later"]],
@@ -157,6 +162,93 @@ test.each([
     await cluster.eventually("compaction", () => cleanedOffset() > 3);
     await cluster.world.run(1_000);
     expect(await read(0, 4)).toEqual([...wanted]);
+  },
+  60_000,
+);
+
+test.each([
+  ["commit", ["before"]],
+  ["abort", []],
+] as const)(
+  "readers are told of a transaction that is under way at a replay, until its %s",
+  async (outcome, wanted) => {
+    const { cluster, writer, done, flip, restart, move, read, answerAt } = await spanning(2);
+    await flip();
+    await restart();
+    expect(await answerAt(0)).toMatchObject(inDoubt);
+    await move();
+    expect(await answerAt(0)).toMatchObject(inDoubt);
+    await done(writer.end(outcome));
+    await cluster.world.run(1_000);
+    expect(await read(0, 4)).toEqual([...wanted]);
+  },
+  60_000,
+);
+
+test.each([
+  ["commit", ["before", "damaged", "later"]],
+  ["abort", ["damaged", "later"]],
+] as const)(
+  "a lost marker stops readers and compaction until an administrator's %s",
+  async (type, wanted) => {
+    const steps = await spanning(2, compacted);
+    const { cluster, broker, writer, done, flip, restart, move, read, answerAt } = steps;
+    await done(writer.end(type));
+    await cluster.world.run(1_000);
+    const { index } = await steps.lastEntry();
+    await done(writer.send("later"));
+    await done(writer.end("commit"));
+    await flip(index);
+    await restart();
+    await move();
+    await cluster.world.run(10_000);
+    expect(await answerAt(0)).toMatchObject(inDoubt);
+    expect([await read(1, 6), steps.cleanedOffset()]).toEqual([["damaged", "later"], 0]);
+    const [{ producerId }] = steps.node.abortedAtLoss;
+    const marker = { type, producerId, producerEpoch: 9, coordinatorEpoch: 99 };
+    await done(broker.transactions.writeMarker({ topic, partition: 0 }, marker));
+    expect(await read(0, 6)).toEqual([...wanted]);
+    await cluster.eventually("compaction", () => steps.cleanedOffset() > 3);
+    expect(await read(0, 6)).toEqual([...wanted]);
+  },
+  60_000,
+);
+
+test("a page ends before the first batch in doubt", async () => {
+  const { cluster, writer, done, flip, restart, page, answerAt, lastEntry } = await spanning(2);
+  await done(writer.end("commit"));
+  await cluster.world.run(1_000);
+  await done(writer.send("in doubt"));
+  await done(cluster.append(1, topic, ["damaged"]));
+  const { index } = await lastEntry();
+  await done(cluster.append(1, topic, ["last"]));
+  await flip(index);
+  await restart();
+  const first = await page(0, 1 << 20);
+  expect(nextOffsetAt(first.batches.at(-1)!, 0)).toBe(4);
+  expect(await answerAt(4)).toMatchObject({ members: { offset: 4, nextOffset: 6 } });
+}, 60_000);
+
+test.each([
+  ["commit", ["before"]],
+  ["abort", []],
+] as const)(
+  "a sealed partition learns of the %s of a transaction in doubt, and its end stays",
+  async (outcome, wanted) => {
+    const { cluster, broker, writer, done, flip, restart, read, answerAt } = await spanning(2);
+    await flip();
+    await restart();
+    expect(await answerAt(0)).toMatchObject(inDoubt);
+    const log = broker.forMirrors.topics.byName(topic)!.log(0)!;
+    const seal = () => cluster.until(log.atLeader(verbs.setSeal, { epoch: 0, sealed: true }));
+    const end = { ok: true, offset: 3, isFinal: true } as const;
+    expect(await seal()).toEqual(end);
+    await done(writer.end(outcome));
+    await cluster.world.run(1_000);
+    expect(await read(0, 1)).toEqual([...wanted]);
+    await restart();
+    expect(await read(0, 1)).toEqual([...wanted]);
+    expect(await seal()).toEqual(end);
   },
   60_000,
 );

@@ -24,7 +24,7 @@ import type { LogName, Place, SegmentPage, SegmentRead, SizedRun } from "../segm
 import type { Cleaned } from "./cleaned.ts";
 import { OffsetMap } from "./offset-map.ts";
 
-export interface CleanJob extends LogName, Pick<Settled, "withdrawn"> {
+export interface CleanJob extends LogName, Pick<Settled, "settledDoubts"> {
   readonly start: Place;
   readonly cleaned: Cleaned;
   /** Entries from here on stay as they are. */
@@ -86,6 +86,8 @@ class CleanPass {
   #end: CleanEnd;
   #dirtyOffset: number;
   #tombstoneOffset = -1;
+  /** Where the first transaction in doubt begins. */
+  #doubtOffset = Infinity;
   #workedBytes = 0;
 
   constructor(log: SealedLog, job: CleanJob) {
@@ -125,7 +127,7 @@ class CleanPass {
       if (this.#aborted.size > abortedMax && firstOpen(open, end) > cleaned.offset + abortedMax)
         break;
     }
-    return firstOpen(open, end);
+    return Math.min(firstOpen(open, end), this.#doubtOffset);
   }
 
   #followTransactions(entry: LogEntry, open: Map<number, number[]>): void {
@@ -148,8 +150,10 @@ class CleanPass {
 
   #followLoss(batch: Uint8Array, open: Map<number, number[]>): void {
     const firstOffsets = [...open].map(([producerId, [first]]) => [producerId, first] as const);
-    for (const { producerId, type } of endedAtLoss(batch, firstOffsets, this.#job.withdrawn)) {
-      if (type === "abort") this.#abort(open.get(producerId)!);
+    for (const ended of endedAtLoss(batch, firstOffsets, this.#job.settledDoubts)) {
+      const { producerId, firstOffset, type, isInDoubt } = ended;
+      if (isInDoubt) this.#doubtOffset = Math.min(this.#doubtOffset, firstOffset);
+      else if (type === "abort") this.#abort(open.get(producerId)!);
       open.delete(producerId);
     }
   }

@@ -159,7 +159,7 @@ export class LogCleaner implements Cleaner {
       cleaned: log.cleaned,
       endIndex: Math.min(policy.endIndex, markersEndIndex),
       markersEndIndex,
-      withdrawn: policy.withdrawn,
+      settledDoubts: policy.settledDoubts,
       expiredOffset: expiredOffset(log.cleaned, policy),
       keys: { bytesMax: policy.keyBytesMax, seed: Math.floor(world.random() * 2 ** 31) },
       fileBytes: settings.cleanedFileBytes,
