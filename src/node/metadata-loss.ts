@@ -52,6 +52,8 @@ export class MetadataLoss {
       const detail = `Cannot read the metadata: entry ${index} is damaged${why}, and no other node has it\n${advice}`;
       throw new Fault("storage_damaged", detail, { members: { isOnlyVoter: true } });
     }
+    // Not only when the hold begins: a start that fails before saves a state, behind which no replay meets the damage.
+    if (!this.hasPassedOver) this.#remember();
     this.hasPassedOver = true;
     log.write("error", commandLost, { index });
   };

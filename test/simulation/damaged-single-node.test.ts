@@ -1,9 +1,10 @@
 // One whole node in virtual time, with --peer or without, and its metadata is damaged: it heals, or its advice works.
 
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Fault } from "../../src/errors.ts";
+import { Controller } from "../../src/cluster/controller.ts";
+import { Fault, refuse } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 // A start would load these in real time.
 import "../../src/node/accept-loss.ts";
@@ -137,6 +138,24 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     site.run(900_000);
     expect(logStartOf(node, "t")).toBe(0);
   }, 30_000);
+
+  test("holds cleanup also where the start that passed over a command has failed early", () => {
+    using site = new Site(1);
+    const { node, start, append } = singleNode(site, kind);
+    const longer = retainFor(site, node, { topic: "t", ms: 86_400_000 });
+    // Until it is sealed: in a flat file it would take a flush with it, which holds cleanup too.
+    for (const ms of [3_700_000, 3_700_000, 5_000]) {
+      append("t");
+      site.run(ms);
+    }
+    node.kill();
+    node.store.flip(longer);
+    using submit = spyOn(Controller.prototype, "submit");
+    submit.mockResolvedValueOnce(refuse("storage_full", "No room"));
+    expect(start({ acceptLoss: true })).toMatch(/No room/);
+    expect(start()).toBeNull();
+    expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+  }, 60_000);
 
   test("does not come up open where a lost command had turned auth on", () => {
     using site = new Site(1);

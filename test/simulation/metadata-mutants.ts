@@ -113,6 +113,13 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: singleNode,
   },
   {
+    id: "a start that passes over a command and fails early leaves no hold of cleanup",
+    file: "src/node/metadata-loss.ts",
+    find: "if (!this.hasPassedOver) this.#remember();",
+    replace: "",
+    test: singleNode,
+  },
+  {
     id: "a learner deletes while its voter holds cleanup",
     file: "src/broker/cleanup-hold.ts",
     find: "head === true",
