@@ -89,6 +89,8 @@ export type Command =
       readonly nodeId: number;
       /** The row's registeredAt: refused if it is another by now. */
       readonly expected?: number;
+      /** Likewise its controllerIncarnation. */
+      readonly incarnation?: number;
     } & NodeInfo)
   /** Another node becomes a member: the state gives it its id. The same request gets the same id, however often. */
   | ({ readonly kind: "joinNode"; readonly requestId: string } & NodeInfo)
@@ -229,7 +231,7 @@ export const commandRows: {
   formatCluster: { since: 2, repeatable: false },
   raiseLevel: { since: 2, repeatable: true },
   holdLevel: { since: 2, repeatable: true },
-  registerNode: { since: 2, repeatable: true, later: { expected: 3 } },
+  registerNode: { since: 2, repeatable: true, later: { expected: 3, incarnation: 3 } },
   joinNode: { since: 2, repeatable: true },
   drainNode: { since: 2, repeatable: true },
   markNode: { since: 2, repeatable: true },

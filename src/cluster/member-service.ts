@@ -96,7 +96,7 @@ export class MemberService {
   /** The controller's replica comes last: a node whose metadata names that one knows of all others too, and makes none
    *  anew that has voted before. */
   async #renew(former: NodeState, request: JoinRequest, isCurrent: boolean): Promise<JoinAnswer> {
-    const { nodeId, controllerIncarnation } = former;
+    const { nodeId } = former;
     const { controller, reachable } = this.#parts;
     const what = `Cannot take node ${nodeId} in anew`;
     if (nodeId === this.#parts.nodeId || reachable(nodeId))
@@ -118,6 +118,7 @@ export class MemberService {
       const isOvertaken = outcome.code === "precondition_failed";
       return isOvertaken ? refuse("not_leader_or_follower", outcome.detail) : outcome;
     }
+    const before = controller.state.nodes.get(nodeId) ?? former;
     // After a lost answer, replacing would leave partitions of one or two voters without a majority, though nothing is lost.
     const quarantined = isRepeated(former, request);
     const commands = quarantined ? [] : replacements(controller.state, nodeId);
@@ -127,18 +128,19 @@ export class MemberService {
       const refused = outcomes.find((outcome) => !outcome.ok);
       if (refused !== undefined && !refused.ok) return refused;
     }
-    const incarnation = controllerIncarnation;
     const replaced = await controller.submit({
       kind: "replaceControllerReplica",
       nodeId,
-      incarnation,
+      incarnation: before.controllerIncarnation,
       quarantined,
     });
     if (!replaced.ok) return replaced;
     const node = controller.state.nodes.get(nodeId);
-    return node === undefined
-      ? refuse("policy_violation", `${what}: it was removed`)
-      : this.#welcome(node);
+    if (node === undefined) return refuse("policy_violation", `${what}: it was removed`);
+    // The old machine came back, or a second new one asked: it may have voted under the new names. The next try gives others.
+    if (node.registeredAt !== before.registeredAt || !isOn(node, request))
+      return refuse("not_leader_or_follower", `${what}: another machine has claimed it meanwhile`);
+    return this.#welcome(node);
   }
 
   #welcome({ nodeId, controllerIncarnation: incarnation }: NodeState): JoinAnswer {
@@ -275,9 +277,13 @@ function newMachine(
   { key = null, peer }: Pick<JoinRequest, "key" | "peer">,
 ): readonly Command[] {
   const node = state.nodes.get(nodeId);
-  if (node === undefined || ((key ?? node.key) === node.key && isAt(node, peer))) return [];
+  if (node === undefined || isOn(node, { key, peer })) return [];
   return [registrationOf({ ...node, key, peer }, node)];
 }
+
+/** The row names that machine. */
+const isOn = (node: NodeState, { key, peer }: Pick<JoinRequest, "key" | "peer">): boolean =>
+  (key ?? node.key) === node.key && isAt(node, peer);
 
 const fitsRegion = (node: NodeState, region: string | null): boolean =>
   node.region === null || regionOf(node.region) === regionOf(region);

@@ -19,7 +19,7 @@ export interface NodeState {
   readonly version: string;
   /** What its program can do. */
   readonly levels: LevelRange;
-  /** Entry time at which it last told something new of itself, ms. */
+  /** Entry time at which it last told something new of itself, ms; one more for each start that has told the same since. */
   readonly registeredAt: number;
   /** Its advertised URL of the HTTP door; null when it told none. */
   readonly http: string | null;
@@ -95,8 +95,11 @@ export class NodeRegistry {
     const fault = toldFault("register", command) ?? idFault(nodeId);
     if (fault !== null) return fault;
     const before = this.#members.get(nodeId) ?? null;
-    if (before !== null && (command.expected ?? before.registeredAt) !== before.registeredAt)
+    if (before !== null && isOvertaken(command, before))
       return refuse("precondition_failed", `Cannot register node ${nodeId}: it has done so since`);
+    // Not the time: a restart would put off the rise of the level (committed-level.ts).
+    if (before !== null && command.expected !== undefined && tellsSame(command, before))
+      return this.#put({ ...before, registeredAt: before.registeredAt + 1 }, before);
     const kept = {
       ...keyOf(command, before, time),
       controllerIncarnation: before?.controllerIncarnation ?? 1,
@@ -277,9 +280,17 @@ function controllerReplica({ nodeId, controllerIncarnation }: NodeState): Replic
 /** The command that gives the node this row in place of `before`, and of no later one: the process that told it may be dead
  *  when it is committed, and its successor would pass for replaced. Nothing else that the object holds gets into the log. */
 export function registrationOf(node: NodeInfo, before: NodeState): Command {
-  const { nodeId, registeredAt: expected } = before;
-  return { kind: "registerNode", nodeId, expected, ...knownFields(node) };
+  const { nodeId, registeredAt: expected, controllerIncarnation: incarnation } = before;
+  return { kind: "registerNode", nodeId, expected, incarnation, ...knownFields(node) };
 }
+
+function isOvertaken(command: Command & { kind: "registerNode" }, row: NodeState): boolean {
+  const { expected = row.registeredAt, incarnation = row.controllerIncarnation } = command;
+  return expected !== row.registeredAt || incarnation !== row.controllerIncarnation;
+}
+
+const tellsSame = (node: NodeInfo, row: NodeState): boolean =>
+  JSON.stringify(knownFields(node)) === JSON.stringify(knownFields(row));
 
 /** The command that makes the node a member. Nothing else that the object holds gets into the log. */
 export function admissionOf(node: NodeInfo & { readonly requestId: string }): Command {

@@ -10,7 +10,7 @@
 // Left to others: who may say so (peer-side.ts).
 
 import type { NodeInfo, PeerAddress } from "../cluster/commands.ts";
-import type { ClusterState, NodeState } from "../cluster/cluster-state.ts";
+import type { Applied, ClusterState, NodeState } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { isAt } from "../cluster/member-service.ts";
 import { malformedNode, registrationOf } from "../cluster/node-registry.ts";
@@ -99,7 +99,7 @@ export function isAddressChange(request: unknown): request is AddressChange {
 export async function registerAddress(
   controller: Controller,
   news: AddressChange,
-): Promise<{ readonly ok: true } | Refusal> {
+): Promise<Applied> {
   // As it is when the news comes: a later row may be of the asker's successor. One that lives asks again.
   const before = controller.state.nodes.get(news.moved.nodeId);
   if (before === undefined || !(await refreshMetadata(controller)))
@@ -120,11 +120,17 @@ export async function replacementOf(
   return look() !== null && (await refreshMetadata(controller)) ? look() : null;
 }
 
-/** The row's registeredAt, if the metadata is current and names that machine; else undefined. Never rejects. */
+/** The row's registeredAt at a moment when current metadata named this process's machine; undefined: try again. Never rejects.
+ *  It registers also where the row is right: that voids the news of a former process which a member has yet to commit. */
 export async function confirmRegistration(
   controller: Controller,
-  { moved }: AddressChange,
+  news: AddressChange,
 ): Promise<number | undefined> {
+  const { moved } = news;
+  if (controller.state.nodes.size > 1 && controller.levels.writes("registerNode.expected", 3)) {
+    const done = await registerAddress(controller, news);
+    return done.ok && done.change.kind === "nodeChanged" ? done.change.node.registeredAt : undefined;
+  }
   const look = (): number | undefined => {
     const row = controller.state.nodes.get(moved.nodeId);
     return row === undefined || isElsewhere(row, moved) ? undefined : row.registeredAt;

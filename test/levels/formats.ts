@@ -79,7 +79,7 @@ const owner = {
 /** In an order in which a cluster takes them. */
 const commands: Samples = {
   formatCluster: { clusterId: "c", level },
-  registerNode: { nodeId: 1, expected: 1, ...told },
+  registerNode: { nodeId: 1, expected: 1, incarnation: 1, ...told },
   joinNode: { requestId: "request-1", ...told },
   allocateProducerIds: { count: 1_000 },
   createTopic: {

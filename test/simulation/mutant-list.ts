@@ -22,6 +22,7 @@ import { secondVoterMutants } from "./second-voter-mutants.ts";
 import { readingMutants } from "./reading-mutants.ts";
 import { deletionMutants } from "./deletion-mutants.ts";
 import { metadataMutants } from "./metadata-mutants.ts";
+import { successorMutants } from "./successor-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { clockMutants } from "./clock-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
@@ -461,6 +462,7 @@ export const mutants: readonly Mutant[] = [
   ...secondVoterMutants,
   ...testedMutants,
   ...metadataMutants,
+  ...successorMutants,
   ...deletionMutants,
   ...interruptionMutants,
   ...clientMutants,

@@ -582,13 +582,6 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/copied-folders.test.ts",
   },
   {
-    id: "the late address of a dead process replaces its successor's",
-    file: "src/cluster/node-registry.ts",
-    find: "(command.expected ?? before.registeredAt)",
-    replace: "before.registeredAt",
-    test: "test/simulation/late-registration.test.ts",
-  },
-  {
     id: "a recovery goes on with other survivors than were shown",
     file: "src/cluster/recovery.ts",
     find: "!sameNumbers(plan.survivors, shown)",
