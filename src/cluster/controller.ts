@@ -434,9 +434,8 @@ export class Controller implements StateMachine {
     let command = { kind: "replaceControllerReplica", ...identity, quarantined } as const;
     const deadline = access.world.monotonic() + joinMsMax;
     for (;;) {
-      signal?.throwIfAborted();
       await learnPeers(access, this.replica.members);
-      const replaced = await this.#route!.submitElsewhere(command);
+      const replaced = await unlessAborted(this.#route!.submitElsewhere(command), signal);
       if (replaced.ok && replaced.change.kind === "nodeChanged") {
         const { controllerIncarnation: incarnation } = replaced.change.node;
         if (incarnation !== replaced.change.before?.controllerIncarnation) return incarnation;

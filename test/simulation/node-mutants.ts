@@ -486,8 +486,8 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "decision: a start waits for a leader that a recovery has given up",
     file: "src/cluster/controller.ts",
-    find: "signal?.throwIfAborted();",
-    replace: "void signal;",
+    find: "submitElsewhere(command), signal)",
+    replace: "submitElsewhere(command), undefined)",
     test: secondRecovery,
   },
   {
