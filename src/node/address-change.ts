@@ -129,7 +129,9 @@ export async function confirmRegistration(
   const { moved } = news;
   if (controller.state.nodes.size > 1 && controller.levels.writes("registerNode.expected", 3)) {
     const done = await registerAddress(controller, news);
-    return done.ok && done.change.kind === "nodeChanged" ? done.change.node.registeredAt : undefined;
+    return done.ok && done.change.kind === "nodeChanged"
+      ? done.change.node.registeredAt
+      : undefined;
   }
   const look = (): number | undefined => {
     const row = controller.state.nodes.get(moved.nodeId);

@@ -40,6 +40,13 @@ function replacement(site: Site, member: Machine): Machine {
   return machine;
 }
 
+/** The question of such a machine, at that port. */
+function ask({ broker }: Machine, port: number) {
+  const told = { version: "0.1.0", levels: broker!.controller.levels.range, http: null };
+  const who = { requestId: `request-${port}`, clusterId: null, replaces: 3, region: null };
+  return broker!.join({ ...told, ...who, peer: { host: "memory", port } });
+}
+
 const namesOn = (machine: Machine): readonly string[] =>
   machine.replicas().map(({ logId, incarnation }) => `${logId} ${incarnation}`);
 
@@ -127,12 +134,6 @@ test("two new machines for one node do not get the same name", () => {
   using site = new Site(1);
   const { node, lose } = formed(site, 3, [1, 2, 3]);
   lose([3]);
-  const ask = (member: Machine, port: number) => {
-    const peer = { host: "memory", port };
-    const told = { version: "0.1.0", levels: member.broker!.controller.levels.range, http: null };
-    const who = { requestId: `request-${port}`, clusterId: null, replaces: 3, region: null };
-    return member.broker!.join({ ...told, ...who, peer });
-  };
   const early = holdFirst(node(1), ["replaceControllerReplica"]);
   const late = holdFirst(node(2), ["replaceControllerReplica"]);
   const first = ask(node(1), 20);
@@ -158,8 +159,11 @@ test("the late news of an old machine does not take the node from the one that h
   demand(site, "node 1 has the news", () => news.size > 0);
   node(3).kill();
   const row = () => node(1).broker!.controller.state.nodes.get(3)!;
+  const former = row().controllerIncarnation;
   renewal.get("replaceControllerReplica")!();
-  site.time.runUntil(() => row().controllerIncarnation > 1, 5_000);
+  site.time.runUntil(() => row().controllerIncarnation > former, 5_000);
+  // Else it would register again.
+  next.kill();
   news.get("registerNode")!();
   site.run(1_000);
   expect(row().peer!.port).toBe(next.port);
