@@ -3,9 +3,7 @@
 // While a learner may have the command, a replay does not pass over it (consensus/lost-commands.ts). A newcomer that is admitted
 // and never comes up could not say that it lacks it, and would keep this node from starting.
 
-import { nobody } from "../consensus/configuration.ts";
-import { Configurations } from "../consensus/configurations.ts";
-import { raftIdOf } from "../consensus/identity.ts";
+import { asSoleVoter } from "../consensus/configurations.ts";
 import type { CopiedState, Replica } from "../consensus/replica.ts";
 import { Fault, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal, LogStart, ReplicaState } from "../journal/journal.ts";
@@ -53,9 +51,8 @@ export function withLastResort(
   nodeId: number,
 ): unknown {
   if (!(thrown instanceof Fault) || thrown.code !== "storage_damaged" || !own) return thrown;
-  const known = new Configurations(own.configuration, nobody);
-  const { learners } = known.members;
-  if (!known.isSoleVoter(raftIdOf({ nodeId, incarnation: own.incarnation }))) return thrown;
+  const learners = asSoleVoter(own, nodeId)?.members.learners;
+  if (learners === undefined) return thrown;
   const advise = (advice: string, more = {}): Fault => {
     const members = { ...thrown.members, ...more };
     return new Fault(thrown.code, `${thrown.message}\n${advice}`, { cause: thrown, members });

@@ -8,9 +8,8 @@
 //
 // Promise: each half may be done again after a crash. Left to others: remembering the order (node/recovering.ts).
 
-import { nobody } from "../consensus/configuration.ts";
-import { Configurations } from "../consensus/configurations.ts";
-import { raftIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
+import { asSoleVoter } from "../consensus/configurations.ts";
+import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
 import type { SavedStateOf } from "./sole-survivor.ts";
 import { granted } from "../errors.ts";
@@ -55,14 +54,13 @@ export function isOutdated({ alone, aside, obeyed }: RecoveryOrder, journal: Jou
 /** The controller's only voter goes on without what its learners alone may have (consensus/lost-commands.ts), and their replicas
  *  are replaced. Committed entries that are lost at the end of its log are given up. Null: others may vote. */
 export function orderWithoutLearners(
-  { incarnation, configuration }: Pick<ReplicaState, "incarnation" | "configuration">,
+  own: Pick<ReplicaState, "incarnation" | "configuration">,
   { nodeId, recovery = 0 }: { readonly nodeId: number; readonly recovery?: number | undefined },
 ): RecoveryOrder | null {
-  const known = new Configurations(configuration, nobody);
-  const { learners } = known.members;
-  const isSoleVoter = known.isSoleVoter(raftIdOf({ nodeId, incarnation }));
-  if (!isSoleVoter || known.changes.length > 0) return null;
-  const used = Math.max(0, ...learners.map((learner) => learner.incarnation));
+  const known = asSoleVoter(own, nodeId);
+  if (known === null || known.changes.length > 0) return null;
+  const { incarnation } = own;
+  const used = Math.max(0, ...known.members.learners.map((learner) => learner.incarnation));
   return { recovery, alone: [[controllerLogId, incarnation]], stay: null, othersStay: true, used };
 }
 

@@ -13,3 +13,7 @@ export function committedIn(
   const covered = snapshotIndex <= lastIndex ? snapshotIndex : 0;
   return logIndex(Math.max(hardState.commit, covered, firstWholeIndex(state) - 1));
 }
+
+/** Committed entries are missing behind the log's end. */
+export const endsBeforeCommit = (state: ReplicaState): boolean =>
+  committedIn(state) > state.lastIndex;

@@ -7,13 +7,16 @@
 // are written with the entries that they speak of, in one transaction. Left to others: applying (raft/), writing.
 
 import type { ConfState, Entry } from "../../raft/types.ts";
+import type { ReplicaState } from "../journal/journal.ts";
 import {
   decodeConfiguration,
   encodeConfiguration,
   membersOf,
   participants,
+  soleVoter,
   type KnownConfiguration,
 } from "./configuration.ts";
+import { raftIdOf } from "./identity.ts";
 import type { Members } from "./replica.ts";
 
 export class Configurations {
@@ -127,6 +130,16 @@ export class Configurations {
     this.#members = membersOf(known.state);
     this.#dirty = true;
   }
+}
+
+/** What a stored replica of this node knows, if it is its log's only voter; else null. Without a configuration it is, as at a start. */
+export function asSoleVoter(
+  { configuration, incarnation }: Pick<ReplicaState, "configuration" | "incarnation">,
+  nodeId: number,
+): Configurations | null {
+  const raftId = raftIdOf({ nodeId, incarnation });
+  const known = new Configurations(configuration, soleVoter(raftId));
+  return known.isSoleVoter(raftId) ? known : null;
 }
 
 function isChange({ type }: Entry<unknown>): boolean {

@@ -12,10 +12,11 @@ import type { RawNode } from "../../raft/index.ts";
 import { Fault } from "../errors.ts";
 import type { LogEntry, ReplicaState } from "../journal/journal.ts";
 import { sleep } from "../world.ts";
+import { endsBeforeCommit } from "./committed-index.ts";
 import type { DurableLog } from "./durable-log.ts";
 import { nodeOf } from "./identity.ts";
 import { entriesToReplay, type LearnerEntriesParts, type Range } from "./learner-entries.ts";
-import { endsBeforeCommit, fetchTail, tailHolders } from "./lost-tail.ts";
+import { fetchTail, tailHolders } from "./lost-tail.ts";
 import type { Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 

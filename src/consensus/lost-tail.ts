@@ -9,19 +9,16 @@
 // Left to others: a log that even then ends before its commit index (host.ts, lost-commands.ts); holes (learner-entries.ts).
 
 import type { LogEntry, ReplicaState } from "../journal/journal.ts";
-import { committedIn } from "./committed-index.ts";
-import { nobody, soleVoter } from "./configuration.ts";
-import { Configurations } from "./configurations.ts";
-import { controllerLogId, raftIdOf } from "./identity.ts";
+import { endsBeforeCommit } from "./committed-index.ts";
+import { nobody } from "./configuration.ts";
+import { asSoleVoter, Configurations } from "./configurations.ts";
+import { controllerLogId } from "./identity.ts";
 import { hasLostVote } from "./recollection.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { entryOf } from "./replica-storage.ts";
 
 /** Asked for at a time. */
 const entriesMax = 1_000;
-
-export const endsBeforeCommit = (state: ReplicaState): boolean =>
-  committedIn(state) > state.lastIndex;
 
 export const mayLackTail = (state: ReplicaState): boolean =>
   hasLostVote(state) || endsBeforeCommit(state);
@@ -35,20 +32,14 @@ export async function restoreTail(context: ReplicaContext, state: ReplicaState):
   if (state.logId === controllerLogId || !hasLostVote(state)) return;
   // A learner may have entries of a former term, which were not taken.
   if (hasLearners && state.lastTerm < state.hardState.term) return;
-  const raftId = raftIdOf({ nodeId, incarnation: state.incarnation });
-  const isSoleVoter = new Configurations(state.configuration, soleVoter(raftId)).isSoleVoter(
-    raftId,
-  );
-  if (isSoleVoter && state.hardState.commit > state.lastIndex)
+  if (asSoleVoter(state, nodeId) !== null && state.hardState.commit > state.lastIndex)
     await journal.giveUpTail(state.replica);
 }
 
 /** Raft ids of the learners that may have entries behind the log's end; none where another replica votes. */
-export function tailHolders({ nodeId }: ReplicaContext, state: ReplicaState): number[] {
+export function tailHolders({ nodeId }: ReplicaContext, state: ReplicaState): readonly number[] {
   if (!mayLackTail(state)) return [];
-  const known = new Configurations(state.configuration, nobody);
-  const raftId = raftIdOf({ nodeId, incarnation: state.incarnation });
-  return known.isSoleVoter(raftId) ? known.peersOf(raftId) : [];
+  return asSoleVoter(state, nodeId)?.state.learners ?? [];
 }
 
 /** Appends what they give. False: one has not answered, for some seconds. Rejects as the journal's writes. */

@@ -3,7 +3,7 @@
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import type { Journal, ReplicaDamage, ReplicaState } from "../journal/journal.ts";
 import { logIndex, type LocalReplicaId, type Term } from "../quantities.ts";
-import { committedIn } from "./committed-index.ts";
+import { committedIn, endsBeforeCommit } from "./committed-index.ts";
 import { decodeConfiguration } from "./configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "./identity.ts";
 import type { DamagedReplica, Replica, Role } from "./replica.ts";
@@ -77,7 +77,7 @@ export function missingTailOf(
   const { logId, lastIndex, nextOffset: baseOffset } = state;
   const detail = `the disk has lost its last writes, from offset ${baseOffset} on`;
   const index = logIndex(lastIndex + 1);
-  return committedIn(state) > lastIndex ? [{ logId, index, baseOffset, detail }] : [];
+  return endsBeforeCommit(state) ? [{ logId, index, baseOffset, detail }] : [];
 }
 
 /** Then a lost vote does no harm: nobody is elected without the other, who knows his own and has every committed entry. The

@@ -36,7 +36,7 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a missing tail is not named before its log is opened",
     file: "src/consensus/replica-faults.ts",
-    find: "committedIn(state) > lastIndex ?",
+    find: "endsBeforeCommit(state) ?",
     replace: "false ?",
     test,
   },
