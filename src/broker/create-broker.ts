@@ -12,7 +12,7 @@
 //
 // Partitions open on first use, so that a start costs the same with one of them and with thousands.
 
-import { isGone, placeOf } from "../cluster/initial-members.ts";
+import { isGone, logIdOf, placeOf } from "../cluster/initial-members.ts";
 import { settingsOrFault, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
@@ -26,6 +26,7 @@ import { ReadModel } from "../cluster/read-model.ts";
 import { ReadSurvey } from "../cluster/read-survey.ts";
 import { serveCopies } from "../cluster/peer-copies.ts";
 import { Quarantine } from "../cluster/quarantine.ts";
+import { isMirrored } from "../cluster/topic-owner.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
 import {
   metadataIn,
@@ -97,6 +98,8 @@ export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   readonly metadataCopy?: MetadataCopy;
   /** Asked once, when the metadata is read: whether nothing is deleted by configs in this run (cleanup-hold.ts). */
   readonly holdsCleanup?: (controller: Controller) => boolean;
+  /** The disk has lost writes, and no start has served since: a partition without a log may have had one. */
+  readonly mayLackLogs?: boolean;
   readonly tier?: BrokerTier | undefined;
 }
 
@@ -166,6 +169,7 @@ export async function startBroker(
     throw withLastResort(thrown, metadataIn(needs.journal), nodeId);
   });
   const { listen, controller, assignments } = metadata;
+  if (options.mayLackLogs === true) await createLostLogs(controller, partitions);
   // Coordinators are opened by the logs, to which they write markers.
   const markers = Promise.withResolvers<MarkerParts>();
   const known = new KnownTopics(
@@ -230,6 +234,22 @@ async function openMetadata(
   const quarantine = access && (await Quarantine.open(guarded));
   const assignments = new Assignments(controller, nodeId, quarantine, access?.survivor);
   return { listen, controller, assignments, quarantine };
+}
+
+/** Of a single node alone: a member's metadata may be behind, and its partitions may have other voters by now. */
+async function createLostLogs({ state, alone }: Controller, partitions: Partitions): Promise<void> {
+  if (!alone || state.nodes.size > 1) return;
+  const topics = [...state.names].map((name) => state.topic(name)!);
+  const created = topics
+    .filter((topic) => !isMirrored(topic))
+    .flatMap(({ topicId, assignments, moves }) =>
+      assignments.flatMap(([own, ...others], partition) =>
+        others.length > 0 || moves.has(partition)
+          ? []
+          : partitions.createLost(logIdOf({ topicId, partition }), own.incarnation),
+      ),
+    );
+  await Promise.all(created);
 }
 
 /** Of a node without a peer port. */

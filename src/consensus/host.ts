@@ -35,7 +35,7 @@ import { unfitWords } from "./liveness/node-health.ts";
 import { MessageSender } from "./wire/message-sender.ts";
 import { inLevel, type PacketWay } from "./wire/packet-kinds.ts";
 import { decodeStatePacket, isStatePacket, partIn } from "./wire/state-packets.ts";
-import { committedIn } from "./committed-index.ts";
+import { endsBeforeCommit } from "./committed-index.ts";
 import { damageOf, lostTail } from "./replica-faults.ts";
 import { Recollection } from "./recollection.ts";
 import { nothingCounted, type ReplicaContext, type Scheduled } from "./replica-context.ts";
@@ -48,7 +48,7 @@ import { decodeInitialConfiguration } from "./wire/initial-configuration.ts";
 import { isInitialConfiguration } from "./wire/initial-configuration.ts";
 import { LearnerWaits } from "./learner-entries.ts";
 import { fetchLastCommands } from "./lost-commands.ts";
-import { mayLackTail, restoreTail } from "./lost-tail.ts";
+import { createLostLog, mayLackTail, restoreTail } from "./lost-tail.ts";
 import { Mending } from "./mending.ts";
 import { Relays } from "./relays.ts";
 import { decoderOf } from "./wire/relay-packets.ts";
@@ -186,9 +186,7 @@ export class Host implements ReplicaHost {
     }
   }
 
-  ignoreCandidates(hasLeft: HasLeft): void {
-    this.#hasLeft = hasLeft;
-  }
+  readonly ignoreCandidates = (hasLeft: HasLeft): void => void (this.#hasLeft = hasLeft);
 
   create(logId: string, machine: StateMachine, initialMembers?: InitialMembers): Replica {
     this.#assertOpen();
@@ -206,14 +204,19 @@ export class Host implements ReplicaHost {
     assert(!this.#replicas.has(number), () => `Log ${logId} is open already`);
     const state = this.#journal.state(number);
     if (mayLackTail(state)) await restoreTail(this.#context, state);
-    const commit = committedIn(state);
     const replica = this.#host(state, machine);
-    if (commit > state.lastIndex && !replica.damaged) {
+    if (endsBeforeCommit(state) && !replica.damaged) {
       this.#replicas.delete(number);
-      throw lostTail(state, commit);
+      throw lostTail(state);
     }
     await replica.recoverTail();
     return this.#opened(replica);
+  }
+
+  async createLost(logId: string, incarnation: number): Promise<LocalReplicaId> {
+    const number = await createLostLog(this.#context, { logId, incarnation });
+    this.#numbers.set(logId, number);
+    return number;
   }
 
   async fetchLastCommands(): Promise<void> {
@@ -242,9 +245,7 @@ export class Host implements ReplicaHost {
     return from === to ? 0 : (this.#context.liveness?.tripBetween(from, to) ?? null);
   }
 
-  logIds(): readonly string[] {
-    return [...this.#numbers.keys()];
-  }
+  readonly logIds = (): readonly string[] => [...this.#numbers.keys()];
 
   incarnationOf(logId: string): number | null {
     const number = this.#numbers.get(logId);

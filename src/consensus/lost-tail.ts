@@ -1,5 +1,5 @@
 // A sole voter's disk has lost the last entries of a log. Before the log is opened it takes them back from its learners,
-// or gives them up.
+// or gives them up. Nothing need tell that it had any: the note of their commit may be lost with them.
 //
 //   voter     40 41 | lost         its commit index is 43, or a start has found flushes lost (this one, or one that did not open the log)
 //   learner   40 41   42 43
@@ -8,8 +8,11 @@
 // A voter from an older copy uses terms a second time: the entries of its former life are told by their earlier times.
 // Left to others: a log that even then ends before its commit index (host.ts, lost-commands.ts); holes (learner-entries.ts).
 
+import { offsetsBehindLoss, offsetsSkipped } from "../journal/journal.ts";
 import type { LogEntry, ReplicaState } from "../journal/journal.ts";
-import { endsBeforeCommit } from "./committed-index.ts";
+import { emptyEntry } from "../journal/lost-entries.ts";
+import { logIndex, offset, term, type LocalReplicaId } from "../quantities.ts";
+import { committedIn, endsBeforeCommit } from "./committed-index.ts";
 import { nobody } from "./configuration.ts";
 import { asSoleVoter, Configurations } from "./configurations.ts";
 import { controllerLogId } from "./identity.ts";
@@ -23,17 +26,71 @@ const entriesMax = 1_000;
 export const mayLackTail = (state: ReplicaState): boolean =>
   hasLostVote(state) || endsBeforeCommit(state);
 
-/** Fetches the tail. Where lost flushes have held a partition's, and no learner has it, it is given up: it counts as damage, and
- *  offsets go on far behind. Rejects as the journal's writes. */
+/** The controller's log gives out no offsets. */
+const isEndUnsure = ({ logId, lossesAtEnd }: ReplicaState): boolean =>
+  lossesAtEnd > 0 && logId !== controllerLogId;
+
+/** Fetches the tail. Where lost flushes may have held more of a partition's than any learner has, offsets go on far behind. What
+ *  is known to have been committed counts as damage then. Rejects as the journal's writes. */
 export async function restoreTail(context: ReplicaContext, state: ReplicaState): Promise<void> {
-  const { journal, nodeId } = context;
+  const { journal, nodeId, levels } = context;
+  // What learners give ends the doubt in the journal, but they may have been behind.
+  const [wasUnsure, offsetCount] = [isEndUnsure(state), offsetsBehindLoss(state)];
   const hasLearners = tailHolders(context, state).length > 0;
   if (hasLearners && !(await fetchTail(context, state))) return;
-  if (state.logId === controllerLogId || !hasLostVote(state)) return;
+  const known = asSoleVoter(state, nodeId);
+  if (state.logId === controllerLogId || known === null) return;
   // A learner may have entries of a former term, which were not taken.
   if (hasLearners && state.lastTerm < state.hardState.term) return;
-  if (asSoleVoter(state, nodeId) !== null && state.hardState.commit > state.lastIndex)
-    await journal.giveUpTail(state.replica);
+  if (endsBeforeCommit(state)) {
+    if (!hasLostVote(state)) return;
+    const isNamed = state.hardState.commit === committedIn(state) && levels.writes("lost tail", 3);
+    await (isNamed ? journal.giveUpTail(state.replica) : skipOffsets(context, state, offsetCount));
+  } else if (wasUnsure && !(hasLearners && known.changes.length > 0))
+    await skipOffsets(context, state, offsetCount);
+}
+
+/** A log of which the disk may have lost every write: it begins far behind. Rejects as the journal's writes. */
+export async function createLostLog(
+  context: ReplicaContext,
+  identity: { readonly logId: string; readonly incarnation: number },
+): Promise<LocalReplicaId> {
+  const { journal } = context;
+  const replica = journal.createReplica(identity);
+  await skipOffsets(context, journal.state(replica), offsetsSkipped);
+  return replica;
+}
+
+/** Appends a batch without records, which readers pass over, and no-ops up to the commit index. They get a term of their own: the
+ *  lost entries had these indexes. */
+async function skipOffsets(
+  { journal, clock, nodeId }: ReplicaContext,
+  state: ReplicaState,
+  offsetCount: number,
+): Promise<void> {
+  const { replica, logStart, lastIndex, lastTerm, hardState: before } = state;
+  const startsBehindEnd = logStart.index > lastIndex + 1;
+  const first = Math.max(lastIndex + 1, logStart.index);
+  const from = startsBehindEnd ? logStart.offset : state.nextOffset;
+  const newTerm = term(Math.max(before.term, lastTerm, logStart.prevTerm) + 1);
+  const stamp = { term: newTerm, time: Math.max(state.lastTime, clock.now()) };
+  const length = Math.max(1, committedIn(state) - first + 1);
+  const entries = Array.from({ length }, (_, i) =>
+    emptyEntry({
+      ...stamp,
+      index: logIndex(first + i),
+      baseOffset: offset(i === 0 ? from : from + offsetCount),
+      offsetCount: i === 0 ? offsetCount : 0,
+    }),
+  );
+  await journal.enqueue({
+    replica,
+    ...(startsBehindEnd && { reset: logStart }),
+    entries,
+    hardState: { ...before, term: newTerm, vote: 0 },
+    configuration: asSoleVoter(state, nodeId)!.encoded(),
+    usesReserve: true,
+  });
 }
 
 /** Raft ids of the learners that may have entries behind the log's end; none where another replica votes. */

@@ -110,7 +110,8 @@ export const learnerAdvice = (nodeId: number): string =>
 
 /** Acknowledged entries of a sole voter's log are gone: halt, never clamp (a clamped log would give their offsets to
  *  others). */
-export function lostTail(state: ReplicaState, commit: number): Fault {
+export function lostTail(state: ReplicaState): Fault {
+  const commit = committedIn(state);
   const { logId, lastIndex, replica } = state;
   const detail = `Cannot open ${logId}: entry ${commit} was committed, the log ends at ${lastIndex}`;
   return new Fault("storage_damaged", detail, { members: { logId, replica, commit, lastIndex } });

@@ -232,6 +232,9 @@ export interface ReplicaHost extends TripTimes {
   readonly levels: Levels;
   /** A new replica. Without `initialMembers`: of a log whose only voter is this node, in its first incarnation. */
   create(logId: string, machine: StateMachine, initialMembers?: InitialMembers): Replica;
+  /** Puts a sole voter into the journal in place of one whose every write may be lost: its offsets begin far behind (lost-tail.ts).
+   *  It is not open. Rejects as the journal's writes. */
+  createLost(logId: string, incarnation: number): Promise<LocalReplicaId>;
   /** Recovers a replica that the journal holds, O(1): its positions are known, its records are readable. The state
    *  machine is restored and replayed by the first lead(), so that a node of thousands of idle partitions starts at
    *  once. A replica with an uncommitted tail campaigns here; open() resolves when that tail is committed.

@@ -52,7 +52,8 @@ type PackedLog = readonly [
   identity: readonly [number: number, logId: string, incarnation: number],
   hardState: readonly [term: number, vote: number, commit: number],
   start: readonly [index: number, prevTerm: number, offset: number],
-  last: readonly [index: number, term: number, nextOffset: number, time: number],
+  /** `losses` stands only where there were some; a program of level 2 passes over it. */
+  last: readonly [index: number, term: number, nextOffset: number, time: number, losses?: number],
   /** `offset` is that of the entry behind; folders of before December 2026 lack it. */
   sealed: readonly [index: number, bytes: number, offset?: number],
   configuration: Uint8Array | null,
@@ -66,11 +67,12 @@ type PackedLog = readonly [
 
 function packLog(log: ReplicaLog): Uint8Array {
   const { hardState: hard, logStart: start } = log;
+  const last = [log.lastIndex, log.lastTerm, log.nextOffset, log.lastTime] as const;
   const packed: PackedLog = [
     [log.replica, log.logId, log.incarnation],
     [hard.term, hard.vote, hard.commit],
     [start.index, start.prevTerm, start.offset],
-    [log.lastIndex, log.lastTerm, log.nextOffset, log.lastTime],
+    log.lossesAtEnd === 0 ? last : [...last, log.lossesAtEnd],
     [log.sealedIndex, log.sealedBytes, log.flatOffset],
     log.configuration,
     epochNumbers(log.epochs),
@@ -99,6 +101,7 @@ function unpackLog(packedLog: PackedLog): ReplicaLog {
   log.lastIndex = logIndex(last[0]);
   log.lastTerm = term(last[1]);
   log.lastTime = last[3];
+  log.lossesAtEnd = last[4] ?? 0;
   log.epochs = epochsOf(packedLog[6]);
   log.state = unpackState(packedLog[7]);
   log.partial = unpackState(packedLog[8]);

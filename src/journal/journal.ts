@@ -28,6 +28,10 @@ export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
 /** How far offsets go on behind a loss of unknown size: more than the records of a flat file, however small and well compressed. */
 export const offsetsSkipped = 100_000_000;
 
+/** The same for a log whose end was lost again and again: a loss may have held the jump behind the one before. One batch spans 2^31. */
+export const offsetsBehindLoss = ({ lossesAtEnd }: Pick<ReplicaState, "lossesAtEnd">): number =>
+  offsetsSkipped * Math.min(Math.max(lossesAtEnd, 1), 21);
+
 /** Whether the entry has records, or had some. */
 export const takesOffsets = ({ kind }: Pick<LogEntry, "kind">): boolean =>
   kind === entryKinds.data || kind === entryKinds.gap;
@@ -121,6 +125,8 @@ export interface ReplicaState {
   readonly nextOffset: Offset;
   /** `time` of the last entry, 0 when there is none. */
   readonly lastTime: number;
+  /** How often flushes were lost behind the last entry. Above 0: the log may have gone further. */
+  readonly lossesAtEnd: number;
   readonly epochs: readonly EpochStart[];
   /** Packed Raft configuration, as the host gave it last; null before the first. */
   readonly configuration: Uint8Array | null;
@@ -319,8 +325,11 @@ export interface Journal {
    *  Settles when that is durable. */
   noteLoss(replica: LocalReplicaId, detail: string): Promise<void>;
   /** The log ends before its commit index, and nobody has the rest: those entries become damage, which takes
-   *  `offsetsSkipped` offsets. Nothing of the replica may be queued. Settles when that is durable. */
+   *  offsetsBehindLoss(). Nothing of the replica may be queued. Settles when that is durable. A program of level 2 cannot
+   *  read that row. */
   giveUpTail(replica: LocalReplicaId): Promise<void>;
+  /** Sets the replica's `lossesAtEnd` to 0. Durable with its next entry. */
+  trustEnd(replica: LocalReplicaId): void;
   /** Ends the replica: its rows are dead once durable. On a full disk it waits for room. */
   drop(replica: LocalReplicaId): Promise<void>;
   /** Moves the log start forward (a committed log-start entry was applied). Never beyond the newest durable snapshot

@@ -178,6 +178,7 @@ function endWithHole(log: ReplicaLog, range: DamagedRange): void {
   log.nextOffset = offset(range.firstOffset);
   keepHole(log, { endIndex: range.lastIndex + 1, nextOffset: range.nextOffset });
   log.noteDamage(range);
+  log.lossesAtEnd = 0;
   log.queued = log.durableEnd();
 }
 

@@ -16,7 +16,7 @@ import { rowKinds } from "./control-rows.ts";
 import type { Disk, FoundFile } from "./disk.ts";
 import { frameFlags, isOtherFormat, type LogRow, type RowHead } from "./frame.ts";
 import { FrameReader, readLater, type FileReading } from "./frame-reader.ts";
-import { offsetsSkipped } from "./journal.ts";
+import { offsetsBehindLoss } from "./journal.ts";
 import { LogTable, nowhere } from "./log-table.ts";
 import { damagedEntry, noEntry } from "./replica-log.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
@@ -154,8 +154,17 @@ class Recovery {
       if (item.kind === "frame") return;
       if (item.position === 0) throw newestLost(file.name);
       this.#table.gapped = true;
+      this.#doubtEnds();
     });
     return items === 0 ? null : nextNumber;
+  }
+
+  /** Frames are lost here. Any log may have had entries in them: only a later entry of its own tells where it stood. */
+  #doubtEnds(): void {
+    for (const log of this.#table.logs.values()) {
+      log.lossesAtEnd++;
+      log.packed = null;
+    }
   }
 
   /** Finds in older files what the checkpoint told of: the newest one that has it counts. */
@@ -280,7 +289,7 @@ export function nameHoles(log: ReplicaLog): void {
 /** What lies between a log's end and its commit index. Nothing tells how many records that were. */
 export function missingTail({ rows, logStart, hardState, ...end }: ReplicaLog): DamagedRange {
   const firstOffset = Math.max(end.nextOffset, logStart.offset);
-  const nextOffset = firstOffset + offsetsSkipped;
+  const nextOffset = firstOffset + offsetsBehindLoss(end);
   const detail = `the disk has lost its last writes, from offset ${firstOffset} on; offsets go on at ${nextOffset}`;
   return { firstIndex: rows.end, lastIndex: hardState.commit, firstOffset, nextOffset, detail };
 }
@@ -300,7 +309,8 @@ function newestLost(name: string): Fault {
   const detail =
     `Cannot open the journal: ${name}, its newest file, is missing or has no whole checkpoint, so nobody can tell where the ` +
     "logs ended. It may have held acknowledged records of earlier runs too. " +
-    "Restore the folder from a copy, or go on with what is left: rivulet start --accept-loss. A member of a " +
+    "Restore the folder from a copy, or go on with what is left: rivulet start --accept-loss. That needs the list of topics " +
+    "from an older file: if this was the node's first, only an empty folder is left. A member of a " +
     "cluster rather starts without its journal/ folder, and takes everything from the others";
   return new Fault("storage_damaged", detail, { members: { file: name } });
 }

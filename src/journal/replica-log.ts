@@ -83,6 +83,7 @@ export class ReplicaLog implements ReplicaState {
   lastTerm: Term = term(0);
   nextOffset: Offset = offset(0);
   lastTime = 0;
+  lossesAtEnd = 0;
   epochs: EpochStart[] = [];
   damagedRanges = noDamage;
 
@@ -208,6 +209,7 @@ export class ReplicaLog implements ReplicaState {
     this.lastTerm = entry.term;
     this.nextOffset = offset(baseOffset + entry.offsetCount);
     this.lastTime = entry.time;
+    this.lossesAtEnd = 0;
   }
 
   /** An entry was written again elsewhere. Ignored unless the log has exactly this one. */

@@ -6,8 +6,11 @@
 // Promise: a frame that another one follows was answered, for a flush begins when the one before has settled; if it is
 // bad, that is told as damage. Only the last can be torn, and when it is bad it is forgotten: a whole sector of it reads as
 // zeros, or the file ends in it. Where neither is so, it is damage too. Under durability "os" the frames behind the last
-// synced one may be torn alike, and the file ends before the first bad one. One case is told wrongly: damage to a last batch
-// that itself holds 512 zeros passes for a torn write.
+// synced one may be torn alike, and the file ends before the first bad one. Two cases are told wrongly: damage to a last batch
+// that itself holds 512 zeros passes for a torn write, and so do any number of last frames that are wholly zeros or cut off.
+//
+// Tried and left, December 2026: taking more than a page of zeros at the end for lost frames. A power cut in one long write leaves
+// the same, and would have made the offsets of all partitions jump.
 //
 // Left to others: ranges of the file (frame-reader.ts), what rows mean (recovery.ts).
 
@@ -80,6 +83,7 @@ class Scan {
   #unsure: (Frame | LostFrames)[] = [];
   #next: number | null = null;
   #relaxed = false;
+  #previous: Frame | null = null;
 
   constructor(options: ScanOptions) {
     this.#options = options;
@@ -121,6 +125,7 @@ class Scan {
   /** A synced frame behind which another was begun makes everything up to it sure. */
   *#add(frame: Frame, followed: boolean): FileReading<void> {
     this.#next = frame.number + 1;
+    this.#previous = frame;
     this.#relaxed ||= (frame.flags & frameFlags.relaxed) !== 0;
     this.#unsure.push(frame);
     const synced = this.#continued || (frame.flags & frameFlags.synced) !== 0;
@@ -139,9 +144,26 @@ class Scan {
     const header = readHeader(yield* this.#file.at(at, headerBytes));
     const length = header === null ? headerBytes : 2 * header.headsBytes + header.bodyBytes;
     const torn =
-      !this.#continued && (this.#relaxed || (yield* this.#file.hasHole(at, at + length)));
+      !this.#continued &&
+      (this.#relaxed ||
+        ((yield* this.#file.hasHole(at, at + length)) && !(yield* this.#exceedsWrite(at, header))));
     if (!torn) this.#unsure.push({ kind: "lost", position: at, end: this.#options.bytes });
     return yield* this.#settle(torn);
+  }
+
+  /** A crash harms one write alone. But here the file goes on behind that write, or the zeros begin in the one before. */
+  *#exceedsWrite(at: number, header: FrameHeader | null): FileReading<boolean> {
+    // Behind a first frame may lie what an earlier try has left.
+    if (this.#previous === null) return false;
+    if (header?.position === at) {
+      const end = alignUp(at + 2 * header.headsBytes + header.bodyBytes, frameAlignment);
+      return end < this.#options.bytes;
+    }
+    const second = yield* this.#file.at(
+      this.#previous.end - this.#previous.headsBytes,
+      headerBytes,
+    );
+    return second.every((byte) => byte === 0);
   }
 
   /** Tells what is unsure, up to the first frame that is torn. */

@@ -6,8 +6,12 @@ import type { AwaitedLearner } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Log } from "./logs.ts";
 
+const offsetsJump =
+  "The disk has lost writes. Offsets of partitions that only this node has may jump ahead, so that none means two records";
+
 /** Damage that stops no start must not go unsaid. */
 export function tellDamage(journal: Journal, log: Log): void {
+  if (journal.hasLostFlushes) log.write("warn", offsetsJump);
   for (const state of journal.replicas()) {
     const { logId, damage } = state;
     for (const { index, baseOffset, detail } of [...damage, ...missingTailOf(state)]) {

@@ -41,6 +41,11 @@ export class MetadataLoss {
     if (journal.hasLostFlushes) this.#remember();
   }
 
+  /** This start has found that the disk lost writes, or an earlier one that never served. */
+  get hasFoundLoss(): boolean {
+    return this.#journal.hasLostFlushes || this.#wasFound;
+  }
+
   /** See HostOptions. */
   readonly onLostCommand = (index: number): void => {
     const { options, order, log } = this.#start;
@@ -64,7 +69,7 @@ export class MetadataLoss {
     const isSalvaged = opened.dir !== null && readOrNull(lossFile(opened.dir)) !== null;
     const isShortened = order !== null && isForMetadataAlone(order);
     // Of a change in the disk's very last write nothing tells that it was committed.
-    const mayBeShort = alone && (this.#journal.hasLostFlushes || this.#wasFound);
+    const mayBeShort = alone && this.hasFoundLoss;
     const isHeld = this.hasPassedOver || isSalvaged || isShortened || mayBeShort;
     if (!isHeld) return false;
     this.#remember();

@@ -446,6 +446,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       settings,
       tier: options.tier,
       holdsCleanup: core.loss.holdsCleanup,
+      mayLackLogs: core.loss.hasFoundLoss,
       ...brokerFiles(opened, identity),
       ...toldOf(parts, journal),
     };

@@ -1,7 +1,7 @@
 // The partitions of a node by log id: opened on first use, looked at without opening, ended.
 //
 // Promise: what peek() tells of a partition that nobody opened is what opening it would show, from the journal's state
-// alone. Left to others: which partitions there should be (broker).
+// alone (but offsets may jump behind lost writes). Left to others: which partitions there should be (broker).
 
 import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -31,6 +31,8 @@ export interface OpenOptions {
   readonly initialMembers?: InitialMembers;
   /** What its records mean on this node. */
   readonly records?: RecordMachine;
+  /** Another cluster gives out its offsets. A jump behind lost writes would leave out what that one still has. */
+  readonly isMirrored?: boolean;
 }
 
 export class Partitions {
@@ -50,15 +52,23 @@ export class Partitions {
   /** The partition; an empty one is created when the journal has none (without `initialMembers`, this node is its only
    *  voter).
    *  Called once until remove(). Rejects with storage_damaged when acknowledged entries are gone. */
-  async open(logId: string, { initialMembers, records }: OpenOptions = {}): Promise<Partition> {
+  async open(logId: string, wanted: OpenOptions = {}): Promise<Partition> {
+    const { initialMembers, records, isMirrored = false } = wanted;
     const options = { ...this.#options, logId, records, tier: this.tier };
     const known = this.#numbers.has(logId);
+    if (known && isMirrored) options.journal.trustEnd(this.#numbers.get(logId)!);
     const partition = known
       ? await openPartition(options)
       : createPartition(options, initialMembers);
     this.#numbers.set(logId, partition.number);
     this.#open.set(logId, partition);
     return partition;
+  }
+
+  /** See ReplicaHost. Before any is opened; nothing happens where the journal holds the partition. */
+  async createLost(logId: string, incarnation: number): Promise<void> {
+    if (this.#numbers.has(logId)) return;
+    this.#numbers.set(logId, await this.#options.host.createLost(logId, incarnation));
   }
 
   /** The partition if it is open. */

@@ -123,6 +123,7 @@ export class ScriptedHost implements ReplicaHost {
   readonly peers = () => [];
   readonly awaitedLearners = () => [];
   readonly fetchLastCommands = () => Promise.resolve();
+  readonly createLost = () => Promise.reject(new Error("No write is lost here"));
   readonly levels = new Levels();
   readonly logs: Map<string, LogEntry[]>;
   readonly replicas = new Map<string, ScriptedReplica>();

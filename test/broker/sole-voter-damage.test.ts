@@ -8,6 +8,7 @@ import { raftIdOf } from "../../src/consensus/identity.ts";
 import { Mending } from "../../src/consensus/mending.ts";
 import type { StateMachine } from "../../src/consensus/replica.ts";
 import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
+import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { topic, Writer, type Answer } from "../transactions/writer.ts";
 import { valuesIn } from "./batches.ts";
@@ -226,6 +227,25 @@ test.each([1, 2])(
   },
   60_000,
 );
+
+test("a voter that lost its last writes takes what a learner has, and goes on far behind that", async () => {
+  const { cluster, broker, voter, early, late, logId, append, stopEarly, read } = await growing();
+  const { log, index } = await append("b");
+  await stopEarly();
+  await append("c");
+  voter.crash();
+  const flushes = voter.store.flushes();
+  const first = flushes.findIndex(({ heads }) =>
+    heads.some((head) => head.log === log && head.index === index),
+  );
+  for (const { garble } of flushes.slice(first)) garble();
+  for (const node of [late, early, voter]) await cluster.until(node.start());
+  await append("d");
+  expect<number>(voter.host.replica(logId)!.highWatermark).toBe(2 + offsetsSkipped + 1);
+  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0, 120_000);
+  await cluster.world.run(2_000);
+  for (const node of [voter, early, late]) expect(await read(node)).toBe("a b d");
+}, 60_000);
 
 test.each([
   ["has it", "a b c d"],

@@ -152,6 +152,7 @@ export class ArrayJournal implements Journal {
       damage: [],
       cleaned: neverCleaned,
       isBeingCleaned: false,
+      lossesAtEnd: 0,
     };
   }
 
@@ -188,6 +189,8 @@ export class ArrayJournal implements Journal {
   async noteLoss(): Promise<void> {}
 
   async giveUpTail(): Promise<void> {}
+
+  trustEnd(): void {}
 
   async sync(): Promise<void> {}
 

@@ -363,6 +363,25 @@ for (const [kind, make] of Object.entries({ "real files": folder, "a simulated d
       });
   });
 
+test.each([
+  ["its start: a crash leaves the same of one long write", 0, 0],
+  ["behind its header", 64, 1],
+  ["its batch", 256, 1],
+])("zeros from the last write but one on, from %s", async (_, from, losses) => {
+  const ground = simulated();
+  await written(ground);
+  harm(ground, ground.names().at(-1)!, (bytes, frames) => {
+    const { position } = frames.at(-2)!;
+    bytes.fill(0, position + from);
+  });
+  for (const start of [1, 2]) {
+    const journal = await open(ground);
+    expect(journal.hasLostFlushes).toBe(start === 1 && losses > 0);
+    expect([a, b].map((log) => journal.state(log).lossesAtEnd)).toEqual([losses, losses]);
+    await journal.close();
+  }
+});
+
 /** Remembers what it was told. */
 class Machine implements StateMachine {
   readonly seen: number[] = [];

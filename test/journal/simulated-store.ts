@@ -99,13 +99,16 @@ export class SimulatedStore implements Store {
           for (const place of bothCopies(frame)) this.disk.flip(name, place);
   }
 
-  /** Those of all flat files, oldest first. `zero` makes one a write that the disk has lost. */
-  flushes(): { readonly heads: readonly RowHead[]; readonly zero: () => void }[] {
+  /** Those of all flat files, oldest first. `zero` makes one a write that the disk has lost; `garble` too, but such that
+   *  no crash could have left it. */
+  flushes(): ({ readonly heads: readonly RowHead[] } & Record<"zero" | "garble", () => void>)[] {
     const names = [...this.disk.files.keys()].filter((name) => walNumber(name) !== null).sort();
     return names.flatMap((name) =>
       this.#frames(name).map(({ heads, position, end }) => ({
         heads,
         zero: () => this.disk.files.get(name)!.write(position, [new Uint8Array(end - position)]),
+        garble: () =>
+          this.disk.files.get(name)!.write(position, [new Uint8Array(end - position).fill(0xff)]),
       })),
     );
   }

@@ -1,11 +1,13 @@
-// One whole node in virtual time, whose disk loses one write: each in turn. Only what stood in that write may be missed.
+// One whole node in virtual time, whose disk loses one write, or a run of them: each in turn. Only what stood there may be missed,
+// and no offset is given twice.
 //
-// Left out: the last write, which nothing tells from one that a crash has cut off, and the newest checkpoint (test/node/accept-loss.test.ts).
+// Left out: zeros up to the file's end, which nothing tells from a write that a crash has cut off, and the newest checkpoint (test/node/accept-loss.test.ts).
 
 import { expect, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
 import { entryKindOf, rowKinds } from "../../src/journal/control-rows.ts";
 import type { RowHead } from "../../src/journal/frame.ts";
+import { entryKinds, offsetsSkipped } from "../../src/journal/journal.ts";
 // A start would load these in real time.
 import "../../src/node/accept-loss.ts";
 import "../../src/node/key-file.ts";
@@ -31,6 +33,8 @@ class SingleNode {
   readonly commands = new Map<string, IsIn>();
   /** What else must work after each start. */
   goOn: ((start: number) => void) | null = null;
+  /** Of the rows that lay on its disk when it was killed. */
+  readonly kindsWritten = new Set<number>();
   readonly #site: Site;
   #acceptLoss = false;
 
@@ -38,7 +42,9 @@ class SingleNode {
     this.#site = site;
     site.configure = (options) => {
       const { peer: _, network: __, ...plain } = options;
-      return { ...(kind === "with --peer" ? options : plain), acceptLoss: this.#acceptLoss };
+      const level = kind === "in level 2" && { program: { levels: [2, 2] as const } };
+      const chosen = kind === "with --peer" ? options : plain;
+      return { ...chosen, ...level, acceptLoss: this.#acceptLoss };
     };
     this.machine = site.add();
   }
@@ -99,7 +105,7 @@ class SingleNode {
   }
 
   /** The value, or the code of the refusal. */
-  read({ topic, offset }: Written): string {
+  read({ topic, offset }: Pick<Written, "topic" | "offset">): string {
     const positions = [{ topic, partition: 0, offset, maxBytes: 1 }];
     const request = { positions, maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
     const [found] = valuesOf(
@@ -145,8 +151,14 @@ const histories: Record<string, (node: SingleNode, site: Site) => void> = {
   },
 };
 
+interface Loss {
+  readonly lost: readonly RowHead[];
+  /** Reads of lost records fail. Else they may be passed over. */
+  readonly isNamed: boolean;
+}
+
 /** Starts twice: what the first start has found must outlast the file that showed it. */
-function check(node: SingleNode, lost: readonly RowHead[]): void {
+function check(node: SingleNode, { lost, isNamed }: Loss): void {
   const entries = lost.filter(({ kind }) => entryKindOf(kind) !== null);
   const isLost = (isIn: IsIn) => entries.some(isIn);
   const topics = ["a", "b", "c"].filter((topic) => !isLost(node.commands.get(topic)!));
@@ -159,7 +171,8 @@ function check(node: SingleNode, lost: readonly RowHead[]): void {
       const found = node.read(record);
       // A segment may have it too.
       if (found === "storage_damaged" && isLost(record.isIn)) expect(warnings).toContain("damaged");
-      else expect(found).toBe(record.value);
+      else if (isNamed || !isLost(record.isIn)) expect(found).toBe(record.value);
+      else expect([record.value, undefined, "new1"]).toContain(found);
     }
     for (const topic of topics) {
       const fresh = { ...node.append(topic, `new${start}`), isIn: () => false };
@@ -170,36 +183,102 @@ function check(node: SingleNode, lost: readonly RowHead[]): void {
     node.change("create", `after${start}`);
     node.goOn?.(start);
     node.machine.kill();
+    for (const { heads } of node.machine.store.flushes())
+      for (const { kind } of heads) node.kindsWritten.add(kind);
   }
 }
 
-for (const kind of ["with --peer", "without --peer"])
+/** Numbers of writes, from `first` up to before `end`. */
+type Run = readonly [first: number, end: number];
+
+/** Loses each run in turn, from the same folder. */
+function sweep(kind: string, history: string, runsFrom: (first: number, all: number) => Run[]) {
+  using site = new Site(1);
+  const node = new SingleNode(site, kind);
+  const { machine } = node;
+  node.start();
+  histories[history](node, site);
+  machine.kill();
+  machine.backUp();
+  const folder = machine.copies.at(-1)!;
+  const flushes = machine.store.flushes();
+  const newest = flushes.findLastIndex(({ heads }) => heads[0].kind === rowKinds.checkpoint);
+  expect(flushes.length).toBeGreaterThan(10);
+  for (const [first, end] of flushes.flatMap((_, at) => runsFrom(at, flushes.length))) {
+    if (first >= end || end > flushes.length || (first <= newest && newest < end)) continue;
+    // A journal without any entry is refused as another cluster's.
+    const left = [...flushes.slice(0, first), ...flushes.slice(end)].flatMap(({ heads }) => heads);
+    if (!left.some(({ kind }) => entryKindOf(kind) === entryKinds.command)) continue;
+    machine.replaceFolder(folder);
+    const run = machine.store.flushes().slice(first, end);
+    const isEnd = end === flushes.length;
+    for (const { zero, garble } of run) (isEnd ? garble : zero)();
+    const lost = run.flatMap(({ heads }) => heads);
+    try {
+      check(node, { lost, isNamed: run.length === 1 && !isEnd && kind !== "in level 2" });
+      if (kind === "in level 2") expect([...node.kindsWritten]).not.toContain(rowKinds.lostTail);
+    } catch (cause) {
+      const rows = lost.map(({ log, kind: of, index }) => `log ${log} kind ${of} at ${index}`);
+      throw new Error(`Writes ${first} to ${end - 1} were lost: ${rows.join(", ")}`, { cause });
+    }
+  }
+}
+
+for (const kind of ["with --peer", "without --peer", "in level 2"])
   test.each(Object.keys(histories))(
     `a single node ${kind} loses any one write %s, and nothing else`,
-    (history) => {
-      using site = new Site(1);
-      const node = new SingleNode(site, kind);
-      const { machine } = node;
-      node.start();
-      histories[history](node, site);
-      machine.kill();
-      machine.backUp();
-      const folder = machine.copies.at(-1)!;
-      const flushes = machine.store.flushes();
-      const newest = flushes.findLastIndex(({ heads }) => heads[0].kind === rowKinds.checkpoint);
-      expect(flushes.length).toBeGreaterThan(10);
-      for (let number = 0; number < flushes.length - 1; number++) {
-        if (number === newest) continue;
-        machine.replaceFolder(folder);
-        const { heads, zero } = machine.store.flushes()[number];
-        zero();
-        try {
-          check(node, heads);
-        } catch (cause) {
-          const rows = heads.map(({ log, kind: of, index }) => `log ${log} kind ${of} at ${index}`);
-          throw new Error(`Write ${number} was lost: ${rows.join(", ")}`, { cause });
-        }
-      }
-    },
+    (history) => sweep(kind, history, (first) => [[first, first + 1]]),
     120_000,
   );
+
+test.each(Object.keys(histories))(
+  "a single node loses two writes in a row %s, or all from any on, or those but the last",
+  (history) =>
+    sweep("without --peer", history, (first, all) =>
+      [first + 2, all - 1, all].map((end) => [first, end]),
+    ),
+  240_000,
+);
+
+test("a mirror's offsets do not jump behind lost writes: its source has those records", () => {
+  using site = new Site(1);
+  const node = new SingleNode(site, "without --peer");
+  node.start();
+  for (const name of ["a", "copy", "empty-copy"]) node.change("create", name);
+  node.write("copy");
+  for (const name of ["copy", "empty-copy"]) {
+    const { topicId } = node.broker.topics.named(name)!;
+    const other = { clusterId: "other", url: "http://other" };
+    const owner = { originId: topicId, epoch: 1, other, mirror: "m", history: [], wanted: null };
+    const command = { topicId, partitions: 1, owner: { ...owner, revision: 1 } };
+    must(site.await(node.broker.controller.submit({ kind: "setTopicOwner", ...command }))!);
+  }
+  node.write("a", "a", "a");
+  node.machine.kill();
+  for (const { garble } of node.machine.store.flushes().slice(-2)) garble();
+  node.start();
+  const ends = ["a", "copy", "empty-copy"].map((topic) => {
+    node.read({ topic, offset: 0 });
+    return must(node.broker.records.bounds(topic))[0].highWatermark;
+  });
+  expect(ends).toEqual([1 + offsetsSkipped, 1, 0]);
+});
+
+test("a loss that holds the jump behind an earlier one gives no offset twice", () => {
+  using site = new Site(1);
+  const node = new SingleNode(site, "without --peer");
+  node.start();
+  node.change("create", "a");
+  node.write("a");
+  for (const loss of [1, 2, 3]) {
+    node.write("a", "a");
+    node.machine.kill();
+    const flushes = node.machine.store.flushes();
+    const newest = flushes.findLastIndex(({ heads }) => heads[0].kind === rowKinds.checkpoint);
+    for (const { garble } of flushes.slice(loss === 1 ? -2 : newest + 1)) garble();
+    node.start();
+  }
+  node.write("a");
+  const offsets = node.records.map(({ offset }) => offset);
+  expect(offsets).toEqual([...new Set(offsets)].toSorted((a, b) => a - b));
+});

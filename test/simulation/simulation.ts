@@ -337,6 +337,7 @@ function watch(
     create: (logId, machine, initialMembers) =>
       note(logId, machine, host.create(logId, machine, initialMembers)),
     open: async (logId, machine) => note(logId, machine, await host.open(logId, machine)),
+    createLost: (logId, incarnation) => host.createLost(logId, incarnation),
     replace: (logId, machine, incarnation) => host.replace(logId, machine, incarnation),
     logIds: () => host.logIds(),
     incarnationOf: (logId) => host.incarnationOf(logId),
