@@ -77,6 +77,11 @@ export class VarintReader {
     return start;
   }
 
+  /** Passes over so many varints of any length. */
+  skipVarints(count: number): void {
+    for (let left = count; left > 0;) if (this.#byte() < 0x80) left--;
+  }
+
   #unzigzag(low: number, high: number): number {
     const half = (high >>> 1) * two32 + (((low >>> 1) | (high << 31)) >>> 0);
     const value = (low & 1) === 0 ? half : -half - 1;

@@ -24,7 +24,7 @@ export function* readEntries(
   log: number,
   places: readonly PlacedRow[],
 ): FileReading<EntriesRead> {
-  const file = new FrameReader(bytes);
+  const file = new FrameReader(bytes, log);
   const entries: LogEntry[] = [];
   const ofWindow: LogEntry[] = [];
   let window: ArrayBufferLike | null = null;
@@ -39,7 +39,7 @@ export function* readEntries(
       frame = yield* file.frameAt(framePosition);
     }
     const head = frame?.heads.findLast(
-      (one) => one.index === place.index && one.log === log && entryKindOf(one.kind) !== null,
+      (one) => one.index === place.index && entryKindOf(one.kind) !== null,
     );
     const batch = yield* file.at(place.batchPosition, place.batchBytes);
     const detail = head === undefined ? "its head cannot be read" : batchFault(batch, head);

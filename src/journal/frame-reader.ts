@@ -70,14 +70,17 @@ export class FrameReader {
   /** Nothing is read ahead beyond this position. */
   wantedEnd = Infinity;
   readonly #bytes: number;
+  readonly #log: number | undefined;
   #window: Uint8Array = new Uint8Array(0);
   #position = 0;
   /** The file's random bytes, once a header told them. */
   #salt: bigint | null = null;
   #lastAt = 0;
 
-  constructor(bytes: number) {
+  /** Given `log`, frames come with its heads alone. */
+  constructor(bytes: number, log?: number) {
     this.#bytes = bytes;
+    this.#log = log;
   }
 
   /** Bytes from `position` on, fewer at the end of the file: a view over what the reading was given. */
@@ -122,7 +125,8 @@ export class FrameReader {
   *copyAt(at: number): FileReading<HeadsCopy | null> {
     const header = yield* this.headerAt(at);
     if (header === null) return null;
-    return { ...header, heads: readHeads(yield* this.at(at, header.headsBytes), header) };
+    const a = yield* this.at(at, header.headsBytes);
+    return { ...header, heads: readHeads(a, header, this.#log) };
   }
 
   /** The heads of the frame that begins here, from either copy. */

@@ -200,24 +200,34 @@ export function readHeader(bytes: Uint8Array, at = 0): FrameHeader | null {
 export const isWhole = (a: Uint8Array, { headsBytes, headsSum }: FrameHeader): boolean =>
   a.length >= headsBytes && crc32c(a.subarray(headerBytes, headsBytes)) === headsSum;
 
-/** The heads of a whole A. Metas are copied. */
-export function readHeads(a: Uint8Array, header: FrameHeader): RowHead[] {
+/** The heads of a whole A; given `log`, its own alone. Metas are copied. */
+export function readHeads(a: Uint8Array, header: FrameHeader, log?: number): RowHead[] {
   const { headsBytes, rows } = header;
   const reader = new VarintReader(a, headerBytes, headsBytes);
   const heads: RowHead[] = [];
   let batchPosition = header.position + headsBytes;
   for (let i = 0; i < rows; i++) {
-    const head = readHead(reader, batchPosition);
-    batchPosition += head.batchBytes;
-    heads.push(head);
+    const owner = reader.varlong();
+    const head = (log ?? owner) === owner ? readHead(reader, owner, batchPosition) : null;
+    batchPosition += head?.batchBytes ?? skipHead(reader);
+    if (head !== null) heads.push(head);
   }
   assert(!reader.failed, () => `Cannot read ${rows} heads: they end at ${headsBytes}`);
   return heads;
 }
 
-function readHead(reader: VarintReader, batchPosition: number): RowHead {
+/** As readHead(), and makes no object: the bytes of its batch. */
+function skipHead(reader: VarintReader): number {
+  reader.skipVarints(7);
+  reader.skip(Math.max(0, reader.varlong()));
+  const batchBytes = Math.max(0, reader.varlong());
+  reader.skipVarints(1);
+  return batchBytes;
+}
+
+function readHead(reader: VarintReader, log: number, batchPosition: number): RowHead {
   return {
-    log: reader.varlong(),
+    log,
     kind: reader.varlong(),
     index: logIndex(reader.varlong()),
     term: term(reader.varlong()),

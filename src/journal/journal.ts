@@ -196,7 +196,8 @@ export interface ReadRequest {
 /** Entries in order. The caller holds their slices until release(), which it calls exactly once. */
 export interface ReadResult {
   readonly entries: readonly LogEntry[];
-  release(): void;
+  /** Who keeps only this and the bytes keeps no entry that came from the disk. */
+  readonly release: () => void;
 }
 
 export interface FoundTimestamp {

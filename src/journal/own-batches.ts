@@ -11,9 +11,14 @@ export const batchBytesOf = (entries: readonly LogEntry[]): number =>
 export function withOwnBatches(entries: readonly LogEntry[]): readonly LogEntry[] {
   const buffers = new Set(entries.map(({ batch }) => batch?.bytes.buffer));
   const keptBytes = buffers.values().reduce((sum, buffer) => sum + (buffer?.byteLength ?? 0), 0);
-  if (keptBytes <= 2 * batchBytesOf(entries)) return entries;
+  const ownBytes = batchBytesOf(entries);
+  if (keptBytes <= 2 * ownBytes) return entries;
+  // One for all: a buffer weighs more than a small batch.
+  const own = new Uint8Array(ownBytes);
+  let end = 0;
   return entries.map((entry) => {
-    const { batch } = entry;
-    return batch === null ? entry : { ...entry, batch: privateSlice(new Uint8Array(batch.bytes)) };
+    if (entry.batch === null) return entry;
+    own.set(entry.batch.bytes, end);
+    return { ...entry, batch: privateSlice(own.subarray(end, (end += entry.batch.bytes.length))) };
   });
 }

@@ -14,7 +14,7 @@ import { shortageOf, sleep, type World } from "../world.ts";
 import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
 import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
-import { readLater, type FileReading } from "./frame-reader.ts";
+import { readLater, windowBytes, type FileReading } from "./frame-reader.ts";
 import { batchBytesOf, withOwnBatches } from "./own-batches.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { Place, SegmentRead, Segments, Wanted } from "./segments.ts";
@@ -96,7 +96,7 @@ export class Reading {
       // A damaged block may begin before the log does.
       const first = page.entries[0]?.index ?? page.damage?.lastIndex ?? page.nextIndex;
       if (log.generation !== generation || first < log.logStart.index) from = request.from;
-      else if (page.entries.length > 0) return heldResult(page.entries);
+      else if (page.entries.length > 0) return { ...nothing, entries: page.entries };
       else if (page.damage === null) from = { index: page.nextIndex };
       else throw this.#damaged(log, page.damage);
     }
@@ -279,14 +279,17 @@ function flatIndex({ rows, flatOffset }: ReplicaLog, from: From): number | null 
   return from.offset >= flatOffset ? rows.findOffset(from.offset) : null;
 }
 
-/** Entries from the index on, up to the bounds or to the last one in the same flat file. */
+/** Entries from the index on, up to the bounds or to the last one in the same flat file. A consumer's page also ends when much
+ *  of other logs has to be read for it: everybody else's wait behind it. */
 function wantedRows({ rows }: ReplicaLog, index: number, { endIndex, maxBytes, dataOnly }: Bounds) {
   const end = Math.min(endIndex, rows.end);
   const indexes: number[] = [];
   let next = index;
+  let passedBytes = 0;
   for (let bytes = 0; next < end && indexes.length < rowsPerPageMax; next++) {
-    if (rows.file(next) !== rows.file(index)) break;
+    if (rows.file(next) !== rows.file(index) || passedBytes > passedBytesMax) break;
     if (dataOnly && !rows.takesOffsets(next)) continue;
+    if (dataOnly && next > index) passedBytes += Math.min(rows.gapBefore(next), windowBytes.small);
     bytes += rows.batchBytes(next);
     if (indexes.length > 0 && bytes > maxBytes) break;
     indexes.push(next);
@@ -295,6 +298,7 @@ function wantedRows({ rows }: ReplicaLog, index: number, { endIndex, maxBytes, d
 }
 
 const rowsPerPageMax = 2_000;
+const passedBytesMax = 2 * 1024 * 1024;
 
 /** What is known of a lost entry. */
 function rangeAt(log: ReplicaLog, index: number): DamagedRange {

@@ -116,6 +116,12 @@ export class RowTable {
     return Math.floor(this.#cells[this.#at(index) + 2] / kindsMax);
   }
 
+  /** Bytes between its batch and that of the row before it, which lies in the same file. */
+  gapBefore(index: number): number {
+    const [at, cells] = [this.#at(index), this.#cells];
+    return Math.max(0, cells[at + 1] - cells[at + 1 - stride] - this.batchBytes(index - 1));
+  }
+
   baseOffset(index: number): number {
     return this.#cells[this.#at(index) + 3];
   }

@@ -209,14 +209,13 @@ export class Reader {
 
   /** Entries were read whole; the page is cut at batches. */
   #batchesOf(
-    read: { readonly entries: readonly Pick<BatchRun, "batch">[]; release(): void },
+    { entries, release }: { entries: readonly Pick<BatchRun, "batch">[]; release: () => void },
     from: { readonly offset: number; readonly maxBytes: number },
     endOffset: number,
   ): FetchedBatches {
     const batches: Uint8Array[] = [];
-    const release = (): void => read.release();
     let left = from.maxBytes;
-    for (const entry of read.entries) {
+    for (const entry of entries) {
       const bytes = entry.batch?.bytes ?? noBytes;
       for (let at = 0, end = 0; at < bytes.length; at = end) {
         end = at + batchBytesAt(bytes, at);

@@ -28,8 +28,32 @@ test.each([
   const range = { from: { index: logIndex(5) }, endIndex: logIndex(7) };
   const read = journal.read({ replica, ...range, maxBytes: 1_000, dataOnly: true });
   const { entries } = await world.until(Promise.resolve(read));
-  expect(entries.map(({ batch }) => batch!.bytes.buffer.byteLength)).toEqual([98, 98]);
+  const buffers = new Set(entries.map(({ batch }) => batch!.bytes.buffer));
+  expect(entries.map(({ batch }) => batch!.bytes.length)).toEqual([98, 98]);
+  expect([...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0)).toBe(2 * 98);
   const readBytes = reads.mock.calls.reduce((sum, [, , length]) => sum + length, 0);
   expect(readBytes > 0).toBe(where === "a flat file");
   expect(readBytes).toBeLessThan(8_192);
+});
+
+test("a consumer's page of scattered batches is short, and a follower's is not", async () => {
+  const [world, store] = [new VirtualWorld(1), createMemoryStore()];
+  const settings = { freeBytesMin: 0, cacheBytesMax: 0, fileBytesMax: 64_000_000 };
+  const journal = await world.until(
+    openJournal({ world, store, slabs: createSlabPool(), ...settings }),
+  );
+  const [other, replica] = ["other/0", "topic/0"].map((logId) =>
+    journal.createReplica({ logId, incarnation: 1 }),
+  );
+  for (let index = 1; index <= 50; index++) {
+    const hardState = { term: term(1), vote: 1, commit: logIndex(index) };
+    const write = (to: typeof replica, bytes: number) =>
+      journal.enqueue({ replica: to, entries: [oneEntry({ index, bytes })], hardState });
+    await world.until(Promise.all([write(other, 100_000), write(replica, 100)]));
+  }
+  const range = { from: { index: logIndex(1) }, endIndex: logIndex(51), maxBytes: 100_000 };
+  const count = async (dataOnly: boolean) =>
+    (await world.until(Promise.resolve(journal.read({ replica, ...range, dataOnly })))).entries
+      .length;
+  expect([await count(true), await count(false)]).toEqual([34, 50]);
 });
