@@ -201,13 +201,12 @@ export interface FetchRequest {
   readonly seen?: SeenOffsets;
   /** "anywhere" when left out. */
   readonly where?: Where;
-  /** Of one topic or of many, in the order in which they are filled; the first non-empty one returns at least one whole
-   *  batch. */
+  /** Of one topic or of many, in the order in which they are filled; the first non-empty one returns a whole batch at least. */
   readonly positions: readonly FetchPosition[];
   readonly maxBytes: number;
   readonly minBytes: number;
   readonly maxWaitMs: number;
-  /** Ends the wait at once and frees it. */
+  /** Ends the wait at once and frees it, and reading from the disk as soon as that has brought something. */
   readonly signal?: AbortSignal;
   /** For who looks into them: batches come without compression, of those that unpack to much a part, and aborted ones
    *  without their records. */
@@ -234,6 +233,8 @@ export interface FetchedPartition {
 export interface FetchResponse {
   /** In the order asked for. */
   readonly partitions: readonly (FetchedPartition | (Refusal & { readonly partition: number }))[];
+  /** There may be more that fits: see limits.fetchBatchesMax and fetchReadMsMax. */
+  readonly isCutShort?: boolean;
   /** It is history: the bounds are those of replicas of this age, ms, and the logs may go on beyond them. */
   readonly historyAgeMs?: number | undefined;
   /** The caller is done with every batch's bytes. Called exactly once. */

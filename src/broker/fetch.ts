@@ -7,8 +7,9 @@
 // Among regions all leaders are asked at once where their logs end, and the bytes come from the replicas of this region.
 //
 // Promise: positions are filled in the order asked for; the first non-empty one returns at least one whole batch,
-// however large, later batches only while they fit; nothing is read twice and nothing polls; a wait holds no
-// descriptor and no open read; the bounds of an answer are no older than its batches. Left to others: finding batches (the partition), records inside them (the doors).
+// however large, later batches only while they fit and there is time; nothing polls; a wait holds no descriptor, no open read
+// and few batches; the bounds of an answer are no older than its batches. Left to others: finding batches (the partition),
+// records inside them (the doors).
 
 import { Durations } from "../durations.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -21,6 +22,7 @@ import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layo
 import { isControlAt } from "../records/control-batch.ts";
 import { plainBatch } from "../records/plain-batch.ts";
 import type { ReadSurvey } from "../cluster/read-survey.ts";
+import { TurnBudget } from "../sockets/turn-budget.ts";
 import type { World } from "../world.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
@@ -33,6 +35,15 @@ import type { Topic, Topics } from "./topics.ts";
 import type { WaitRoom } from "./wait-room.ts";
 
 const largeReadBytes = 256 * 1024;
+/** A wait that has more only counts their bytes, and reads them again in the end: a small batch is several times its size as objects. */
+const waitingBatchesMax = 64;
+/** Positions and batches that all wide fetches together read before other clients are served: one write to every partition wakes
+ *  all of them. */
+const stepsPerTurn = 1_024;
+/** Those that have found too little look again by the clock, so many steps in this time: they are woken by every write. */
+const lookAgainMs = 10;
+/** A fetch of no more positions is not wide. */
+const narrowPositionsMax = 32;
 
 export interface FetchCounters {
   requests: number;
@@ -51,31 +62,37 @@ export interface FetchingParts {
   readonly large: LargeBatches;
 }
 
+type OwnParts = FetchingParts & { readonly steps: TurnBudget };
+
 export class Fetching {
-  readonly #parts: FetchingParts;
+  readonly #parts: OwnParts;
+  readonly #looks: TurnBudget;
   readonly counters: FetchCounters = { requests: 0, bytes: 0, waits: 0 };
   /** Of reading what is there; a wait for more is left out. */
   readonly durations = new Durations();
 
   constructor(parts: FetchingParts) {
-    this.#parts = parts;
+    const steps = new TurnBudget((work) => parts.world.defer(work), stepsPerTurn);
+    this.#parts = { ...parts, steps };
+    this.#looks = new TurnBudget((work) => parts.world.setTimer(lookAgainMs, work), stepsPerTurn);
   }
 
   async fetch(request: FetchRequest): Promise<FetchResponse | Refusal> {
     if (this.#parts.shutdown.isOver) return stopping();
     this.counters.requests += 1;
-    const pending = new PendingFetch(this.#parts, request);
+    let pending = new PendingFetch(this.#parts, request);
     const { regions, world } = this.#parts;
     const began = world.monotonic();
-    const { consistency, where } = request;
-    const isFar = regions.map.areSeveral && consistency !== "local" && where !== "here";
-    const opening = pending.open();
-    if (opening !== null) await opening;
-    await (isFar ? pending.fillAtHome(regions) : pending.fill());
+    await pending.begin(regions);
     this.durations.add(world.monotonic() - began);
     if (!pending.enough && request.maxWaitMs > 0 && request.signal?.aborted !== true) {
       const refusal = await this.#wait(pending, request);
       if (refusal !== null) return refusal;
+      if (pending.isOnlyCounting) {
+        pending.release();
+        pending = new PendingFetch(this.#parts, request);
+        await pending.begin(regions);
+      }
     }
     this.counters.bytes += pending.bytes;
     pending.countTraffic();
@@ -97,7 +114,7 @@ export class Fetching {
           return "ok" in batches ? { ...batches, partition: one.partition } : { ...one, batches };
         }),
       );
-      return { partitions: plain, historyAgeMs: response.historyAgeMs, release };
+      return { ...response, partitions: plain, release };
     } catch (thrown) {
       release();
       throw thrown;
@@ -118,7 +135,10 @@ export class Fetching {
       // A commit may have come between the last read and the subscription: look before each pause. What is believed to
       // be there and is not brought by a read (a leader elsewhere has just changed) waits for the next wake.
       for (let isStuck = false; !waiter.over && !pending.enough;) {
+        pending.limitHeld();
         if (isStuck || !pending.behind) await waiter.pause();
+        if (pending.isWide && pending.bytes > 0)
+          await waiter.during(this.#looks.take("", request.positions.length));
         if (waiter.over || !pending.behind) continue;
         const before = pending.bytes;
         await pending.fill();
@@ -131,18 +151,23 @@ export class Fetching {
   }
 }
 
-/** Read for the first time by one request, before other clients are served. */
-const positionsPerTurn = 1_024;
-
 /** What one request has read so far. */
 class PendingFetch {
   readonly #positions: readonly Position[];
   readonly #request: FetchRequest;
   readonly #world: World;
+  readonly #steps: TurnBudget;
   bytes = 0;
+  /** Batches. */
+  #held = 0;
+  /** It has let go of batches that `bytes` counts. */
+  isOnlyCounting = false;
+  /** It has stopped reading, though there may be more. */
+  #isCutShort = false;
   #historyAgeMs: number | undefined;
 
-  constructor({ topics, world }: FetchingParts, request: FetchRequest) {
+  constructor({ topics, world, steps }: OwnParts, request: FetchRequest) {
+    this.#steps = steps;
     this.#world = world;
     this.#request = request;
     this.#positions = request.positions.map(
@@ -150,10 +175,14 @@ class PendingFetch {
     );
   }
 
+  get isWide(): boolean {
+    return this.#positions.length > narrowPositionsMax;
+  }
+
   /** Nothing more is to be waited for. */
   get enough(): boolean {
     if (this.bytes >= Math.min(this.#request.minBytes, this.#request.maxBytes)) return true;
-    if (this.#positions.length === 0) return true;
+    if (this.#isCutShort || this.#positions.length === 0) return true;
     return this.#positions.some((position) => position.refusal !== null || position.full);
   }
 
@@ -162,8 +191,24 @@ class PendingFetch {
     return this.#positions.some((position) => position.behind);
   }
 
+  /** Reads what is there. */
+  begin(regions: Regions): Promise<void> {
+    const { consistency, where } = this.#request;
+    const isFar = regions.map.areSeveral && consistency !== "local" && where !== "here";
+    const read = (): Promise<void> => (isFar ? this.#fillAtHome(regions) : this.fill());
+    return this.#open()?.then(read) ?? read();
+  }
+
+  /** Before it waits. */
+  limitHeld(): void {
+    if (this.#held <= waitingBatchesMax) return;
+    this.#held = 0;
+    this.isOnlyCounting = true;
+    this.release();
+  }
+
   /** Opens what is closed, all at once: after a crash each log commits its tail, and together they share a flush. */
-  open(): Promise<unknown> | null {
+  #open(): Promise<unknown> | null {
     if (this.#positions.length < 2) return null;
     const opening = this.#positions.flatMap(({ log }) => log?.open() ?? []);
     return opening.length < 2 ? null : Promise.all(opening);
@@ -173,22 +218,39 @@ class PendingFetch {
    *  the cache ends): each position goes on until one brings nothing. What the cache has is read without an await. */
   async fill(): Promise<void> {
     const { minBytes, maxBytes } = this.#request;
+    const steps = this.isWide ? this.#steps : null;
+    while (steps?.isSpent === true) await new Promise<void>((go) => steps.later("", go));
+    steps?.spend(this.#positions.length);
+    let dueAt: number | null = null;
     let begun = 0;
     for (const position of this.#positions) {
-      if (this.bytes >= maxBytes) return await this.#learnUnreadBounds();
-      if (!position.asked && ++begun % positionsPerTurn === 0)
+      if (this.bytes >= maxBytes || this.#isCutShort) return await this.#learnUnreadBounds();
+      if (!position.asked && ++begun % stepsPerTurn === 0)
         await new Promise<void>((resolve) => this.#world.defer(resolve));
       let more = !position.asked || position.behind;
       for (let first = this.bytes === 0; more; first = false) {
+        const { held } = position;
         const reading = position.read(maxBytes - this.bytes, first);
-        const read = reading instanceof Promise ? await reading : reading;
+        const isSlow = reading instanceof Promise;
+        if (isSlow) dueAt ??= this.#world.monotonic() + limits.fetchReadMsMax;
+        const read = isSlow ? await reading : reading;
         this.bytes += read;
+        if (read === 0) break;
+        this.#held += position.held - held;
+        steps?.spend(position.held - held);
+        this.#isCutShort =
+          this.#held >= limits.fetchBatchesMax || (isSlow && this.#isOutOfTime(dueAt!));
+        if (this.#isCutShort) break;
         // The little that still fits behind a large read would cost another trip to the disk, for a whole entry.
         const left = Math.min(maxBytes - this.bytes, position.room);
         const isNearlyFull = read >= Math.max(largeReadBytes, left) && this.bytes >= minBytes;
-        more = read > 0 && this.bytes < maxBytes && !isNearlyFull && position.behind;
+        more = this.bytes < maxBytes && !isNearlyFull && position.behind;
       }
     }
+  }
+
+  #isOutOfTime(dueAt: number): boolean {
+    return this.#request.signal?.aborted === true || this.#world.monotonic() >= dueAt;
   }
 
   /** The answer names every position's end, and readers stop there: also that of one for whose records there was no room. */
@@ -201,7 +263,7 @@ class PendingFetch {
   }
 
   /** As fill(), in one trip however many positions there are, and history in none. */
-  async fillAtHome(regions: Regions): Promise<void> {
+  async #fillAtHome(regions: Regions): Promise<void> {
     await this.#positions[0]?.log?.open();
     const home = this.#positions.filter(({ log }) => log?.isAtHome === true);
     const away = this.#positions.filter(({ log }) => log?.isAtHome === false);
@@ -261,6 +323,7 @@ class PendingFetch {
     return {
       partitions: this.#positions.map((position) => position.result()),
       historyAgeMs: this.#historyAgeMs,
+      ...(this.#isCutShort && { isCutShort: true }),
       release: () => this.release(),
     };
   }
@@ -287,7 +350,7 @@ class Position {
   #told = emptyBounds;
   /** Bytes that it may still take. */
   room: number;
-  readonly #batches: Uint8Array[] = [];
+  #batches: Uint8Array[] = [];
   readonly #reads: FetchedBatches[] = [];
 
   constructor(topic: Topic | null, asked: FetchPosition, request: FetchRequest) {
@@ -316,6 +379,11 @@ class Position {
 
   get #bounds(): PartitionBounds {
     return latest(this.log!.bounds(this.consistency), this.#told);
+  }
+
+  /** Batches. */
+  get held(): number {
+    return this.#batches.length;
   }
 
   /** Offsets read so far. */
@@ -429,6 +497,7 @@ class Position {
 
   release(): void {
     while (this.#reads.length > 0) this.#reads.pop()!.release();
+    if (this.#batches.length > 0) this.#batches = [];
   }
 
   #read(log: PartitionLog, room: number): Read | Promise<Read> {

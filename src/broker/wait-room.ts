@@ -38,6 +38,7 @@ export class Waiter {
   #woken = false;
   #over = false;
   #resolve: (() => void) | null = null;
+  #ended: (() => void) | null = null;
   readonly #cleanups: (() => void)[] = [];
 
   constructor(
@@ -75,6 +76,7 @@ export class Waiter {
   end(): void {
     this.#over = true;
     this.#resolve?.();
+    this.#ended?.();
   }
 
   /** What leave() calls as well. */
@@ -90,6 +92,15 @@ export class Waiter {
       });
     this.#resolve = null;
     this.#woken = false;
+  }
+
+  /** Settles with `turn` or at the end, whatever wakes it meanwhile. null: at once. */
+  async during(turn: Promise<void> | null): Promise<void> {
+    if (turn === null || this.#over) return;
+    await new Promise<void>((resolve) => {
+      this.#ended = resolve;
+      void turn.then(resolve);
+    });
   }
 
   leave(): void {

@@ -10,6 +10,7 @@ import { sleep } from "../world.ts";
 import type { Call } from "./api.ts";
 import { stepsPerTurn } from "./budget.ts";
 import { portions } from "./request-lists.ts";
+import type { Wait } from "./waiting-fetches.ts";
 
 type Asked = Omit<FetchRequest, "where">;
 type Fetched = FetchResponse | Refusal;
@@ -24,24 +25,31 @@ const crowdedWaitMs = 500;
 /** What is there already may come from the disk, and many may ask for it at once: such reads share their room. What a wait
  *  brings is new, and lies in memory for all. The caller releases the answer. */
 export async function readOrWait(asked: Asked, call: Call): Promise<Fetched> {
-  const there = await readEnough(asked, call);
-  if (typeof there !== "number") return there;
   const { world } = call.services;
   const dueAt = world.monotonic() + asked.maxWaitMs;
-  const maxBytes = Math.min(asked.maxBytes, limits.messageBytesMax);
-  const size = { partitions: asked.positions.length, recordBytes: Math.min(there, maxBytes) };
-  using place = call.waitingFetches.enter(call, size);
-  const waiting = { ...asked, maxBytes, signal: place?.signal ?? AbortSignal.abort() };
-  const isNarrow = size.partitions <= watchedMax;
-  const waited = place && (await (isNarrow ? wait(waiting, call) : waitForAny(waiting, call)));
-  await call.resume();
-  const fetched = waited ?? (await read({ ...waiting, maxWaitMs: 0 }, call));
-  const isCutShort = waiting.signal.aborted && !call.signal.aborted;
-  // Its consumer would ask again at once.
-  if (isCutShort && !("ok" in fetched) && bytesOf(fetched.partitions) === 0)
-    call.delayAnswer(Math.min(dueAt - world.monotonic(), crowdedWaitMs));
+  const first = await readOrEnter(asked, call);
+  using place = "signal" in first ? first : null;
+  const fetched = "signal" in first ? await readAfterWait(asked, first.signal, call) : first;
+  // The consumer of one that had no room to wait would ask again at once.
+  const leftMs = place?.signal.aborted === false ? 0 : dueAt - world.monotonic();
+  if (leftMs > 0 && asked.minBytes > 0 && !call.signal.aborted && isEmpty(fetched))
+    call.delayAnswer(Math.min(leftMs, crowdedWaitMs));
   return fetched;
 }
+
+const isEmpty = (fetched: Fetched): boolean =>
+  !("ok" in fetched) && fetched.partitions.every((one) => one.ok && one.batches.length === 0);
+
+async function readAfterWait(asked: Asked, signal: AbortSignal, call: Call): Promise<Fetched> {
+  const maxBytes = waitedBytesMax(asked);
+  const waiting = { ...asked, maxBytes, signal };
+  const isNarrow = asked.positions.length <= watchedMax;
+  const waited = await (isNarrow ? wait(waiting, call) : waitForAny(waiting, call));
+  await call.resume();
+  return waited ?? (await read({ ...asked, maxBytes, maxWaitMs: 0 }, call));
+}
+
+const waitedBytesMax = ({ maxBytes }: Asked): number => Math.min(maxBytes, limits.messageBytesMax);
 
 /** An answer that lies unsent keeps its records, and without any it keeps nothing of the read. */
 export function releaseWhenSent(fetched: FetchResponse, call: Call): void {
@@ -49,18 +57,20 @@ export function releaseWhenSent(fetched: FetchResponse, call: Call): void {
   else call.onSent(() => fetched.release());
 }
 
-/** A number: so many bytes are there, which are too few. */
-async function readEnough(asked: Asked, call: Call): Promise<Fetched | number> {
+/** What is there, unless that is too little and there is room to wait. */
+async function readOrEnter(asked: Asked, call: Call): Promise<Fetched | Wait> {
   const room = call.answerRoom.take();
   try {
     const maxBytes = Math.min(asked.maxBytes, room.bytesMax);
     const there = await read({ ...asked, maxBytes, maxWaitMs: 0 }, call);
-    if ("ok" in there || asked.maxWaitMs <= 0) return there;
-    const bytes = bytesOf(there.partitions);
-    const isEnough = bytes >= Math.min(asked.minBytes, maxBytes);
-    if (isEnough || there.partitions.some(({ ok }) => !ok)) return there;
-    there.release();
-    return bytes;
+    if ("ok" in there || asked.maxWaitMs <= 0 || call.signal.aborted) return there;
+    const recordBytes = bytesOf(there.partitions);
+    const isEnough = recordBytes >= Math.min(asked.minBytes, maxBytes, waitedBytesMax(asked));
+    if (isEnough || there.isCutShort || there.partitions.some(({ ok }) => !ok)) return there;
+    const size = { partitions: asked.positions.length, recordBytes };
+    const place = call.waitingFetches.enter(call, size);
+    if (place !== null) there.release();
+    return place ?? there;
   } finally {
     room.release();
   }
@@ -74,10 +84,11 @@ function read(asked: Asked, call: Call): Promise<Fetched> {
 async function readInPortions(asked: Asked, { budget, services }: Call): Promise<Fetched> {
   const partitions: Partitions[number][] = [];
   using held = new DisposableStack();
-  let bytes = 0;
+  const dueAt = services.world.monotonic() + limits.fetchReadMsMax;
+  let [bytes, batches, isCutShort] = [0, 0, false];
   for (const positions of portions(asked.positions, readMax)) {
     await budget.spend(stepsPerTurn);
-    const maxBytes = Math.max(0, asked.maxBytes - bytes);
+    const maxBytes = isCutShort ? 0 : Math.max(0, asked.maxBytes - bytes);
     const some = await services.records.fetch({ ...asked, positions, maxBytes });
     if ("ok" in some) return some;
     // The broker grants each call a first batch of any size.
@@ -88,10 +99,13 @@ async function readInPortions(asked: Asked, { budget, services }: Call): Promise
     if (bytesOf(kept) === 0) some.release();
     else held.defer(() => some.release());
     bytes += bytesOf(kept);
+    for (const one of kept) if (one.ok) batches += one.batches.length;
+    const isLate = services.world.monotonic() >= dueAt || asked.signal?.aborted === true;
+    isCutShort = batches >= limits.fetchBatchesMax || (bytes > 0 && isLate);
     partitions.push(...kept);
   }
   const all = held.move();
-  return { partitions, release: () => all.dispose() };
+  return { partitions, isCutShort, release: () => all.dispose() };
 }
 
 /** null: it is time to read again. */

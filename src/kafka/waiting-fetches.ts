@@ -44,7 +44,9 @@ export class WaitingFetches {
     if (bytes <= uncountedBytesMax) return { signal, [Symbol.dispose]: () => undefined };
     // A narrow one gets in even there, for a proxy's clients have one address.
     const isWide = bytes > shortElementsMax * bytesPerPartition;
-    if (isWide && crowd.isCrowding(address) && crowd.taken + bytes > this.#bytesMax()) return null;
+    const free = this.#bytesMax() - crowd.taken;
+    // Below 0 the limit has sunk, and room is made only as one gets in.
+    if (isWide && crowd.isCrowding(address) && 0 <= free && free < bytes) return null;
     const stop = new AbortController();
     const member = { address, drop: (): void => stop.abort() };
     if (signal.aborted) member.drop();

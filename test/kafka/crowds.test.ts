@@ -327,3 +327,17 @@ test("wide fetches of an address that crowds begin by the clock", async () => {
   port.clock.advance(20);
   await met("all are", () => port.answers.length === 8);
 }, 30_000);
+
+test("when memory gets short, waits end even if only those come who have crowded", () => {
+  let shortage = 0;
+  const fetches = new WaitingFetches({ ...systemWorld, memoryShortage: () => shortage });
+  const enter = () =>
+    fetches.enter(
+      { remoteAddress: "crowd", signal: new AbortController().signal },
+      { partitions: 1_000, recordBytes: 0 },
+    );
+  const waits = Array.from({ length: 200 }, enter);
+  shortage = 3;
+  waits.push(enter());
+  expect(waits.filter((one) => one?.signal.aborted === false)).toHaveLength(24);
+});

@@ -1,0 +1,104 @@
+// What one fetch may hold and how long it may read, when batches are small, partitions many or the disk slow.
+
+import { afterEach, expect, spyOn, test } from "bun:test";
+import type { FetchRequest, FetchResponse } from "../../src/broker/broker.ts";
+import { limits } from "../../src/limits.ts";
+import { Reader } from "../../src/partition/reader.ts";
+import { settle } from "../world/real-time.ts";
+import { batchOf, valuesOf } from "./batches.ts";
+import { must } from "./harness.ts";
+import { at, fetchOf, produce } from "./requests.ts";
+import { startNode, stopNodes } from "./whole-node.ts";
+
+afterEach(stopNodes);
+
+async function nodeWith(partitions: number) {
+  const node = await startNode();
+  const { topics, records } = node.broker;
+  must(await topics.create({ name: "t", partitions }));
+  const all = Array.from({ length: partitions }, (_, partition) => partition);
+  return {
+    ...node,
+    /** One batch to each partition. */
+    write(value: string) {
+      const appends = all.map((partition) => ({ topic: "t", partition, batch: batchOf(value) }));
+      return records.produce(produce("t", batchOf(""), { appends }));
+    },
+    fetch: async (more: Partial<FetchRequest> = {}) =>
+      must(await records.fetch({ ...fetchOf("t", ...all.map((one) => at(one, 0))), ...more })),
+  };
+}
+
+const countsOf = ({ partitions }: FetchResponse): number[] =>
+  partitions.map((one) => must(one).batches.length);
+
+// oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+const { fetch: read } = Reader.prototype;
+
+/** Every read is as if from the disk. */
+const slowReads = (meanwhile: () => void) =>
+  spyOn(Reader.prototype, "fetch").mockImplementation(function (this: Reader, ...asked) {
+    return Promise.resolve(read.apply(this, asked)).finally(meanwhile);
+  });
+
+test("a fetch that waits for more keeps few batches, and brings them all in the end", async () => {
+  const node = await nodeWith(1);
+  let held = 0;
+  using _ = spyOn(Reader.prototype, "fetch").mockImplementation(function (this: Reader, ...asked) {
+    const found = must(read.apply(this, asked) as Awaited<ReturnType<typeof read>>);
+    held += found.batches.length;
+    return { ...found, release: () => [(held -= found.batches.length), found.release()] };
+  });
+  const values = Array.from({ length: 300 }, (__, i) => String(100 + i));
+  const minBytes = values.length * batchOf("100").bytes.length;
+  const waiting = node.fetch({ minBytes, maxWaitMs: 30_000 });
+  for (const value of values.slice(0, -1)) {
+    await node.write(value);
+    expect(held).toBeLessThan(70);
+  }
+  expect(Bun.peek.status(waiting)).toBe("pending");
+  await node.write(values.at(-1)!);
+  expect(valuesOf(await waiting)).toEqual([values]);
+  expect(held).toBe(0);
+});
+
+test("a fetch of very many small batches ends early and does not wait, and names every end", async () => {
+  const node = await nodeWith(100);
+  await Promise.all(Array.from({ length: 100 }, () => node.write("v")));
+  const fetched = await node.fetch({ minBytes: 1 << 20, maxWaitMs: 30_000 });
+  const full = Math.ceil(limits.fetchBatchesMax / 100);
+  expect(countsOf(fetched)).toEqual([...Array(full).fill(100), ...Array(100 - full).fill(0)]);
+  expect(fetched.partitions.every((one) => must(one).highWatermark === 100)).toBe(true);
+  expect(fetched.isCutShort).toBe(true);
+}, 30_000);
+
+test("a fetch from a slow disk answers with what it has after a second", async () => {
+  const node = await nodeWith(6);
+  await node.write("v");
+  using _ = slowReads(() => node.world.advance(400));
+  expect(countsOf(await node.fetch())).toEqual([1, 1, 1, 0, 0, 0]);
+});
+
+test("the disk is not read on for a caller that has left", async () => {
+  const node = await nodeWith(3);
+  await node.write("v");
+  const leaving = new AbortController();
+  using _ = slowReads(() => leaving.abort());
+  expect(countsOf(await node.fetch({ signal: leaving.signal }))).toEqual([1, 0, 0]);
+});
+
+test("wide fetches that have too little look again by the clock, a thousand partitions at a time", async () => {
+  const node = await nodeWith(256);
+  await node.write("v");
+  const leaving = new AbortController();
+  const wanted = { minBytes: 1 << 20, maxWaitMs: 30_000, signal: leaving.signal };
+  const waiting = Array.from({ length: 12 }, () => node.fetch(wanted));
+  const waits = (): number => node.broker.metrics()["fetch_waits_total"];
+  while (waits() < 12) await settle();
+  using reads = spyOn(Reader.prototype, "fetch");
+  await node.write("v");
+  for (let i = 0; i < 20; i += 1) await settle();
+  expect(reads.mock.calls.length).toBeLessThanOrEqual(1_024);
+  leaving.abort();
+  for (const one of waiting) expect(new Set(countsOf(await one))).toEqual(new Set([2]));
+}, 30_000);
