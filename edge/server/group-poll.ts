@@ -62,9 +62,12 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
       "read",
       member.assignment.map(({ topic }) => topic),
     );
-  const assigned = member.assignment.flatMap(({ partitions }) => partitions);
+  // What a new member gets is not known yet.
+  const bytes = member.isNew
+    ? weightOfTopics(call, body.value.topics ?? [])
+    : weightOfPartitions(member.held.length);
   const refusal =
-    (await takeHeavyTurn(call, { bytes: weightOfPartitions(assigned.length) })) ??
+    (await takeHeavyTurn(call, { bytes })) ??
     (await poll.wait.during(() => poll.run(), unreadable)) ??
     call.lapsed() ??
     unreadable();

@@ -11,7 +11,9 @@ import { crowded } from "./body.ts";
 import { endHeavyTurn, endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import { partitionsPerStep } from "./steps.ts";
+import { partitionCountOf } from "./throttling.ts";
 import { largeBytesMin, type Size } from "./turns.ts";
+import { partitionsOf } from "./whole-topic.ts";
 
 /** What a request holds for each of its partitions, about: a position or a batch, the question to the broker, its answer. */
 export const partitionBytes = 512;
@@ -24,13 +26,13 @@ export const weightOfPartitions = (count: number): number =>
   count > partitionsPerStep ? count * partitionBytes : 0;
 
 /** Of a GET, by what its URL tells. */
-export function weightOfRead({ services, route, topic, partition, query }: RouteContext): number {
+export function weightOfRead(call: RouteContext): number {
+  const { route, topic, query } = call;
   if (route.method !== "GET" || topic === "") return 0;
-  const named = query["partition"] as readonly unknown[] | undefined;
-  const all = services.broker.topics.named(topic)?.partitions ?? 0;
+  const count = partitionsOf(call).length || partitionCountOf(call);
   // A page backwards is made in one piece, beside the windows that wait for their turn.
   const pageBytes = query["before"] === undefined ? 0 : largeBytesMin;
-  return pageBytes + weightOfPartitions(partition >= 0 ? 1 : (named?.length ?? all));
+  return pageBytes + weightOfPartitions(count);
 }
 
 /** A read forwards has turned out to be of so many partitions: its cursor may name fewer than its URL tells. */
@@ -44,9 +46,8 @@ export function weighPartitions({ context }: RouteContext, count: number): void 
 
 /** Of all partitions of these topics. */
 export function weightOfTopics({ services }: RouteContext, names: readonly string[]): number {
-  const { topics } = services.broker;
   return weightOfPartitions(
-    names.reduce((sum, name) => sum + (topics.named(name)?.partitions ?? 0), 0),
+    names.reduce((sum, topic) => sum + partitionCountOf({ services, topic }), 0),
   );
 }
 

@@ -67,6 +67,9 @@ export const leaseRoutes: readonly Route[] = [
   settleRoute("extend", "Extend", "Keep leased records for longer"),
 ];
 
+/** A partition of a lease beside one of a read: it is asked for, and waited for, by itself. */
+const leaseWeight = 3;
+
 async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   const body = await call.jsonBody("Lease");
   if (!body.ok) return call.refuse(body);
@@ -80,10 +83,12 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   const shown = shownAs(body.value);
   if (!shown.ok) return call.refuse(shown);
   const unreadable = () => call.forbiddenTopics("read", topics);
-  const failed = unreadable() ?? (await settle(call, body.value));
+  // The turn first: its refusal says that nothing was applied.
+  const failed =
+    unreadable() ??
+    (await takeHeavyTurn(call, { bytes: leaseWeight * weightOfTopics(call, topics) })) ??
+    (await settle(call, body.value));
   if ("ok" in failed) return call.refuse(failed);
-  const crowded = await takeHeavyTurn(call, { bytes: weightOfTopics(call, topics) });
-  if (crowded !== null) return call.refuse(crowded);
   const wait = new LongPoll(call, waitMs);
   const request = {
     groupId: call.group,

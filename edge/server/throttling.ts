@@ -55,7 +55,7 @@ export async function payDebt(call: RouteContext, rate: RateName): Promise<void>
 }
 
 /** Of the route's topic; 0: it is not there. */
-export function partitionsOf({
+export function partitionCountOf({
   services,
   topic,
 }: Pick<RouteContext, "services" | "topic">): number {

@@ -16,7 +16,7 @@ import type { RouteContext } from "./route-context.ts";
 import { unknownPartition } from "./placement.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import { route, type Fields, type Route } from "./route.ts";
-import { partitionsOf } from "./throttling.ts";
+import { partitionCountOf } from "./throttling.ts";
 
 /** Of every list. */
 export const listFields = {
@@ -130,7 +130,7 @@ export const topicRoutes: readonly Route[] = [
     async handle(call) {
       const body = await call.jsonBody("AddPartitions");
       if (!body.ok) return call.refuse(body);
-      const before = partitionsOf(call);
+      const before = partitionCountOf(call);
       const raised = await call.services.broker.topics.addPartitions(
         call.topic,
         body.value.partitions,
@@ -150,7 +150,7 @@ export const topicRoutes: readonly Route[] = [
     resource: "topic",
     answers: { 200: { description: "Deleted", shape: "Deleted" } },
     async handle(call) {
-      call.charge("controller_mutation_rate", partitionsOf(call));
+      call.charge("controller_mutation_rate", partitionCountOf(call));
       const outcome = await call.services.broker.topics.delete(call.topic);
       return outcome.ok
         ? call.json(200, { name: call.topic, deleted: true })

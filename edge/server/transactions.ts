@@ -22,7 +22,7 @@ import { countExpired } from "./receipts.ts";
 import { errorsMax, invalidRecords } from "./record-json.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
-import { partitionsOf } from "./throttling.ts";
+import { partitionCountOf } from "./throttling.ts";
 import { forbiddenToCreate } from "./topic-for-write.ts";
 import { readTransaction, type TopicRecord, type TransactionBody } from "./transaction-body.ts";
 import { applySchemas, schemaViolation, usesSchemas } from "./schema-write.ts";
@@ -159,7 +159,7 @@ async function refuseRecords(
   const views = await topicsFor(services.broker, records);
   // Also after a refusal: the topics that were made before it stay.
   for (const topic of missing)
-    call.charge("controller_mutation_rate", partitionsOf({ services, topic }));
+    call.charge("controller_mutation_rate", partitionCountOf({ services, topic }));
   if ("ok" in views) return views;
   let [expired, encodedBytes] = [0, 0];
   const errors = [];

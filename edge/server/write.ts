@@ -47,7 +47,7 @@ import { carryTrace, produce, traceField } from "./traces.ts";
 import { challengeOf, webhookLine, webhookMechanism, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { ownStepBytesMin, partitionsPerStep, stepBytesMin } from "./steps.ts";
-import { partitionsOf } from "./throttling.ts";
+import { partitionCountOf } from "./throttling.ts";
 import { encodeRecords, usesSchemas } from "./schema-write.ts";
 
 const writeQuery = {
@@ -261,7 +261,7 @@ async function writeWhole(
 ): Promise<HttpAnswer> {
   if (!(bytes instanceof Uint8Array)) return call.refuse(bytes);
   const isJson = parse === parseBody && call.mediaType === mediaTypes.json;
-  const partitions = isJson && call.partition < 0 ? partitionsOf(call) : 1;
+  const partitions = isJson && call.partition < 0 ? partitionCountOf(call) : 1;
   const isDear = isJson && (bytes.length >= stepBytesMin || partitions > partitionsPerStep);
   const crowded = isDear ? await takeObjectTurn(call, bytes, partitions) : null;
   if (crowded !== null) return call.refuse(crowded);

@@ -162,3 +162,28 @@ test("a caller sleeps off its debt before it takes a turn", async () => {
   expect(taken).toHaveBeenCalled();
   door.close();
 });
+
+test.each([
+  ["POST /v1/groups/g/poll", { topics: ["wide"], waitMs: 1 }, 32],
+  ["POST /v1/groups/g/lease", { topics: ["wide"], waitMs: 1 }, 94],
+])("%s counts among the waiters by its partitions", async (line, body, count) => {
+  stuck.resolve();
+  using takes = spyOn(Crowd.prototype, "take");
+  const { json } = await whenDone(node.ask(line, body));
+  await whenDone(node.ask(line, { ...body, token: json.token }));
+  expect(takes.mock.calls.filter(([, amount]) => amount === count)).toHaveLength(2);
+});
+
+test("a wide lease that is refused its turn has acknowledged nothing", async () => {
+  stuck.resolve();
+  await whenDone(node.ask("POST /v1/topics/wide/records", { records: records.slice(0, 1) }));
+  const lease = (more = {}) =>
+    whenDone(node.ask("POST /v1/groups/g/lease", { topics: ["wide"], ...more }));
+  const ack = [(await lease()).json.records[0].lease];
+  {
+    using _ = spyOn(Turns.prototype, "now").mockReturnValue(null);
+    using __ = spyOn(Turns.prototype, "take").mockResolvedValue(null);
+    expect((await lease({ ack })).json.detail).toContain("nothing was applied");
+  }
+  expect((await lease({ ack })).json.failed).toEqual([]);
+});

@@ -4,6 +4,7 @@
 // number of them has one call under way here. Left to others: each of them (led-share.ts), the asker's side (waits.ts).
 
 import { refuse, type Refusal } from "../../errors.ts";
+import { Semaphore } from "../../semaphore.ts";
 import type { Place } from "../../shares/state-machine.ts";
 import { cacheLimit, type Timer } from "../../world.ts";
 import type { PartitionLog } from "../partition-log.ts";
@@ -16,6 +17,8 @@ import { keyOf, type Answer, type Question, type Taken } from "./share-calls.ts"
 const sharesMax = 100_000;
 /** What nobody has used for so long goes, ms. */
 const idleMs = 300_000;
+/** Under way for one request. */
+const openingsMax = 32;
 const warningsMax = 5;
 
 interface Entry {
@@ -49,7 +52,7 @@ export class LedShares {
   async acquire(from: number, question: Question<"acquire">): Promise<Answer<"acquire">> {
     const { groupId, places, demand, waits } = question;
     // All before the first is leased from: an opening may wait for an election, and leases would run out meanwhile.
-    const shares = await Promise.all(places.map((place) => this.#open(groupId, place)));
+    const shares = await this.#openAll(groupId, places);
     const outcomes: (Taken | Refusal)[] = [];
     let { maxRecords, maxBytes } = demand;
     for (const share of shares) {
@@ -120,6 +123,18 @@ export class LedShares {
     this.#sweep?.cancel();
     this.drop(null);
     for (const { wake } of this.#news.values()) wake?.();
+  }
+
+  /** Each opening is a write: thirty groups that began 1,000 partitions at once held the node for seconds. */
+  async #openAll(groupId: string, places: readonly Place[]): Promise<(LedShare | Refusal)[]> {
+    const openings = new Semaphore(openingsMax);
+    return await Promise.all(
+      places.map(
+        (place) =>
+          this.#entries.get(keyOf(groupId, place))?.share ??
+          openings.run(() => this.#open(groupId, place)),
+      ),
+    );
   }
 
   async #open(groupId: string, place: Place): Promise<LedShare | Refusal> {

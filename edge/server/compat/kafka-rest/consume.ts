@@ -14,9 +14,11 @@ import { pause } from "../../../../src/world.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { placeNew } from "../../group-start.ts";
+import { takeHeavyTurn, weightOfPartitions, weightOfTopics } from "../../heavy-requests.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { logStartBehind } from "../../positions.ts";
 import { respond } from "../../response-headers.ts";
+import type { RouteContext } from "../../route-context.ts";
 import { throttle } from "../../throttling.ts";
 import { moved, nowhere, passFault, type Consumer, type Standing } from "./consumer.ts";
 import type { Instance, StoredInstance } from "./instances.ts";
@@ -41,11 +43,20 @@ const lookMs = 5_000;
 export async function consume(consumer: Consumer, wanted: Consuming): Promise<HttpAnswer> {
   const { http } = consumer;
   granted((await throttle(http, "consumer_byte_rate")) ?? {});
+  const found = await consumer.get();
+  const bytes = weightOf(http, found);
+  granted((await takeHeavyTurn(http, { bytes })) ?? {});
   const wait = new LongPoll(http, Math.min(wanted.waitMs, limits.waitMsMax));
   const polling = new Polling(consumer, wanted, wait);
-  const body = await wait.during(() => polling.run());
+  const body = await wait.during(() => polling.run(bytes === 0 ? found : null));
   http.setHeader("cache-control", "no-store");
   return respond(http.context, { status: 200, type: wanted.mediaType }, body);
+}
+
+/** By all that it may be given. */
+function weightOf(http: RouteContext, { reads }: Instance): number {
+  if (reads.kind === "partitions") return weightOfPartitions(reads.partitions.length);
+  return reads.kind === "topics" ? weightOfTopics(http, reads.topics) : 0;
 }
 
 class Polling {
@@ -61,9 +72,10 @@ class Polling {
     this.#wait = wait;
   }
 
-  async run(): Promise<HttpAnswer["body"]> {
-    for (;;) {
-      const body = await this.#round();
+  /** `first`: the instance as it was found a moment ago. */
+  async run(first: StoredInstance | null): Promise<HttpAnswer["body"]> {
+    for (let found = first; ; found = null) {
+      const body = await this.#round(found ?? (await this.#consumer.get()));
       if (body !== null) return body;
       granted(this.#consumer.http.lapsed() ?? {});
       if (this.#leftMs === 0) return "[]";
@@ -75,10 +87,9 @@ class Polling {
   }
 
   /** null: no records, or another request has changed the instance meanwhile. */
-  async #round(): Promise<ReadableStream<Uint8Array> | null> {
+  async #round(found: StoredInstance): Promise<ReadableStream<Uint8Array> | null> {
     const consumer = this.#consumer;
     const { http } = consumer;
-    const found = await consumer.get();
     const standing = await this.#standing(found);
     const instance = await this.#note(found, standing);
     if (instance === undefined) return null;
