@@ -181,11 +181,16 @@ describe("fetch()", () => {
     const { world, broker } = await start();
     await broker.topics.create({ name: "t" });
     await broker.records.produce(produce("t", "a"));
-    const defer = spyOn(world, "defer").mockImplementation((next) => void setImmediate(next));
+    const deferred: (() => void)[] = [];
+    spyOn(world, "defer").mockImplementation((next) => void deferred.push(next));
     const positions = Array.from({ length: 3_000 }, () => at(0, 0));
-    const fetched = await broker.records.fetch(fetchAll("t", { positions }));
-    expect(valuesOf(fetched)).toEqual(positions.map(() => ["a"]));
-    expect(defer).toHaveBeenCalledTimes(2);
+    const fetching = broker.records.fetch(fetchAll("t", { positions }));
+    for (let turn = 1; turn < 3; turn += 1) {
+      await settle();
+      expect(Bun.peek.status(fetching)).toBe("pending");
+      for (const next of deferred.splice(0)) next();
+    }
+    expect(valuesOf(await fetching)).toEqual(positions.map(() => ["a"]));
   }, 30_000);
 
   test("one waiter too many is refused as overloaded, and holds nothing", async () => {
