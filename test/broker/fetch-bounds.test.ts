@@ -30,7 +30,7 @@ async function nodeWith(partitions: number) {
 }
 
 const countsOf = ({ partitions }: FetchResponse): number[] =>
-  partitions.map((one) => must(one).batches.length);
+  partitions.map((one) => (one.ok ? one.batches.length : -1));
 
 // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
 const { fetch: read } = Reader.prototype;
@@ -68,7 +68,7 @@ test("a fetch of very many small batches ends early and does not wait, and names
   const fetched = await node.fetch({ minBytes: 1 << 20, maxWaitMs: 30_000 });
   const full = Math.ceil(limits.fetchBatchesMax / 100);
   expect(countsOf(fetched)).toEqual([...Array(full).fill(100), ...Array(100 - full).fill(0)]);
-  expect(fetched.partitions.every((one) => must(one).highWatermark === 100)).toBe(true);
+  expect(fetched.partitions.every((one) => one.ok && one.highWatermark === 100)).toBe(true);
   expect(fetched.isCutShort).toBe(true);
 }, 30_000);
 

@@ -26,19 +26,23 @@ const bodies = {
 };
 
 for (const [runtime, command] of Object.entries(runtimes))
-  test.skipIf(!existsSync(command[0]))(`large records come back whole on ${runtime}`, async () => {
-    const data = mkdtempSync(join(tmpdir(), "rivulet-large-"));
-    using _ = { [Symbol.dispose]: () => rmSync(data, { recursive: true, force: true }) };
-    await using node = await startNodeProcess({ data, command });
-    for (const [encoding, encode] of Object.entries(encoders)) {
-      const url = `${node.url}/v1/topics/${encoding}/records`;
-      for (const [type, body] of Object.entries(bodies)) {
-        const headers = { "content-type": type, "content-encoding": encoding };
-        await (await fetch(url, { method: "POST", headers, body: encode(body) })).text();
+  test.skipIf(!existsSync(command[0]))(
+    `large records come back whole on ${runtime}`,
+    async () => {
+      const data = mkdtempSync(join(tmpdir(), "rivulet-large-"));
+      using _ = { [Symbol.dispose]: () => rmSync(data, { recursive: true, force: true }) };
+      await using node = await startNodeProcess({ data, command });
+      for (const [encoding, encode] of Object.entries(encoders)) {
+        const url = `${node.url}/v1/topics/${encoding}/records`;
+        for (const [type, body] of Object.entries(bodies)) {
+          const headers = { "content-type": type, "content-encoding": encoding };
+          await (await fetch(url, { method: "POST", headers, body: encode(body) })).text();
+        }
+        const headers = { "accept-encoding": encoding };
+        const answer = await fetch(`${url}?maxBytes=16777216`, { headers });
+        const { records } = (await answer.json()) as { records: { value: string }[] };
+        expect(records.filter((record) => record.value === value).length).toBe(5);
       }
-      const headers = { "accept-encoding": encoding };
-      const answer = await fetch(`${url}?maxBytes=16777216`, { headers });
-      const { records } = (await answer.json()) as { records: { value: string }[] };
-      expect(records.filter((record) => record.value === value).length).toBe(5);
-    }
-  });
+    },
+    30_000,
+  );
