@@ -29,7 +29,8 @@ import type {
 } from "./message.ts";
 import type { RefusedSenders } from "./refused-senders.ts";
 import { headEndOf, parseHead, type HeadFault, type RequestHead } from "./request-head.ts";
-import { costs, type TurnBudget } from "../../src/sockets/turn-budget.ts";
+import { costs } from "../../src/sockets/turn-costs.ts";
+import type { TurnBudget } from "../../src/turn-budget.ts";
 
 /** What the connections of a server share. */
 export interface ConnectionParts {
@@ -152,8 +153,7 @@ export class Connection implements Member {
     if (sendsMore && budget.isSpent) this.#holdBack(budget, length * costs.byte);
   }
 
-  /** The runtime reads every socket that has bytes in every turn, half a megabyte of each: sixty uploads made turns of 30 ms.
-   *  `cost`: what the next read is likely to take. */
+  /** The runtime reads every socket in every turn: sixty uploads made turns of 30 ms. `cost`: what the next read is likely to take. */
   #holdBack(budget: TurnBudget, cost: number): void {
     if (this.#isHeldBack) return;
     this.#isHeldBack = true;

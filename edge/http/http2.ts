@@ -11,7 +11,7 @@ import type { Socket } from "node:net";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { waits, type Connection, type ConnectionParts } from "./connection.ts";
 import type { HeaderTable, HttpAnswer, HttpBody, HttpRequest } from "./message.ts";
-import { costs } from "../../src/sockets/turn-budget.ts";
+import { costs } from "../../src/sockets/turn-costs.ts";
 import { sendable } from "./web.ts";
 
 const streamsMax = 100;

@@ -1,5 +1,5 @@
 // Addresses whose large body was read whole and then refused for want of room. They were told to come back in a second, and
-// until then what they send is read by the clock (src/sockets/turn-budget.ts): most of it would be refused too.
+// until then what they send is read by the clock (src/sockets/turn-costs.ts): most of it would be refused too.
 
 const refusedMs = 1_000;
 const bodyBytesMin = 1_048_576;

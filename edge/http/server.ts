@@ -16,7 +16,8 @@ import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
 import { RefusedSenders } from "./refused-senders.ts";
-import { costsMax, crowdingMs, TurnBudget } from "../../src/sockets/turn-budget.ts";
+import { costsMax, crowdingMs } from "../../src/sockets/turn-costs.ts";
+import { TurnBudget } from "../../src/turn-budget.ts";
 
 export interface HttpServerOptions {
   /** Where, and on which runtime. */
@@ -53,7 +54,7 @@ export class HttpServer {
       held: new Crowd(heldBytesMax),
       now: () => world.monotonic(),
       defer,
-      budget: new TurnBudget(defer),
+      budget: new TurnBudget(defer, costsMax.steady),
       dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
       crowdingBudget: new TurnBudget((work) => world.setTimer(crowdingMs, work), costsMax.crowding),
       refused: new RefusedSenders(() => world.monotonic()),

@@ -22,7 +22,8 @@ import { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
 import { Precedence } from "../http/precedence.ts";
-import { TurnBudget } from "../../src/sockets/turn-budget.ts";
+import { costsMax } from "../../src/sockets/turn-costs.ts";
+import { TurnBudget } from "../../src/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
 import { appRoutes } from "./apps.ts";
@@ -179,7 +180,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     heavyTurns: new TurnsByTarget(limits.workedBytesMax, world),
     pageTurns,
     largeReads: new LargeReads(world, pageTurns),
-    pageBudget: new TurnBudget(precedence.defer),
+    pageBudget: new TurnBudget(precedence.defer, costsMax.steady),
     encoders: new Encoders(),
     codecs: new RecordCodecs(world),
     steps: new Steps(world, precedence.defer),

@@ -18,7 +18,7 @@ import { utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { recordCountAt } from "../../src/records/batch-layout.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
-import { costs } from "../../src/sockets/turn-budget.ts";
+import { costs } from "../../src/sockets/turn-costs.ts";
 import type { Position } from "../../src/records/cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import type { Read } from "./large-reads.ts";
@@ -153,7 +153,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
   }
 }
 
-/** In the units of turn-budget.ts. A filter may look at every record. */
+/** In the units of turn-costs.ts. A filter may look at every record. */
 function costOf({ partitions }: FetchResponse, { maxRecords, filter }: PageRoom): number {
   let [bytes, records] = [0, 0];
   for (const part of partitions)

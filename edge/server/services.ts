@@ -8,7 +8,7 @@ import type { S2 } from "../../src/s2/s2.ts";
 import type { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import type { Precedence } from "../http/precedence.ts";
-import type { TurnBudget } from "../../src/sockets/turn-budget.ts";
+import type { TurnBudget } from "../../src/turn-budget.ts";
 import type { Instances } from "./compat/kafka-rest/instances.ts";
 import type { Encoders } from "./content-encoding.ts";
 import type { ResponseHeaders } from "./response-headers.ts";

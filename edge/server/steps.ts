@@ -13,7 +13,7 @@
 // asks for one has work for a multiple of that.
 
 import { shortageOf, type World } from "../../src/world.ts";
-import { Rounds } from "../../src/sockets/rounds.ts";
+import { Rounds } from "../../src/rounds.ts";
 
 /** A turn in which nothing was done takes a few microseconds. */
 const idleMs = 0.02;

@@ -9,7 +9,7 @@
 // spare room. As much again may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
 
 import { Crowd, isVeryShort, lessWhenShort, type Member } from "../../src/sockets/crowd.ts";
-import { Rounds } from "../../src/sockets/rounds.ts";
+import { Rounds } from "../../src/rounds.ts";
 import type { World } from "../../src/world.ts";
 
 interface Waiter extends Member {

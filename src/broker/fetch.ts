@@ -22,7 +22,7 @@ import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layo
 import { isControlAt } from "../records/control-batch.ts";
 import { plainBatch } from "../records/plain-batch.ts";
 import type { ReadSurvey } from "../cluster/read-survey.ts";
-import { TurnBudget } from "../sockets/turn-budget.ts";
+import { TurnBudget } from "../turn-budget.ts";
 import type { World } from "../world.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";

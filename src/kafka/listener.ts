@@ -9,7 +9,8 @@ import { ConnectionTable } from "../sockets/connection-table.ts";
 import { Crowd } from "../sockets/crowd.ts";
 import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
 import type { ServerTls } from "../sockets/tls.ts";
-import { costsMax, TurnBudget } from "../sockets/turn-budget.ts";
+import { costsMax } from "../sockets/turn-costs.ts";
+import { TurnBudget } from "../turn-budget.ts";
 import { shortageOf } from "../world.ts";
 import { AnswerRoom } from "./answer-room.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
@@ -61,7 +62,7 @@ export class Listener {
       ),
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
       newcomers: new TurnBudget(deferDear, costsMax.dear),
-      largeReads: new TurnBudget((work) => world.defer(work)),
+      largeReads: new TurnBudget((work) => world.defer(work), costsMax.steady),
       pressure: new Pressure(limits.journalQueueBytesMax / 2),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),

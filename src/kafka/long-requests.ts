@@ -8,7 +8,7 @@
 // writes stay queued. Left to others: the work of one turn (budget.ts), the bytes that wait (connection.ts).
 
 import { elementsPerPause } from "../schema/compiler.ts";
-import { Rounds } from "../sockets/rounds.ts";
+import { Rounds } from "../rounds.ts";
 import type { World } from "../world.ts";
 import { ConnectionEnd } from "./api.ts";
 import type { Budget } from "./budget.ts";

@@ -6,7 +6,7 @@
 // a request that need not wait: one entry of a map. Left to others: pausing a socket (connection.ts).
 
 import { Crowd, lessWhenShort, type Member } from "../sockets/crowd.ts";
-import { Rounds } from "../sockets/rounds.ts";
+import { Rounds } from "../rounds.ts";
 import type { World } from "../world.ts";
 
 /** One request. */

@@ -13,7 +13,8 @@ import { Logins } from "../../src/kafka/sasl/logins.ts";
 import { Security } from "../../src/security/security.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
-import { TurnBudget } from "../../src/sockets/turn-budget.ts";
+import { costsMax } from "../../src/sockets/turn-costs.ts";
+import { TurnBudget } from "../../src/turn-budget.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { bearerMessage, handshake } from "./sasl-client.ts";
 import { requestBytes } from "./wire-client.ts";
@@ -70,7 +71,7 @@ async function open(tokenMs = Infinity) {
       answerRoom: new AnswerRoom(unsent),
       incoming,
       roomFor: () => room,
-      newcomers: new TurnBudget((work) => world.defer(work)),
+      newcomers: new TurnBudget((work) => world.defer(work), costsMax.steady),
       largeReads: new TurnBudget(ignore, Infinity),
       pressure: new Pressure(1e6),
       now: () => world.monotonic(),

@@ -1,9 +1,13 @@
 import { expect, test } from "bun:test";
-import { TurnBudget } from "../../../src/sockets/turn-budget.ts";
+import { costsMax } from "../../../src/sockets/turn-costs.ts";
+import { TurnBudget } from "../../../src/turn-budget.ts";
 
 test("work beyond the budget is done in later turns, and addresses take turns", async () => {
   let done = "";
-  const budget = new TurnBudget((work) => void setImmediate(() => ((done += "|"), work())));
+  const budget = new TurnBudget(
+    (work) => void setImmediate(() => ((done += "|"), work())),
+    costsMax.steady,
+  );
   const work = ["a", "a", "a", "a", "a", "b"].map(async (address, i) => {
     await budget.take(address, 128);
     done += `${address}${i}`;
