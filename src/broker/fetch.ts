@@ -219,7 +219,7 @@ class PendingFetch {
   async fill(): Promise<void> {
     const { minBytes, maxBytes } = this.#request;
     const steps = this.isWide ? this.#steps : null;
-    while (steps?.isSpent === true) await new Promise<void>((go) => steps.later("", go));
+    if (steps !== null) while (steps.isSpent) await new Promise<void>((go) => steps.later("", go));
     steps?.spend(this.#positions.length);
     let dueAt: number | null = null;
     let begun = 0;

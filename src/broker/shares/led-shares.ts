@@ -130,9 +130,9 @@ export class LedShares {
     const openings = new Semaphore(openingsMax);
     return await Promise.all(
       places.map(
-        (place) =>
+        async (place) =>
           this.#entries.get(keyOf(groupId, place))?.share ??
-          openings.run(() => this.#open(groupId, place)),
+          (await openings.run(() => this.#open(groupId, place))),
       ),
     );
   }
