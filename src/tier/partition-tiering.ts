@@ -9,6 +9,7 @@
 // passes it: it is from a state that was lost, and may be the last copy of its records.
 // Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
+import { joinBytes } from "../bytes/join.ts";
 import { Fault, granted } from "../errors.ts";
 import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
@@ -80,12 +81,12 @@ export class PartitionTiering {
     if (this.#partition.bounds().lastStableOffset <= this.#nextOffset) return false;
     const upload = await this.#beginUpload();
     const firstOffset = this.#nextOffset;
-    const pages = await this.#readLocal(firstOffset);
-    if (pages.length === 0) return false;
+    const blocks = await this.#readLocal(firstOffset);
+    if (blocks.length === 0) return false;
     const object = await buckets.upload(
       this.logId,
       { ...upload, region, firstOffset },
-      contentOf(pages, world.now()),
+      contentOf(blocks, world.now()),
     );
     const time = host.levels.writes("upload times", 3) && { uploadedAt: host.clock.now() };
     await this.#commit({ kind: "add", object: { ...object, ...time } });
@@ -193,7 +194,7 @@ export class PartitionTiering {
     return isFurther ? await partition.localStartAt(old.nextOffset) : start;
   }
 
-  /** Copies of an object's worth of batches, a block each. A committed read, so no open transaction is tiered. */
+  /** Copies of an object's worth of batches, in blocks. A committed read, so no open transaction is tiered. */
   async #readLocal(firstOffset: number): Promise<Uint8Array[]> {
     const { objectBytes, blockBytes: maxBytes } = this.#parts;
     const pages: Uint8Array[] = [];
@@ -210,7 +211,7 @@ export class PartitionTiering {
       pages.push(page);
       bytes += page.length;
     }
-    return pages;
+    return blocksOf(pages, maxBytes);
   }
 
   async #beginUpload(): Promise<Omit<ObjectOrigin, "firstOffset">> {
@@ -228,4 +229,19 @@ export class PartitionTiering {
   #checkTerm(): void {
     if (!this.isCurrent) throw new Fault("not_leader_or_follower", `Term ${this.#term} has ended`);
   }
+}
+
+/** Joins the pages that fit into one: the journal's may be very short, and each block is a request for whoever reads it. */
+function blocksOf(pages: readonly Uint8Array[], bytesMax: number): Uint8Array[] {
+  const blocks: Uint8Array[][] = [];
+  let room = 0;
+  for (const page of pages) {
+    if (page.length > room) {
+      blocks.push([]);
+      room = bytesMax;
+    }
+    blocks.at(-1)!.push(page);
+    room -= page.length;
+  }
+  return blocks.map((block) => (block.length === 1 ? block[0] : joinBytes(block)));
 }

@@ -13,6 +13,13 @@ export const tierMutants: readonly Mutant[] = [
     test,
   },
   {
+    id: "tier: each short page is a block",
+    file: "src/tier/partition-tiering.ts",
+    find: "return blocksOf(pages, maxBytes);",
+    replace: "return pages;",
+    test,
+  },
+  {
     id: "tier: a record from the future is not uploaded",
     file: "src/tier/partition-tiering.ts",
     find: "ahead !== null && ahead.baseOffset >= this.#nextOffset",

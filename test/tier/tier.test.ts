@@ -7,6 +7,8 @@ import { simulateTier } from "./simulation.ts";
 import { place, tiered, TieredSite } from "./tiered-site.ts";
 import { visibleBatches } from "../../src/broker/fetch.ts";
 import { granted } from "../../src/errors.ts";
+import { Reader } from "../../src/partition/reader.ts";
+import { decodeIndex } from "../../src/tier/object-format.ts";
 import { batchOf, valuesIn } from "../broker/batches.ts";
 import { at, fetchOf } from "../broker/requests.ts";
 import { beginTransaction } from "../mirror/sites.ts";
@@ -444,4 +446,20 @@ test("metadata that has lost remote.storage.enable deletes nothing", () => {
 
 test("a seed keeps every promise", () => {
   expect(simulateTier(1)).toBeGreaterThan(20);
+});
+
+test("blocks are filled though the disk gives short pages: a reader of the tier pays a request for each", () => {
+  using site = new TieredSite(1, 1, { "remote.storage.enable": "false" });
+  site.fill(8);
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const { fetch } = Reader.prototype;
+  using _ = spyOn(Reader.prototype, "fetch").mockImplementation(function (this: Reader, from, end) {
+    return fetch.call(this, { ...from, maxBytes: 1 }, end);
+  });
+  site.alter(tiered);
+  site.untilEvicted();
+  const indexes = [...site.eu.objects].filter(([key]) => key.endsWith(".index"));
+  const blocks = indexes.flatMap(([, index]) => decodeIndex(index));
+  expect(blocks.map(({ nextOffset }) => nextOffset)).toEqual([6, 12, 16]);
+  site.readAll();
 });
