@@ -1,6 +1,9 @@
 // Ways in which a record was passed over, held back, or handed out when its lease was over.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { PartitionLog } from "../../src/broker/partition-log.ts";
+import { refuse } from "../../src/errors.ts";
+import { sleep } from "../../src/world.ts";
 import { must } from "../broker/harness.ts";
 import { deadLetterTopic, groupId, Queue, topic } from "./queue.ts";
 
@@ -72,4 +75,25 @@ test("a leader that is silent does not use up the leases that another has given"
     await queue.settle(rest, { type: "ack" });
     expect([...first, ...rest].map(({ deliveryCount }) => deliveryCount)).toEqual([1, 1]);
   }
+});
+
+test("a lease of many partitions does not wait out a silent coordinator once for each few of them", async () => {
+  const queue = await Queue.of({ partitions: 200 });
+  const { world } = queue.cluster;
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const { atLeader } = PartitionLog.prototype;
+  using silent = spyOn(PartitionLog.prototype, "atLeader").mockImplementation(function (
+    this: PartitionLog,
+    ...asked
+  ) {
+    if (!JSON.stringify(asked[1]).includes('"kind":"open"')) return atLeader.apply(this, asked);
+    return sleep(world, 10_000).then(() => refuse("request_timed_out", "No answer"));
+  } as typeof atLeader);
+  const began = world.monotonic();
+  const leased = await queue.cluster.until(queue.asking(), 600_000);
+  expect(leased).toMatchObject({ code: "request_timed_out" });
+  expect(world.monotonic() - began).toBeLessThan(20_000);
+  silent.mockRestore();
+  await queue.send(["a"]);
+  expect(await queue.values()).toEqual(["a"]);
 });

@@ -19,7 +19,14 @@ const sharesMax = 100_000;
 const idleMs = 300_000;
 /** Under way for one request. */
 const openingsMax = 32;
+/** It begins none after so long, ms: each round of them may wait out a coordinator that is away. */
+const openingMsMax = 10_000;
 const warningsMax = 5;
+
+const notOpened = refuse(
+  "request_timed_out",
+  "Cannot open the group's partition yet: those before it took all of the time",
+);
 
 interface Entry {
   readonly groupId: string;
@@ -127,12 +134,16 @@ export class LedShares {
 
   /** Each opening is a write: thirty groups that began 1,000 partitions at once held the node for seconds. */
   async #openAll(groupId: string, places: readonly Place[]): Promise<(LedShare | Refusal)[]> {
+    const { world } = this.#parts;
     const openings = new Semaphore(openingsMax);
+    const until = world.monotonic() + openingMsMax;
+    const open = (place: Place): Promise<LedShare | Refusal> =>
+      world.monotonic() < until ? this.#open(groupId, place) : Promise.resolve(notOpened);
     return await Promise.all(
       places.map(
         async (place) =>
           this.#entries.get(keyOf(groupId, place))?.share ??
-          (await openings.run(() => this.#open(groupId, place))),
+          (await openings.run(() => open(place))),
       ),
     );
   }
