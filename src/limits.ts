@@ -60,7 +60,7 @@ export const limits = {
   responseBytesMax: 16 * MiB,
   /** A fetch reads no further when it has so many batches, for a small one is several times its size as objects ... */
   fetchBatchesMax: 8_192,
-  /** ... or has something and has read for so long, ms: single records of a thousand partitions took minutes from the disk. */
+  /** ... or has read for so long since it found the first, ms: single records of a thousand partitions took minutes from the disk. */
   fetchReadMsMax: 1_000,
   /** What waits for HTTP's callers, of all together: answers that lie unread, heads and bodies that are not whole.
    *  Beyond it the quietest of the address that has most is cut off. */

@@ -44,6 +44,11 @@ export class TurnBudget {
     this.#waiting.add(address, work);
   }
 
+  /** Undoes later(), if the work has not been called yet. */
+  withdraw(address: string, work: () => void): void {
+    this.#waiting.remove(address, work);
+  }
+
   /** Spends `cost` now (null), or in the later turn in which the promise resolves. */
   take(address: string, cost: number): Promise<void> | null {
     if (!this.isSpent) {

@@ -5,13 +5,13 @@
 
 import { readEnd, type FetchResponse, type Isolation } from "../../src/broker/broker.ts";
 import type { Refusal } from "../../src/errors.ts";
+import { rotate } from "../../src/rotation.ts";
 import { storedBytes } from "./filter-ahead.ts";
 import type { Held } from "./group-member.ts";
 import { fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
 import { RecordReader } from "./record-reader.ts";
 import { recordText } from "./record-text.ts";
 import { endTurn } from "./request-context.ts";
-import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
 import { decodeAhead } from "./decode-ahead.ts";
 

@@ -18,6 +18,7 @@ import { utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { recordCountAt } from "../../src/records/batch-layout.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
+import { rotate } from "../../src/rotation.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import type { Position } from "../../src/records/cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
@@ -32,7 +33,6 @@ import {
   type ShownAs,
 } from "./record-text.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
-import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin } from "./steps.ts";

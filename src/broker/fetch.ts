@@ -138,7 +138,7 @@ export class Fetching {
         pending.limitHeld();
         if (isStuck || !pending.behind) await waiter.pause();
         if (pending.isWide && pending.bytes > 0)
-          await waiter.during(this.#looks.take("", request.positions.length));
+          await waiter.spend(this.#looks, request.positions.length);
         if (waiter.over || !pending.behind) continue;
         const before = pending.bytes;
         await pending.fill();
@@ -232,7 +232,9 @@ class PendingFetch {
         const { held } = position;
         const reading = position.read(maxBytes - this.bytes, first);
         const isSlow = reading instanceof Promise;
-        if (isSlow) dueAt ??= this.#world.monotonic() + limits.fetchReadMsMax;
+        // Idle partitions, which a session puts first, must not use up the time of those that have records.
+        if (isSlow && (dueAt === null || this.bytes === 0))
+          dueAt = this.#world.monotonic() + limits.fetchReadMsMax;
         const read = isSlow ? await reading : reading;
         this.bytes += read;
         if (read === 0) break;

@@ -3,6 +3,7 @@
 // Promise: the room never holds more than its limit; a wake between two waits is not lost; leaving frees everything
 // that a wait held (timer, abort listener, subscriptions). Left to others: what is waited for (fetch.ts).
 
+import type { TurnBudget } from "../turn-budget.ts";
 import type { World } from "../world.ts";
 
 export class WaitRoom {
@@ -94,13 +95,20 @@ export class Waiter {
     this.#woken = false;
   }
 
-  /** Settles with `turn` or at the end, whatever wakes it meanwhile. null: at once. */
-  async during(turn: Promise<void> | null): Promise<void> {
-    if (turn === null || this.#over) return;
-    await new Promise<void>((resolve) => {
-      this.#ended = resolve;
-      void turn.then(resolve);
-    });
+  /** Settles when it has had its turn in the budget, whatever wakes it meanwhile. At the end it gives up its place and spends
+   *  nothing: waits may end faster than the line moves. */
+  async spend(budget: TurnBudget, cost: number): Promise<void> {
+    if (this.#over) return;
+    if (!budget.isSpent) return budget.spend(cost);
+    const turn = Promise.withResolvers<void>();
+    const go = (): void => {
+      budget.spend(cost);
+      turn.resolve();
+    };
+    this.#ended = turn.resolve;
+    budget.later("", go);
+    await turn.promise;
+    budget.withdraw("", go);
   }
 
   leave(): void {

@@ -84,8 +84,7 @@ function read(asked: Asked, call: Call): Promise<Fetched> {
 async function readInPortions(asked: Asked, { budget, services }: Call): Promise<Fetched> {
   const partitions: Partitions[number][] = [];
   using held = new DisposableStack();
-  const dueAt = services.world.monotonic() + limits.fetchReadMsMax;
-  let [bytes, batches, isCutShort] = [0, 0, false];
+  let [bytes, batches, isCutShort, dueAt] = [0, 0, false, Infinity];
   for (const positions of portions(asked.positions, readMax)) {
     await budget.spend(stepsPerTurn);
     const maxBytes = isCutShort ? 0 : Math.max(0, asked.maxBytes - bytes);
@@ -100,8 +99,11 @@ async function readInPortions(asked: Asked, { budget, services }: Call): Promise
     else held.defer(() => some.release());
     bytes += bytesOf(kept);
     for (const one of kept) if (one.ok) batches += one.batches.length;
-    const isLate = services.world.monotonic() >= dueAt || asked.signal?.aborted === true;
-    isCutShort = batches >= limits.fetchBatchesMax || (bytes > 0 && isLate);
+    const now = services.world.monotonic();
+    // As in the broker, the idle partitions before the first records take none of the time.
+    if (bytes > 0) dueAt = Math.min(dueAt, now + limits.fetchReadMsMax);
+    const isLate = now >= dueAt || some.isCutShort === true || asked.signal?.aborted === true;
+    isCutShort ||= batches >= limits.fetchBatchesMax || (bytes > 0 && isLate);
     partitions.push(...kept);
   }
   const all = held.move();

@@ -5,6 +5,7 @@ import { granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
+import { rotate } from "../rotation.ts";
 import type { LoggedRecord } from "./copy.ts";
 
 export interface LogPage {
@@ -31,14 +32,15 @@ export async function readPages(
   topic: string,
   { offsets, waitMs, signal }: PagesWanted,
 ): Promise<LogPage[]> {
+  const positions = offsets.map((offset, partition) => ({
+    topic,
+    partition,
+    offset,
+    maxBytes: pageBytes,
+  }));
   const response = granted(
     await broker.records.fetch({
-      positions: offsets.map((offset, partition) => ({
-        topic,
-        partition,
-        offset,
-        maxBytes: pageBytes,
-      })),
+      positions: rotate(positions, ({ offset }) => offset),
       maxBytes: pageBytes,
       minBytes: 1,
       maxWaitMs: waitMs,
@@ -47,8 +49,9 @@ export async function readPages(
     }),
   );
   try {
-    return response.partitions.map((part, partition) => {
-      const { batches, lastStableOffset } = granted(part);
+    const parts = response.partitions.toSorted((a, b) => a.partition - b.partition);
+    return parts.map((part) => {
+      const { partition, batches, lastStableOffset } = granted(part);
       return { partition, ...recordsIn(batches, offsets[partition]), endOffset: lastStableOffset };
     });
   } finally {

@@ -4,6 +4,7 @@ import { afterEach, expect, spyOn, test } from "bun:test";
 import type { FetchRequest, FetchResponse } from "../../src/broker/broker.ts";
 import { limits } from "../../src/limits.ts";
 import { Reader } from "../../src/partition/reader.ts";
+import { readPages } from "../../src/views/log-pages.ts";
 import { settle } from "../world/real-time.ts";
 import { batchOf, valuesOf } from "./batches.ts";
 import { must } from "./harness.ts";
@@ -101,4 +102,44 @@ test("wide fetches that have too little look again by the clock, a thousand part
   expect(reads.mock.calls.length).toBeLessThanOrEqual(1_024);
   leaving.abort();
   for (const one of waiting) expect(new Set(countsOf(await one))).toEqual(new Set([2]));
+}, 30_000);
+
+test("a fetch's second begins with its first records, not with the idle partitions before them", async () => {
+  const node = await nodeWith(8);
+  await node.write("v");
+  using _ = slowReads(() => node.world.advance(400));
+  const { positions } = fetchOf("t", ...[0, 1, 2, 3, 4, 5, 6, 7].map((n) => at(n, n < 4 ? 1 : 0)));
+  expect(countsOf(await node.fetch({ positions }))).toEqual([0, 0, 0, 0, 1, 1, 1, 0]);
+});
+
+test("a view's copy gets to every shard though the first ones always have news and are slow", async () => {
+  const node = await nodeWith(6);
+  using _ = slowReads(() => node.world.advance(400));
+  let offsets = [0, 0, 0, 0, 0, 0];
+  for (let round = 0; round < 12; round += 1) {
+    await node.write("v");
+    const pages = await readPages(node.broker, "t", { offsets, waitMs: 0 });
+    expect(pages.map(({ partition }) => partition)).toEqual([0, 1, 2, 3, 4, 5]);
+    offsets = pages.map(({ nextOffset }) => nextOffset);
+  }
+  expect(offsets).not.toContain(0);
+});
+
+test("wide fetches that have ended do not stand in the way of one that looks again", async () => {
+  const node = await nodeWith(256);
+  await node.write("v");
+  const waits = (): number => node.broker.metrics()["fetch_waits_total"];
+  const leaving = new AbortController();
+  const wanted = { minBytes: 1 << 20, maxWaitMs: 30_000, signal: leaving.signal };
+  const ended = Array.from({ length: 24 }, () => node.fetch(wanted));
+  while (waits() < 24) await settle();
+  await node.write("v");
+  leaving.abort();
+  await Promise.all(ended);
+  const waiting = node.fetch({ minBytes: 3 * 256 * batchOf("v").bytes.length, maxWaitMs: 30_000 });
+  while (waits() < 25) await settle();
+  await node.write("v");
+  node.world.advance(10);
+  for (let i = 0; i < 20; i += 1) await settle();
+  expect(Bun.peek.status(waiting)).toBe("fulfilled");
 }, 30_000);

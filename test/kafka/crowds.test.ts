@@ -342,3 +342,24 @@ test("when memory gets short, waits end even if only those come who have crowded
   waits.push(enter());
   expect(waits.filter((one) => one?.signal.aborted === false)).toHaveLength(24);
 });
+
+test("a wide fetch's second begins with its first records, not with the idle partitions before them", async () => {
+  using port = openPort();
+  await broker.topics.create({ name: "late", partitions: all.length });
+  port.call("other", requestBytes(write([511, 512], -1, "late")));
+  await met("it is written", () => port.answers.length === 1);
+  let slowMs = 0;
+  port.world.monotonic = () => systemWorld.monotonic() + slowMs;
+  const { records } = broker;
+  const read = records.fetch.bind(records);
+  using _ = spyOn(records, "fetch").mockImplementation((request) => {
+    slowMs += 2 * limits.fetchReadMsMax;
+    return read(request);
+  });
+  const asked = fetch(0, "late");
+  port.call("other", requestBytes(asked));
+  await met("it is answered", () => port.answers.length === 2);
+  const { frame } = port.answers[1];
+  const record = Buffer.from(batchOf({ values: ["v"] }).bytes).subarray(-7);
+  expect(frame.indexOf(record)).toBeLessThan(frame.lastIndexOf(record));
+}, 30_000);
