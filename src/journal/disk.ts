@@ -18,6 +18,9 @@ export type Piece = Uint8Array | Slice;
 /** Padding is cut from here, so that a flush neither allocates it nor sends it to a Worker. Never written to. */
 export const zeroBytes = new Uint8Array(8_192);
 
+/** A file that only keeps room, for when others have filled the volume (file-disk.ts). */
+export const ballastName = "ballast";
+
 export interface Append {
   readonly file: string;
   /** Where the pieces go, back to back; beyond the end what lies between reads as zeros. */

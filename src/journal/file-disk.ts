@@ -17,6 +17,7 @@ import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { WorkerPort } from "./worker-port.ts";
 import {
+  ballastName,
   errnoOf,
   storageFault,
   zeroBytes,
@@ -36,7 +37,7 @@ export interface FileDiskOptions {
 
 /** Others may fill the volume to its last byte, and without a row that says what may go nothing is ever freed: so a file
  *  keeps some room, and goes when a write finds none. It is made once there is something worth freeing. */
-const ballast = { name: "ballast", stepBytes: 1024 * 1024, worthwhile: 4 } as const;
+const ballast = { name: ballastName, stepBytes: 1024 * 1024, worthwhile: 4 } as const;
 
 export class FileDisk implements Disk {
   readonly #options: FileDiskOptions;

@@ -32,7 +32,7 @@ import {
 import { cacheLimit, sleep, type World } from "../world.ts";
 import { checkpointRows } from "./checkpoint.ts";
 import { Compactor } from "./compactor.ts";
-import type { Disk } from "./disk.ts";
+import { ballastName, type Disk } from "./disk.ts";
 import { damageRow } from "./control-rows.ts";
 import { encodeFrame } from "./frame.ts";
 import { FullFiles } from "./full-files.ts";
@@ -57,6 +57,9 @@ export interface OpenJournalOptions extends Partial<JournalSettings> {
   readonly slabs: SlabPool;
   /** The catalogue was found damaged while the journal was open, and is being made again. */
   readonly onCatalogueFault?: (fault: Fault) => void;
+  /** See Journal.hasLostFlushes. Told before the first frame, behind which no opening finds that again; if it throws, that frame is
+   *  not written. After storage_full it is told once more. */
+  readonly onLostFlushes?: () => void;
 }
 
 /** Recovers what the disk holds and opens for writing. Rejects with Fault storage_damaged when the state cannot be
@@ -89,6 +92,7 @@ class OpenJournal implements Journal {
   readonly #compactor: Compactor;
   readonly #space: SpaceWatch;
   readonly #notes: readonly string[];
+  readonly #onLostFlushes: (() => void) | undefined;
   /** The newest frame that was there at the start. */
   readonly #found: number;
   /** Losses that the start found, and those that were met since. */
@@ -112,6 +116,7 @@ class OpenJournal implements Journal {
     this.#wal = wal;
     this.#cache = cache;
     this.#notes = recovered.notes;
+    this.#onLostFlushes = options.onLostFlushes;
     // The last frame is written again, under its own number.
     this.#found = recovered.lastFrame;
     this.#space = new SpaceWatch({ world, disk, freeBytesMin: settings.freeBytesMin });
@@ -162,13 +167,23 @@ class OpenJournal implements Journal {
   /** Where others have filled the disk, the first refusal frees the room that the disk keeps (file-disk.ts). */
   async #begin(rows: Recovered["rows"]): Promise<void> {
     try {
-      await this.#writer.begin(rows);
+      await this.#tellAndBegin(rows);
     } catch (error) {
       if (!isFull(error)) throw error;
-      await this.#writer.begin(rows).catch((again: unknown) => {
+      await this.#tellAndBegin(rows).catch((again: unknown) => {
         throw isFull(again) ? this.#noRoomToStart(rows, again) : again;
       });
     }
+  }
+
+  async #tellAndBegin(rows: Recovered["rows"]): Promise<void> {
+    try {
+      if (this.hasLostFlushes) this.#onLostFlushes?.();
+    } catch (error) {
+      if (isFull(error)) await this.#disk.remove([ballastName]);
+      throw error;
+    }
+    await this.#writer.begin(rows);
   }
 
   /** Wants room for the first frame, and as much beside it as the disk would have kept. */

@@ -10,6 +10,7 @@ import { metadataIn } from "../cluster/older-metadata.ts";
 import { isForMetadataAlone, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { Fault } from "../errors.ts";
+import { storageFault } from "../journal/disk.ts";
 import type { Journal } from "../journal/journal.ts";
 import { holdFile, lossFile, readOrNull, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
@@ -28,31 +29,52 @@ interface Start {
 
 export class MetadataLoss {
   readonly #start: Start;
-  readonly #journal: Journal;
   /** An earlier start found a loss, and never served. */
   readonly #wasFound: boolean;
+  /** A person has given up a flat file, or the last changes. */
+  readonly #isGivenUp: boolean;
+  #hasLostFlushes = false;
   hasPassedOver = false;
 
-  constructor(start: Start, journal: Journal) {
+  /** Before the journal is opened. Throws as #remember(). */
+  constructor(start: Start) {
     this.#start = start;
-    this.#journal = journal;
-    const { dir } = start.opened;
-    this.#wasFound = dir !== null && readOrNull(holdFile(dir)) !== null;
-    if (journal.hasLostFlushes) this.#remember();
+    const { opened, order } = start;
+    const has = (file: typeof holdFile) =>
+      opened.dir !== null && readOrNull(file(opened.dir)) !== null;
+    this.#wasFound = has(holdFile);
+    this.#isGivenUp = has(lossFile) || (order !== null && isForMetadataAlone(order));
+    if (this.#isGivenUp) this.#remember();
   }
 
   /** This start has found that the disk lost writes, or an earlier one that never served. */
   get hasFoundLoss(): boolean {
-    return this.#journal.hasLostFlushes || this.#wasFound;
+    return this.#hasLostFlushes || this.#wasFound;
+  }
+
+  /** See OpenJournalOptions. */
+  readonly onLostFlushes = (): void => {
+    this.#hasLostFlushes = true;
+    this.#remember();
+  };
+
+  /** Whether the replay may go on without commands of this journal. It may be the first to meet their damage. */
+  mayLackCommands(journal: Journal): boolean {
+    const logs = [...journal.replicas()];
+    return logs.some((log) => log.damage.length > 0 || (this.#isAccepted && log.lastIndex > 0));
+  }
+
+  /** Every order comes of an --accept-loss. */
+  get #isAccepted(): boolean {
+    const { options, order } = this.#start;
+    const isOrdered = order?.alone.some(([logId]) => logId === controllerLogId) === true;
+    return options.acceptLoss === true || isOrdered;
   }
 
   /** See HostOptions. */
-  readonly onLostCommand = (index: number): void => {
-    const { options, order, log } = this.#start;
-    // Every order comes of an --accept-loss.
-    const isOrdered = order?.alone.some(([logId]) => logId === controllerLogId) === true;
-    if (options.acceptLoss !== true && !isOrdered) {
-      const found = metadataIn(this.#journal)?.damage.find((one) => one.index === index);
+  onLostCommand(index: number, journal: Journal): void {
+    if (!this.#isAccepted) {
+      const found = metadataIn(journal)?.damage.find((one) => one.index === index);
       const why = found === undefined ? "" : ` (${found.detail})`;
       const detail = `Cannot read the metadata: entry ${index} is damaged${why}, and no other node has it\n${advice}`;
       throw new Fault("storage_damaged", detail, { members: { isOnlyVoter: true } });
@@ -60,21 +82,16 @@ export class MetadataLoss {
     // Not only when the hold begins: a start that fails before saves a state, behind which no replay meets the damage.
     if (!this.hasPassedOver) this.#remember();
     this.hasPassedOver = true;
-    log.write("error", commandLost, { index });
-  };
+    this.#start.log.write("error", commandLost, { index });
+  }
 
   /** See BrokerOptions. */
   readonly holdsCleanup = ({ alone }: Controller): boolean => {
-    const { opened, order, log } = this.#start;
-    const isSalvaged = opened.dir !== null && readOrNull(lossFile(opened.dir)) !== null;
-    const isShortened = order !== null && isForMetadataAlone(order);
     // Of a change in the disk's very last write nothing tells that it was committed.
     const mayBeShort = alone && this.hasFoundLoss;
-    const isHeld = this.hasPassedOver || isSalvaged || isShortened || mayBeShort;
-    if (!isHeld) return false;
-    this.#remember();
-    log.write("warn", "Cleanup is held", { detail: cleanupHeld });
-    return true;
+    const isHeld = this.hasPassedOver || this.#isGivenUp || mayBeShort;
+    if (isHeld) this.#start.log.write("warn", "Cleanup is held", { detail: cleanupHeld });
+    return isHeld;
   };
 
   /** A person can see the warning now, and check the configs: the next start holds nothing. */
@@ -83,14 +100,14 @@ export class MetadataLoss {
     if (dir !== null) rmSync(holdFile(dir), { force: true });
   }
 
-  /** This start wipes out the signs of the loss, and may yet fail or be killed. */
+  /** This start is about to wipe out the signs of the loss, and may yet fail or be killed. Throws storage_full, storage_failed:
+   *  the signs stay then. A disk without room for an empty file would refuse the journal's next one too. */
   #remember(): void {
-    const { opened, log } = this.#start;
+    const { dir } = this.#start.opened;
     try {
-      if (opened.dir !== null) writeWhole(opened.dir, holdFile(opened.dir), "");
-    } catch (fault) {
-      // A node must start on a full disk.
-      log.write("warn", "Cannot note the loss for the next start", { fault });
+      if (dir !== null && !this.#wasFound) writeWhole(dir, holdFile(dir), "");
+    } catch (cause) {
+      throw storageFault("note a loss for the next start", cause);
     }
   }
 }

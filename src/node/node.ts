@@ -377,12 +377,14 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   const { identity } = membership;
   const { store, dir } = opened;
   const { moveBytesPerSecond } = settingsOrFault(options.settings);
+  const loss = new MetadataLoss(parts);
   // Before the journal: certificates that cannot be used end the start here.
   const peers = network === null ? null : await openPeers(parts, network);
   const { openJournal } = await import("../journal/open-journal.ts");
   const durability = options.durability ?? "full";
   const onCatalogueFault = ({ message }: Error): void => log.write("warn", message);
-  const opening = openJournal({ world, store, slabs, durability, onCatalogueFault });
+  const told = { onCatalogueFault, onLostFlushes: loss.onLostFlushes };
+  const opening = openJournal({ world, store, slabs, durability, ...told });
   // While the writer's Worker takes inventory, this thread loads the rest of the program.
   opening.catch(() => undefined);
   const [{ createReplicaHost }] = await Promise.all([
@@ -410,7 +412,6 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   if (peers !== null) await resumeJoin(journal, membership);
   const ways = peers === null ? {} : peers.forHost;
   const keep = opened.dir === null ? {} : { keep: setAsideIn(opened.dir) };
-  const loss = new MetadataLoss(parts, journal);
   const host = createReplicaHost({
     world,
     journal,
@@ -420,7 +421,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     moveBytesPerSecond,
     onClock: (fault) => tellClock(fault, log),
     onAwaited: tellAwaited(log),
-    onLostCommand: loss.onLostCommand,
+    onLostCommand: (index) => loss.onLostCommand(index, journal),
     ...ways,
     ...keep,
   });
@@ -448,7 +449,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       holdsCleanup: core.loss.holdsCleanup,
       mayLackLogs: core.loss.hasFoundLoss,
       ...brokerFiles(opened, identity),
-      ...toldOf(parts, journal),
+      ...toldOf(parts, core),
     };
     const access = peers === null ? {} : { access: seatOf(peers, host, parts) };
     const needs = { world, journal, host, slabs, options: brokerOptions, ...access };
@@ -482,14 +483,13 @@ async function openPeers(
 }
 
 /** What the node's row in the cluster says; a node that is alone tells its key at most. */
-function toldOf({ options, key, membership: { identity } }: Parts, journal: Journal) {
+function toldOf({ options, key, membership: { identity } }: Parts, { journal, loss }: Core) {
   const { peer = null } = options;
   const keyed = key === null ? {} : { key: key.publicKey };
   const named = identity.clusterId === null ? {} : { clusterId: identity.clusterId };
   if (peer !== null) return { told: { ...placeOf(peer, options), ...keyed }, ...named };
   // Damage may have held the cluster's id. A journal that is empty gets another, and is refused.
-  const isDamaged = [...journal.replicas()].some(({ damage }) => damage.length > 0);
-  return { told: keyed, ...(isDamaged ? named : {}) };
+  return { told: keyed, ...(loss.mayLackCommands(journal) ? named : {}) };
 }
 
 function placeOf(peer: PeerOptions, options: NodeOptions) {

@@ -6,17 +6,38 @@ import { join } from "node:path";
 import { Controller } from "../../src/cluster/controller.ts";
 import { Fault, refuse } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
+import { Writer } from "../../src/journal/writer.ts";
 // A start would load these in real time.
 import "../../src/node/accept-loss.ts";
 import "../../src/node/key-file.ts";
-import { metadataCopyFile } from "../../src/node/data-folder.ts";
+import * as folder from "../../src/node/data-folder.ts";
+import { holdFile, metadataCopyFile } from "../../src/node/data-folder.ts";
 import { localKeyFile } from "../../src/node/local-key.ts";
 import type { NodeOptions } from "../../src/node/node.ts";
 import { batchOf } from "../broker/batches.ts";
 import { logStartOf, retainFor } from "./controller/retention.ts";
 import { Site } from "./controller/site.ts";
 
+const brokenOff = new Fault("storage_failed", "Broken off");
 const secured = { auth: { mode: "on" } } as const;
+
+/** Until it is disposed of, the disk has no room for the note of a hold. */
+function refuseHold(dir: string) {
+  const { writeWhole } = folder;
+  return spyOn(folder, "writeWhole").mockImplementation((within, file, content) => {
+    if (file === holdFile(dir)) throw Object.assign(new Error("No room"), { code: "ENOSPC" });
+    writeWhole(within, file, content);
+  });
+}
+
+/** The next start ends right behind the journal's first frame. */
+function failOpening() {
+  const { begin } = Writer.prototype;
+  return spyOn(Writer.prototype, "begin").mockImplementation(async function (this: Writer, rows) {
+    await begin.call(this, rows);
+    throw brokenOff;
+  });
+}
 
 /** With a record in the topic t. */
 function singleNode(site: Site, kind: string) {
@@ -56,6 +77,16 @@ function singleNode(site: Site, kind: string) {
     node.kill();
     node.store.flip(node.store.entries().findLast((entry) => entry.kind === entryKinds.command)!);
   };
+  /** In a flat file it would take a flush with it, which holds cleanup too. */
+  const damageSealedCommand = (): void => {
+    const longer = retainFor(site, node, { topic: "t", ms: 86_400_000 });
+    for (const ms of [3_700_000, 3_700_000, 5_000]) {
+      append("t");
+      site.run(ms);
+    }
+    node.kill();
+    node.store.flip(longer);
+  };
   const cutLog = (): void => {
     node.broker!.controller.cutLog();
     site.run(1_000);
@@ -64,7 +95,8 @@ function singleNode(site: Site, kind: string) {
   expect(start()).toBeNull();
   create("t");
   const dir = join(site.dir, "1");
-  return { node, dir, lines, start, append, create, loseLastCommand, cutLog, names };
+  const harms = { loseLastCommand, damageSealedCommand };
+  return { node, dir, lines, start, append, create, cutLog, names, ...harms };
 }
 
 describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
@@ -139,22 +171,91 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     expect(logStartOf(node, "t")).toBe(0);
   }, 30_000);
 
-  test("holds cleanup also where the start that passed over a command has failed early", () => {
+  test.each(["takes", "refuses"])(
+    "holds cleanup behind a start that broke off in the journal, where the disk %s the note",
+    (how) => {
+      using site = new Site(1);
+      const { node, dir, start } = singleNode(site, kind);
+      const longer = retainFor(site, node, { topic: "t", ms: 86_400_000 });
+      node.kill();
+      node.store.flip(longer);
+      {
+        using _room = how === "refuses" ? refuseHold(dir) : null;
+        using _end = failOpening();
+        expect(start()).toMatch(how === "refuses" ? /disk is full. Nothing is lost/ : /Broken off/);
+      }
+      expect(start()).toBeNull();
+      expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+    },
+  );
+
+  test("gives up the disk's ballast for the note of a hold", () => {
     using site = new Site(1);
-    const { node, start, append } = singleNode(site, kind);
+    const { node, dir, start } = singleNode(site, kind);
     const longer = retainFor(site, node, { topic: "t", ms: 86_400_000 });
-    // Until it is sealed: in a flat file it would take a flush with it, which holds cleanup too.
-    for (const ms of [3_700_000, 3_700_000, 5_000]) {
-      append("t");
-      site.run(ms);
-    }
     node.kill();
     node.store.flip(longer);
+    using refusal = refuseHold(dir);
+    const { disk } = node.store;
+    const remove = disk.remove.bind(disk);
+    disk.remove = (names) => {
+      if (names.includes("ballast")) refusal.mockRestore();
+      return remove(names);
+    };
+    expect(start()).toBeNull();
+    expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+  });
+
+  test("holds cleanup behind a start that gave up the last changes and failed early", () => {
+    using site = new Site(1);
+    const { node, dir, start, append } = singleNode(site, kind);
+    const longer = retainFor(site, node, { topic: "t", ms: 86_400_000 });
+    append("t");
+    node.kill();
+    node.store.flip(longer);
+    expect(start()).toMatch(/start once with --accept-loss$/);
+    // Or the note of that start would hide the lack of this one's.
+    rmSync(holdFile(dir));
+    const { open } = Controller;
+    using opening = spyOn(Controller, "open");
+    // The first try finds that nobody gives the changes.
+    opening.mockImplementationOnce(open).mockImplementationOnce(() => Promise.reject(brokenOff));
+    expect(start({ acceptLoss: true })).toMatch(/Broken off/);
+    expect(start()).toBeNull();
+    expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+  });
+
+  test("holds cleanup also where the start that passed over a command has failed early", () => {
+    using site = new Site(1);
+    const { node, start, damageSealedCommand } = singleNode(site, kind);
+    damageSealedCommand();
     using submit = spyOn(Controller.prototype, "submit");
     submit.mockResolvedValueOnce(refuse("storage_full", "No room"));
     expect(start({ acceptLoss: true })).toMatch(/No room/);
     expect(start()).toBeNull();
     expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+  }, 60_000);
+
+  test("passes over no command while the disk refuses the note of a hold", () => {
+    using site = new Site(1);
+    const { node, dir, start, damageSealedCommand } = singleNode(site, kind);
+    damageSealedCommand();
+    {
+      using _room = refuseHold(dir);
+      expect(start({ acceptLoss: true })).toMatch(/^Cannot note a loss.*No room/);
+    }
+    expect(start()).toMatch(/start once with --accept-loss$/);
+    expect(start({ acceptLoss: true })).toBeNull();
+    expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+  }, 60_000);
+
+  test("keeps its cluster's id where the start that accepts a loss is the first to meet it", () => {
+    using site = new Site(1);
+    const { node, start, damageSealedCommand } = singleNode(site, kind);
+    const { clusterId } = node.broker!.controller.state;
+    damageSealedCommand();
+    expect([start({ acceptLoss: true }), start()]).toEqual([null, null]);
+    expect(node.broker!.controller.state.clusterId).toBe(clusterId);
   }, 60_000);
 
   test("does not come up open where a lost command had turned auth on", () => {

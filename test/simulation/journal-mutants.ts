@@ -97,8 +97,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "the last frame is written anew behind the first one",
     file: "src/journal/open-journal.ts",
-    find: "try {\n      await this.#writer.begin(rows);",
-    replace: "try {\n      await this.#writer.begin([]);\n      await this.#writer.note(rows);",
+    find: "await this.#writer.begin(rows);",
+    replace: "await this.#writer.begin([]);\n    await this.#writer.note(rows);",
     faults: ["crash-at-commit", "power-cut-all", "disk-failed"],
     test: "test/journal/journal-model.test.ts",
   },

@@ -92,7 +92,7 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a single node that has lost its cluster's id draws another",
     file: "src/node/node.ts",
-    find: "isDamaged ? named : {}",
+    find: "loss.mayLackCommands(journal) ? named : {}",
     replace: "{}",
     test,
   },
