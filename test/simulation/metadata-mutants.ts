@@ -129,7 +129,7 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "a start wipes out the signs of a loss that it could not note",
     file: "src/node/metadata-loss.ts",
-    find: "throw storageFault(\"note a loss for the next start\", cause);",
+    find: 'throw storageFault("note a loss for the next start", cause);',
     replace: "",
     test: singleNode,
   },
