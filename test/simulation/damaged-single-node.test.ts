@@ -32,9 +32,10 @@ function refuseHold(dir: string) {
 
 /** The next start ends right behind the journal's first frame. */
 function failOpening() {
-  const { begin } = Writer.prototype;
-  return spyOn(Writer.prototype, "begin").mockImplementation(async function (this: Writer, rows) {
-    await begin.call(this, rows);
+  const begin = spyOn(Writer.prototype, "begin");
+  return begin.mockImplementation(async function (this: Writer, rows) {
+    begin.mockRestore();
+    await this.begin(rows);
     throw brokenOff;
   });
 }
@@ -216,7 +217,7 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     expect(start()).toMatch(/start once with --accept-loss$/);
     // Or the note of that start would hide the lack of this one's.
     rmSync(holdFile(dir));
-    const { open } = Controller;
+    const open = Controller.open.bind(Controller);
     using opening = spyOn(Controller, "open");
     // The first try finds that nobody gives the changes.
     opening.mockImplementationOnce(open).mockImplementationOnce(() => Promise.reject(brokenOff));
