@@ -10,7 +10,7 @@ import { defaultFactorMax, Layout } from "../cluster/layout.ts";
 import type { Quarantine } from "../cluster/quarantine.ts";
 import type { Survivor } from "../cluster/recovery.ts";
 import { regionOf } from "../cluster/regions.ts";
-import { isMirrored } from "../cluster/topic-owner.ts";
+import { isCopy } from "../cluster/topic-owner.ts";
 import { replicasOf } from "../cluster/topic-state.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers } from "../consensus/replica.ts";
@@ -94,10 +94,10 @@ export class Assignments {
     return (place === null ? null : this.#metadata.state.topicById(place.topicId))?.name ?? "";
   }
 
-  /** Another cluster owns the log's topic. */
-  isMirrored(logId: string): boolean {
+  /** Of the log's topic (topic-owner.ts). */
+  isCopy(logId: string): boolean {
     const topic = this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "");
-    return topic !== null && isMirrored(topic);
+    return topic !== null && isCopy(topic);
   }
 
   /** For a person: "orders-0"; the log's id where the topic is not there (any more). */

@@ -26,7 +26,7 @@ import { ReadModel } from "../cluster/read-model.ts";
 import { ReadSurvey } from "../cluster/read-survey.ts";
 import { serveCopies } from "../cluster/peer-copies.ts";
 import { Quarantine } from "../cluster/quarantine.ts";
-import { isMirrored } from "../cluster/topic-owner.ts";
+import { isCopy } from "../cluster/topic-owner.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
 import {
   metadataIn,
@@ -241,7 +241,7 @@ async function createLostLogs({ state, alone }: Controller, partitions: Partitio
   if (!alone || state.nodes.size > 1) return;
   const topics = [...state.names].map((name) => state.topic(name)!);
   const created = topics
-    .filter((topic) => !isMirrored(topic))
+    .filter((topic) => !isCopy(topic))
     .flatMap(({ topicId, assignments, moves }) =>
       assignments.flatMap(([own, ...others], partition) =>
         others.length > 0 || moves.has(partition)

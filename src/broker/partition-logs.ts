@@ -326,7 +326,7 @@ export class PartitionLogs {
     const partition = await partitions.open(logId, {
       initialMembers: initialMembers ?? undefined,
       records,
-      isMirrored: assignments.isMirrored(logId),
+      isCopy: assignments.isCopy(logId),
     });
     // A deletion may have come meanwhile: it waits for this and drops the replica.
     this.#logs.get(logId)?.host(partition);

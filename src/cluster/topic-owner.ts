@@ -32,6 +32,14 @@ export interface TopicOwner {
 
 export const isMirrored = ({ owner }: TopicState): boolean => (owner?.other ?? null) !== null;
 
+/** The logs here are known to be a prefix of the owner's. */
+export const isCompared = ({ epoch, history }: TopicOwner): boolean =>
+  history.at(-1)?.epoch === epoch;
+
+/** All that its logs hold is elsewhere too. Not so right after a change of owner: the new one may lack their last records. */
+export const isCopy = (topic: TopicState): boolean =>
+  isMirrored(topic) && (isBeingRestored(topic) || isCompared(topic.owner!));
+
 /** Begins the originId of a topic that comes from a backup (src/backup). Until it is whole it counts as another's. */
 export const restoredOrigin = "backup ";
 

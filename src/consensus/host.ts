@@ -203,7 +203,7 @@ export class Host implements ReplicaHost {
     assert(number !== undefined, () => `Log ${logId} is not in the journal`);
     assert(!this.#replicas.has(number), () => `Log ${logId} is open already`);
     const state = this.#journal.state(number);
-    if (mayLackTail(state)) await restoreTail(this.#context, state);
+    if (mayLackTail(state)) await restoreTail(this.#context, state, machine);
     const replica = this.#host(state, machine);
     if (endsBeforeCommit(state) && !replica.damaged) {
       this.#replicas.delete(number);

@@ -10,7 +10,7 @@
 
 import { offsetsBehindLoss, offsetsSkipped } from "../journal/journal.ts";
 import type { LogEntry, ReplicaState } from "../journal/journal.ts";
-import { emptyEntry } from "../journal/lost-entries.ts";
+import { allInDoubt, emptyEntry } from "../journal/lost-entries.ts";
 import { logIndex, offset, term, type LocalReplicaId } from "../quantities.ts";
 import { committedIn, endsBeforeCommit } from "./committed-index.ts";
 import { nobody } from "./configuration.ts";
@@ -18,6 +18,7 @@ import { asSoleVoter, Configurations } from "./configurations.ts";
 import { controllerLogId } from "./identity.ts";
 import { hasLostVote } from "./recollection.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+import type { StateMachine } from "./replica.ts";
 import { entryOf } from "./replica-storage.ts";
 
 /** Asked for at a time. */
@@ -31,8 +32,12 @@ const isEndUnsure = ({ logId, lossesAtEnd }: ReplicaState): boolean =>
   lossesAtEnd > 0 && logId !== controllerLogId;
 
 /** Fetches the tail. Where lost flushes may have held more of a partition's than any learner has, offsets go on far behind. What
- *  is known to have been committed counts as damage then. Rejects as the journal's writes. */
-export async function restoreTail(context: ReplicaContext, state: ReplicaState): Promise<void> {
+ *  is known to have been committed counts as damage then. A copy goes on where it ends. Rejects as the journal's writes. */
+export async function restoreTail(
+  context: ReplicaContext,
+  state: ReplicaState,
+  { isCopy = false }: StateMachine,
+): Promise<void> {
   const { journal, nodeId, levels } = context;
   // What learners give ends the doubt in the journal, but they may have been behind.
   const [wasUnsure, offsetCount] = [isEndUnsure(state), offsetsBehindLoss(state)];
@@ -44,9 +49,12 @@ export async function restoreTail(context: ReplicaContext, state: ReplicaState):
   if (hasLearners && state.lastTerm < state.hardState.term) return;
   if (endsBeforeCommit(state)) {
     if (!hasLostVote(state)) return;
+    // Not from a log start behind the end: that may lie within a batch, which would never be copied.
+    if (isCopy && state.logStart.offset <= state.nextOffset)
+      return await skipOffsets(context, state, 0);
     const isNamed = state.hardState.commit === committedIn(state) && levels.writes("lost tail", 3);
     await (isNamed ? journal.giveUpTail(state.replica) : skipOffsets(context, state, offsetCount));
-  } else if (wasUnsure && !(hasLearners && known.changes.length > 0))
+  } else if (wasUnsure && !isCopy && !(hasLearners && known.changes.length > 0))
     await skipOffsets(context, state, offsetCount);
 }
 
@@ -61,10 +69,10 @@ export async function createLostLog(
   return replica;
 }
 
-/** Appends a batch without records, which readers pass over, and no-ops up to the commit index. They get a term of their own: the
+/** Appends an entry without records, which readers pass over, and no-ops up to the commit index. They get a term of their own: the
  *  lost entries had these indexes. */
 async function skipOffsets(
-  { journal, clock, nodeId }: ReplicaContext,
+  { journal, clock, levels, nodeId }: ReplicaContext,
   state: ReplicaState,
   offsetCount: number,
 ): Promise<void> {
@@ -75,13 +83,17 @@ async function skipOffsets(
   const newTerm = term(Math.max(before.term, lastTerm, logStart.prevTerm) + 1);
   const stamp = { term: newTerm, time: Math.max(state.lastTime, clock.now()) };
   const length = Math.max(1, committedIn(state) - first + 1);
+  const outcomes = levels.writes("loss batch", 3) ? allInDoubt : null;
   const entries = Array.from({ length }, (_, i) =>
-    emptyEntry({
-      ...stamp,
-      index: logIndex(first + i),
-      baseOffset: offset(i === 0 ? from : from + offsetCount),
-      offsetCount: i === 0 ? offsetCount : 0,
-    }),
+    emptyEntry(
+      {
+        ...stamp,
+        index: logIndex(first + i),
+        baseOffset: offset(i === 0 ? from : from + offsetCount),
+        offsetCount: i === 0 ? offsetCount : 0,
+      },
+      outcomes,
+    ),
   );
   await journal.enqueue({
     replica,

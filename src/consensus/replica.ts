@@ -114,6 +114,8 @@ export interface StateSink {
 
 /** The state machine on top of one replica. All calls come from the host, one at a time, never re-entrantly. */
 export interface StateMachine {
+  /** Its records are copied from elsewhere, with their offsets. Lost ones come again: a jump would leave them out (lost-tail.ts). */
+  readonly isCopy?: boolean;
   /** Replaces the whole state by a saved one: before any apply, and whenever a leader's snapshot was installed. */
   restore(index: LogIndex): StateSink;
   /** Applies committed entries of every kind, in order. The slices are borrowed for the call. */

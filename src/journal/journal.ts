@@ -329,8 +329,6 @@ export interface Journal {
    *  offsetsBehindLoss(). Nothing of the replica may be queued. Settles when that is durable. A program of level 2 cannot
    *  read that row. */
   giveUpTail(replica: LocalReplicaId): Promise<void>;
-  /** Sets the replica's `lossesAtEnd` to 0. Durable with its next entry. */
-  trustEnd(replica: LocalReplicaId): void;
   /** Ends the replica: its rows are dead once durable. On a full disk it waits for room. */
   drop(replica: LocalReplicaId): Promise<void>;
   /** Moves the log start forward (a committed log-start entry was applied). Never beyond the newest durable snapshot

@@ -21,11 +21,14 @@ import {
 import { logIndex, offset, type LocalReplicaId } from "../quantities.ts";
 import { writeEmptyBatch } from "../records/batch-builder.ts";
 import { batchHeaderBytes, stampBatch } from "../records/batch-layout.ts";
-import { lossBatch, type Outcomes } from "../records/loss-batch.ts";
+import { inDoubt, lossBatch, otherProducers, type Outcomes } from "../records/loss-batch.ts";
 import { cleanedBlock, type Block } from "./block.ts";
 import type { DamagedRange } from "./replica-log.ts";
 
 export type { Outcomes };
+
+/** Where any marker may be lost. A transaction that stayed open would end as its producer's next one does. */
+export const allInDoubt: Outcomes = new Map([[otherProducers, inDoubt]]);
 
 type Offsets = Pick<DamagedRange, "firstOffset" | "nextOffset">;
 

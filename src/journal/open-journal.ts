@@ -303,10 +303,6 @@ class OpenJournal implements Journal {
     return this.#writer.note([{ log: replica, row }]);
   }
 
-  trustEnd(replica: LocalReplicaId): void {
-    this.#log(replica).lossesAtEnd = 0;
-  }
-
   drop(replica: LocalReplicaId): Promise<void> {
     const log = this.#log(replica);
     const { fault, stopped } = this.#writer;

@@ -3,7 +3,7 @@
 //   old owner   | epoch 0 .................. 120 |
 //   new owner   | epoch 0 ....... 100 | epoch 1 ....... 150 |        the same below 100
 
-import type { Takeover, TopicOwner } from "../cluster/topic-owner.ts";
+import type { Takeover } from "../cluster/topic-owner.ts";
 
 type History = readonly Takeover[];
 
@@ -19,10 +19,6 @@ export function isSameTakeover(
 ): boolean {
   return one.epoch === other.epoch && one.clusterId === other.clusterId;
 }
-
-/** The logs here are known to be a prefix of the owner's. */
-export const isCompared = ({ epoch, history }: TopicOwner): boolean =>
-  history.at(-1)?.epoch === epoch;
 
 /** The offset below which both logs have the same records; Infinity: one is a prefix of the other. */
 export function commonEnd([own, other]: readonly [History, History], partition: number): number {

@@ -7,11 +7,10 @@
 // Two answers at most are in memory. Left to others: everything about topics (supervisor.ts).
 
 import { verbs } from "../broker/partition-verbs.ts";
-import { isMirrored } from "../cluster/topic-owner.ts";
+import { isCompared, isMirrored } from "../cluster/topic-owner.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
 import { sampleBefore, sampleIn, type Sample } from "./divergence.ts";
-import { isCompared } from "./history.ts";
 import type { Link } from "./ownership.ts";
 import { appendPage, type CopyTarget } from "./pages.ts";
 import { pollMs, positionsMax, type Page, type Position } from "./protocol.ts";

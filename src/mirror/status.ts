@@ -1,8 +1,8 @@
 // A mirror as people see it. No credential is part of it.
 
-import { isMirrored } from "../cluster/topic-owner.ts";
+import { isCompared, isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { isCompared, lagOf } from "./history.ts";
+import { lagOf } from "./history.ts";
 import type { SourceTopic } from "./protocol.ts";
 import { endsOf, mapBounded, topicsOf, type MirrorParts } from "./site.ts";
 import { reportTable, type Ahead, type GroupOffset, type Mirror } from "./tables.ts";

@@ -18,6 +18,7 @@ export class PartitionMachine implements StateMachine {
   readonly state: PartitionState;
   readonly outcomesAt = (offset: number) => this.state.outcomesAt(offset);
   readonly records: RecordMachine | null;
+  readonly isCopy: boolean;
   readonly #wakes = new Set<() => void>();
   #partition: Partition | null = null;
   #appender: Appender | null = null;
@@ -28,6 +29,7 @@ export class PartitionMachine implements StateMachine {
 
   constructor(options: PartitionOptions) {
     this.records = options.records ?? null;
+    this.isCopy = options.isCopy ?? false;
     this.state = new PartitionState((outcome) => tellOutcome(options, outcome));
   }
 

@@ -64,6 +64,8 @@ export interface PartitionOptions {
   readonly lagMsMax?: number;
   /** What its records mean, where the node itself wants to know; left out: nothing but records. */
   readonly records?: RecordMachine;
+  /** See StateMachine. */
+  readonly isCopy?: boolean;
   /** Unpacks what takes long; left out: all is unpacked here. */
   readonly large?: LargeBatches;
   readonly tier?: TierAccess;

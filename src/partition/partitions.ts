@@ -31,8 +31,8 @@ export interface OpenOptions {
   readonly initialMembers?: InitialMembers;
   /** What its records mean on this node. */
   readonly records?: RecordMachine;
-  /** Another cluster gives out its offsets. A jump behind lost writes would leave out what that one still has. */
-  readonly isMirrored?: boolean;
+  /** See StateMachine. */
+  readonly isCopy?: boolean;
 }
 
 export class Partitions {
@@ -53,10 +53,9 @@ export class Partitions {
    *  voter).
    *  Called once until remove(). Rejects with storage_damaged when acknowledged entries are gone. */
   async open(logId: string, wanted: OpenOptions = {}): Promise<Partition> {
-    const { initialMembers, records, isMirrored = false } = wanted;
-    const options = { ...this.#options, logId, records, tier: this.tier };
+    const { initialMembers, records, isCopy = false } = wanted;
+    const options = { ...this.#options, logId, records, isCopy, tier: this.tier };
     const known = this.#numbers.has(logId);
-    if (known && isMirrored) options.journal.trustEnd(this.#numbers.get(logId)!);
     const partition = known
       ? await openPartition(options)
       : createPartition(options, initialMembers);

@@ -1,4 +1,4 @@
-// The batch that a sole voter sends in place of entries that it has lost. Markers may have been among them, so it says how the
+// The batch that a sole voter sends or writes in place of entries that it has lost. Markers may have been among them, so it says how the
 // transactions end that are open there. It is a control batch without a producer, at the last lost offset: clients skip it.
 //
 //   key     | version i16 = 0 | type i16 = 1000, which Kafka does not use |
@@ -6,7 +6,7 @@
 //
 // Promise: whoever follows a log's markers and asks endedAtLoss() at such a batch ends transactions as its writer's state does.
 // Left to others: what is known of them, and which doubts have been settled since, which only a state
-// can tell (partition-state.ts); when it is sent (journal/lost-entries.ts).
+// can tell (partition-state.ts); when it is made (journal/lost-entries.ts, consensus/lost-tail.ts).
 
 import { int64At, putInt16, putInt64 } from "../bytes/big-endian.ts";
 import { Fault } from "../errors.ts";

@@ -8,6 +8,7 @@ import { raftIdOf } from "../../src/consensus/identity.ts";
 import { Mending } from "../../src/consensus/mending.ts";
 import type { StateMachine } from "../../src/consensus/replica.ts";
 import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
+import { rowKinds } from "../../src/journal/control-rows.ts";
 import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { topic, Writer, type Answer } from "../transactions/writer.ts";
@@ -290,3 +291,58 @@ test("a replica gives no entries in the name of its successor", async () => {
   }
   expect(answers.mock.calls.map(([, page]) => page.length > 0)).toEqual([true, false]);
 }, 60_000);
+
+test("a learner keeps nothing of a term that its voter has lost", async () => {
+  const { cluster, broker, voter, early, late, restart, append, read } = await growing();
+  await restart();
+  await append("b");
+  await cluster.world.run(2_000);
+  voter.crash();
+  const flushes = voter.store.flushes();
+  const newest = flushes.findLastIndex(({ heads }) => heads[0].kind === rowKinds.checkpoint);
+  for (const { garble } of flushes.slice(newest + 1)) garble();
+  for (const node of [late, voter]) await cluster.until(node.start());
+  await append("c");
+  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0, 120_000);
+  await cluster.world.run(2_000);
+  for (const node of [voter, early, late]) expect(await read(node)).toBe("a c");
+}, 60_000);
+
+test.each([
+  ["whose marker is lost with the note of its commit is in doubt", true, "storage_damaged"],
+  ["that goes on over a jump is shown whole", false, "first,second"],
+])(
+  "a transaction %s",
+  async (_, isAborted, found) => {
+    const cluster = await BrokerCluster.of(4);
+    const [{ broker }, , , voter] = cluster.nodes;
+    const done = async (step: Promise<unknown>) => must(await cluster.until(step, 60_000));
+    const writer = new Writer((ask) => ask(broker), { transactionalId: "w", version: 2 });
+    await done(broker.topics.create({ name: topic, replicas: [[4]] }));
+    await done(writer.init());
+    await done(writer.send("first"));
+    await cluster.world.run(2_000);
+    const kept = voter.store.flushes().length;
+    await done(isAborted ? writer.end("abort") : broker.topics.create({ name: "other" }));
+    await cluster.world.run(2_000);
+    voter.crash();
+    for (const { garble } of voter.store.flushes().slice(kept)) garble();
+    await cluster.until(voter.start());
+    await cluster.world.run(5_000);
+    await done(writer.send("second"));
+    await done(writer.end("commit"));
+    await cluster.world.run(2_000);
+    const read = async (offset: number) => {
+      const positions = [{ topic, partition: 0, offset, maxBytes: 1 << 20 }];
+      const request = { positions, maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 0 };
+      const got = await cluster.until(
+        voter.broker.records.fetch({ ...request, isolation: "committed" }),
+      );
+      if ("ok" in got) throw new Error(got.detail);
+      const [page] = got.partitions;
+      return page.ok ? visibleBatches(page).flatMap(valuesIn).join() : page.code;
+    };
+    expect([await read(0), await read(1)]).toEqual([found, "second"]);
+  },
+  60_000,
+);

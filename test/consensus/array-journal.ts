@@ -190,8 +190,6 @@ export class ArrayJournal implements Journal {
 
   async giveUpTail(): Promise<void> {}
 
-  trustEnd(): void {}
-
   async sync(): Promise<void> {}
 
   async drop(replica: LocalReplicaId): Promise<void> {

@@ -8,7 +8,7 @@
 
 import { deepStrictEqual, ok } from "node:assert";
 import { Fault, reportUnexpected } from "../../src/errors.ts";
-import { isCompared } from "../../src/mirror/history.ts";
+import { isCompared } from "../../src/cluster/topic-owner.ts";
 import { sleep } from "../../src/world.ts";
 import type { BrokerNode } from "../broker/broker-cluster.ts";
 import { produce } from "../broker/requests.ts";

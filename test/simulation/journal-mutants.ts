@@ -571,7 +571,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "a sole voter opens without the tail that a learner has",
     file: "src/consensus/host.ts",
-    find: "await restoreTail(this.#context, state);",
+    find: "await restoreTail(this.#context, state, machine);",
     replace: "void 0;",
     test: "test/broker/sole-voter-damage.test.ts",
   },

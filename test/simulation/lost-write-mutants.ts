@@ -63,10 +63,31 @@ export const lostWriteMutants: readonly Mutant[] = [
   },
   {
     id: "a mirror's offsets jump behind lost writes",
-    file: "src/partition/partitions.ts",
-    find: "known && isMirrored",
+    file: "src/consensus/lost-tail.ts",
+    find: "wasUnsure && !isCopy",
+    replace: "wasUnsure",
+    test,
+  },
+  {
+    id: "a mirror's offsets jump where the note of a commit is left",
+    file: "src/consensus/lost-tail.ts",
+    find: "isCopy && state.logStart.offset <= state.nextOffset",
     replace: "false",
     test,
+  },
+  {
+    id: "a topic that is being handed over counts as a copy",
+    file: "src/cluster/topic-owner.ts",
+    find: "isCompared(topic.owner!)",
+    replace: "true",
+    test,
+  },
+  {
+    id: "a transaction stays open over a jump",
+    file: "src/consensus/lost-tail.ts",
+    find: "? allInDoubt : null",
+    replace: "? null : null",
+    test: "test/broker/sole-voter-damage.test.ts",
   },
   {
     id: "the row of a lost tail is written in level 2",

@@ -240,28 +240,38 @@ test.each(Object.keys(histories))(
   240_000,
 );
 
-test("a mirror's offsets do not jump behind lost writes: its source has those records", () => {
+test.each([
+  ["a mirror does not jump behind lost writes: its source has those records", 1, 2, [1, 0]],
+  ["nor does it where a later write notes their commit", 1, 1, [1, 0]],
+  ["a topic that is being handed over does", 0, 2, [1 + offsetsSkipped, offsetsSkipped]],
+])("%s", (_, comparedEpoch, lostWrites, ends) => {
   using site = new Site(1);
   const node = new SingleNode(site, "without --peer");
+  const copies = ["copy", "empty-copy"];
   node.start();
-  for (const name of ["a", "copy", "empty-copy"]) node.change("create", name);
-  node.write("copy");
-  for (const name of ["copy", "empty-copy"]) {
+  for (const name of ["a", ...copies]) node.change("create", name);
+  node.write("copy", "a", "copy", "a");
+  for (const name of copies) {
     const { topicId } = node.broker.topics.named(name)!;
     const other = { clusterId: "other", url: "http://other" };
-    const owner = { originId: topicId, epoch: 1, other, mirror: "m", history: [], wanted: null };
+    const history = [{ epoch: comparedEpoch, clusterId: "other", offsets: [] }];
+    const owner = { originId: topicId, epoch: 1, other, mirror: "m", history, wanted: null };
     const command = { topicId, partitions: 1, owner: { ...owner, revision: 1 } };
     must(site.await(node.broker.controller.submit({ kind: "setTopicOwner", ...command }))!);
   }
-  node.write("a", "a", "a");
   node.machine.kill();
-  for (const { garble } of node.machine.store.flushes().slice(-2)) garble();
-  node.start();
-  const ends = ["a", "copy", "empty-copy"].map((topic) => {
-    node.read({ topic, offset: 0 });
-    return must(node.broker.records.bounds(topic))[0].highWatermark;
-  });
-  expect(ends).toEqual([1 + offsetsSkipped, 1, 0]);
+  const flushes = node.machine.store.flushes();
+  const first = flushes.findIndex(({ heads }) => heads.some(node.records[2].isIn));
+  for (const { zero } of flushes.slice(first, first + lostWrites)) zero();
+  for (let start = 0; start < 2; start++) {
+    node.start();
+    const found = copies.map((topic) => {
+      node.read({ topic, offset: 0 });
+      return must(node.broker.records.bounds(topic))[0].highWatermark;
+    });
+    expect(found).toEqual(ends);
+    node.machine.kill();
+  }
 });
 
 test("a loss that holds the jump behind an earlier one gives no offset twice", () => {
