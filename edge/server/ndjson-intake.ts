@@ -112,6 +112,7 @@ export class LineIntake {
     this.#isGone = true;
     this.#ahead.splice(0).forEach(freeBytes);
     this.#aheadBytes = 0;
+    this.#newest = null;
     this.#over = this.#dropRest(brokenOff);
     this.stop(brokenOff);
     this.#gone();
