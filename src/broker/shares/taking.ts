@@ -28,9 +28,10 @@ const readBytes = { min: 32 * 1024, perRecord: 1024, max: 1024 * 1024 };
 /** More is copied by one call at a time, each in a turn of the event loop of its own: one write may wake every group, and
  *  side by side they would all have their megabytes at once. */
 const turnBytesMin = 256 * 1024;
-/** A call that waits for a slow disk or for cold storage holds up the next one so long at most, ms. */
-const turnMsMax = 100;
-const lastTurns = new WeakMap<World, Promise<void>>();
+/** A call that waits for a slow disk or for cold storage holds up the next one so long, ms. It keeps its megabytes meanwhile, so
+ *  the time doubles with each one that is overdue. */
+const turnMs = { min: 100, max: 3_200 };
+const lines = new WeakMap<World, { last: Promise<void> | null; overdue: number }>();
 
 export interface TakingParts {
   readonly world: World;
@@ -170,14 +171,22 @@ export class Taking {
 
 /** Resolves with what ends the turn. */
 async function ownTurn(world: World): Promise<() => void> {
-  const before = lastTurns.get(world);
+  const line = lines.get(world) ?? { last: null, overdue: 0 };
+  lines.set(world, line);
+  const before = line.last;
   const over = Promise.withResolvers<void>();
-  lastTurns.set(world, over.promise);
+  line.last = over.promise;
   await before;
   await nextTurn(world);
-  const timer = world.setTimer(turnMsMax, over.resolve);
+  let isOverdue = false;
+  const timer = world.setTimer(Math.min(turnMs.min * 2 ** line.overdue, turnMs.max), () => {
+    isOverdue = true;
+    line.overdue += 1;
+    over.resolve();
+  });
   return () => {
     timer.cancel();
+    if (isOverdue) line.overdue -= 1;
     over.resolve();
   };
 }
