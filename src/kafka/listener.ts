@@ -11,12 +11,11 @@ import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
 import type { ServerTls } from "../sockets/tls.ts";
 import { costsMax } from "../sockets/turn-costs.ts";
 import { TurnBudget } from "../turn-budget.ts";
-import { shortageOf } from "../world.ts";
 import { AnswerRoom } from "./answer-room.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { Pressure } from "./pressure.ts";
-import { RequestRoom } from "./request-room.ts";
+import { incomingBytesMax, RequestRoom } from "./request-room.ts";
 import { Logins } from "./sasl/logins.ts";
 import type { Services } from "./services.ts";
 
@@ -49,6 +48,7 @@ export class Listener {
     const unsent = new Crowd(limits.kafkaUnsentBytesMax);
     const room = new RequestRoom(world, limits.kafkaQueuedBytesMax);
     const hugeRoom = new RequestRoom(world, limits.kafkaHugeRequestBytes * 2);
+    const rooms = [room, hugeRoom];
     const parts: ConnectionParts = {
       dispatcher: new Dispatcher(services, deferDear),
       slabs,
@@ -57,9 +57,7 @@ export class Listener {
       strangers: new Crowd(Math.ceil(connectionsMax / 2)),
       unsent,
       answerRoom: new AnswerRoom(unsent),
-      incoming: new Crowd(() =>
-        shortageOf(world) > 0 ? limits.kafkaShortIncomingBytesMax : limits.kafkaIncomingBytesMax,
-      ),
+      incoming: new Crowd(() => incomingBytesMax(world, rooms)),
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
       newcomers: new TurnBudget(deferDear, costsMax.dear),
       largeReads: new TurnBudget((work) => world.defer(work), costsMax.steady),

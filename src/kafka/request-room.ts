@@ -5,9 +5,10 @@
 // is very short. Cost of
 // a request that need not wait: one entry of a map. Left to others: pausing a socket (connection.ts).
 
+import { limits } from "../limits.ts";
 import { Crowd, lessWhenShort, type Member } from "../sockets/crowd.ts";
 import { Rounds } from "../rounds.ts";
-import type { World } from "../world.ts";
+import { shortageOf, type World } from "../world.ts";
 
 /** One request. */
 export interface Claim extends Member {
@@ -56,6 +57,11 @@ export class RequestRoom {
     this.#world = world;
     this.#bytesMax = bytesMax;
     this.#stalled = new Crowd(bytesMax / 2);
+  }
+
+  /** Of the requests that have their room. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** false: it waits, and admitted() follows. Either way until leave(). */
@@ -153,6 +159,15 @@ export class RequestRoom {
     this.#stalled.take(nobody, 0);
     for (const claim of this.#waiting) this.waits(claim);
   }
+}
+
+/** Of all that was read and is not answered. When callers make memory shortest, little is kept beside what has its room: 2,000
+ *  small fetches that waited for their turn took 56 MB. */
+export function incomingBytesMax(world: World, rooms: readonly RequestRoom[]): number {
+  const shortage = shortageOf(world);
+  if (shortage === 0) return limits.kafkaIncomingBytesMax;
+  const least = rooms.reduce((sum, { bytes }) => sum + bytes, limits.shortBytesMax);
+  return Math.min(limits.kafkaShortIncomingBytesMax, shortage > 2 ? least : Infinity);
 }
 
 const nobody: Member = { address: "", drop: () => undefined };

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
+import { IncomingBody } from "../../edge/http/incoming-body.ts";
 import { Deadlines } from "../../edge/server/deadlines.ts";
 import { LineIntake } from "../../edge/server/ndjson-intake.ts";
 import { LineRecords } from "../../edge/server/ndjson-records.ts";
@@ -96,4 +97,24 @@ test("so are the records of a batch that waits for its next step, which count un
   caller.leave();
   giveTurn();
   expect(await batch).toMatchObject({ records: [], lines: [] });
+});
+
+test("the last chunk of a caller that is gone is not kept, though its writer may be", async () => {
+  const world = new StillWorld();
+  const services = { world, deadlines: new Deadlines(world) } as unknown as Services;
+  const chunks: WeakRef<ArrayBuffer>[] = [];
+  const intakes = Array.from({ length: 20 }, () => {
+    const body = new IncomingBody(1e6, { wanted: () => undefined, counted: () => undefined });
+    // As behind a head: a view, which cannot be freed.
+    const read = new Uint8Array(100_000);
+    chunks.push(new WeakRef(read.buffer));
+    body.fill(read.subarray(100));
+    return { body, intake: new LineIntake(services, { address: "a", body }, null) };
+  });
+  await nextTurn(systemWorld);
+  for (const { body } of intakes) body.close();
+  await nextTurn(systemWorld);
+  Bun.gc(true);
+  expect(chunks.filter((one) => one.deref() !== undefined).length).toBeLessThan(intakes.length / 2);
+  for (const { intake } of intakes) expect(await intake.next()).toMatchObject({ ok: false });
 });

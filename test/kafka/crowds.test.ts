@@ -10,7 +10,7 @@ import { AnswerRoom } from "../../src/kafka/answer-room.ts";
 import { Connection, type ConnectionParts } from "../../src/kafka/connection.ts";
 import { Dispatcher } from "../../src/kafka/dispatcher.ts";
 import { Pressure } from "../../src/kafka/pressure.ts";
-import { RequestRoom } from "../../src/kafka/request-room.ts";
+import { incomingBytesMax, RequestRoom } from "../../src/kafka/request-room.ts";
 import { Logins } from "../../src/kafka/sasl/logins.ts";
 import { Services } from "../../src/kafka/services.ts";
 import { bytesPerPartition, WaitingFetches } from "../../src/kafka/waiting-fetches.ts";
@@ -42,7 +42,7 @@ const ignore = (): void => undefined;
 const met = (what: string, isMet: () => boolean) => until(what, () => Promise.resolve(isMet()));
 
 /** Memory is very short there. The timers of its connections run when the test says so. */
-function openPort({ roomBytes = Infinity, turnCost = Infinity } = {}) {
+function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = false } = {}) {
   const world = { ...systemWorld, memoryShortage: () => 3 };
   const security = new Security({ world, auth: { mode: "off" } });
   const addresses = new Addresses(broker, { advertise: null });
@@ -60,7 +60,7 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity } = {}) {
     strangers: new Crowd(Infinity),
     unsent,
     answerRoom: new AnswerRoom(unsent),
-    incoming: new Crowd(Infinity),
+    incoming: new Crowd(() => (limitsIncoming ? incomingBytesMax(world, [room]) : Infinity)),
     roomFor: () => room,
     newcomers: new TurnBudget(defer, turnCost),
     largeReads: new TurnBudget(defer, turnCost),
@@ -363,3 +363,17 @@ test("a wide fetch's second begins with its first records, not with the idle par
   const record = Buffer.from(batchOf({ values: ["v"] }).bytes).subarray(-7);
   expect(frame.indexOf(record)).toBeLessThan(frame.lastIndexOf(record));
 }, 30_000);
+
+test("when memory is shortest, small requests that wait take 18 MiB beside what has its room", () => {
+  using port = openPort({ limitsIncoming: true });
+  const begun = (bytes: number): Buffer => {
+    const start = Buffer.from([0, 0, 0, 0, 0, 1]);
+    start.writeInt32BE(bytes);
+    return start;
+  };
+  port.call("other", begun(20_000_000));
+  for (let n = 0; n < 600; n += 1) port.call("crowd", begun(30_000));
+  expect(port.dropped.size).toBe(0);
+  for (let n = 0; n < 50; n += 1) port.call("crowd", begun(30_000));
+  expect(port.dropped.size).toBeGreaterThan(0);
+});
