@@ -16,7 +16,7 @@ import { GroupMember } from "./group-member.ts";
 import { readGroupPage, type GroupPage } from "./group-page.ts";
 import { placeAgain, placeNew } from "./group-start.ts";
 import { followingConsistency } from "./session.ts";
-import { takeHeavyTurn, weightOfPartitions, weightOfTopics } from "./heavy-requests.ts";
+import { takeHeavyTurn, weightOfJoin, weightOfPartitions } from "./heavy-requests.ts";
 import { LongPoll } from "./long-poll.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -35,7 +35,7 @@ export async function memberOf(
   wants: BodyTypes["GroupJoin"],
 ): Promise<GroupMember | Refusal> {
   // A join assigns every partition.
-  if (wants.token === undefined && weightOfTopics(call, wants.topics ?? []) > 0) await call.step();
+  if (wants.token === undefined && weightOfJoin(call, wants) > 0) await call.step();
   const member = await GroupMember.of(call, wants);
   if ("ok" in member) return member;
   const { topics } = call.services.broker;
@@ -62,9 +62,8 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
       "read",
       member.assignment.map(({ topic }) => topic),
     );
-  // What a new member gets is not known yet.
   const bytes = member.isNew
-    ? weightOfTopics(call, body.value.topics ?? [])
+    ? weightOfJoin(call, body.value)
     : weightOfPartitions(member.held.length);
   const refusal =
     (await takeHeavyTurn(call, { bytes })) ??

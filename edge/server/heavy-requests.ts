@@ -18,6 +18,9 @@ import { partitionsOf } from "./whole-topic.ts";
 /** What a request holds for each of its partitions, about: a position or a batch, the question to the broker, its answer. */
 export const partitionBytes = 512;
 
+/** A guess at what a pattern matches. */
+const patternPartitions = 1_000;
+
 /** So a thousand may wait. */
 const waitingBytesMin = 32_768;
 
@@ -49,6 +52,15 @@ export function weightOfTopics({ services }: RouteContext, names: readonly strin
   return weightOfPartitions(
     names.reduce((sum, topic) => sum + partitionCountOf({ services, topic }), 0),
   );
+}
+
+/** Of a member that joins: what it will be given is not known yet, nor what a pattern matches. */
+export function weightOfJoin(
+  call: RouteContext,
+  wants: { readonly topics?: readonly string[] | undefined; readonly pattern?: string | undefined },
+): number {
+  const matched = wants.pattern ? weightOfPartitions(patternPartitions) : 0;
+  return matched + weightOfTopics(call, wants.topics ?? []);
 }
 
 /** null: it has its turn, or weighs nothing. Refused with `overloaded` when too much waits, or too many whose callers have left. */

@@ -187,3 +187,10 @@ test("a wide lease that is refused its turn has acknowledged nothing", async () 
   }
   expect((await lease({ ack })).json.failed).toEqual([]);
 });
+
+test("the first poll of a pattern counts as one of a wide topic", async () => {
+  stuck.resolve();
+  using takes = spyOn(Crowd.prototype, "take");
+  await whenDone(node.ask("POST /v1/groups/g/poll", { pattern: "wid.*", waitMs: 1 }));
+  expect(takes.mock.calls.map(([, amount]) => amount)).toContain(63);
+});

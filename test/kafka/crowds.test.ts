@@ -364,16 +364,18 @@ test("a wide fetch's second begins with its first records, not with the idle par
   expect(frame.indexOf(record)).toBeLessThan(frame.lastIndexOf(record));
 }, 30_000);
 
+/** The start of a fetch of so many bytes. */
+function startOf(bytes: number): Buffer {
+  const start = Buffer.from([0, 0, 0, 0, 0, 1]);
+  start.writeInt32BE(bytes);
+  return start;
+}
+
 test("when memory is shortest, small requests that wait take 18 MiB beside what has its room", () => {
   using port = openPort({ limitsIncoming: true });
-  const begun = (bytes: number): Buffer => {
-    const start = Buffer.from([0, 0, 0, 0, 0, 1]);
-    start.writeInt32BE(bytes);
-    return start;
-  };
-  port.call("other", begun(20_000_000));
-  for (let n = 0; n < 600; n += 1) port.call("crowd", begun(30_000));
+  port.call("other", startOf(20_000_000));
+  for (let n = 0; n < 600; n += 1) port.call("crowd", startOf(30_000));
   expect(port.dropped.size).toBe(0);
-  for (let n = 0; n < 50; n += 1) port.call("crowd", begun(30_000));
+  for (let n = 0; n < 50; n += 1) port.call("crowd", startOf(30_000));
   expect(port.dropped.size).toBeGreaterThan(0);
 });

@@ -14,11 +14,10 @@ import { pause } from "../../../../src/world.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { placeNew } from "../../group-start.ts";
-import { takeHeavyTurn, weightOfPartitions, weightOfTopics } from "../../heavy-requests.ts";
+import { takeHeavyTurn, weightOfJoin, weightOfPartitions } from "../../heavy-requests.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { logStartBehind } from "../../positions.ts";
 import { respond } from "../../response-headers.ts";
-import type { RouteContext } from "../../route-context.ts";
 import { throttle } from "../../throttling.ts";
 import { moved, nowhere, passFault, type Consumer, type Standing } from "./consumer.ts";
 import type { Instance, StoredInstance } from "./instances.ts";
@@ -44,7 +43,7 @@ export async function consume(consumer: Consumer, wanted: Consuming): Promise<Ht
   const { http } = consumer;
   granted((await throttle(http, "consumer_byte_rate")) ?? {});
   const found = await consumer.get();
-  const bytes = weightOf(http, found);
+  const bytes = await weightOf(consumer, found);
   granted((await takeHeavyTurn(http, { bytes })) ?? {});
   const wait = new LongPoll(http, Math.min(wanted.waitMs, limits.waitMsMax));
   const polling = new Polling(consumer, wanted, wait);
@@ -53,10 +52,12 @@ export async function consume(consumer: Consumer, wanted: Consuming): Promise<Ht
   return respond(http.context, { status: 200, type: wanted.mediaType }, body);
 }
 
-/** By all that it may be given. */
-function weightOf(http: RouteContext, { reads }: Instance): number {
+async function weightOf(consumer: Consumer, instance: StoredInstance): Promise<number> {
+  const { reads } = instance;
+  if (reads.kind === "nothing") return 0;
   if (reads.kind === "partitions") return weightOfPartitions(reads.partitions.length);
-  return reads.kind === "topics" ? weightOfTopics(http, reads.topics) : 0;
+  const { epoch, held } = await consumer.standingOf(instance);
+  return epoch === 0 ? weightOfJoin(consumer.http, reads) : weightOfPartitions(held.length);
 }
 
 class Polling {
