@@ -39,6 +39,13 @@ export interface BodyTypes
   readonly NewTopic: TopicFields & { readonly name: string };
   readonly EnsureTopic: TopicFields;
   readonly AddPartitions: { readonly partitions: number };
+  readonly SettleDoubt: {
+    readonly topic: string;
+    readonly partition: number;
+    readonly producerId: number;
+    readonly offset: number;
+    readonly outcome: "commit" | "abort";
+  };
   readonly SetFence: { readonly token: string; readonly expected?: string | null };
   readonly TransferLeadership: {
     readonly controller?: boolean;

@@ -58,4 +58,17 @@ export const transactionShapes = {
     receipts: listOf(answer({ ...place, offset: offsetSchema, timestamp: { type: "integer" } })),
   }),
   TransactionFence: answer(fence),
+  SettleDoubt: {
+    type: "object",
+    properties: {
+      topic: topicSchema,
+      partition: partitionSchema,
+      producerId: { type: "integer", minimum: 0, description: "As the reader's error names it" },
+      offset: { ...offsetSchema, description: "At which the reader has failed" },
+      outcome: { type: "string", enum: ["commit", "abort"] },
+    },
+    required: ["topic", "partition", "producerId", "offset", "outcome"],
+    additionalProperties: false,
+  },
+  DoubtSettled: answer({ outcome: { type: "string", enum: ["commit", "abort"] } }),
 } as const satisfies Record<string, Schema>;

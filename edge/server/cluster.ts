@@ -111,6 +111,26 @@ export const clusterRoutes: readonly Route[] = [
   }),
   route({
     ...none,
+    id: "settleDoubt",
+    method: "POST",
+    path: "/v1/cluster/settle",
+    summary: "Say, for good, how a transaction has ended whose marker was in damaged records",
+    action: "alter",
+    resource: "cluster",
+    bodies: { "application/json": "SettleDoubt" },
+    answers: { 200: { description: "It is no longer in doubt", shape: "DoubtSettled" } },
+    async handle(call) {
+      const body = await call.jsonBody("SettleDoubt");
+      if (!body.ok) return call.refuse(body);
+      const { topic, partition, producerId, offset, outcome } = body.value;
+      const ruling = { type: outcome, producerId, offset };
+      const { transactions } = call.services.broker;
+      const settled = await transactions.settleDoubt({ topic, partition }, ruling);
+      return settled.ok ? call.json(200, { outcome }) : call.refuse(settled);
+    },
+  }),
+  route({
+    ...none,
     id: "getRecovery",
     method: "GET",
     path: "/v1/cluster/recovery",

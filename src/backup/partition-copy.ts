@@ -151,7 +151,9 @@ export class PartitionCopy {
     const doubt = aborted.find(({ isInDoubt }) => isInDoubt);
     if (doubt === undefined) return aborted;
     const { topic, partition } = this.#place;
-    throw faultOf(refuseDoubt(`${topic}-${partition}`, doubt.firstOffset, doubt));
+    throw faultOf(
+      refuseDoubt({ log: `${topic}-${partition}`, topic, partition }, doubt.firstOffset, doubt),
+    );
   }
 
   /** Whether the first open transaction is still one. Compaction goes from the front, so it has not been at the others either. */

@@ -327,6 +327,7 @@ export class PartitionLogs {
       initialMembers: initialMembers ?? undefined,
       records,
       isCopy: assignments.isCopy(logId),
+      topic: assignments.topicOf(logId),
     });
     // A deletion may have come meanwhile: it waits for this and drops the replica.
     this.#logs.get(logId)?.host(partition);

@@ -8,6 +8,7 @@ import type { LeaderAck } from "../consensus/acknowledgements.ts";
 import { deposed } from "../consensus/replica-faults.ts";
 import { codes, refuse, type Code, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
+import type { Ruling } from "../partition/aborted-transactions.ts";
 import type {
   AppendedBatch,
   AppendRequest,
@@ -227,6 +228,20 @@ export const verbs = {
     answer: done,
     repeatable: ({ serial }) => serial !== noSerial,
     run: (partition, marker) => partition.endTransaction(marker),
+  }),
+  /** From level 3 on. */
+  settleDoubt: row<Ruling & { readonly isUnderWay: boolean }, Ok>({
+    name: "settle-doubt",
+    question: shape({
+      type: oneOf("commit", "abort"),
+      producerId: number,
+      offset,
+      isUnderWay: flag,
+    }),
+    answer: done,
+    // The second try would find no doubt.
+    repeatable: never,
+    run: (partition, ruling) => partition.settleDoubt(ruling),
   }),
   fence: row<object, Ok<{ readonly token: string | null }>>({
     name: "fence",

@@ -6,6 +6,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
+import type { Ruling } from "../partition/aborted-transactions.ts";
 import { noSerial } from "../partition/transaction-rules.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../transactions/requests.ts";
 import type { TopicPartitions } from "../transactions/transaction-record.ts";
@@ -23,7 +24,12 @@ import {
   type CoordinatorsParts,
 } from "./coordinators.ts";
 import { verbs } from "./partition-verbs.ts";
-import type { AddedPartitions, ListedTransaction, TransactionVerbs } from "./transactions.ts";
+import type {
+  AddedPartitions,
+  ListedTransaction,
+  TopicPartition,
+  TransactionVerbs,
+} from "./transactions.ts";
 import { unknownPartition } from "./unknown-names.ts";
 
 interface TransactionParts extends CoordinatorsParts {
@@ -75,7 +81,27 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       const refusal = refuseLevel(parts) ?? (await log.admits(where));
       return refusal ?? (await log.atLeader(verbs.endTransaction, { ...marker, serial: noSerial }));
     },
+    settleDoubt: (place, ruling) => settleDoubt(parts, place, ruling),
   };
+}
+
+async function settleDoubt(
+  parts: TransactionParts,
+  { topic, partition }: TopicPartition,
+  ruling: Ruling,
+): Promise<{ readonly ok: true } | Refusal> {
+  const log = parts.topics.byName(topic)?.log(partition) ?? null;
+  if (log === null) return unknownPartition(topic, partition);
+  // The partition cannot tell a marker that is lost from one that is yet to come.
+  const listed =
+    parts.levels.refusal("the settling of transactions in doubt", 3) ??
+    (await list(parts, "anywhere"));
+  if ("ok" in listed) return listed;
+  const isUnderWay = listed.some(
+    ({ producerId, status }) =>
+      producerId === ruling.producerId && (status === "Ongoing" || status.startsWith("Prepare")),
+  );
+  return await log.atLeader(verbs.settleDoubt, { ...ruling, isUnderWay });
 }
 
 type Page = Extract<AnswerOf<"list">, { readonly ok: true }>;

@@ -4,6 +4,7 @@
 //   producer     in version 2 both add their partitions by themselves          answers with its producer
 
 import type { Refusal } from "../errors.ts";
+import type { Ruling } from "../partition/aborted-transactions.ts";
 import type { TransactionMarker } from "../partition/transaction-rules.ts";
 import type {
   AnswerOf,
@@ -70,11 +71,14 @@ export interface TransactionVerbs {
   coordinatorOf(
     transactionalId: string,
   ): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal>;
-  /** An administrator ends what a producer has open in one partition, whatever its coordinator knows (KIP-664); if that is
-   *  nothing, what it has in doubt there. Refuses invalid_producer_epoch, transaction_coordinator_fenced, and as appends do. */
+  /** An administrator ends what a producer has open in one partition, whatever its coordinator knows (KIP-664). Refuses
+   *  invalid_producer_epoch, transaction_coordinator_fenced, and as appends do. */
   writeMarker(
     place: TopicPartition,
     marker: Omit<TransactionMarker, "serial">,
     where?: Where,
   ): Promise<{ readonly ok: true } | Refusal>;
+  /** An administrator says how one transaction in doubt has ended; what is open stays so. Refuses as list() and
+   *  Partition.settleDoubt() do. */
+  settleDoubt(place: TopicPartition, ruling: Ruling): Promise<{ readonly ok: true } | Refusal>;
 }

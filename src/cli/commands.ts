@@ -505,6 +505,18 @@ const rows: readonly Command[] = [
     load: async () => (await import("./cluster.ts")).clusterTransfer,
   },
   {
+    name: "cluster settle",
+    positionals: ["TOPIC", "PARTITION", "PRODUCER", "OFFSET", "OUTCOME"],
+    summary: "Say how a transaction in doubt has ended",
+    about:
+      "Where damage may have taken a transaction's marker, committed readers fail, and their error names this command.\n" +
+      "OUTCOME is commit or abort: the transaction's other partitions or its producer tell which. It is final, and holds for\n" +
+      "this partition only. A transaction that is still open is never ended.",
+    options: ["url", "configFile", "json"],
+    examples: [["rivulet cluster settle orders 0 4711 52 commit", "readers get its records"]],
+    load: async () => (await import("./cluster-settle.ts")).settleDoubt,
+  },
+  {
     name: "cluster recover",
     positionals: [],
     summary: "Recover after losing a majority of the nodes or of a partition's replicas",

@@ -31,6 +31,13 @@ export interface Settlement {
   readonly doubts: readonly AbortedTransaction[];
 }
 
+/** An administrator's word on the transaction in doubt to which the producer's record at that offset belongs. */
+export interface Ruling {
+  readonly type: MarkerType;
+  readonly producerId: number;
+  readonly offset: number;
+}
+
 /** Hears of those aborts, and of how each doubt ends. Each replay over the loss tells them again. */
 export type OnAbortedAtLoss = (logId: string, outcome: OutcomeAtLoss) => void;
 
@@ -104,10 +111,21 @@ export class AbortedTransactions {
   }
 }
 
-/** What a committed reader of that log hears at an offset of the transaction in doubt. */
-export function refuseDoubt(log: string, offset: number, doubt: AbortedTransaction): Refusal {
+/** What a committed reader of that partition hears at an offset of the transaction in doubt. */
+export function refuseDoubt(
+  {
+    log,
+    topic,
+    partition,
+  }: { readonly log: string; readonly topic: string; readonly partition: number },
+  offset: number,
+  doubt: AbortedTransaction,
+): Refusal {
   const [{ producerId }, nextOffset] = [doubt, doubt.markerOffset + 1];
-  const detail = `Cannot tell whether offset ${offset} of ${log} is committed: the marker of producer ${producerId} may be among the records that are lost before offset ${nextOffset}`;
+  // Not "commit|abort": pasted into a shell, that would commit.
+  const detail =
+    `Cannot tell whether offset ${offset} of ${topic}-${partition} is committed: the marker of producer ${producerId} may be among the records that are lost before offset ${nextOffset}. ` +
+    `An administrator who knows the OUTCOME, commit or abort, settles it: rivulet cluster settle ${topic} ${partition} ${producerId} ${offset} OUTCOME`;
   return refuse("storage_damaged", detail, { members: { log, offset, nextOffset, producerId } });
 }
 

@@ -26,6 +26,8 @@ export interface CommittedReaderParts {
   readonly replica: Replica;
   readonly reader: Reader;
   readonly state: PartitionState;
+  /** Its name, for a person. */
+  readonly topic: string;
 }
 
 type Read = FetchedBatches | Refusal;
@@ -97,8 +99,10 @@ export class CommittedReader {
     const at = read.batches.findIndex((batch) => doubts.of(batch) !== null);
     if (at !== 0) return at < 0 ? read : { ...read, batches: read.batches.slice(0, at) };
     const [first] = read.batches;
+    const { replica, topic } = this.#parts;
+    const partition = Number(replica.logId.split("/").at(-1));
     const refusal = refuseDoubt(
-      this.#parts.replica.logId,
+      { log: replica.logId, topic, partition },
       baseOffsetAt(first, 0),
       doubts.of(first)!,
     );

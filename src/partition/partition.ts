@@ -16,7 +16,12 @@ import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import { stampLogAppendTime } from "../records/batch-layout.ts";
 import { buildControlBatch, controlBatchBytes } from "../records/control-batch.ts";
-import type { AbortedTransaction, OnAbortedAtLoss } from "./aborted-transactions.ts";
+import type {
+  AbortedTransaction,
+  OnAbortedAtLoss,
+  Ruling,
+  Settlement,
+} from "./aborted-transactions.ts";
 import type {
   AppendOutcome,
   AppendRequest,
@@ -45,7 +50,6 @@ import { tieredEnd, type Manifest, type ManifestChange } from "./tier-manifest.t
 import {
   hasEnded,
   isOpenIn,
-  noSerial,
   refuseBatch,
   refuseMarker,
   type TransactionMarker,
@@ -60,6 +64,8 @@ export interface PartitionOptions {
   readonly slabs: SlabPool;
   /** "<topicId>/<partition>" */
   readonly logId: string;
+  /** Its topic's name, for messages. */
+  readonly topic?: string;
   /** replica.lag.time.max.ms; its default when left out. */
   readonly lagMsMax?: number;
   /** What its records mean, where the node itself wants to know; left out: nothing but records. */
@@ -138,7 +144,7 @@ export class Partition {
     const logEnd = () => this.#logEnd();
     const reader = new Reader({ replica, journal, logEnd, state, large, tier });
     this.#reader = reader;
-    this.#committed = new CommittedReader({ replica, reader, state });
+    this.#committed = new CommittedReader({ replica, reader, state, topic: options.topic ?? "" });
     machine.attach(this, this.#appender);
   }
 
@@ -257,8 +263,8 @@ export class Partition {
     return verdict.kind === "refused" ? verdict.refusal : refuseBatch(state, batch, producer);
   }
 
-  /** Appends the marker, unless the log has it already; committed when it resolves. An administrator's for a producer that has
-   *  nothing open settles all that is in doubt of it. Refuses as refuseMarker() and append() do. */
+  /** Appends the marker, unless the log has it already; committed when it resolves. An administrator's settles no doubt.
+   *  Refuses as refuseMarker() and append() do. */
   async endTransaction(marker: TransactionMarker): Promise<Done> {
     const led = this.replica.ready ? null : await this.warm();
     if (led?.ok === false) return led;
@@ -267,12 +273,10 @@ export class Partition {
     if (hasEnded(this.#machine.state.producers.get(producerId), serial)) return { ok: true };
     const refusal = refuseMarker(this.#appender.producer(producerId), marker);
     if (refusal !== null) return refusal;
-    if (!hasOpen(this.#appender.producer(producerId))) {
-      const [{ state }, { sealed }] = [this.#machine, this.#appender.seal];
-      const doubts = serial === noSerial ? state.doubtsOf(producerId) : state.doubtsEndedBy(marker);
-      if (doubts.length > 0 && (sealed || serial === noSerial))
-        return await this.#settle(marker, doubts);
-      if (sealed) return await this.#endWithoutMarker(producerId);
+    if (this.#appender.seal.sealed && !hasOpen(this.#appender.producer(producerId))) {
+      const doubts = this.#machine.state.doubtsEndedBy(marker);
+      const settled = doubts.length > 0 ? await this.#settle({ type: marker.type, doubts }) : null;
+      return settled?.ok === false ? settled : await this.#endWithoutMarker(producerId);
     }
     const batch = this.#slabs.allocate(controlBatchBytes);
     buildControlBatch(batch.bytes, { ...marker, timestamp: Math.floor(this.replica.clock()) });
@@ -280,6 +284,15 @@ export class Partition {
     const outcome = await (this.records?.appendMarker(request) ?? this.append(request));
     batch.release();
     return outcome.ok ? { ok: true } : outcome;
+  }
+
+  /** Settles one doubt, and touches nothing that is open; committed when it resolves. `isUnderWay`: the producer's coordinator has
+   *  a transaction that has not ended. Refuses invalid_txn_state where there is no such doubt, concurrent_transactions while its
+   *  own marker may still come, and unsupported_version. */
+  async settleDoubt(ruling: Ruling & { readonly isUnderWay: boolean }): Promise<Done> {
+    const led = await this.warm();
+    // A leader that was deposed and does not know it may not say that there is none.
+    return led.ok ? await this.#behindBarrier(() => this.#settleDoubt(ruling)) : led;
   }
 
   /** Batches from the one that holds `offset` on, up to readEnd(): at least one when there is one, more within
@@ -434,13 +447,30 @@ export class Partition {
     return barrier.ok ? await read() : barrier;
   }
 
+  async #settleDoubt(ruling: Ruling & { readonly isUnderWay: boolean }): Promise<Done> {
+    if (!this.replica.ready) return termEnded;
+    const [{ type, producerId, offset, isUnderWay }, { state }] = [ruling, this.#machine];
+    const action = `Cannot settle the transaction of producer ${producerId} at offset ${offset}`;
+    const isNamed = (one: AbortedTransaction): boolean =>
+      one.producerId === producerId && one.firstOffset <= offset && offset <= one.markerOffset;
+    const doubt = state.doubts.all.find(isNamed);
+    const none = refuse("invalid_txn_state", `${action}: none is in doubt there, or not any more`);
+    if (doubt === undefined) return none;
+    const producer = state.producers.get(producerId);
+    const isLast = doubt.firstOffset >= (producer?.transaction?.doubtedOffset ?? Infinity);
+    if (isLast && (isUnderWay || hasOpen(producer))) {
+      const detail = `${action}: it may still be open, and then its own end settles it. Stop its producer and let its transaction end`;
+      return refuse("concurrent_transactions", detail);
+    }
+    const done = await this.#settle({ type, doubts: [doubt] });
+    // Of two that are asked at once, the first counts.
+    const isOverruled = state.settledDoubts.some((one) => isNamed(one) && one.type !== type);
+    return done.ok && isOverruled ? none : done;
+  }
+
   /** By a command, which takes no offset, and names what it ends: a later replay may have more doubts. */
-  async #settle(marker: TransactionMarker, doubts: readonly AbortedTransaction[]): Promise<Done> {
-    const { type, producerId, serial } = marker;
-    const done = await new Promise<Done>((answer) =>
-      this.#appender.settle({ type, doubts }, answer),
-    );
-    return done.ok && serial !== noSerial ? await this.#endWithoutMarker(producerId) : done;
+  #settle(settlement: Settlement): Promise<Done> {
+    return new Promise((answer) => this.#appender.settle(settlement, answer));
   }
 
   /** In a sealed log it would take an offset that belongs to the next owner. But a seal that is lost with its leader, or that a

@@ -33,6 +33,8 @@ export interface OpenOptions {
   readonly records?: RecordMachine;
   /** See StateMachine. */
   readonly isCopy?: boolean;
+  /** See PartitionOptions. */
+  readonly topic?: string;
 }
 
 export class Partitions {
@@ -53,8 +55,8 @@ export class Partitions {
    *  voter).
    *  Called once until remove(). Rejects with storage_damaged when acknowledged entries are gone. */
   async open(logId: string, wanted: OpenOptions = {}): Promise<Partition> {
-    const { initialMembers, records, isCopy = false } = wanted;
-    const options = { ...this.#options, logId, records, isCopy, tier: this.tier };
+    const { initialMembers, records, isCopy = false, topic = "" } = wanted;
+    const options = { ...this.#options, logId, records, isCopy, topic, tier: this.tier };
     const known = this.#numbers.has(logId);
     const partition = known
       ? await openPartition(options)

@@ -17,7 +17,7 @@ const decisions: Readonly<Record<string, string>> = {
     "deliverWebhook describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs getRunbook whoAmI getAuthority getPeerPort",
   "describe cluster":
     "listWebhooks getMetrics getKafkaMetrics listAlerts getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror readForBackup listApps describeApp",
-  "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
+  "alter cluster": `removeNode transferLeadership settleDoubt recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
     addSigningKey removeSigningKey revokeSubject addProvider removeProvider
     setWebhook deleteWebhook
     addAcls removeAcls setAuthMode createInvitation setUser removeUser

@@ -188,8 +188,15 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a sealed partition stays in doubt",
     file: "src/partition/partition.ts",
-    find: "(sealed || serial === noSerial)",
-    replace: "serial === noSerial",
+    find: "const settled = doubts.length > 0 ?",
+    replace: "const settled = doubts.length < 0 ?",
+    test: "test/transactions/spanned-damage.test.ts",
+  },
+  {
+    id: "transactions: an administrator settles a transaction that is under way",
+    file: "src/partition/partition.ts",
+    find: "(isUnderWay || hasOpen(producer))",
+    replace: "hasOpen(producer)",
     test: "test/transactions/spanned-damage.test.ts",
   },
   {
@@ -454,8 +461,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "a marker is left out for a seal that is not committed",
     file: "src/partition/partition.ts",
-    find: "if (sealed) return await this.#endWithoutMarker(producerId);",
-    replace: "if (sealed) return { ok: true };",
+    find: "settled : await this.#endWithoutMarker(producerId);",
+    replace: "settled : { ok: true };",
     test: "test/partition/stale-answers.test.ts",
   },
 ];

@@ -89,7 +89,12 @@ async function committedRead(
     batches: batchesOf(log).slice(at, at + 1),
     release() {},
   });
-  const parts = { replica, state, reader: { fetch } } as unknown as CommittedReaderParts;
+  const parts = {
+    replica: { ...replica, logId: "id/0" },
+    topic: "t",
+    state,
+    reader: { fetch },
+  } as unknown as CommittedReaderParts;
   const values: string[] = [];
   for (const { baseOffset } of log) {
     const page = await new CommittedReader(parts).fetch({ offset: baseOffset, maxBytes: 1 });

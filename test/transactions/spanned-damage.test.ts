@@ -1,9 +1,11 @@
 // A transaction that is open where the only replica has lost a batch of somebody else.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
+import { createDoor } from "../../edge/server/door.ts";
 import { visibleBatches } from "../../src/broker/fetch.ts";
 import { verbs } from "../../src/broker/partition-verbs.ts";
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { granted } from "../../src/errors.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
@@ -11,6 +13,7 @@ import { isLossAt } from "../../src/records/loss-batch.ts";
 import { valuesIn } from "../broker/batches.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
+import { runLine } from "../cli/memory-terminal.ts";
 import { topic, Writer, type Answer, type Call } from "./writer.ts";
 
 const compacted = {
@@ -79,7 +82,19 @@ async function spanning(version: 1 | 2, configs = {}) {
     const reading = node.journal.read({ replica, ...range, maxBytes: 1, dataOnly: false });
     return (await cluster.until(reading)).entries[0];
   };
-  const reads = { page, read, answerAt, cleanedOffset, lastEntry };
+  /** Runs the command that the error of a read at offset 0 names, at a node without a replica. */
+  const settler = async () => {
+    const refused = await answerAt(0);
+    const [, line] = /: rivulet (.*) OUTCOME$/.exec(refused.ok ? "" : refused.detail)!;
+    const door = createDoor({ broker, slabs: createSlabPool(), world: cluster.world, options: {} });
+    const send = (url: string, init: RequestInit) =>
+      cluster.until(Promise.resolve(door.fetch(new Request(url, init))));
+    return async (outcome: string) => {
+      using _ = spyOn(globalThis, "fetch").mockImplementation(send as typeof fetch);
+      return await runLine(`${line} ${outcome}`, { env: { RIVULET_URL: "http://127.0.0.1:7480" } });
+    };
+  };
+  const reads = { settler, page, read, answerAt, cleanedOffset, lastEntry };
   return { cluster, broker, node, writer, done, restart, flip, move, ...reads };
 }
 
@@ -172,9 +187,12 @@ test.each([
 ] as const)(
   "readers are told of a transaction that is under way at a replay, until its %s",
   async (outcome, wanted) => {
-    const { cluster, writer, done, flip, restart, move, read, answerAt } = await spanning(2);
+    const steps = await spanning(2);
+    const { cluster, writer, done, flip, restart, move, read, answerAt } = steps;
     await flip();
     await restart();
+    const settle = await steps.settler();
+    expect((await settle("commit")).err).toContain("it may still be open");
     expect(await answerAt(0)).toMatchObject(inDoubt);
     await move();
     expect(await answerAt(0)).toMatchObject(inDoubt);
@@ -204,15 +222,36 @@ test.each([
     await cluster.world.run(10_000);
     expect(await answerAt(0)).toMatchObject(inDoubt);
     expect([await read(1, 6), steps.cleanedOffset()]).toEqual([["damaged", "later"], 0]);
-    const [{ producerId }] = steps.node.abortedAtLoss;
-    const marker = { type, producerId, producerEpoch: 9, coordinatorEpoch: 99 };
-    await done(broker.transactions.writeMarker({ topic, partition: 0 }, marker));
+    const settle = await steps.settler();
+    await done(writer.send("open"));
+    expect(await settle("OUTCOME")).toMatchObject({ code: 1 });
+    expect(await settle(type)).toMatchObject({ code: 0 });
+    expect((await settle("abort")).err).toContain("none is in doubt there");
+    const { producers } = granted(await cluster.until(broker.records.producers(topic, 0)));
+    expect(producers.filter((one) => one.transactionOffset === 6)).toHaveLength(1);
     expect(await read(0, 6)).toEqual([...wanted]);
     await cluster.eventually("compaction", () => steps.cleanedOffset() > 3);
     expect(await read(0, 6)).toEqual([...wanted]);
   },
   60_000,
 );
+
+test("an administrator's repeated abort of an open transaction leaves its producer's doubts", async () => {
+  const { cluster, broker, node, writer, done, flip, restart, ...reads } = await spanning(2);
+  await done(writer.end("commit"));
+  await cluster.world.run(1_000);
+  const { index } = await reads.lastEntry();
+  await done(writer.send("open"));
+  await flip(index);
+  await restart();
+  expect(await reads.answerAt(0)).toMatchObject(inDoubt);
+  const [{ producerId }] = node.abortedAtLoss;
+  const marker = { type: "abort", producerId, producerEpoch: 9, coordinatorEpoch: 99 } as const;
+  const abort = () => done(broker.transactions.writeMarker({ topic, partition: 0 }, marker));
+  await abort();
+  await abort();
+  expect(await reads.answerAt(0)).toMatchObject(inDoubt);
+}, 60_000);
 
 test("a page ends before the first batch in doubt", async () => {
   const { cluster, writer, done, flip, restart, page, answerAt, lastEntry } = await spanning(2);
