@@ -222,19 +222,18 @@ export class Connection implements Member {
     this.#advance();
   }
 
-  /** The socket is gone. */
+  /** The socket is gone. A budget's queue may keep this for half a minute, so it keeps no request. */
   closed(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#parts.held.leave(this);
     this.#body?.close();
-    this.#unsent = [];
     if (this.#input !== null) freeBytes(this.#input);
-    this.#input = null;
+    [this.#input, this.#unsent] = [null, []];
     this.#exchange?.leave();
     this.#source?.cancel().catch(() => undefined);
     this.#live?.left();
-    this.#live = null;
+    [this.#exchange, this.#live] = [null, null];
     this.#drained();
   }
 

@@ -95,6 +95,7 @@ export class IncomingBody implements HttpBody {
     // Nobody counts it any more, and its reader may be far back in a queue.
     if (this.#state === "broken") this.#forget();
     this.#gone();
+    this.#gone = () => undefined;
   }
 
   onGone(listener: () => void): void {

@@ -1,0 +1,43 @@
+// A connection that was cut off may stand in a budget's queue for long, and nobody counts it any more.
+
+import { expect, test } from "bun:test";
+import { Buffer } from "node:buffer";
+import { Connection, type ConnectionParts } from "../../../edge/http/connection.ts";
+import type { HttpRequest } from "../../../edge/http/message.ts";
+import { RefusedSenders } from "../../../edge/http/refused-senders.ts";
+import { Crowd } from "../../../src/sockets/crowd.ts";
+import type { Wire } from "../../../src/sockets/listen.ts";
+import { TurnBudget } from "../../../src/turn-budget.ts";
+import { nextTurn, systemWorld } from "../../../src/world.ts";
+
+const ignore = (): void => undefined;
+
+test("a closed connection keeps neither its request nor the reader of its body", async () => {
+  const requests: WeakRef<HttpRequest>[] = [];
+  const budget = new TurnBudget(ignore, Infinity);
+  const parts = {
+    answer(request: HttpRequest) {
+      requests.push(new WeakRef(request));
+      request.body!.onGone(() => request.body!.cancel());
+      return new Promise(ignore);
+    },
+    crowd: new Crowd(Infinity),
+    held: new Crowd(Infinity),
+    now: () => 0,
+    budget,
+    dearBudget: budget,
+    crowdingBudget: budget,
+    refused: new RefusedSenders(() => 0),
+  } as unknown as ConnectionParts;
+  const wire = { remoteAddress: "a", terminate: ignore } as unknown as Wire;
+  const connections = Array.from({ length: 20 }, () => new Connection(parts, wire));
+  for (const one of connections) {
+    one.data(Buffer.from("POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 9\r\n\r\n"));
+    one.drop();
+  }
+  await nextTurn(systemWorld);
+  Bun.gc(true);
+  expect(requests).toHaveLength(connections.length);
+  // The collector may overlook a few.
+  expect(requests.filter((one) => one.deref()).length).toBeLessThan(connections.length / 2);
+});
