@@ -31,7 +31,7 @@ const turnBytesMin = 256 * 1024;
 /** A call that waits for a slow disk or for cold storage holds up the next one so long, ms. It keeps its megabytes meanwhile, so
  *  the time doubles with each one that is overdue. */
 const turnMs = { min: 100, max: 3_200 };
-const lines = new WeakMap<World, { last: Promise<void> | null; overdue: number }>();
+const turnLines = new WeakMap<World, { last: Promise<void> | null; overdue: number }>();
 
 export interface TakingParts {
   readonly world: World;
@@ -171,8 +171,8 @@ export class Taking {
 
 /** Resolves with what ends the turn. */
 async function ownTurn(world: World): Promise<() => void> {
-  const line = lines.get(world) ?? { last: null, overdue: 0 };
-  lines.set(world, line);
+  const line = turnLines.get(world) ?? { last: null, overdue: 0 };
+  turnLines.set(world, line);
   const before = line.last;
   const over = Promise.withResolvers<void>();
   line.last = over.promise;
