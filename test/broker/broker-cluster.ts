@@ -16,6 +16,7 @@ import { thisProgram } from "../../src/levels.ts";
 import type { OutcomeAtLoss } from "../../src/partition/aborted-transactions.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
+import { isLossAt } from "../../src/records/loss-batch.ts";
 import type { RoundTrips } from "../../src/transport/memory-network.ts";
 import { VirtualCluster, VirtualNode, type Process } from "../world/virtual-cluster.ts";
 import { batchOf, valuesIn } from "./batches.ts";
@@ -241,7 +242,8 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
       const [part] = fetched.partitions;
       if (!part.ok) return part.code;
       const last = part.batches.at(-1);
-      for (const batch of part.batches) values.push(...valuesIn(batch));
+      // As every client, it skips the control batch that stands behind lost writes.
+      for (const batch of part.batches) if (!isLossAt(batch, 0)) values.push(...valuesIn(batch));
       if (last !== undefined) offset = nextOffsetAt(last, 0);
       fetched.release();
       if (last === undefined) return values;
