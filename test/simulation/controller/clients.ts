@@ -175,11 +175,13 @@ export function placesAt({ controller: { state } }: LocalBroker): readonly Place
 
 async function read(
   broker: LocalBroker,
-  { topic, partition }: Place,
+  { topic, partition, offset: written }: Receipt,
   consistency: ReadConsistency,
 ) {
   const records = new Map<number, string>();
-  const bounds = { maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 0, consistency };
+  // As the door does: behind reach() an empty replica may come to the node.
+  const seen = new Map([[partition, written + 1]]);
+  const bounds = { maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 0, consistency, seen };
   for (let offset = 0; ;) {
     const positions = [{ topic, partition, offset, maxBytes: bounds.maxBytes }];
     const fetched = await broker.records.fetch({ positions, ...bounds });
