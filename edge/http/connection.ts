@@ -7,7 +7,8 @@
 // Promise: requests that are sent ahead (pipelined) are answered in their order; a caller that has closed its sending side
 // gets its answer; a body that nobody reads holds nobody up; an answer is taken from its stream no faster than the caller
 // reads, and no request is begun while an answer is unsent. Requests sent ahead are begun one per turn of the event loop.
-// What is unsent is counted (src/sockets/crowd.ts). Left to others: when a silent connection ends (server.ts).
+// What is unsent (outbox.ts) is counted (src/sockets/crowd.ts). Left to others: when it may read (pacing.ts), when a silent
+// connection ends (server.ts).
 
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
@@ -27,28 +28,20 @@ import type {
   LiveBody,
   LiveSource,
 } from "./message.ts";
-import type { RefusedSenders } from "./refused-senders.ts";
+import { Outbox } from "./outbox.ts";
+import { Pacing, smallBytesMax, type PacingParts } from "./pacing.ts";
 import { headEndOf, parseHead, type HeadFault, type RequestHead } from "./request-head.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
 
 /** What the connections of a server share. */
-export interface ConnectionParts {
+export interface ConnectionParts extends PacingParts {
   readonly answer: (request: HttpRequest) => Answering;
   readonly crowd: Crowd;
-  /** Bytes that wait for callers. */
-  readonly held: Crowd;
   /** Monotonic ms. */
   readonly now: () => number;
   /** Calls back in the next turn of the event loop. */
   readonly defer: (work: () => void) => void;
-  /** For small requests of those who have asked before. */
-  readonly budget: TurnBudget;
-  /** For all else, so that the first kind never waits behind it. */
-  readonly dearBudget: TurnBudget;
-  /** For first and large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
-  readonly crowdingBudget: TurnBudget;
-  readonly refused: RefusedSenders;
   readonly date: DateText;
   readonly isStopping: () => boolean;
   readonly onKafkaClient?: ((address: string) => void) | undefined;
@@ -71,18 +64,15 @@ export const waits = {
 const headBytesMax = limits.headerBytesMax + limits.urlBytesMax;
 /** Ten thousand connections may each keep one. */
 const smallHeadBytes = 2_048;
-/** What has fewer bytes is short work, read or written. */
-const smallBytesMax = 16_384;
 /** A body that is longer is not worth reading to keep the connection. */
 const drainBytesMax = 65_536;
-/** Bytes up to which a chunk is sent in one piece with its frame, and a text with its head; beyond, the copy costs more than two writes. */
-const joinedMax = { chunk: 16_384, text: 262_144 } as const;
-const crlf = Buffer.from("\r\n");
 
 export class Connection implements Member {
   readonly #parts: ConnectionParts;
   readonly secured: Wire["secured"];
   readonly #wire: Wire;
+  readonly #outbox: Outbox;
+  readonly #pacing: Pacing;
   readonly address: string;
   /** Received and not yet parsed. */
   #input: Buffer | null = null;
@@ -90,8 +80,6 @@ export class Connection implements Member {
   #isDeferred = false;
   /** The socket is not read. */
   #isPaused = false;
-  /** It is not read before the budget allows. */
-  #isHeldBack = false;
   #body: IncomingBody | null = null;
   #exchange: Exchange | null = null;
   /** Where the answer under way comes from. */
@@ -103,8 +91,6 @@ export class Connection implements Member {
   #finishHttp2: (() => void) | null = null;
   /** It takes part of the memory for callers. */
   #isHolding = false;
-  #unsent: Uint8Array[] = [];
-  #unsentBytes = 0;
   #drained: () => void = () => undefined;
   #state: "open" | "ending" | "closed" = "open";
   /** The caller sends no more. */
@@ -114,8 +100,6 @@ export class Connection implements Member {
   /** Callers send the same head again and again. */
   #knownText = "";
   #knownHead: RequestHead | null = null;
-  /** Its first read is still to come, and is charged to the crowding budget as a large one. */
-  #isPrepaid: boolean;
   /** Monotonic ms at which it has been silent for too long. */
   dueAt: number;
 
@@ -125,16 +109,14 @@ export class Connection implements Member {
     this.address = wire.remoteAddress;
     this.secured = wire.secured;
     this.dueAt = parts.now() + waits.idleMs;
-    const budget = this.#readBudget;
-    this.#isPrepaid = budget === parts.crowdingBudget;
-    const cost = this.#isPrepaid ? costs.crowdingOpen : costs.open;
-    if (budget.isSpent) this.#holdBack(budget, cost);
-    else budget.spend(cost);
+    this.#outbox = new Outbox(wire, this);
+    this.#pacing = new Pacing(parts, this);
+    this.#pacing.open();
   }
 
   /** No request is under way. */
   get isIdle(): boolean {
-    return this.#exchange === null && this.#input === null && this.#unsentBytes === 0;
+    return this.#exchange === null && this.#input === null && this.#outbox.unsentBytes === 0;
   }
 
   /** The socket brings bytes, which are the connection's from now on. */
@@ -142,33 +124,11 @@ export class Connection implements Member {
     if (this.#state !== "open" || this.#isHalfClosed) return freeBytes(bytes);
     this.#input = this.#input === null ? bytes : Buffer.concat([this.#input, bytes]);
     const { length } = bytes;
-    if (this.#isPrepaid && length < smallBytesMax && !this.#isHeldBack)
-      this.#parts.crowdingBudget.refund(costs.crowdingOpen);
-    this.#isPrepaid = false;
+    this.#pacing.received(length);
     this.#advance();
     if (length < smallBytesMax) return;
-    const budget = this.#readBudget;
-    budget.spend(length * costs.byte);
     const sendsMore = this.#input !== null || this.#body?.isWhole === false;
-    if (sendsMore && budget.isSpent) this.#holdBack(budget, length * costs.byte);
-  }
-
-  /** The runtime reads every socket in every turn: sixty uploads made turns of 30 ms. `cost`: what the next read is likely to take. */
-  #holdBack(budget: TurnBudget, cost: number): void {
-    if (this.#isHeldBack) return;
-    this.#isHeldBack = true;
-    this.counted();
-    budget.later(this.address, () => {
-      this.#isHeldBack = false;
-      if (this.#state !== "closed") budget.spend(cost);
-      this.counted();
-    });
-  }
-
-  /** For the socket's first read, and its large ones. */
-  get #readBudget(): TurnBudget {
-    const { held, refused, crowdingBudget, dearBudget } = this.#parts;
-    return held.isCrowding(this.address) || refused.has(this.address) ? crowdingBudget : dearBudget;
+    this.#pacing.chargeLargeRead(length, { sendsMore });
   }
 
   /** For the request that is next, or under way. */
@@ -181,12 +141,12 @@ export class Connection implements Member {
   counted(): void {
     if (this.#state === "closed") return;
     const input = this.#input?.length ?? 0;
-    const bytes = this.#unsentBytes + input + this.#headBytes + (this.#body?.heldBytes ?? 0);
+    const bytes = this.#outbox.unsentBytes + input + this.#headBytes + (this.#body?.heldBytes ?? 0);
     if (bytes > 0) this.#parts.held.take(this, bytes);
     else if (this.#isHolding) this.#parts.held.leave(this);
     this.#isHolding = bytes > 0;
     const isFull = this.#state === "open" && (input > headBytesMax || this.#body?.isFull === true);
-    if ((isFull || this.#isHeldBack) === this.#isPaused) return;
+    if ((isFull || this.#pacing.isHeldBack) === this.#isPaused) return;
     this.#isPaused = !this.#isPaused;
     if (this.#isPaused) this.#wire.pause();
     else this.#wire.resume();
@@ -196,8 +156,12 @@ export class Connection implements Member {
   end(): void {
     const budget = this.#parts.dearBudget;
     if (this.#state === "closed") return;
-    if (budget.isSpent) return budget.later(this.address, () => this.end());
-    if (this.#state === "ending" && this.#live?.receive !== undefined && this.#unsentBytes === 0)
+    if (budget.isSpent) return this.#pacing.later(budget, () => this.end());
+    if (
+      this.#state === "ending" &&
+      this.#live?.receive !== undefined &&
+      this.#outbox.unsentBytes === 0
+    )
       return this.#wire.end();
     this.#isHalfClosed = true;
     if (this.#exchange !== null && this.#isEndless) this.#wire.terminate();
@@ -209,27 +173,33 @@ export class Connection implements Member {
     budget.spend(costs.end);
   }
 
+  /** The socket has not taken all that was written. */
+  stalled(): void {
+    this.dueAt = this.#parts.now() + waits.unreadMs;
+    this.counted();
+  }
+
   /** The socket takes bytes again. */
   drain(): void {
-    const unsent = this.#unsent;
-    [this.#unsent, this.#unsentBytes] = [[], 0];
-    for (const piece of unsent) this.#write(piece, piece.length);
+    this.#outbox.drain();
     this.counted();
-    if (this.#unsentBytes > 0) return;
+    if (this.#outbox.unsentBytes > 0) return;
     // Whoever has taken all may be silent again.
     if (this.#exchange !== null) this.dueAt = Infinity;
     this.#drained();
     this.#advance();
   }
 
-  /** The socket is gone. A budget's queue may keep this for half a minute, so it keeps no request. */
+  /** The socket is gone. */
   closed(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
+    this.#pacing.close();
     this.#parts.held.leave(this);
     this.#body?.close();
     if (this.#input !== null) freeBytes(this.#input);
-    [this.#input, this.#unsent] = [null, []];
+    this.#input = null;
+    this.#outbox.close();
     this.#exchange?.leave();
     this.#source?.cancel().catch(() => undefined);
     this.#live?.left();
@@ -252,7 +222,8 @@ export class Connection implements Member {
 
   /** `dueAt` has passed. */
   expire(): void {
-    const waitsForHead = this.#input !== null && this.#exchange === null && this.#unsentBytes === 0;
+    const waitsForHead =
+      this.#input !== null && this.#exchange === null && this.#outbox.unsentBytes === 0;
     if (this.#state === "open" && waitsForHead)
       return this.#refuse({ status: 408, detail: "The head did not come in time" });
     this.#wire.terminate();
@@ -262,7 +233,7 @@ export class Connection implements Member {
   close(): void {
     if (this.#state !== "open") return;
     this.#state = "ending";
-    if (this.#unsentBytes === 0) this.#finish();
+    if (this.#outbox.unsentBytes === 0) this.#finish();
     else this.#drained = () => this.#finish();
   }
 
@@ -283,7 +254,8 @@ export class Connection implements Member {
     if (this.#state === "open" && !this.#isDeferred) {
       if (this.#body?.isWhole === false) this.#fill(this.#body);
       if (this.#input !== null && this.#live?.receive !== undefined) this.#passOn(this.#input);
-      const isFree = this.#exchange === null && this.#unsentBytes === 0 && this.#state === "open";
+      const isFree =
+        this.#exchange === null && this.#outbox.unsentBytes === 0 && this.#state === "open";
       if (isFree && !this.#isDeferred) this.#next();
     }
     this.counted();
@@ -298,7 +270,7 @@ export class Connection implements Member {
       this.#advance();
     };
     const budget = this.#budget;
-    if (budget.isSpent) budget.later(this.address, advance);
+    if (budget.isSpent) this.#pacing.later(budget, advance);
     else this.#parts.defer(advance);
   }
 
@@ -384,7 +356,7 @@ export class Connection implements Member {
       this.dueAt = Math.min(this.dueAt, this.#parts.now() + waits.headMs);
       return null;
     }
-    if (answer !== null) this.#write(answer, answer.length);
+    if (answer !== null) this.#outbox.write(answer);
     this.#input = null;
     this.close();
     return null;
@@ -415,7 +387,7 @@ export class Connection implements Member {
   /** IncomingBody asks for its first byte. */
   wanted(): void {
     if (this.#exchange?.head.expectsContinue === true && this.#body?.isWhole === false)
-      this.#writeText("HTTP/1.1 100 Continue\r\n\r\n");
+      this.#outbox.write("HTTP/1.1 100 Continue\r\n\r\n");
   }
 
   #send(exchange: Exchange, answer: HttpAnswer): void {
@@ -433,14 +405,8 @@ export class Connection implements Member {
     const length = body === null ? 0 : isText ? Buffer.byteLength(body) : body.length;
     (length < smallBytesMax ? this.#budget : this.#parts.dearBudget).spend(length * costs.byte);
     const head = headOf(answer, { framing: length, keep, date: this.#parts.date.text });
-    if (exchange.method === "HEAD" || body === null) this.#writeText(head);
-    else if (isText && length <= joinedMax.text) this.#write(head + body, head.length + length);
-    else {
-      const bytes = isText ? Buffer.from(body) : body;
-      this.#writeText(head);
-      this.#write(bytes, length);
-      if (isText) this.#freeUnlessUnsent(bytes);
-    }
+    if (exchange.method === "HEAD" || body === null) this.#outbox.write(head);
+    else this.#outbox.writeAnswer(head, body, length);
     this.#answered(keep);
   }
 
@@ -454,14 +420,16 @@ export class Connection implements Member {
 
   /** Events end with their connection: a frame around each would cost every reader a copy. */
   #follow(exchange: Exchange, answer: HttpAnswer, body: LiveBody): void {
-    this.#writeText(headOf(answer, { framing: "close", keep: false, date: this.#parts.date.text }));
+    this.#outbox.write(
+      headOf(answer, { framing: "close", keep: false, date: this.#parts.date.text }),
+    );
     if (exchange.method === "HEAD") return this.#answered(false);
     this.#isEndless = true;
     this.#drained = () => this.#live?.drained();
     this.#live = body({
       write: (bytes) => {
-        this.#write(bytes, bytes.length);
-        return this.#unsentBytes === 0;
+        this.#outbox.write(bytes);
+        return this.#outbox.unsentBytes === 0;
       },
       end: () => this.#answered(false),
     });
@@ -478,7 +446,7 @@ export class Connection implements Member {
     const framing: Framing = exchange.head.takesChunks ? "chunked" : "close";
     this.#isEndless = framing === "close";
     const keep = sent.keep && framing === "chunked";
-    this.#writeText(headOf(answer, { framing, keep, date: this.#parts.date.text }));
+    this.#outbox.write(headOf(answer, { framing, keep, date: this.#parts.date.text }));
     if (exchange.method === "HEAD") void body.cancel().catch(() => undefined);
     else if (!(await this.#pump(body, framing))) return this.#wire.terminate();
     this.#answered(keep);
@@ -492,11 +460,11 @@ export class Connection implements Member {
       for (;;) {
         const { done, value } = await reader.read();
         if (this.#state !== "open") break;
-        if (framing === "chunked") this.#writeChunk(done ? null : value);
-        else if (!done) this.#write(value, value.length);
+        if (framing === "chunked") this.#outbox.writeChunk(done ? null : value);
+        else if (!done) this.#outbox.write(value);
         if (done) return true;
-        this.#freeUnlessUnsent(value);
-        if (this.#unsentBytes > 0)
+        this.#outbox.freeUnlessUnsent(value);
+        if (this.#outbox.unsentBytes > 0)
           await new Promise<void>((resolve) => {
             this.#drained = resolve;
           });
@@ -509,25 +477,6 @@ export class Connection implements Member {
       this.#source = null;
     }
     return false;
-  }
-
-  /** For owned bytes that were written. Where their rest was copied, only the copy is counted. */
-  #freeUnlessUnsent(bytes: Uint8Array): void {
-    if (!this.#unsent.some(({ buffer }) => buffer === bytes.buffer)) freeBytes(bytes);
-  }
-
-  /** null: the last one. */
-  #writeChunk(data: Uint8Array | null): void {
-    if (data === null) return this.#writeText("0\r\n\r\n");
-    if (data.length === 0) return;
-    const size = `${data.length.toString(16)}\r\n`;
-    if (data.length > joinedMax.chunk) {
-      this.#writeText(size);
-      this.#write(data, data.length);
-      return this.#writeText("\r\n");
-    }
-    const chunk = Buffer.concat([Buffer.from(size), data, crlf]);
-    this.#write(chunk, chunk.length);
   }
 
   #answered(keep: boolean): void {
@@ -549,27 +498,8 @@ export class Connection implements Member {
       { status, headers, body },
       { framing, keep: false, date: this.#parts.date.text },
     );
-    this.#write(head + body, head.length + framing);
+    this.#outbox.writeAnswer(head, body, framing);
     this.close();
-  }
-
-  /** ASCII. */
-  #writeText(text: string): void {
-    this.#write(text, text.length);
-  }
-
-  #write(data: string | Uint8Array, bytes: number): void {
-    if (this.#state === "closed") return;
-    const taken = this.#unsentBytes > 0 ? 0 : Math.max(0, this.#wire.write(data));
-    if (taken === bytes) return;
-    const all = typeof data === "string" ? Buffer.from(data) : data;
-    // A copy of little is better than all that it was part of.
-    const view = all.subarray(taken);
-    const left = taken > all.length / 2 ? Buffer.from(view) : view;
-    this.#unsent.push(left);
-    this.#unsentBytes += left.length;
-    this.dueAt = this.#parts.now() + waits.unreadMs;
-    this.counted();
   }
 }
 
@@ -588,7 +518,7 @@ function problemText({ status, detail }: HeadFault): string {
 function rest(input: Buffer, from: number): Buffer | null {
   if (from >= input.length) return null;
   const view = input.subarray(from);
-  return view.byteOffset > Math.max(view.length, joinedMax.chunk) ? Buffer.from(view) : view;
+  return view.byteOffset > Math.max(view.length, smallBytesMax) ? Buffer.from(view) : view;
 }
 
 /** Empty lines before a request are ignored (RFC 9112 section 2.2). */

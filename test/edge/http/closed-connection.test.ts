@@ -1,10 +1,11 @@
 // A connection that was cut off may stand in a budget's queue for long, and nobody counts it any more.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { Connection, type ConnectionParts } from "../../../edge/http/connection.ts";
 import type { HttpRequest } from "../../../edge/http/message.ts";
 import { RefusedSenders } from "../../../edge/http/refused-senders.ts";
+import { Rounds } from "../../../src/rounds.ts";
 import { Crowd } from "../../../src/sockets/crowd.ts";
 import type { Wire } from "../../../src/sockets/listen.ts";
 import { TurnBudget } from "../../../src/turn-budget.ts";
@@ -40,4 +41,25 @@ test("a closed connection keeps neither its request nor the reader of its body",
   expect(requests).toHaveLength(connections.length);
   // The collector may overlook a few.
   expect(requests.filter((one) => one.deref()).length).toBeLessThan(connections.length / 2);
+});
+
+test("a closed connection leaves the queues of the budgets", () => {
+  const budget = new TurnBudget(ignore, 1);
+  budget.spend(1);
+  const parts = {
+    held: new Crowd(Infinity),
+    now: () => 0,
+    budget,
+    dearBudget: budget,
+    crowdingBudget: budget,
+    refused: new RefusedSenders(() => 0),
+  } as unknown as ConnectionParts;
+  const wire = { remoteAddress: "a", pause: ignore, terminate: ignore } as unknown as Wire;
+  using queued = spyOn(Rounds.prototype, "add");
+  const connection = new Connection(parts, wire);
+  connection.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  connection.end();
+  expect(queued).toHaveBeenCalledTimes(3);
+  connection.drop();
+  expect((queued.mock.contexts[0] as Rounds<unknown>).isEmpty).toBe(true);
 });

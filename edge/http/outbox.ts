@@ -1,0 +1,83 @@
+// What a connection sends: written at once, and kept in order where the socket does not take it.
+//
+// Left to others: counting what is kept, and how long it may lie (connection.ts).
+
+import { Buffer } from "node:buffer";
+import { freeBytes } from "../../src/bytes/free.ts";
+import type { Wire } from "../../src/sockets/listen.ts";
+
+/** Bytes up to which a chunk is sent in one piece with its frame, and a text with its head; beyond, the copy costs more than two writes. */
+const joinedMax = { chunk: 16_384, text: 262_144 } as const;
+const crlf = Buffer.from("\r\n");
+
+interface Owner {
+  /** `unsentBytes` has grown. */
+  stalled(): void;
+}
+
+export class Outbox {
+  readonly #wire: Wire;
+  readonly #owner: Owner;
+  #unsent: Uint8Array[] = [];
+  #isClosed = false;
+  unsentBytes = 0;
+
+  constructor(wire: Wire, owner: Owner) {
+    this.#wire = wire;
+    this.#owner = owner;
+  }
+
+  /** `bytes`: its length as UTF-8, where that is no ASCII text. Bytes are borrowed until they are sent. */
+  write(data: string | Uint8Array, bytes = data.length): void {
+    if (this.#isClosed) return;
+    const taken = this.unsentBytes > 0 ? 0 : Math.max(0, this.#wire.write(data));
+    if (taken === bytes) return;
+    const all = typeof data === "string" ? Buffer.from(data) : data;
+    // A copy of little is better than all that it was part of.
+    const view = all.subarray(taken);
+    const left = taken > all.length / 2 ? Buffer.from(view) : view;
+    this.#unsent.push(left);
+    this.unsentBytes += left.length;
+    this.#owner.stalled();
+  }
+
+  /** An ASCII head, and a body of so many bytes. */
+  writeAnswer(head: string, body: string | Uint8Array, bytes: number): void {
+    const isText = typeof body === "string";
+    if (isText && bytes <= joinedMax.text) return this.write(head + body, head.length + bytes);
+    const encoded = isText ? Buffer.from(body) : body;
+    this.write(head);
+    this.write(encoded);
+    if (isText) this.freeUnlessUnsent(encoded);
+  }
+
+  /** null: the last one. */
+  writeChunk(data: Uint8Array | null): void {
+    if (data === null) return this.write("0\r\n\r\n");
+    if (data.length === 0) return;
+    const size = `${data.length.toString(16)}\r\n`;
+    if (data.length <= joinedMax.chunk)
+      return this.write(Buffer.concat([Buffer.from(size), data, crlf]));
+    this.write(size);
+    this.write(data);
+    this.write("\r\n");
+  }
+
+  /** For owned bytes that were written. Where their rest was copied, only the copy is counted. */
+  freeUnlessUnsent(bytes: Uint8Array): void {
+    if (!this.#unsent.some(({ buffer }) => buffer === bytes.buffer)) freeBytes(bytes);
+  }
+
+  /** The socket takes bytes again. */
+  drain(): void {
+    const unsent = this.#unsent;
+    [this.#unsent, this.unsentBytes] = [[], 0];
+    for (const piece of unsent) this.write(piece);
+  }
+
+  /** What is unsent, and all that follows, is dropped. */
+  close(): void {
+    this.#isClosed = true;
+    this.#unsent = [];
+  }
+}

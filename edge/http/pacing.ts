@@ -1,0 +1,106 @@
+// When one connection may go on: which budget (src/turn-budget.ts) pays for its reads, and its places in the budgets' queues.
+//
+// Promise: a connection that is closed stands in no queue; one may take half a minute to move. Left to others: what requests and
+// answers cost, and pausing the socket (connection.ts).
+
+import type { Crowd } from "../../src/sockets/crowd.ts";
+import { costs } from "../../src/sockets/turn-costs.ts";
+import type { TurnBudget } from "../../src/turn-budget.ts";
+import type { RefusedSenders } from "./refused-senders.ts";
+
+export interface PacingParts {
+  /** Bytes that wait for callers. */
+  readonly held: Crowd;
+  /** For small requests of those who have asked before. */
+  readonly budget: TurnBudget;
+  /** For all else, so that the first kind never waits behind it. */
+  readonly dearBudget: TurnBudget;
+  /** For first and large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
+  readonly crowdingBudget: TurnBudget;
+  readonly refused: RefusedSenders;
+}
+
+interface Paced {
+  readonly address: string;
+  /** `isHeldBack` has changed. */
+  counted(): void;
+}
+
+/** What has fewer bytes is short work, read or written. */
+export const smallBytesMax = 16_384;
+
+export class Pacing {
+  readonly #parts: PacingParts;
+  readonly #paced: Paced;
+  /** null: it has never waited. */
+  #queued: Map<() => void, TurnBudget> | null = null;
+  /** Its first read is still to come, and is charged to the crowding budget as a large one. */
+  #isPrepaid = false;
+  #isClosed = false;
+  /** The socket is not to be read before the budget allows. */
+  isHeldBack = false;
+
+  constructor(parts: PacingParts, paced: Paced) {
+    this.#parts = parts;
+    this.#paced = paced;
+  }
+
+  open(): void {
+    const budget = this.#readBudget;
+    this.#isPrepaid = budget === this.#parts.crowdingBudget;
+    const cost = this.#isPrepaid ? costs.crowdingOpen : costs.open;
+    if (budget.isSpent) this.#holdBack(budget, cost);
+    else budget.spend(cost);
+  }
+
+  /** So many bytes have come, and are not looked at yet. */
+  received(bytes: number): void {
+    if (this.#isPrepaid && bytes < smallBytesMax && !this.isHeldBack)
+      this.#parts.crowdingBudget.refund(costs.crowdingOpen);
+    this.#isPrepaid = false;
+  }
+
+  /** After a read of `smallBytesMax` or more. */
+  chargeLargeRead(bytes: number, { sendsMore }: { readonly sendsMore: boolean }): void {
+    const budget = this.#readBudget;
+    budget.spend(bytes * costs.byte);
+    if (sendsMore && budget.isSpent) this.#holdBack(budget, bytes * costs.byte);
+  }
+
+  /** As TurnBudget.later(), unless the connection is closed before. */
+  later(budget: TurnBudget, work: () => void): void {
+    if (this.#isClosed) return;
+    const queued = (this.#queued ??= new Map());
+    const go = (): void => {
+      queued.delete(go);
+      work();
+    };
+    queued.set(go, budget);
+    budget.later(this.#paced.address, go);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const [go, budget] of this.#queued ?? []) budget.withdraw(this.#paced.address, go);
+    this.#queued = null;
+  }
+
+  /** The runtime reads every socket in every turn: sixty uploads made turns of 30 ms. `cost`: what the next read is likely to take. */
+  #holdBack(budget: TurnBudget, cost: number): void {
+    if (this.isHeldBack) return;
+    this.isHeldBack = true;
+    this.#paced.counted();
+    this.later(budget, () => {
+      this.isHeldBack = false;
+      budget.spend(cost);
+      this.#paced.counted();
+    });
+  }
+
+  /** For the socket's first read, and its large ones. */
+  get #readBudget(): TurnBudget {
+    const { held, refused, crowdingBudget, dearBudget } = this.#parts;
+    const { address } = this.#paced;
+    return held.isCrowding(address) || refused.has(address) ? crowdingBudget : dearBudget;
+  }
+}
