@@ -58,6 +58,8 @@ export const limits = {
   /** JSON that is stored as its text (valueJson, keyJson): all of it is looked through in one go, 10 ms a MiB. */
   jsonValueCharsMax: 4 * MiB,
   responseBytesMax: 16 * MiB,
+  /** A fetch of no more partitions is not wide, and a Kafka request of no more elements not long: they wait for no crowd. */
+  shortElementsMax: 32,
   /** A fetch reads no further when it has so many batches, for a small one is several times its size as objects ... */
   fetchBatchesMax: 8_192,
   /** ... or has read for so long since it found the first, ms: single records of a thousand partitions took minutes from the disk. */

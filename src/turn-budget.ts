@@ -49,17 +49,26 @@ export class TurnBudget {
     this.#waiting.remove(address, work);
   }
 
-  /** Spends `cost` now (null), or in the later turn in which the promise resolves. */
-  take(address: string, cost: number): Promise<void> | null {
+  /** Spends `cost` now (null), or in the later turn in which the promise resolves. If `signal` aborts before, it resolves at
+   *  once, gives up its place and spends nothing: waits may end faster than the line moves. */
+  take(address: string, cost: number, signal?: AbortSignal): Promise<void> | null {
+    if (signal?.aborted === true) return null;
     if (!this.isSpent) {
       this.spend(cost);
       return null;
     }
     return new Promise((resolve) => {
-      this.later(address, () => {
+      const leave = (): void => {
+        this.withdraw(address, go);
+        resolve();
+      };
+      const go = (): void => {
+        signal?.removeEventListener("abort", leave);
         this.spend(cost);
         resolve();
-      });
+      };
+      signal?.addEventListener("abort", leave);
+      this.later(address, go);
     });
   }
 

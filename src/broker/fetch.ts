@@ -28,6 +28,7 @@ import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } fro
 import { stopping, type Shutdown } from "./shutdown.ts";
 import { latest, outOfRange } from "./log-bounds.ts";
 import type { PartitionLog, Read } from "./partition-log.ts";
+import { ReadLimit } from "./read-limit.ts";
 import { lags, type Regions } from "./regions/regions.ts";
 import { deletedTopic, unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { TopicTraffic } from "./topic-traffic.ts";
@@ -36,14 +37,12 @@ import type { WaitRoom } from "./wait-room.ts";
 
 const largeReadBytes = 256 * 1024;
 /** A wait that has more only counts their bytes, and reads them again in the end: a small batch is several times its size as objects. */
-const waitingBatchesMax = 64;
+export const waitingBatchesMax = 64;
 /** Positions and batches that all wide fetches together read before other clients are served: one write to every partition wakes
  *  all of them. */
 const stepsPerTurn = 1_024;
 /** Those that have found too little look again by the clock, so many steps in this time: they are woken by every write. */
 const lookAgainMs = 10;
-/** A fetch of no more positions is not wide. */
-const narrowPositionsMax = 32;
 
 export interface FetchCounters {
   requests: number;
@@ -90,6 +89,7 @@ export class Fetching {
       if (refusal !== null) return refusal;
       if (pending.isOnlyCounting) {
         pending.release();
+        if (request.mayOnlyCount === true) return { ...pending.response(), isOnlyCounted: true };
         pending = new PendingFetch(this.#parts, request);
         await pending.begin(regions);
       }
@@ -138,7 +138,7 @@ export class Fetching {
         pending.limitHeld();
         if (isStuck || !pending.behind) await waiter.pause();
         if (pending.isWide && pending.bytes > 0)
-          await waiter.spend(this.#looks, request.positions.length);
+          await this.#looks.take("", request.positions.length, waiter.signal);
         if (waiter.over || !pending.behind) continue;
         const before = pending.bytes;
         await pending.fill();
@@ -157,17 +157,15 @@ class PendingFetch {
   readonly #request: FetchRequest;
   readonly #world: World;
   readonly #steps: TurnBudget;
+  readonly #limit: ReadLimit;
   bytes = 0;
-  /** Batches. */
-  #held = 0;
   /** It has let go of batches that `bytes` counts. */
   isOnlyCounting = false;
-  /** It has stopped reading, though there may be more. */
-  #isCutShort = false;
   #historyAgeMs: number | undefined;
 
   constructor({ topics, world, steps }: OwnParts, request: FetchRequest) {
     this.#steps = steps;
+    this.#limit = request.limit ?? new ReadLimit(world, request.signal);
     this.#world = world;
     this.#request = request;
     this.#positions = request.positions.map(
@@ -176,13 +174,13 @@ class PendingFetch {
   }
 
   get isWide(): boolean {
-    return this.#positions.length > narrowPositionsMax;
+    return this.#positions.length > limits.shortElementsMax;
   }
 
   /** Nothing more is to be waited for. */
   get enough(): boolean {
     if (this.bytes >= Math.min(this.#request.minBytes, this.#request.maxBytes)) return true;
-    if (this.#isCutShort || this.#positions.length === 0) return true;
+    if (this.#limit.isReached || this.#positions.length === 0) return true;
     return this.#positions.some((position) => position.refusal !== null || position.full);
   }
 
@@ -201,8 +199,8 @@ class PendingFetch {
 
   /** Before it waits. */
   limitHeld(): void {
-    if (this.#held <= waitingBatchesMax) return;
-    this.#held = 0;
+    if (this.#limit.batches <= waitingBatchesMax) return;
+    this.#limit.batches = 0;
     this.isOnlyCounting = true;
     this.release();
   }
@@ -219,12 +217,16 @@ class PendingFetch {
   async fill(): Promise<void> {
     const { minBytes, maxBytes } = this.#request;
     const steps = this.isWide ? this.#steps : null;
-    if (steps !== null) while (steps.isSpent) await new Promise<void>((go) => steps.later("", go));
+    // One in line takes the whole turn and gives the rest back, so that the next is woken when its batches are counted.
+    const turn = steps?.isSpent === true ? steps.take("", stepsPerTurn) : null;
+    if (turn !== null) await turn;
     steps?.spend(this.#positions.length);
-    let dueAt: number | null = null;
+    if (turn !== null) steps?.refund(stepsPerTurn);
+    const limit = this.#limit;
+    if (this.#request.limit === undefined) limit.restart();
     let begun = 0;
     for (const position of this.#positions) {
-      if (this.bytes >= maxBytes || this.#isCutShort) return await this.#learnUnreadBounds();
+      if (this.bytes >= maxBytes || limit.isReached) return await this.#learnUnreadBounds();
       if (!position.asked && ++begun % stepsPerTurn === 0)
         await new Promise<void>((resolve) => this.#world.defer(resolve));
       let more = !position.asked || position.behind;
@@ -232,27 +234,20 @@ class PendingFetch {
         const { held } = position;
         const reading = position.read(maxBytes - this.bytes, first);
         const isSlow = reading instanceof Promise;
-        // Idle partitions, which a session puts first, must not use up the time of those that have records.
-        if (isSlow && (dueAt === null || this.bytes === 0))
-          dueAt = this.#world.monotonic() + limits.fetchReadMsMax;
+        if (isSlow) limit.beginSlowRead();
         const read = isSlow ? await reading : reading;
+        const batches = Math.max(0, position.held - held);
         this.bytes += read;
-        if (read === 0) break;
-        this.#held += position.held - held;
-        steps?.spend(position.held - held);
-        this.#isCutShort =
-          this.#held >= limits.fetchBatchesMax || (isSlow && this.#isOutOfTime(dueAt!));
-        if (this.#isCutShort) break;
+        steps?.spend(batches);
+        limit.count(batches);
+        if (isSlow) limit.endSlowRead();
+        if (read === 0 || limit.isReached) break;
         // The little that still fits behind a large read would cost another trip to the disk, for a whole entry.
         const left = Math.min(maxBytes - this.bytes, position.room);
         const isNearlyFull = read >= Math.max(largeReadBytes, left) && this.bytes >= minBytes;
         more = this.bytes < maxBytes && !isNearlyFull && position.behind;
       }
     }
-  }
-
-  #isOutOfTime(dueAt: number): boolean {
-    return this.#request.signal?.aborted === true || this.#world.monotonic() >= dueAt;
   }
 
   /** The answer names every position's end, and readers stop there: also that of one for whose records there was no room. */
@@ -325,7 +320,7 @@ class PendingFetch {
     return {
       partitions: this.#positions.map((position) => position.result()),
       historyAgeMs: this.#historyAgeMs,
-      ...(this.#isCutShort && { isCutShort: true }),
+      ...(this.#limit.isReached && { isCutShort: true }),
       release: () => this.release(),
     };
   }

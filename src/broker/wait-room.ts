@@ -3,7 +3,6 @@
 // Promise: the room never holds more than its limit; a wake between two waits is not lost; leaving frees everything
 // that a wait held (timer, abort listener, subscriptions). Left to others: what is waited for (fetch.ts).
 
-import type { TurnBudget } from "../turn-budget.ts";
 import type { World } from "../world.ts";
 
 export class WaitRoom {
@@ -39,7 +38,7 @@ export class Waiter {
   #woken = false;
   #over = false;
   #resolve: (() => void) | null = null;
-  #ended: (() => void) | null = null;
+  #ended: AbortController | null = null;
   readonly #cleanups: (() => void)[] = [];
 
   constructor(
@@ -67,6 +66,13 @@ export class Waiter {
     return this.#over;
   }
 
+  /** Aborted once it is over. Made when it is first asked for. */
+  get signal(): AbortSignal {
+    this.#ended ??= new AbortController();
+    if (this.#over) this.#ended.abort();
+    return this.#ended.signal;
+  }
+
   /** Something may have changed: the next or current pause() ends. Cheap. */
   readonly wake = (): void => {
     this.#woken = true;
@@ -77,7 +83,7 @@ export class Waiter {
   end(): void {
     this.#over = true;
     this.#resolve?.();
-    this.#ended?.();
+    this.#ended?.abort();
   }
 
   /** What leave() calls as well. */
@@ -93,22 +99,6 @@ export class Waiter {
       });
     this.#resolve = null;
     this.#woken = false;
-  }
-
-  /** Settles when it has had its turn in the budget, whatever wakes it meanwhile. At the end it gives up its place and spends
-   *  nothing: waits may end faster than the line moves. */
-  async spend(budget: TurnBudget, cost: number): Promise<void> {
-    if (this.#over) return;
-    if (!budget.isSpent) return budget.spend(cost);
-    const turn = Promise.withResolvers<void>();
-    const go = (): void => {
-      budget.spend(cost);
-      turn.resolve();
-    };
-    this.#ended = turn.resolve;
-    budget.later("", go);
-    await turn.promise;
-    budget.withdraw("", go);
   }
 
   leave(): void {

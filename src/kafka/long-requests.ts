@@ -7,14 +7,13 @@
 // 32,768 elements together. Of clients that have left only a few
 // writes stay queued. Left to others: the work of one turn (budget.ts), the bytes that wait (connection.ts).
 
+import { limits } from "../limits.ts";
 import { elementsPerPause } from "../schema/compiler.ts";
 import { Rounds } from "../rounds.ts";
 import type { World } from "../world.ts";
 import { ConnectionEnd } from "./api.ts";
 import type { Budget } from "./budget.ts";
 
-/** A request with no more elements than this is not long. */
-export const shortElementsMax = 32;
 /** Elements of the requests that are worked on in one turn ... */
 const busyElementsMax = 1_024;
 /** ... of which one counts for at most so many: the rest of it is for later turns. */
@@ -66,7 +65,7 @@ export class Admission {
   /** As LongRequests.enter(), once its elements together are too many for a short one. */
   widen(elements: number): Promise<void> | undefined {
     this.#elements += elements;
-    if (this.#entered !== null || this.#elements <= shortElementsMax) return this.turn;
+    if (this.#entered !== null || this.#elements <= limits.shortElementsMax) return this.turn;
     this.#entered = this.#elements > elementsPerPause ? this.#queues.longest : this.#queues.long;
     this.turn = this.#entered.enter(this.#request, this.#elements);
     return this.turn;

@@ -4,8 +4,11 @@
 // of an answer may exceed its limits (KIP-74). Left to others: sessions and the answer's form (apis/01-fetch.ts).
 
 import type { FetchRequest, FetchResponse } from "../broker/broker.ts";
+import { waitingBatchesMax } from "../broker/fetch.ts";
+import { ReadLimit } from "../broker/read-limit.ts";
 import type { Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
+import { nextOffsetAt } from "../records/batch-layout.ts";
 import { sleep } from "../world.ts";
 import type { Call } from "./api.ts";
 import { stepsPerTurn } from "./budget.ts";
@@ -15,6 +18,12 @@ import type { Wait } from "./waiting-fetches.ts";
 type Asked = Omit<FetchRequest, "where">;
 type Fetched = FetchResponse | Refusal;
 type Partitions = FetchResponse["partitions"];
+
+interface Waiting {
+  readonly place: Wait;
+  /** What is still missing, where it has seen more than a wait keeps; null: the wait reads from the start. */
+  readonly rest: Pick<Asked, "positions" | "minBytes"> | null;
+}
 
 /** In one call of the broker, which may have to open them ... */
 const readMax = 256;
@@ -28,8 +37,8 @@ export async function readOrWait(asked: Asked, call: Call): Promise<Fetched> {
   const { world } = call.services;
   const dueAt = world.monotonic() + asked.maxWaitMs;
   const first = await readOrEnter(asked, call);
-  using place = "signal" in first ? first : null;
-  const fetched = "signal" in first ? await readAfterWait(asked, first.signal, call) : first;
+  using place = "place" in first ? first.place : null;
+  const fetched = "place" in first ? await readAfterWait(asked, first, call) : first;
   // The consumer of one that had no room to wait would ask again at once.
   const leftMs = place?.signal.aborted === false ? 0 : dueAt - world.monotonic();
   if (leftMs > 0 && asked.minBytes > 0 && !call.signal.aborted && isEmpty(fetched))
@@ -40,13 +49,16 @@ export async function readOrWait(asked: Asked, call: Call): Promise<Fetched> {
 const isEmpty = (fetched: Fetched): boolean =>
   !("ok" in fetched) && fetched.partitions.every((one) => one.ok && one.batches.length === 0);
 
-async function readAfterWait(asked: Asked, signal: AbortSignal, call: Call): Promise<Fetched> {
+async function readAfterWait(asked: Asked, { place, rest }: Waiting, call: Call): Promise<Fetched> {
   const maxBytes = waitedBytesMax(asked);
-  const waiting = { ...asked, maxBytes, signal };
+  const waiting = { ...asked, ...rest, maxBytes, signal: place.signal, mayOnlyCount: true };
   const isNarrow = asked.positions.length <= watchedMax;
   const waited = await (isNarrow ? wait(waiting, call) : waitForAny(waiting, call));
+  const isAnswer = waited !== null && ("ok" in waited || (rest === null && !waited.isOnlyCounted));
+  if (!isAnswer) discard(waited);
   await call.resume();
-  return waited ?? (await read({ ...asked, maxBytes, maxWaitMs: 0 }, call));
+  if (isAnswer) return waited;
+  return await read({ ...asked, maxBytes: call.signal.aborted ? 0 : maxBytes, maxWaitMs: 0 }, call);
 }
 
 const waitedBytesMax = ({ maxBytes }: Asked): number => Math.min(maxBytes, limits.messageBytesMax);
@@ -58,7 +70,7 @@ export function releaseWhenSent(fetched: FetchResponse, call: Call): void {
 }
 
 /** What is there, unless that is too little and there is room to wait. */
-async function readOrEnter(asked: Asked, call: Call): Promise<Fetched | Wait> {
+async function readOrEnter(asked: Asked, call: Call): Promise<Fetched | Waiting> {
   const room = call.answerRoom.take();
   try {
     const maxBytes = Math.min(asked.maxBytes, room.bytesMax);
@@ -69,11 +81,25 @@ async function readOrEnter(asked: Asked, call: Call): Promise<Fetched | Wait> {
     if (isEnough || there.isCutShort || there.partitions.some(({ ok }) => !ok)) return there;
     const size = { partitions: asked.positions.length, recordBytes };
     const place = call.waitingFetches.enter(call, size);
-    if (place !== null) there.release();
-    return place ?? there;
+    if (place === null) return there;
+    const rest = restOf(asked, there.partitions);
+    there.release();
+    return { place, rest };
   } finally {
     room.release();
   }
+}
+
+function restOf(asked: Asked, seen: Partitions): Waiting["rest"] {
+  const batches = seen.map((one) => (one.ok ? one.batches : []));
+  if (batches.reduce((sum, { length }) => sum + length, 0) <= waitingBatchesMax) return null;
+  const positions = asked.positions.map((position, at) => {
+    const last = batches[at].at(-1);
+    if (last === undefined) return position;
+    const maxBytes = Math.max(0, position.maxBytes - bytesOf([seen[at]]));
+    return { ...position, offset: nextOffsetAt(last, 0), maxBytes };
+  });
+  return { positions, minBytes: Math.min(asked.minBytes, waitedBytesMax(asked)) - bytesOf(seen) };
 }
 
 function read(asked: Asked, call: Call): Promise<Fetched> {
@@ -84,11 +110,12 @@ function read(asked: Asked, call: Call): Promise<Fetched> {
 async function readInPortions(asked: Asked, { budget, services }: Call): Promise<Fetched> {
   const partitions: Partitions[number][] = [];
   using held = new DisposableStack();
-  let [bytes, batches, isCutShort, dueAt] = [0, 0, false, Infinity];
+  const limit = new ReadLimit(services.world, asked.signal);
+  let bytes = 0;
   for (const positions of portions(asked.positions, readMax)) {
     await budget.spend(stepsPerTurn);
-    const maxBytes = isCutShort ? 0 : Math.max(0, asked.maxBytes - bytes);
-    const some = await services.records.fetch({ ...asked, positions, maxBytes });
+    const maxBytes = Math.max(0, asked.maxBytes - bytes);
+    const some = await services.records.fetch({ ...asked, positions, maxBytes, limit });
     if ("ok" in some) return some;
     // The broker grants each call a first batch of any size.
     const kept = some.partitions.map((one, at) => {
@@ -98,16 +125,10 @@ async function readInPortions(asked: Asked, { budget, services }: Call): Promise
     if (bytesOf(kept) === 0) some.release();
     else held.defer(() => some.release());
     bytes += bytesOf(kept);
-    for (const one of kept) if (one.ok) batches += one.batches.length;
-    const now = services.world.monotonic();
-    // As in the broker, the idle partitions before the first records take none of the time.
-    if (bytes > 0) dueAt = Math.min(dueAt, now + limits.fetchReadMsMax);
-    const isLate = now >= dueAt || some.isCutShort === true || asked.signal?.aborted === true;
-    isCutShort ||= batches >= limits.fetchBatchesMax || (bytes > 0 && isLate);
     partitions.push(...kept);
   }
   const all = held.move();
-  return { partitions, isCutShort, release: () => all.dispose() };
+  return { partitions, isCutShort: limit.isReached, release: () => all.dispose() };
 }
 
 /** null: it is time to read again. */

@@ -8,7 +8,6 @@
 import { limits } from "../limits.ts";
 import { Crowd, lessWhenShort } from "../sockets/crowd.ts";
 import type { World } from "../world.ts";
-import { shortElementsMax } from "./long-requests.ts";
 
 /** The objects of one partition, from the request's down to the broker's. */
 export const bytesPerPartition = 768;
@@ -43,7 +42,7 @@ export class WaitingFetches {
     const bytes = partitions * bytesPerPartition + recordBytes;
     if (bytes <= uncountedBytesMax) return { signal, [Symbol.dispose]: () => undefined };
     // A narrow one gets in even there, for a proxy's clients have one address.
-    const isWide = bytes > shortElementsMax * bytesPerPartition;
+    const isWide = bytes > limits.shortElementsMax * bytesPerPartition;
     const free = this.#bytesMax() - crowd.taken;
     // Below 0 the limit has sunk, and room is made only as one gets in.
     if (isWide && crowd.isCrowding(address) && 0 <= free && free < bytes) return null;

@@ -4,6 +4,7 @@ import { afterEach, expect, spyOn, test } from "bun:test";
 import type { FetchRequest, FetchResponse } from "../../src/broker/broker.ts";
 import { limits } from "../../src/limits.ts";
 import { Reader } from "../../src/partition/reader.ts";
+import { TurnBudget } from "../../src/turn-budget.ts";
 import { readPages } from "../../src/views/log-pages.ts";
 import { settle } from "../world/real-time.ts";
 import { batchOf, valuesOf } from "./batches.ts";
@@ -143,3 +144,24 @@ test("wide fetches that have ended do not stand in the way of one that looks aga
   for (let i = 0; i < 20; i += 1) await settle();
   expect(Bun.peek.status(waiting)).toBe("fulfilled");
 }, 30_000);
+
+test("slow reads that find nothing end when the second is over, or the caller has left", async () => {
+  const node = await nodeWith(8);
+  await node.write("v");
+  using reads = slowReads(() => node.world.advance(400));
+  const idle = [1, 2, 3, 4, 5, 6, 7].map((n) => at(n, 1));
+  await node.fetch({ positions: fetchOf("t", at(0, 0), ...idle).positions });
+  expect(reads).toHaveBeenCalledTimes(3);
+  reads.mockClear();
+  // It may only have closed its sending side, so it has a second to find something.
+  await node.fetch({ positions: fetchOf("t", ...idle).positions, signal: AbortSignal.abort() });
+  expect(reads).toHaveBeenCalledTimes(3);
+});
+
+test("each wide fetch in line is woken once", async () => {
+  const node = await nodeWith(256);
+  await node.write("v");
+  using queued = spyOn(TurnBudget.prototype, "later");
+  await Promise.all(Array.from({ length: 40 }, () => node.fetch()));
+  expect(queued.mock.calls.length).toBeWithin(1, 41);
+});

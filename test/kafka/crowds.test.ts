@@ -16,11 +16,12 @@ import { Services } from "../../src/kafka/services.ts";
 import { bytesPerPartition, WaitingFetches } from "../../src/kafka/waiting-fetches.ts";
 import { limits } from "../../src/limits.ts";
 import { startNode } from "../../src/node/node.ts";
+import { Reader } from "../../src/partition/reader.ts";
 import { Security } from "../../src/security/security.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import { costsMax } from "../../src/sockets/turn-costs.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
-import { systemWorld } from "../../src/world.ts";
+import { nextTurn, systemWorld } from "../../src/world.ts";
 import { until } from "../node/cluster-processes.ts";
 import { batchOf } from "../partition/batches.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
@@ -346,22 +347,23 @@ test("when memory gets short, waits end even if only those come who have crowded
 test("a wide fetch's second begins with its first records, not with the idle partitions before them", async () => {
   using port = openPort();
   await broker.topics.create({ name: "late", partitions: all.length });
-  port.call("other", requestBytes(write([511, 512], -1, "late")));
+  port.call("other", requestBytes(write([511, 512, 599], -1, "late")));
   await met("it is written", () => port.answers.length === 1);
   let slowMs = 0;
   port.world.monotonic = () => systemWorld.monotonic() + slowMs;
-  const { records } = broker;
-  const read = records.fetch.bind(records);
-  using _ = spyOn(records, "fetch").mockImplementation((request) => {
-    slowMs += 2 * limits.fetchReadMsMax;
-    return read(request);
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const { fetch: read } = Reader.prototype;
+  using _ = spyOn(Reader.prototype, "fetch").mockImplementation(function (this: Reader, ...of) {
+    slowMs += limits.fetchReadMsMax / 4;
+    return Promise.resolve(read.apply(this, of));
   });
   const asked = fetch(0, "late");
   port.call("other", requestBytes(asked));
   await met("it is answered", () => port.answers.length === 2);
   const { frame } = port.answers[1];
   const record = Buffer.from(batchOf({ values: ["v"] }).bytes).subarray(-7);
-  expect(frame.indexOf(record)).toBeLessThan(frame.lastIndexOf(record));
+  // The second is one for all portions: it is over before the last partition.
+  expect(frame.toString("latin1").split(record.toString("latin1"))).toHaveLength(1 + 2);
 }, 30_000);
 
 /** The start of a fetch of so many bytes. */
@@ -379,3 +381,53 @@ test("when memory is shortest, small requests that wait take 18 MiB beside what 
   for (let n = 0; n < 50; n += 1) port.call("crowd", startOf(30_000));
   expect(port.dropped.size).toBeGreaterThan(0);
 });
+
+/** A fetch that waits for one more batch than the 70 that there are, and how many batches have been read. */
+async function waitBehindMany(port: ReturnType<typeof openPort>, topic: string, before: number) {
+  await broker.topics.create({ name: topic, partitions: 1 });
+  const append = async (): Promise<void> => {
+    const count = port.answers.length;
+    port.call("writer", requestBytes(write([0], -1, topic)));
+    await met("it is written", () => port.answers.length > count);
+  };
+  for (let n = 0; n < before; n += 1) await append();
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const { fetch: read } = Reader.prototype;
+  const counts = { read: 0 };
+  const reads = spyOn(Reader.prototype, "fetch").mockImplementation(function (this: Reader, ...of) {
+    const found = read.apply(this, of);
+    if ("batches" in found) counts.read += found.batches.length;
+    return found;
+  });
+  using waits = spyOn(WaitRoom.prototype, "enter");
+  const minBytes = 71 * batchOf({ values: ["v"] }).bytes.length;
+  const topics = [{ topic, partitions: [{ partition: 0, partitionMaxBytes: 1 << 20 }] }];
+  const asked: Asked = {
+    name: "Fetch",
+    version: 11,
+    body: { maxWaitMs: 30_000, minBytes, topics },
+  };
+  const connection = port.call("reader", requestBytes(asked));
+  await met("it waits", () => waits.mock.calls.length === 1);
+  for (let n = before; n < 70; n += 1) await append();
+  return { append, counts, connection, minBytes, [Symbol.dispose]: () => reads.mockRestore() };
+}
+
+test("a fetch that waits for more reads what was there twice, not three times", async () => {
+  using port = openPort();
+  using waiting = await waitBehindMany(port, "thrice", 70);
+  await waiting.append();
+  await met("it is answered", () => port.answers.length === 72);
+  const { frame } = port.answers.find(({ address }) => address === "reader")!;
+  expect(frame.length).toBeGreaterThan(waiting.minBytes);
+  expect(waiting.counts.read).toBe(2 * 71);
+}, 30_000);
+
+test("nothing is read again for a waiting fetch whose client has left", async () => {
+  using port = openPort();
+  using waiting = await waitBehindMany(port, "left", 0);
+  await met("all is counted", () => waiting.counts.read === 70);
+  waiting.connection.closed();
+  for (let n = 0; n < 20; n += 1) await nextTurn(systemWorld);
+  expect(waiting.counts.read).toBe(70);
+}, 30_000);
