@@ -60,8 +60,11 @@ export async function takeTurn(
   context: RequestContext,
   size: { readonly bytes: number; readonly heldBytes?: number },
 ): Promise<Refusal | null> {
-  const { address } = context.request;
-  context.turn = await services.turns.take(address, size);
+  const { address, body } = context.request;
+  // Not the request's signal: who has only closed its sending side keeps its place.
+  const gone = new AbortController();
+  body?.onGone(() => gone.abort());
+  context.turn = await services.turns.take(address, size, { gone: gone.signal });
   // An ordinary batch does not pay for the large bodies and reads of others behind its proxy.
   context.stepsOf = size.bytes < largeBytesMin ? `${address} small` : address;
   // Without a step: nobody counts its body any more.

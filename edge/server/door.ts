@@ -373,9 +373,9 @@ function runHandler(call: RouteContext): Answering {
 }
 
 function runInTurn(call: RouteContext): Answering {
-  const bytes = weightOfRead(call);
-  if (bytes === 0) return call.route.handle(call);
-  return takeHeavyTurn(call, { bytes }).then((refused) =>
+  const waiting = takeHeavyTurn(call, { bytes: weightOfRead(call) });
+  if (waiting === null) return call.route.handle(call);
+  return waiting.then((refused) =>
     refused === null ? call.route.handle(call) : call.refuse(refused),
   );
 }

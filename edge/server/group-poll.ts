@@ -16,7 +16,7 @@ import { GroupMember } from "./group-member.ts";
 import { readGroupPage, type GroupPage } from "./group-page.ts";
 import { placeAgain, placeNew } from "./group-start.ts";
 import { followingConsistency } from "./session.ts";
-import { takeHeavyTurn, weightOfJoin, weightOfPartitions } from "./heavy-requests.ts";
+import { takeGroupTurn, weightOfJoin, weightOfPartitions } from "./heavy-requests.ts";
 import { LongPoll } from "./long-poll.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -66,7 +66,7 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
     ? weightOfJoin(call, body.value)
     : weightOfPartitions(member.held.length);
   const refusal =
-    (await takeHeavyTurn(call, { bytes })) ??
+    (await takeGroupTurn(call, bytes)) ??
     (await poll.wait.during(() => poll.run(), unreadable)) ??
     call.lapsed() ??
     unreadable();

@@ -7,6 +7,7 @@
 // Promise: a light request pays a comparison. Left to others: ending the turn (with the answer, or by long-poll.ts).
 
 import type { Refusal } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
 import { crowded } from "./body.ts";
 import { endHeavyTurn, endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -23,6 +24,14 @@ const patternPartitions = 1_000;
 
 /** So a thousand may wait. */
 const waitingBytesMin = 32_768;
+
+/** A wait for 16 partitions holds as much as a connection. */
+const waiterBytes = 16 * partitionBytes;
+/** A coordinator that works answers sooner. */
+const overdueMs = 500;
+
+/** How many places a request of this weight takes among those who wait. */
+export const placesOf = (bytes: number): number => 1 + Math.floor(bytes / waiterBytes);
 
 /** Of work on so many partitions; 0: they are done in one go, and wait for no step. */
 export const weightOfPartitions = (count: number): number =>
@@ -43,8 +52,8 @@ export function weighPartitions({ context }: RouteContext, count: number): void 
   const [{ heavy }, bytes] = [context, weightOfPartitions(count)];
   if (heavy === null) return;
   if (bytes === 0) return endHeavyTurn(context);
-  heavy.turn.weigh?.(bytes);
-  context.heavy = { turn: heavy.turn, bytes };
+  heavy.turn.weigh(bytes);
+  context.heavy = { ...heavy, bytes };
 }
 
 /** Of all partitions of these topics. */
@@ -63,24 +72,57 @@ export function weightOfJoin(
   return matched + weightOfTopics(call, wants.topics ?? []);
 }
 
-/** null: it has its turn, or weighs nothing. Refused with `overloaded` when too much waits, or too many whose callers have left. */
-export async function takeHeavyTurn(
+/** null: it has its turn, or weighs nothing; a promise only if it has to wait. Refused with `overloaded` when too much waits, or too
+ *  many whose callers have left. */
+export function takeHeavyTurn(
   call: RouteContext,
   { bytes, heldBytes = 0 }: Size,
-): Promise<Refusal | null> {
+): Promise<Refusal | null> | null {
   if (bytes === 0) return null;
   const { services, context } = call;
   const { request } = context;
   endTurn(context);
   endHeavyTurn(context);
   const { heavyTurns } = services;
-  const size = { bytes, heldBytes: Math.max(heldBytes, waitingBytesMin) };
   const asker = { address: request.address, target: `${request.method} ${context.path}` };
   const free = heavyTurns.now(asker, bytes);
-  const turn = free ?? (await heavyTurns.take(asker, size, request.signal));
-  if (turn === null) return crowded;
-  context.heavy = { turn, bytes };
-  if (free !== null) return null;
-  await call.step();
-  return call.lapsed();
+  if (free !== null) {
+    context.heavy = { turn: free, bytes };
+    return null;
+  }
+  const size = { bytes, heldBytes: Math.max(heldBytes, waitingBytesMin) };
+  return heavyTurns.take(asker, size, request.signal).then(async (turn) => {
+    if (turn === null) return crowded;
+    context.heavy = { turn, bytes };
+    await call.step();
+    return call.lapsed();
+  });
+}
+
+/** As takeHeavyTurn(), for a request that asks a coordinator, which may be silent for many seconds. Once it is overdue it holds
+ *  up only its own target, and counts among the waiters instead, as long as these have room. */
+export function takeGroupTurn(call: RouteContext, bytes: number): Promise<Refusal | null> | null {
+  const waiting = takeHeavyTurn(call, { bytes });
+  if (waiting !== null) return waiting.finally(() => stepAsideWhenOverdue(call));
+  stepAsideWhenOverdue(call);
+  return null;
+}
+
+function stepAsideWhenOverdue({ services: { world, waiters }, context }: RouteContext): void {
+  if (context.heavy === null) return;
+  const { turn, bytes } = context.heavy;
+  const member = { address: context.request.address, drop: () => turn.stepBack() };
+  // Again and again: a long poll takes no room until its caller leaves.
+  const look = (): void => {
+    timer = world.setTimer(overdueMs, look);
+    if (turn.sharedBytes === 0 || waiters.taken + placesOf(bytes) > limits.waitersMax) return;
+    waiters.take(member, placesOf(bytes));
+    turn.stepAside();
+  };
+  let timer = world.setTimer(overdueMs, look);
+  const ended = (): void => {
+    timer.cancel();
+    waiters.leave(member);
+  };
+  context.heavy = { turn, bytes, ended };
 }

@@ -64,7 +64,7 @@ export class LargeReads {
     return this.#among(read, async (kind) => {
       kind.waiting += 1;
       kind.bytes = bytes;
-      const turn = await this.#turns.take(read.address, { bytes, heldBytes: 0 }, signal);
+      const turn = await this.#turns.take(read.address, { bytes, heldBytes: 0 }, { left: signal });
       kind.waiting -= 1;
       return turn;
     });

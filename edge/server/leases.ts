@@ -11,7 +11,7 @@ import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { leaseInTurn } from "./lease-turn.ts";
 import { decodeLeased, handBack, leasedTexts } from "./leased-records.ts";
-import { takeHeavyTurn, weightOfTopics } from "./heavy-requests.ts";
+import { takeGroupTurn, weightOfTopics } from "./heavy-requests.ts";
 import { LongPoll } from "./long-poll.ts";
 import { projectedBytesMax, shownAs, type ShownAs } from "./record-text.ts";
 import { endTurn } from "./request-context.ts";
@@ -86,7 +86,7 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   // The turn first: its refusal says that nothing was applied.
   const failed =
     unreadable() ??
-    (await takeHeavyTurn(call, { bytes: leaseWeight * weightOfTopics(call, topics) })) ??
+    (await takeGroupTurn(call, leaseWeight * weightOfTopics(call, topics))) ??
     (await settle(call, body.value));
   if ("ok" in failed) return call.refuse(failed);
   const wait = new LongPoll(call, waitMs);

@@ -7,12 +7,10 @@
 import type { Refusal } from "../../src/errors.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { pause } from "../../src/world.ts";
-import { partitionBytes } from "./heavy-requests.ts";
+import { placesOf } from "./heavy-requests.ts";
 import { endHeavyTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 
-/** A heavy one counts once more for each so much of its weight: a wait for 16 partitions holds as much as a connection. */
-const waiterBytes = 16 * partitionBytes;
 /** A heavy one that had to make room answers so much later. Its caller asks again at once and pushes the next one out: one consumer
  *  too many kept the node busy for ever. */
 const pushedOutMs = 1_000;
@@ -66,12 +64,12 @@ export class LongPoll implements Member {
       security.mode === "off" ? null : this.#call.watch(() => this.#early?.abort(), also);
     const { heavy } = context;
     // One that waits no longer is at work again: a crowd must not begin faster than those end whom it pushes out.
-    const atWork = (): void => heavy?.turn.weigh?.(heavy.bytes);
+    const atWork = (): void => heavy?.turn.weigh(heavy.bytes);
     if (heavy !== null) this.signal.addEventListener("abort", atWork);
-    waiters.take(this, 1 + Math.floor((heavy?.bytes ?? 0) / waiterBytes));
+    waiters.take(this, placesOf(heavy?.bytes ?? 0));
     // A wait for records takes no room. Its first look is heavy work still, so the next one begins a step later.
     if (heavy !== null)
-      void steps.next(this.address).then(() => this.signal.aborted || heavy.turn.weigh?.(0));
+      void steps.next(this.address).then(() => this.signal.aborted || heavy.turn.weigh(0));
     try {
       const answered = await answer();
       // One with a turn has found a large page meanwhile.

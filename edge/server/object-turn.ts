@@ -49,7 +49,7 @@ export function weighObjects(
   const { turn, heavy } = context;
   const weight = bytes + objects * objectBytes;
   turn?.weigh?.(weight);
-  heavy?.turn.weigh?.(Math.min(heavy.bytes, weight + weightOfPartitions(objects)));
+  heavy?.turn.weigh(Math.min(heavy.bytes, weight + weightOfPartitions(objects)));
 }
 
 export function objectsIn(records: readonly { readonly headers: readonly unknown[] }[]): number {

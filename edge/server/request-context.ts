@@ -6,6 +6,7 @@ import { headerNames } from "../contract/names.ts";
 import type { HeaderTable, HttpRequest } from "../http/message.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import type { Services } from "./services.ts";
+import type { TargetTurn } from "./turns-by-target.ts";
 import type { Turn } from "./turns.ts";
 
 export interface RequestContext {
@@ -27,7 +28,7 @@ export interface RequestContext {
   /** Of its large body, or of a large page; ends with the answer. */
   turn: Turn | null;
   /** Its turn and weight as a heavy request (heavy-requests.ts); ends with the answer. */
-  heavy: { readonly turn: Turn; readonly bytes: number } | null;
+  heavy: { readonly turn: TargetTurn; readonly bytes: number; readonly ended?: () => void } | null;
   /** Under which name its steps wait and are counted (steps.ts). */
   stepsOf: string;
   /** null: it is not traced. */
@@ -66,6 +67,7 @@ export function endTurn(context: Pick<RequestContext, "turn">): void {
 /** Idempotent. */
 export function endHeavyTurn(context: Pick<RequestContext, "heavy">): void {
   context.heavy?.turn.end();
+  context.heavy?.ended?.();
   context.heavy = null;
 }
 

@@ -14,6 +14,14 @@ export interface Asker {
   readonly target: string;
 }
 
+export interface TargetTurn extends Required<Turn> {
+  /** What it takes of the room that all targets share. */
+  readonly sharedBytes: number;
+  /** Until stepBack() it takes only its own target's room. */
+  stepAside(): void;
+  stepBack(): void;
+}
+
 export class TurnsByTarget {
   readonly #bytesMax: number;
   readonly #waiting: Crowd;
@@ -29,17 +37,22 @@ export class TurnsByTarget {
   }
 
   /** As Turns.now(). */
-  now({ address, target }: Asker, bytes: number): Turn | null {
+  now({ address, target }: Asker, bytes: number): TargetTurn | null {
     const { turns, use } = this.#enter(target);
     const own = turns.now(address, bytes);
-    return joined([own && this.#all.now(address, bytes), own, use]);
+    return joined({ shared: own && this.#all.now(address, bytes), own, use }, bytes);
   }
 
   /** As Turns.take(). */
-  async take({ address, target }: Asker, size: Size, left: AbortSignal): Promise<Turn | null> {
+  async take(
+    { address, target }: Asker,
+    size: Size,
+    left: AbortSignal,
+  ): Promise<TargetTurn | null> {
     const { turns, use } = this.#enter(target);
-    const own = await turns.take(address, size, left);
-    return joined([own && (await this.#all.take(address, size, left)), own, use]);
+    const own = await turns.take(address, size, { left });
+    const shared = own && (await this.#all.take(address, size, { left }));
+    return joined({ shared, own, use }, size.bytes);
   }
 
   /** The target's turns are kept until `use` is ended. */
@@ -60,10 +73,34 @@ export class TurnsByTarget {
 }
 
 /** All as one. null: one is missing, and the others are ended. */
-function joined(turns: readonly (Turn | null)[]): Turn | null {
-  const end = (): void => turns.forEach((turn) => turn?.end());
-  if (!turns.includes(null))
-    return { end, weigh: (bytes) => turns.forEach((turn) => turn?.weigh?.(bytes)) };
-  end();
-  return null;
+function joined(
+  { shared, own, use }: Readonly<Record<"shared" | "own" | "use", Turn | null>>,
+  firstBytes: number,
+): TargetTurn | null {
+  const end = (): void => [shared, own, use].forEach((turn) => turn?.end());
+  if (shared === null || own === null) {
+    end();
+    return null;
+  }
+  let [bytes, isAside] = [firstBytes, false];
+  const turn: TargetTurn = {
+    end,
+    get sharedBytes() {
+      return isAside ? 0 : bytes;
+    },
+    weigh(to) {
+      bytes = to;
+      shared.weigh?.(turn.sharedBytes);
+      own.weigh?.(bytes);
+    },
+    stepAside() {
+      isAside = true;
+      turn.weigh(bytes);
+    },
+    stepBack() {
+      isAside = false;
+      turn.weigh(bytes);
+    },
+  };
+  return turn;
 }

@@ -27,6 +27,16 @@ export interface Size {
   readonly heldBytes?: number;
 }
 
+/** How one that waits hears of its caller. */
+export interface Leaving {
+  /** The caller has left, or has only closed its sending side and still wants its answer. All of those share one place in the
+   *  round, so that they do not hold up their address; beyond `leftMax` they are refused, for nearly all of a crowd that does
+   *  this are gone. */
+  readonly left?: AbortSignal;
+  /** Aborts when it is gone for good: it is refused at once. */
+  readonly gone?: AbortSignal;
+}
+
 interface TurnsOptions {
   /** Given: while its memory is very short less may wait, and only a quarter of the room is given out. */
   readonly world?: World;
@@ -63,11 +73,9 @@ export class Turns {
     return this.#laneOf(bytes).isAwaited;
   }
 
-  /** A turn; null: too much waits. `left`: the caller has left, or has only closed its sending side and still wants its
-   *  answer. All of those share one place in the round, so that they do not hold up their address; beyond `leftMax` they are
-   *  refused, for nearly all of a crowd that does this are gone. */
-  async take(address: string, size: Size, left?: AbortSignal): Promise<Turn | null> {
-    return this.now(address, size.bytes) ?? this.#laneOf(size.bytes).wait(address, size, left);
+  /** A turn; null: too much waits, or its caller has left. */
+  async take(address: string, size: Size, leaving: Leaving = {}): Promise<Turn | null> {
+    return this.now(address, size.bytes) ?? this.#laneOf(size.bytes).wait(address, size, leaving);
   }
 
   #laneOf(bytes: number): Lane {
@@ -118,22 +126,24 @@ class Lane {
   wait(
     address: string,
     { bytes: wanted, heldBytes = wanted }: Size,
-    left?: AbortSignal,
+    { left, gone }: Leaving,
   ): Promise<Turn | null> {
     const bytes = Math.min(wanted, this.#bytesMax);
     return new Promise((resolve) => {
       let place = address;
+      const leave = (): void => {
+        this.#crowd.leave(waiter);
+        waiter.drop();
+      };
       const move = (): void => {
         this.#queue.remove(place, waiter);
-        if (this.#queue.countOf(placeOfLeft) >= leftMax) {
-          this.#crowd.leave(waiter);
-          return waiter.drop();
-        }
+        if (this.#queue.countOf(placeOfLeft) >= leftMax) return leave();
         place = placeOfLeft;
         this.#queue.add(place, waiter);
       };
       const settle = (turn: Turn | null): void => {
         left?.removeEventListener("abort", move);
+        gone?.removeEventListener("abort", leave);
         resolve(turn);
       };
       const waiter: Waiter = {
@@ -146,6 +156,7 @@ class Lane {
         },
       };
       left?.addEventListener("abort", move);
+      gone?.addEventListener("abort", leave);
       this.#queue.add(place, waiter);
       if (heldBytes > 0) this.#crowd.take(waiter, heldBytes);
       if (left?.aborted === true) move();

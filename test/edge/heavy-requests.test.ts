@@ -194,3 +194,36 @@ test("the first poll of a pattern counts as one of a wide topic", async () => {
   await whenDone(node.ask("POST /v1/groups/g/poll", { pattern: "wid.*", waitMs: 1 }));
   expect(takes.mock.calls.map(([, amount]) => amount)).toContain(63);
 });
+
+test.each([
+  ["poll", { topics: ["wide"] }],
+  ["lease", { topics: ["wide"] }],
+])(
+  "wide %ss whose coordinators are silent leave the turns to others",
+  async (verb, body) => {
+    const { groups } = node.broker;
+    const ask = groups.ask.bind(groups);
+    const shares = await node.broker.shares();
+    const lease = shares.lease.bind(shares);
+    const held = (): Promise<void> => ((begun += 1), stuck.promise);
+    using _ = spyOn(groups, "ask").mockImplementation((...all) => held().then(() => ask(...all)));
+    using __ = spyOn(shares, "lease").mockImplementation((asked) =>
+      held().then(() => lease(asked)),
+    );
+    await node.ask("PUT /v1/topics/light-wide", { partitions: 500 });
+    const all = Array.from({ length: 3 * 40 }, (___, i) =>
+      node.ask(`POST /v1/groups/g${i % 3}/${verb}`, body),
+    );
+    await turns(1_000);
+    const others = Array.from({ length: 30 }, () =>
+      node.ask("GET /v1/topics/light-wide/histogram"),
+    );
+    await turns(4_000);
+    expect(others.filter((one) => Bun.peek.status(one) === "pending")).toHaveLength(0);
+    expect(begun).toBeLessThan(all.length);
+    stuck.resolve();
+    await whenDone(Promise.all(all));
+    expect((await whenDone(node.ask("GET /metrics"))).text).toContain("\nrivulet_http_waiting 0\n");
+  },
+  60_000,
+);

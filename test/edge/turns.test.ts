@@ -62,7 +62,9 @@ test("of a crowd that has left only a few still wait", async () => {
   const turns = new Turns(200);
   const first = turns.now("a", 100)!;
   const gone = new AbortController();
-  const all = Array.from({ length: 50 }, () => turns.take("a", { bytes: 1 }, gone.signal));
+  const all = Array.from({ length: 50 }, () =>
+    turns.take("a", { bytes: 1 }, { left: gone.signal }),
+  );
   gone.abort();
   first.end();
   expect((await Promise.all(all)).filter((turn) => turn !== null)).toHaveLength(32);

@@ -15,7 +15,7 @@ import { contextOf, defaultContext, qualify } from "../../../src/registry/subjec
 import { decodeUtf8 } from "../../../src/bytes/unicode.ts";
 import { parseInSteps, TooMuch } from "../json-values.ts";
 import { takeObjectTurn } from "../object-turn.ts";
-import { endTurn } from "../request-context.ts";
+import { endHeavyTurn, endTurn } from "../request-context.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method } from "../route.ts";
 import { resourceOf } from "../subject-rights.ts";
@@ -127,8 +127,9 @@ export class RegistryCall {
       if (thrown instanceof TooMuch) fail("too_large", `The body is too large: ${thrown.message}`);
       return fail("bad_request", "The body is not JSON in UTF-8");
     } finally {
-      // It may wait for the Worker: large writes must not wait with it, and what it holds is counted.
+      // It may wait for the Worker: large writes and heavy requests must not wait with it, and what it holds is counted.
       endTurn(http.context);
+      endHeavyTurn(http.context);
       http.context.request.body?.keep(bytes.length);
     }
   }

@@ -8,13 +8,13 @@
 // (record-page.ts).
 
 import { encodeUtf8 } from "../../../../src/bytes/unicode.ts";
-import { codes, Fault, faultOf, granted, refusalOf } from "../../../../src/errors.ts";
+import { codes, Fault, faultOf, granted, refusalOf, type Refusal } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
 import { pause } from "../../../../src/world.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { placeNew } from "../../group-start.ts";
-import { takeHeavyTurn, weightOfJoin, weightOfPartitions } from "../../heavy-requests.ts";
+import { takeGroupTurn, weightOfJoin, weightOfPartitions } from "../../heavy-requests.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { logStartBehind } from "../../positions.ts";
 import { respond } from "../../response-headers.ts";
@@ -42,22 +42,43 @@ const lookMs = 5_000;
 export async function consume(consumer: Consumer, wanted: Consuming): Promise<HttpAnswer> {
   const { http } = consumer;
   granted((await throttle(http, "consumer_byte_rate")) ?? {});
-  const found = await consumer.get();
-  const bytes = await weightOf(consumer, found);
-  granted((await takeHeavyTurn(http, { bytes })) ?? {});
+  const first = await findInTurn(consumer);
   const wait = new LongPoll(http, Math.min(wanted.waitMs, limits.waitMsMax));
   const polling = new Polling(consumer, wanted, wait);
-  const body = await wait.during(() => polling.run(bytes === 0 ? found : null));
+  const body = await wait.during(() => polling.run(first));
   http.setHeader("cache-control", "no-store");
   return respond(http.context, { status: 200, type: wanted.mediaType }, body);
 }
 
-async function weightOf(consumer: Consumer, instance: StoredInstance): Promise<number> {
-  const { reads } = instance;
+interface Found {
+  readonly instance: StoredInstance;
+  readonly standing: Standing;
+}
+
+async function find(consumer: Consumer): Promise<Found> {
+  const instance = await consumer.get();
+  return { instance, standing: await consumer.standingOf(instance) };
+}
+
+/** null: it had to wait for its turn, and the instance may have changed meanwhile. */
+async function findInTurn(consumer: Consumer): Promise<Found | null> {
+  const found = await find(consumer);
+  const waiting = takeGroupTurn(consumer.http, weightOf(consumer, found));
+  // No await: this function would keep what it found alive.
+  return waiting?.then(throwIfRefused) ?? found;
+}
+
+function throwIfRefused(refusal: Refusal | null): null {
+  if (refusal !== null) throw faultOf(refusal);
+  return null;
+}
+
+function weightOf({ http }: Consumer, { instance: { reads }, standing }: Found): number {
   if (reads.kind === "nothing") return 0;
   if (reads.kind === "partitions") return weightOfPartitions(reads.partitions.length);
-  const { epoch, held } = await consumer.standingOf(instance);
-  return epoch === 0 ? weightOfJoin(consumer.http, reads) : weightOfPartitions(held.length);
+  return standing.epoch === 0
+    ? weightOfJoin(http, reads)
+    : weightOfPartitions(standing.held.length);
 }
 
 class Polling {
@@ -74,9 +95,9 @@ class Polling {
   }
 
   /** `first`: the instance as it was found a moment ago. */
-  async run(first: StoredInstance | null): Promise<HttpAnswer["body"]> {
+  async run(first: Found | null): Promise<HttpAnswer["body"]> {
     for (let found = first; ; found = null) {
-      const body = await this.#round(found ?? (await this.#consumer.get()));
+      const body = await this.#round(found ?? (await find(this.#consumer)));
       if (body !== null) return body;
       granted(this.#consumer.http.lapsed() ?? {});
       if (this.#leftMs === 0) return "[]";
@@ -88,11 +109,11 @@ class Polling {
   }
 
   /** null: no records, or another request has changed the instance meanwhile. */
-  async #round(found: StoredInstance): Promise<ReadableStream<Uint8Array> | null> {
+  async #round(found: Found): Promise<ReadableStream<Uint8Array> | null> {
     const consumer = this.#consumer;
     const { http } = consumer;
     const standing = await this.#standing(found);
-    const instance = await this.#note(found, standing);
+    const instance = await this.#note(found.instance, standing);
     if (instance === undefined) return null;
     const page = await this.#read(instance, standing.held);
     const read = page.held.map((one) => ({ ...one, offset: one.next }));
@@ -125,9 +146,8 @@ class Polling {
   }
 
   /** With the partitions that it has now. */
-  async #standing(instance: StoredInstance): Promise<Standing> {
+  async #standing({ instance, standing }: Found): Promise<Standing> {
     const { reads } = instance;
-    const standing = await this.#consumer.standingOf(instance);
     this.#roundMs = lookMs;
     if (reads.kind === "nothing")
       throw new Fault("precondition_failed", "The instance has no subscription and no assignment");
