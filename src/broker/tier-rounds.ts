@@ -28,7 +28,7 @@ const partitionsAtOnce = 4;
 const uploadAfterMs = 24 * 3_600_000;
 
 export interface RoundsParts
-  extends TieringParts, Pick<BrokerTier, "onFault">, Pick<BucketsParts, "recovery" | "reachable"> {
+  extends TieringParts, Pick<BucketsParts, "recovery" | "reachable"> {
   readonly nodeId: number;
   readonly intervalMs: number;
   readonly controller: Controller;
@@ -140,7 +140,7 @@ export class TierRounds {
           () => this.#evict(topic, tiering),
         ]
       : [() => this.#clear(topic, partition, tiering)];
-    for (const step of [...steps, () => tiering.sweep()])
+    for (const step of [...steps, () => tiering.sweep(() => this.#catchUp())])
       if (tiering.isCurrent) await this.#attempt(step);
   }
 
@@ -196,7 +196,7 @@ export class TierRounds {
     );
   }
 
-  /** Throws refusals: at once until a question is answered again, or uploads would wait seconds for each partition. */
+  /** Throws refusals, also that of a cleanup hold: at once until a question is answered again, or uploads would wait seconds for each partition. */
   async #catchUp(): Promise<void> {
     const asked = this.#parts.sessions.catchUp().then((caught) => {
       this.#unanswered = caught.ok ? null : caught;
@@ -228,9 +228,10 @@ export class TierRounds {
   async #purgeDeleted(): Promise<void> {
     const { buckets, controller } = this.#parts;
     const { deleted } = controller.state;
+    const unlessHeld = () => this.#catchUp().then(() => true);
     for (const topicId of this.purged) if (!deleted.has(topicId)) this.purged.delete(topicId);
     for (const topicId of deleted.keys())
-      if (!this.purged.has(topicId) && (await buckets.sweep(topicId, () => true)))
+      if (!this.purged.has(topicId) && (await buckets.sweep(topicId, unlessHeld)))
         this.purged.add(topicId);
   }
 

@@ -5,6 +5,7 @@
 
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Topic, Topics } from "../broker/topics.ts";
+import { harmIn } from "../consensus/replica-faults.ts";
 import { histogramOf, samplesOf, type Sample } from "./samples.ts";
 
 /** Topics with series of their own: the busiest. The counters without labels have all. */
@@ -14,9 +15,9 @@ const load = ({ traffic }: Topic): number => traffic.bytesIn + traffic.bytesOut;
 
 /** Whether the node, its peers and the partitions are well. Cost: a look at each partition. */
 export function healthSamples(broker: LocalBroker): readonly Sample[] {
-  const { controller, journal, topics } = broker.forMonitoring;
+  const { controller, journal, topics, nodeId } = broker.forMonitoring;
   const hasDamage = journal.metrics().damage > 0;
-  const damaged = hasDamage ? [...journal.replicas()].filter((one) => one.damage.length > 0) : [];
+  const damaged = hasDamage ? [...journal.replicas()].filter((one) => harmIn(one, nodeId).length > 0) : [];
   const offline = allTopics(topics).map((topic) => offlinePartitions(broker, topic));
   return [
     ...samplesOf({

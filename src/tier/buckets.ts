@@ -15,13 +15,21 @@ import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.
 import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
 
 /** A read ends before the call of the node that asked for it does. An upload of 16 MiB needs 140 KB/s. */
-const timeoutsMs = { read: 4_000, write: 120_000, list: 30_000, delete: 30_000 } as const;
+const timeoutsMs = { read: 4_000, write: 120_000, download: 120_000, list: 30_000, delete: 30_000 } as const;
 /** Of one listing: a store that never ends it must not hold up the rounds for ever. */
 const pagesMax = 10_000;
 /** Far more than any has: a block takes about 100 bytes. */
 const indexBytesMax = 1024 * 1024;
+/** Likewise, of an object's batches. */
+const logBytesMax = 2 ** 30;
 
 export type ListedObject = ObjectOrigin & { readonly region: string };
+
+export interface SweptObject extends ListedObject {
+  readonly name: string;
+  /** Both of its keys are listed. */
+  readonly isWhole: boolean;
+}
 
 export interface BucketsParts {
   readonly world: World;
@@ -109,6 +117,16 @@ export class Buckets {
     });
   }
 
+  /** All its batches. No sum is known, so they are not checked. */
+  download(logId: string, at: ListedObject): Promise<Uint8Array> {
+    const key = `${this.#prefixOf(logId)}${objectName(at)}.log`;
+    return this.#request({ action: "download", region: at.region, key }, async (store, signal) => {
+      const bytes = await store.get(key, { position: 0, bytes: logBytesMax }, signal);
+      this.counters.downloadedBytes += bytes.length;
+      return bytes;
+    });
+  }
+
   index(logId: string, object: TierObject): Promise<Uint8Array> {
     const range = { position: 0, bytes: object.indexBytes, sum: object.indexSum };
     return this.#read(object, `${this.#prefixOf(logId)}${object.name}.index`, range);
@@ -180,14 +198,17 @@ export class Buckets {
   }
 
   async #sweep({ region, prefix }: Listing, isDead: IsDead): Promise<void> {
-    for await (const key of this.#keys({ region, prefix })) {
-      const object = parseKey(key);
-      if (object === null || !isDead(object)) continue;
+    const listed = new Set(await Array.fromAsync(this.#keys({ region, prefix })));
+    for (const keys of Map.groupBy(listed, (key) => key.replace(/\.\w+$/, "")).values()) {
+      const own = keys.filter((key) => parseKey(key) !== null);
+      if (own.length === 0) continue;
+      if (!(await isDead({ ...parseKey(own[0])!, region, isWhole: own.length === 2 }))) continue;
       // A power cut must not bring back a manifest that names it.
       await this.#parts.journal.sync();
-      await this.#request({ action: "delete", region, key }, (store, signal) =>
-        store.delete(key, signal),
-      );
+      for (const key of own)
+        await this.#request({ action: "delete", region, key }, (store, signal) =>
+          store.delete(key, signal),
+        );
     }
   }
 
@@ -267,7 +288,7 @@ function objectOf(at: ListedObject, index: Uint8Array): TierObject {
   };
 }
 
-type IsDead = (object: ObjectOrigin & { readonly name: string }) => boolean;
+type IsDead = (object: SweptObject) => Promise<boolean>;
 
 type Listing = Readonly<Record<"region" | "prefix", string>>;
 type KeyPlace = Readonly<Record<"region" | "key", string>>;

@@ -6,7 +6,8 @@
 // Promise: a crash or a new leader between any two steps leaves at most an object that nobody names, which a later sweep
 // deletes. Only a leader of the term in an object's name can commit it, and its steps run one at a time: so what a sweep finds
 // unnamed, of this term or an earlier one, will never be named. An upload that this log never began is left until the log start
-// passes it: it is from a state that was lost, and may be the last copy of its records.
+// passes it: it is from a state that was lost, and may be the last copy of its records. So may one that it did begin, if the disk
+// has lost the "add": no object is deleted with a record that is neither deleted itself nor read from the log, byte for byte.
 // Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
 import { joinBytes } from "../bytes/join.ts";
@@ -15,9 +16,9 @@ import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
 import { logIndex } from "../quantities.ts";
-import { nextOffsetAt } from "../records/batch-layout.ts";
+import { baseOffsetAt, batchHeaderBytes, eachBatch, nextOffsetAt } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
-import type { Buckets } from "./buckets.ts";
+import type { Buckets, SweptObject } from "./buckets.ts";
 import { tieredEnd, type ManifestChange, type TierObject } from "../partition/tier-manifest.ts";
 import { contentOf, decodeIndex, type ObjectOrigin } from "./object-format.ts";
 
@@ -31,6 +32,8 @@ export interface TieringParts {
   readonly buckets: Buckets;
   readonly objectBytes: number;
   readonly blockBytes: number;
+  /** Hears of objects that a sweep has kept. */
+  readonly onFault: (fault: Fault) => void;
 }
 
 export class PartitionTiering {
@@ -136,9 +139,10 @@ export class PartitionTiering {
     return this.#commit({ kind: "clear" });
   }
 
-  /** Deletes the objects that the manifest does not name. No request where nothing has died. */
-  async sweep(): Promise<void> {
-    const { buckets, world } = this.#parts;
+  /** Deletes the objects that the manifest does not name, each after `permit` has resolved, but none that may be a last copy.
+   *  No request where nothing has died. */
+  async sweep(permit: () => Promise<void>): Promise<void> {
+    const { buckets, world, onFault } = this.#parts;
     const { manifest, logId } = this.#partition;
     this.#checkTerm();
     const isDue = world.monotonic() - this.#sweptAt >= sweepMs;
@@ -146,15 +150,57 @@ export class PartitionTiering {
     const named = new Set(manifest.objects.map(({ name }) => name));
     const begun = new Map(manifest.uploads.map(({ writer, serial }) => [writer, serial]));
     const start = manifest.objects.at(0)?.firstOffset ?? manifest.startOffset;
-    const isSwept = await buckets.sweep(logId, ({ name, term, firstOffset, writer, serial }) => {
+    const kept: string[] = [];
+    const isSwept = await buckets.sweep(logId, async (object) => {
+      const { name, term, firstOffset, writer, serial } = object;
       if (named.has(name)) return false;
       if (term > this.#term) return false;
       const isExpired = firstOffset >= manifest.originOffset && firstOffset < start;
-      return isExpired || serial <= (begun.get(writer) ?? 0);
+      const isBegun = serial <= (begun.get(writer) ?? 0);
+      if (!isExpired && !isBegun) return false;
+      await permit();
+      if (await this.#isSpare(object)) return true;
+      kept.push(name);
+      return false;
     });
     if (!isSwept) return;
     this.#objectsWritten = named.size;
     this.#sweptAt = world.monotonic();
+    if (kept.length === 0) return;
+    const detail = `Cannot delete ${kept.length} objects of ${logId} that its manifest does not name, the first is ${kept[0]}: they may hold the last copy of records. Copy them out of the bucket, then delete them or the records up to their end`;
+    onFault(new Fault("storage_damaged", detail));
+  }
+
+  /** No record goes with it. Cost: its index; the object and as much of the log, unless it has expired or was moved. */
+  async #isSpare(object: SweptObject): Promise<boolean> {
+    const { buckets } = this.#parts;
+    // An upload or a deletion that was cut off.
+    if (!object.isWhole) return true;
+    // An upload may have been given up because the store garbled its index.
+    const found = await buckets.describe(this.logId, object).catch(() => null);
+    if (found !== null && found.nextOffset <= this.#partition.bounds().logStartOffset) return true;
+    if (this.#objects.some(({ indexSum }) => indexSum === found?.indexSum)) return true;
+    return await this.#logHas(await buckets.download(this.logId, object));
+  }
+
+  /** Those of the batches that are not deleted. Offsets do not tell: something may stand in the place of lost records. */
+  async #logHas(batches: Uint8Array): Promise<boolean> {
+    const { logStartOffset } = this.#partition.bounds();
+    let at = 0;
+    for (const one of eachBatch(batches))
+      if (one.ok && nextOffsetAt(batches, one.at) <= logStartOffset) at = one.at + one.totalBytes;
+      else break;
+    const maxBytes = this.#parts.blockBytes;
+    while (at + batchHeaderBytes <= batches.length) {
+      const offset = Math.max(baseOffsetAt(batches, at), logStartOffset);
+      const read = await this.#partition.fetch({ offset, maxBytes, isolation: "committed" });
+      const page = Buffer.concat(read.ok ? read.batches : []).subarray(0, batches.length - at);
+      if (read.ok) read.release();
+      this.#checkTerm();
+      if (page.length === 0 || !page.equals(batches.subarray(at, at + page.length))) return false;
+      at += page.length;
+    }
+    return at === batches.length;
   }
 
   get #objects(): readonly TierObject[] {

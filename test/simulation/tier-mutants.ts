@@ -3,6 +3,7 @@
 import type { Mutant } from "./mutant-list.ts";
 
 const test = "test/tier/tier.test.ts";
+const lostWrites = "test/tier/lost-writes.test.ts";
 
 export const tierMutants: readonly Mutant[] = [
   {
@@ -186,5 +187,33 @@ export const tierMutants: readonly Mutant[] = [
     find: "only?.includes(region) ?? true",
     replace: "true",
     test,
+  },
+  {
+    id: "tier: a sweep takes the last copy",
+    file: "src/tier/partition-tiering.ts",
+    find: "await this.#isSpare(object)",
+    replace: "true",
+    test: lostWrites,
+  },
+  {
+    id: "tier: a sweep takes an object of which only the first records are deleted",
+    file: "src/tier/partition-tiering.ts",
+    find: "found.nextOffset <= this",
+    replace: "found.firstOffset < this",
+    test: lostWrites,
+  },
+  {
+    id: "tier: a sweep does not obey the cleanup hold",
+    file: "src/tier/partition-tiering.ts",
+    find: "await permit();",
+    replace: "",
+    test: lostWrites,
+  },
+  {
+    id: "tier: a deleted topic's objects go while cleanup is held",
+    file: "src/broker/tier-rounds.ts",
+    find: "this.#catchUp().then(() => true)",
+    replace: "Promise.resolve(true)",
+    test: lostWrites,
   },
 ];

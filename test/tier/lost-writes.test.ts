@@ -1,0 +1,115 @@
+// A single node's disk loses the entry that named an object, when it has let go of that object's records already.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { entryKinds } from "../../src/journal/journal.ts";
+import { healthSamples } from "../../src/monitoring/node-samples.ts";
+import { TieredSite } from "./tiered-site.ts";
+
+setDefaultTimeout(120_000);
+
+/** Loses the last change of the manifest, and all writes behind it. */
+function loseLastChange(site: TieredSite): void {
+  const [machine] = site.machines;
+  machine.kill();
+  const flushes = machine.store.flushes();
+  const first = flushes.findLastIndex(({ heads }) =>
+    heads.some(({ log, kind }) => log === 1 && kind === entryKinds.command),
+  );
+  for (const flush of flushes.slice(first)) flush.garble();
+  site.restartAll();
+}
+
+/** One object, whose records stay on the disk too. */
+function uploaded(): TieredSite {
+  const site = new TieredSite(1, 1, { "local.retention.bytes": "-2" });
+  site.fill(11);
+  site.until("an object is named", () => site.broker.metrics()["tier_objects"] === 1);
+  // The last write alone would pass for one that was cut off.
+  site.fill(2);
+  return site;
+}
+
+test("an object outlives the loss of its entry, if the disk has let go of its records", () => {
+  using site = new TieredSite(1, 1, { "remote.storage.enable": "false" });
+  site.fill(6);
+  // Until the records lie in a segment.
+  for (const _ of [1, 2]) {
+    site.restartAll();
+    site.fill(1);
+    site.run(5_000);
+  }
+  for (const _ of [1, 2]) {
+    site.fill(2);
+    site.run(3_700_000);
+    site.fill(1);
+    site.run(20_000);
+  }
+  site.alter({ "remote.storage.enable": "true" });
+  site.untilEvicted();
+  site.run(120_000);
+  const last = [...site.eu.objects.keys()].slice(-2);
+  loseLastChange(site);
+  expect(site.await(site.read(site.broker, 24))).toMatchObject({ code: "storage_damaged" });
+  site.restartAll();
+  site.run(3_000);
+  expect([...site.eu.objects.keys()].slice(-2)).toEqual(last);
+  expect(site.faults.join()).toContain("may hold the last copy");
+  site.await(site.deleteBefore(site.broker, 28));
+  site.until("it goes with its records", () => !site.eu.objects.has(last[0]));
+});
+
+test("an object from before a restore stays until the log start has passed all of it", () => {
+  using site = new TieredSite(1, 1);
+  const [machine] = site.machines;
+  site.fill(1);
+  site.untilEvicted();
+  machine.backUp();
+  site.eu.mode = "down";
+  site.fill(4);
+  site.eu.mode = "healthy";
+  site.untilEvicted();
+  const last = [...site.eu.objects.keys()].slice(-2);
+  machine.kill();
+  machine.replaceFolder(machine.copies.at(-1)!);
+  site.restartAll();
+  site.alter({ "remote.log.copy.disable": "true" });
+  site.fill(4);
+  site.await(site.deleteBefore(site.broker, 4));
+  site.run(3_000);
+  expect([...site.eu.objects.keys()]).toEqual(last);
+  site.await(site.deleteBefore(site.broker, 10));
+  site.restartAll();
+  site.until("it goes", () => site.keys === 0);
+});
+
+test("an object whose records the log has too goes, but not while cleanup is held", () => {
+  using site = uploaded();
+  const [key] = site.eu.objects.keys();
+  loseLastChange(site);
+  site.run(3_000);
+  expect(site.broker.status().warnings.join()).toContain("tiering delete nothing");
+  expect(site.eu.objects.has(key)).toBe(true);
+  site.restartAll();
+  site.until("it goes", () => !site.eu.objects.has(key));
+});
+
+test("a deleted topic's objects stay while cleanup is held", () => {
+  using site = uploaded();
+  loseLastChange(site);
+  site.await(site.broker.topics.delete("t"));
+  site.run(3_000);
+  expect(site.keys).toBeGreaterThan(0);
+  site.restartAll();
+  site.until("they go", () => site.keys === 0);
+});
+
+test("offsets that have jumped are no damage to alert on", () => {
+  using site = uploaded();
+  loseLastChange(site);
+  site.restartAll();
+  expect(site.offset("latest")).toBeGreaterThan(100_000_000);
+  expect(site.broker.status().warnings).toEqual([]);
+  expect(healthSamples(site.broker)).toContainEqual(
+    expect.objectContaining({ name: "rivulet_replicas_with_damage", value: 0 }),
+  );
+});
