@@ -27,8 +27,7 @@ const partitionsAtOnce = 4;
 /** Records that do not fill an object are uploaded at this age. */
 const uploadAfterMs = 24 * 3_600_000;
 
-export interface RoundsParts
-  extends TieringParts, Pick<BucketsParts, "recovery" | "reachable"> {
+export interface RoundsParts extends TieringParts, Pick<BucketsParts, "recovery" | "reachable"> {
   readonly nodeId: number;
   readonly intervalMs: number;
   readonly controller: Controller;

@@ -17,7 +17,9 @@ const load = ({ traffic }: Topic): number => traffic.bytesIn + traffic.bytesOut;
 export function healthSamples(broker: LocalBroker): readonly Sample[] {
   const { controller, journal, topics, nodeId } = broker.forMonitoring;
   const hasDamage = journal.metrics().damage > 0;
-  const damaged = hasDamage ? [...journal.replicas()].filter((one) => harmIn(one, nodeId).length > 0) : [];
+  const damaged = hasDamage
+    ? [...journal.replicas()].filter((one) => harmIn(one, nodeId).length > 0)
+    : [];
   const offline = allTopics(topics).map((topic) => offlinePartitions(broker, topic));
   return [
     ...samplesOf({

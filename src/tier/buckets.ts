@@ -15,7 +15,13 @@ import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.
 import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
 
 /** A read ends before the call of the node that asked for it does. An upload of 16 MiB needs 140 KB/s. */
-const timeoutsMs = { read: 4_000, write: 120_000, download: 120_000, list: 30_000, delete: 30_000 } as const;
+const timeoutsMs = {
+  read: 4_000,
+  write: 120_000,
+  download: 120_000,
+  list: 30_000,
+  delete: 30_000,
+} as const;
 /** Of one listing: a store that never ends it must not hold up the rounds for ever. */
 const pagesMax = 10_000;
 /** Far more than any has: a block takes about 100 bytes. */

@@ -16,7 +16,12 @@ import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
 import { logIndex } from "../quantities.ts";
-import { baseOffsetAt, batchHeaderBytes, eachBatch, nextOffsetAt } from "../records/batch-layout.ts";
+import {
+  baseOffsetAt,
+  batchHeaderBytes,
+  eachBatch,
+  nextOffsetAt,
+} from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
 import type { Buckets, SweptObject } from "./buckets.ts";
 import { tieredEnd, type ManifestChange, type TierObject } from "../partition/tier-manifest.ts";

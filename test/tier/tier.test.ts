@@ -360,7 +360,11 @@ test("an older copy of the folder leaves alone what was tiered since", () => {
     machine.backUp();
     return machine.copies.at(-1)!;
   };
+  // Also where its disk has the same records.
+  site.alter({ "remote.log.copy.disable": "true" });
+  site.fill(10);
   const older = backUp();
+  site.alter({ "remote.log.copy.disable": "false" });
   site.fill(10);
   site.untilEvicted();
   const newer = backUp();
