@@ -156,6 +156,13 @@ export class LocalBroker implements Broker {
     return this.#parts;
   }
 
+  /** The mark of a lost vote that does no harm is none. Cost: every replica, once there was some. */
+  get replicasWithDamage(): number {
+    const { journal, nodeId } = this.#parts;
+    if ((journal.metrics().damage ?? 0) === 0) return 0;
+    return [...journal.replicas()].filter((state) => harmIn(state, nodeId).length > 0).length;
+  }
+
   /** A peer speaks to a replica that is not open here: it is opened or created, if the metadata names it. */
   wanted(logId: string, incarnation: number): void {
     if (this.#parts.shutdown.isOver) return;

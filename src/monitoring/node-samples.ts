@@ -5,7 +5,6 @@
 
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Topic, Topics } from "../broker/topics.ts";
-import { harmIn } from "../consensus/replica-faults.ts";
 import { histogramOf, samplesOf, type Sample } from "./samples.ts";
 
 /** Topics with series of their own: the busiest. The counters without labels have all. */
@@ -15,11 +14,7 @@ const load = ({ traffic }: Topic): number => traffic.bytesIn + traffic.bytesOut;
 
 /** Whether the node, its peers and the partitions are well. Cost: a look at each partition. */
 export function healthSamples(broker: LocalBroker): readonly Sample[] {
-  const { controller, journal, topics, nodeId } = broker.forMonitoring;
-  const hasDamage = journal.metrics().damage > 0;
-  const damaged = hasDamage
-    ? [...journal.replicas()].filter((one) => harmIn(one, nodeId).length > 0)
-    : [];
+  const { controller, journal, topics } = broker.forMonitoring;
   const offline = allTopics(topics).map((topic) => offlinePartitions(broker, topic));
   return [
     ...samplesOf({
@@ -28,7 +23,7 @@ export function healthSamples(broker: LocalBroker): readonly Sample[] {
       rivulet_controller_leads: Number(controller.leads),
       rivulet_partitions_offline: offline.reduce((sum, count) => sum + count, 0),
       rivulet_disk_full: Number(journal.healthState === "full"),
-      rivulet_replicas_with_damage: damaged.length,
+      rivulet_replicas_with_damage: broker.replicasWithDamage,
     }),
     ...peerSamples(broker),
   ];

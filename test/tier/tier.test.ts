@@ -365,6 +365,7 @@ test("an older copy of the folder leaves alone what was tiered since", () => {
   site.fill(10);
   const older = backUp();
   site.alter({ "remote.log.copy.disable": "false" });
+  site.untilEvicted();
   site.fill(10);
   site.untilEvicted();
   const newer = backUp();
