@@ -182,13 +182,17 @@ export class ClusterView {
     return { leader: nodeId, term: role.term, joint: members.joint, members: told, lastIndex };
   }
 
-  /** Why the controller has no leader, as far as this node can tell: whom it reaches of those who vote. */
-  noLeaderReason(): string {
+  /** Why the controller has no leader, as far as this node can tell: whom it reaches of those who vote. `full`: nodes without
+   *  room on their disks. */
+  noLeaderReason(full: readonly number[]): string {
     const { controller, reachable } = this.#parts;
     const voters = [...new Set(controller.replica.members.voters.map(({ nodeId }) => nodeId))];
     const away = voters.filter((nodeId) => !reachable(nodeId));
     const majority = Math.floor(voters.length / 2) + 1;
     const here = voters.length - away.length;
+    const withoutRoom = voters.filter((nodeId) => full.includes(nodeId) && reachable(nodeId));
+    if (here >= majority && here - withoutRoom.length < majority)
+      return `the controller has no leader, and the disk of node ${withoutRoom.join(" and ")} is full: a vote needs a few bytes there. Make room, but delete no file of the data folder`;
     if (away.length === 0)
       return "the controller has no leader; an election is under way. If this lasts, too many voters are damaged: rivulet cluster recover shows what is left";
     const named = away.join(" and ");

@@ -225,7 +225,7 @@ export class LeaderFinder {
     const hint =
       away.length > 0
         ? `Node ${this.#nodeId} has no connection to node ${away.join(" and ")}`
-        : "All can be reached. If this lasts, too many replicas are damaged: rivulet cluster recover shows what is left";
+        : "All can be reached. If this lasts though their disks have room, too many replicas are damaged: rivulet cluster recover shows what is left";
     const detail = `Partition ${assignments.nameOf(this.logId)} has no leader that could be reached within ${Math.round(timeoutMs)} ms; its replicas are on node ${nodes.join(", ")}, and a majority of them must run. ${hint}`;
     return refuse("not_leader_or_follower", detail, { retryAfterMs: 1_000 });
   }

@@ -302,7 +302,8 @@ export class LocalBroker implements Broker {
     if (controller.ready && isMember) return null;
     // Nobody else would: the next command may be far away.
     controller.recover();
-    return this.#parts.disconnectReason() ?? this.#parts.cluster.noLeaderReason();
+    const full = host.peers().flatMap((peer) => (peer.isFull ? peer.nodeId : []));
+    return this.#parts.disconnectReason() ?? this.#parts.cluster.noLeaderReason(full);
   }
 }
 
@@ -310,7 +311,7 @@ function leaderlessWarning([first, ...more]: readonly string[]): readonly string
   if (first === undefined) return [];
   const named = more.length === 0 ? first : `${first} and ${more.length} more partitions`;
   return [
-    `${named} ${more.length === 0 ? "has" : "have"} no leader. If this node reaches the nodes of all replicas (rivulet cluster status), too many are damaged: rivulet cluster recover shows what is left`,
+    `${named} ${more.length === 0 ? "has" : "have"} no leader. If this node reaches the nodes of all replicas (rivulet cluster status) and their disks have room, too many are damaged: rivulet cluster recover shows what is left`,
   ];
 }
 

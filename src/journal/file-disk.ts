@@ -36,14 +36,17 @@ export interface FileDiskOptions {
 }
 
 /** Others may fill the volume to its last byte, and without a row that says what may go nothing is ever freed: so a file
- *  keeps some room, and goes when a write finds none. It is made once there is something worth freeing. */
+ *  keeps some room, and goes when a write finds none. Votes need that room too. It grows with what there is to free. */
 const ballast = { name: ballastName, stepBytes: 1024 * 1024, worthwhile: 4 } as const;
 
 export class FileDisk implements Disk {
   readonly #options: FileDiskOptions;
   readonly #writer: WorkerPort<WriteVerbs>;
   readonly #toldSlabs = new Set<number>();
-  #ballast: Promise<void> | null = null;
+  /** What is being done to the ballast, one thing at a time; never rejects. */
+  #ballast: Promise<unknown> = Promise.resolve();
+  /** Its size when that is done. */
+  #ballastBytes = 0;
   #closed = false;
 
   constructor(options: FileDiskOptions) {
@@ -71,20 +74,25 @@ export class FileDisk implements Disk {
   /** The next try finds the ballast's room. */
   async #refused(fault: unknown): Promise<never> {
     if (fault instanceof Fault && fault.code === "storage_full") {
-      await this.#ballast;
-      await this.remove([ballast.name]);
-      this.#ballast = null;
+      this.#ballastBytes = 0;
+      await this.#changeBallast(() => this.remove([ballast.name]));
     }
     throw fault;
+  }
+
+  /** If it fails, the disk is as good as before. */
+  #changeBallast(change: () => Promise<void>): Promise<unknown> {
+    return (this.#ballast = this.#ballast.then(change).catch(() => undefined));
   }
 
   /** Random bytes: some file systems store nothing of others. */
   async #keepRoom(bytes: number): Promise<void> {
     const path = join(this.#options.dir, ballast.name);
-    if ((await sizeOf(path)) >= bytes) return;
-    const file = await open(path, "w");
+    const kept = await sizeOf(path);
+    if (kept >= bytes) return;
+    const file = await open(path, "a");
     try {
-      for (let at = 0; at < bytes && !this.#closed; at += ballast.stepBytes)
+      for (let at = kept; at < bytes && !this.#closed; at += ballast.stepBytes)
         await file.write(randomBytes(Math.min(ballast.stepBytes, bytes - at)));
     } finally {
       await file.close();
@@ -142,10 +150,12 @@ export class FileDisk implements Disk {
     ]);
     const usedBytes = flat + sealed;
     const freeBytes = volume.bavail * volume.bsize;
-    const ballastBytes = limits.fileBytesMax / 4;
-    if (Math.min(freeBytes, usedBytes) > ballast.worthwhile * ballastBytes)
-      // Without it the disk is as good as before.
-      this.#ballast ??= this.#keepRoom(ballastBytes).catch(() => undefined);
+    const steps = Math.min(usedBytes, limits.fileBytesMax) / ballast.worthwhile / ballast.stepBytes;
+    const ballastBytes = Math.floor(steps) * ballast.stepBytes;
+    if (ballastBytes > this.#ballastBytes && freeBytes > limits.fileBytesMax) {
+      this.#ballastBytes = ballastBytes;
+      void this.#changeBallast(() => this.#keepRoom(ballastBytes));
+    }
     return { freeBytes, usedBytes };
   }
 

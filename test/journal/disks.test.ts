@@ -1,7 +1,9 @@
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { FileDisk } from "../../src/journal/file-disk.ts";
 import { MemoryDisk } from "../../src/journal/memory-disk.ts";
 import { diskChecks } from "./disk-suite.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
@@ -31,6 +33,33 @@ describe("a disk of real files", () => {
       const lines = (await new Response(child.stdout).text()).trim().split("\n");
       expect(lines).toEqual(diskChecks.map(([name]) => `ok ${name}`));
     });
+
+  test.each([
+    [[3], 0],
+    [[4], 1],
+    [[4, 40], 10],
+    [[40, 4], 10],
+    [[400], 16],
+  ])("keeps a quarter as much ballast as it holds: of %j MiB, %d", async (sizes, wanted) => {
+    const dir = mkdtempSync(join(tmpdir(), "rivulet-ballast-"));
+    const disk = new FileDisk({ dir, slabs: createSlabPool() });
+    try {
+      writeFileSync(join(dir, "data"), "");
+      for (const size of sizes) {
+        truncateSync(join(dir, "data"), size * 2 ** 20);
+        await disk.space();
+      }
+      const kept = () => statSync(join(dir, "ballast"), { throwIfNoEntry: false })?.size ?? 0;
+      // It is written behind the answer.
+      for (const end = Date.now() + 10_000; kept() < wanted * 2 ** 20 && Date.now() < end;)
+        await disk.list();
+      await disk.close();
+      expect(kept() / 2 ** 20).toBe(wanted);
+    } finally {
+      await disk.close();
+      rmSync(dir, { recursive: true });
+    }
+  });
 });
 
 describe("a simulated disk at a crash", () => {
