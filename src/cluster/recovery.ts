@@ -395,27 +395,23 @@ export class Recovery {
   #copiesHere(): ReadonlyMap<string, Copy> {
     const { journal, nodeId, controller } = this.#parts;
     const copies = new Map<string, Copy>();
-    const { state } = controller;
+    for (const logId of logIdsOf(controller.state)) {
+      const initialMembers = initialMembersOf(controller.state, logId, nodeId);
+      if (initialMembers === null) continue;
+      const { incarnation, voters } = initialMembers;
+      const empty = { lastTerm: 0, lastIndex: 0, nextOffset: 0, lastTime: 0 };
+      const standing = { part: "leads", voters: voters.length === 0 ? [] : [voters] } as const;
+      copies.set(logId, { replica: { nodeId, incarnation }, ...empty, ...standing });
+    }
     for (const log of journal.replicas()) {
       const { logId, incarnation, lastTerm, lastIndex, nextOffset, lastTime } = log;
+      // It is open, but its voters reach the journal only with its first write.
+      const isUnused = log.configuration === null && lastIndex + log.damage.length === 0;
+      if (isUnused && copies.get(logId)?.replica.incarnation === incarnation) continue;
       const replica = { nodeId, incarnation };
       const standing = standingOf({ journal, nodeId }, log);
       const part = this.#isGivenUp(log) ? "none" : standing.part;
       copies.set(logId, { replica, lastTerm, lastIndex, nextOffset, lastTime, ...standing, part });
-    }
-    for (const logId of logIdsOf(state)) {
-      const initialMembers = copies.has(logId) ? null : initialMembersOf(state, logId, nodeId);
-      if (initialMembers === null) continue;
-      const { incarnation, voters } = initialMembers;
-      const empty = {
-        lastTerm: 0,
-        lastIndex: 0,
-        nextOffset: 0,
-        lastTime: 0,
-        part: "leads",
-      } as const;
-      const known = voters.length === 0 ? [] : [voters];
-      copies.set(logId, { replica: { nodeId, incarnation }, ...empty, voters: known });
     }
     return copies;
   }

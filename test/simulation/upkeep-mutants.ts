@@ -7,6 +7,20 @@ const whole = "test/simulation/upkeep.test.ts";
 
 export const upkeepMutants: readonly Mutant[] = [
   {
+    id: "upkeep: a partition that is open and unused counts as lost",
+    file: "src/cluster/recovery.ts",
+    find: "if (isUnused && ",
+    replace: "if (lastIndex < 0 && ",
+    test: "test/simulation/recovery.test.ts",
+  },
+  {
+    id: "upkeep: a ballast does not grow",
+    file: "src/journal/file-disk.ts",
+    find: "ballastBytes > this.#ballastBytes &&",
+    replace: "this.#ballastBytes === 0 &&",
+    test: "test/journal/disks.test.ts",
+  },
+  {
     id: "upkeep: a silent region is replaced like a node",
     file: "src/cluster/absences.ts",
     find: 'isAlone ? "node" : "region"',
