@@ -3,9 +3,9 @@
 // Promise: nothing of another topic with the same name is read. Methods reject with a Fault or an S2Error.
 
 import type { Broker, RecordVerbs } from "../broker/broker.ts";
-import { faultOf, granted } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { nextOffsetAt } from "../records/batch-layout.ts";
+import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
 import { openRecords, type RecordCursor } from "../records/record-iterator.ts";
 import type { Catalog, Stream } from "./catalog.ts";
 import { s2Error } from "./errors.ts";
@@ -21,6 +21,20 @@ export interface PageRequest {
   readonly wait?: { readonly ms: number; readonly signal: AbortSignal } | undefined;
   /** In place of the broker's. */
   readonly records?: Pick<RecordVerbs, "fetch"> | undefined;
+}
+
+/** What a record tells of the stream that ended with it. */
+interface LastRecord extends Pick<StreamEnd, "timestamp" | "isClosed"> {
+  readonly offset: number;
+  readonly token: string | undefined;
+}
+
+interface Page {
+  /** Where its first batch begins, if that is not behind the offset asked for; else 0. */
+  readonly first: number;
+  /** The first record that was not taken. */
+  readonly next: number;
+  readonly end: number;
 }
 
 export class StreamLog {
@@ -54,24 +68,17 @@ export class StreamLog {
   /** The end as it was when `seqNum` was the next. Cost: none if it is known, else a fetch of the last batch. */
   async endAt(seqNum: number): Promise<StreamEnd> {
     if (this.knownEnd?.seqNum === seqNum) return this.knownEnd;
-    const last = { timestamp: 0, token: undefined as string | undefined, isClosed: false };
-    const { end } = await this.page({ offset: Math.max(0, seqNum - 1), maxBytes: 1 }, (cursor) => {
-      if (cursor.offset >= seqNum) return false;
-      last.timestamp = sequencedOf(cursor).timestamp;
-      last.token = ownValue(cursor.headers(), "fence");
-      last.isClosed = ownValue(cursor.headers(), "closed") !== undefined;
-      return false;
-    });
+    const { record, first, end } = await this.#recordAt(Math.max(0, seqNum - 1));
     if (end < seqNum) throw s2Error("unavailable", "The stream's leader has just changed");
-    const token = last.token ?? (seqNum === 0 ? null : await this.#copiedToken());
-    return (this.knownEnd = { ...last, seqNum, token });
+    const last = seqNum === 0 ? null : (record ?? (await this.#recordBefore(first)));
+    // Not an earlier record's: the writes that are lost behind it may have set another.
+    const token = seqNum === 0 ? null : (record?.token ?? (await this.#copiedToken()));
+    const { timestamp = 0, isClosed = false } = last ?? {};
+    return (this.knownEnd = { seqNum, timestamp, token, isClosed });
   }
 
-  /** Shows the records of one fetch to `take`, borrowed, until it returns false. `next`: the first that it has not taken. */
-  async page(
-    request: PageRequest,
-    take: (cursor: RecordCursor) => boolean,
-  ): Promise<{ readonly next: number; readonly end: number }> {
+  /** Shows the records of one fetch to `take`, borrowed, until it returns false. */
+  async page(request: PageRequest, take: (cursor: RecordCursor) => boolean): Promise<Page> {
     const { offset, maxBytes, wait, records = this.#broker.records } = request;
     const fetched = granted(
       await records.fetch({
@@ -86,10 +93,15 @@ export class StreamLog {
     try {
       this.#mustExist();
       const [part] = fetched.partitions;
-      if (part.ok) return { next: walk(part.batches, offset, take), end: part.lastStableOffset };
+      if (part.ok) {
+        const { batches, lastStableOffset: end } = part;
+        const first = batches.length === 0 ? 0 : baseOffsetAt(batches[0], 0);
+        return { first: first > offset ? 0 : first, next: walk(batches, offset, take), end };
+      }
       const start = Number(part.members?.["logStartOffset"]);
-      if (part.code !== "offset_out_of_range" || !(start > offset)) throw faultOf(part);
-      return await this.page({ offset: start, maxBytes, records }, take);
+      if (part.code !== "offset_out_of_range" || !(start > offset))
+        throw new Fault(part.code, part.detail, { members: part.members });
+      return { ...(await this.page({ offset: start, maxBytes, records }, take)), first: 0 };
     } finally {
       fetched.release();
     }
@@ -100,16 +112,46 @@ export class StreamLog {
     let [low, high] = [0, end];
     while (low < high) {
       const middle = Math.floor((low + high) / 2);
-      const { next } = await this.page({ offset: middle, maxBytes: 1 }, (cursor) => {
+      const { first, next } = await this.page({ offset: middle, maxBytes: 1 }, (cursor) => {
         const isEarly = sequencedOf(cursor).timestamp < timestamp;
         if (isEarly) low = cursor.offset + 1;
         else high = middle;
         return false;
       });
+      if (middle < low || high <= middle) continue;
       // The batch held nothing for a reader.
-      if (low <= middle && middle < high) low = Math.max(next, middle + 1);
+      const before = await this.#recordBefore(first);
+      if (before !== null && before.timestamp >= timestamp) high = before.offset;
+      else low = Math.max(next, middle + 1);
     }
     return Math.min(low, end);
+  }
+
+  /** `record` null: there is none at that offset. */
+  async #recordAt(offset: number): Promise<Page & { readonly record: LastRecord | null }> {
+    let record: LastRecord | null = null;
+    const page = await this.page({ offset, maxBytes: 1 }, (cursor) => {
+      if (cursor.offset > offset) return false;
+      const { timestamp } = sequencedOf(cursor);
+      const isClosed = ownValue(cursor.headers(), "closed") !== undefined;
+      record = { offset, timestamp, isClosed, token: ownValue(cursor.headers(), "fence") };
+      return false;
+    });
+    return { ...page, record };
+  }
+
+  /** The last one that can be read. Offsets jump behind lost writes and at a recovery. Cost: a fetch for each batch on the way. */
+  async #recordBefore(end: number): Promise<LastRecord | null> {
+    for (let offset = end - 1; offset >= 0; offset--)
+      try {
+        const { record, first } = await this.#recordAt(offset);
+        if (record !== null) return record;
+        offset = first;
+      } catch (thrown) {
+        if (!(thrown instanceof Fault) || thrown.code !== "storage_damaged") throw thrown;
+        offset = Math.min(offset, Number(thrown.members["offset"] ?? 0));
+      }
+    return null;
   }
 
   async #copiedToken(): Promise<string | null> {
