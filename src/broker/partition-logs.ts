@@ -11,6 +11,7 @@
 // (partition-server.ts).
 
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
+import { placeOf } from "../cluster/initial-members.ts";
 import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { emptyBounds, type PartitionBounds } from "../partition/append.ts";
@@ -327,7 +328,7 @@ export class PartitionLogs {
       initialMembers: initialMembers ?? undefined,
       records,
       isCopy: assignments.isCopy(logId),
-      topic: assignments.topicOf(logId),
+      place: { topic: assignments.topicOf(logId), partition: placeOf(logId)?.partition ?? 0 },
     });
     // A deletion may have come meanwhile: it waits for this and drops the replica.
     this.#logs.get(logId)?.host(partition);

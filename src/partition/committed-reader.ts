@@ -15,7 +15,7 @@ import type { Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
-import { isLossAt } from "../records/loss-batch.ts";
+import { holds, isLossAt } from "../records/loss-batch.ts";
 import { AbortedTransactions, endAtLoss, refuseDoubt } from "./aborted-transactions.ts";
 import type { AbortedAtLoss, AbortedTransaction } from "./aborted-transactions.ts";
 import type { LogFetch } from "./append.ts";
@@ -26,8 +26,8 @@ export interface CommittedReaderParts {
   readonly replica: Replica;
   readonly reader: Reader;
   readonly state: PartitionState;
-  /** Its name, for a person. */
-  readonly topic: string;
+  /** As a person names it. */
+  readonly place?: { readonly topic: string; readonly partition: number } | undefined;
 }
 
 type Read = FetchedBatches | Refusal;
@@ -68,6 +68,18 @@ export class CommittedReader {
     return isLoaded(this.#parts.replica) ? this.#fetch(from) : this.#loadAndFetch(from);
   }
 
+  /** The transaction in doubt that holds the producer's record at that offset; null: there is none. One that only the log knows of
+   *  is told from that record on. The state must be loaded. Refuses as fetch(). */
+  async doubtAt(producerId: number, offset: number): Promise<AbortedTransaction | Refusal | null> {
+    const { replica, state } = this.#parts;
+    const known = state.doubts.all.find((one) => holds(one, producerId, offset));
+    const end = Math.min(state.aborted.completeFrom, lastStableOffset(replica, state));
+    if (known !== undefined || offset >= end) return known ?? null;
+    const found = await this.#scan(offset, offset + 1);
+    if ("ok" in found) return found;
+    return found.find((one) => one.isInDoubt === true && one.producerId === producerId) ?? null;
+  }
+
   async #loadAndFetch(from: LogFetch): Promise<Read> {
     const { replica } = this.#parts;
     const fault = await replica.load();
@@ -99,10 +111,9 @@ export class CommittedReader {
     const at = read.batches.findIndex((batch) => doubts.of(batch) !== null);
     if (at !== 0) return at < 0 ? read : { ...read, batches: read.batches.slice(0, at) };
     const [first] = read.batches;
-    const { replica, topic } = this.#parts;
-    const partition = Number(replica.logId.split("/").at(-1));
+    const { replica, place = { topic: "", partition: 0 } } = this.#parts;
     const refusal = refuseDoubt(
-      { log: replica.logId, topic, partition },
+      { log: replica.logId, ...place },
       baseOffsetAt(first, 0),
       doubts.of(first)!,
     );
@@ -128,7 +139,11 @@ export class CommittedReader {
     const open = new Map<number, number>();
     for (let offset = from; offset < end || open.size > 0;) {
       const read = await this.#parts.reader.fetch({ offset, maxBytes: limits.entryBytesMax });
-      if (!read.ok) return read;
+      if (!read.ok) {
+        const isBehind = read.code === "storage_damaged" && offset >= end;
+        const aborted = isBehind ? this.#settledAborts(open) : null;
+        return aborted === null ? read : [...found, ...aborted];
+      }
       for (const batch of read.batches) {
         const [producerId, at] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
         const firstOffset = open.get(producerId);
@@ -149,6 +164,18 @@ export class CommittedReader {
         return refuse("not_leader_or_follower", "Cannot read yet: a marker is not at hand");
     }
     return found;
+  }
+
+  /** Of the transactions that are open at damage, by first offsets; null: not all of them were settled. */
+  #settledAborts(open: ReadonlyMap<number, number>): readonly AbortedTransaction[] | null {
+    const aborted: AbortedTransaction[] = [];
+    for (const [producerId, firstOffset] of open) {
+      const settled = this.#parts.state.settledAt(producerId, firstOffset);
+      if (settled === undefined) return null;
+      const { type, markerOffset } = settled;
+      if (type === "abort") aborted.push({ producerId, firstOffset, markerOffset });
+    }
+    return aborted;
   }
 }
 

@@ -23,6 +23,7 @@ import {
 import { markerAt } from "../records/control-batch.ts";
 import {
   endedAtLoss,
+  holds,
   inDoubt,
   isLossAt,
   otherProducers,
@@ -169,6 +170,11 @@ export class PartitionState {
 
   doubtsOf(producerId: number): readonly AbortedTransaction[] {
     return this.#doubts.all.filter((one) => one.producerId === producerId);
+  }
+
+  /** The settled doubt that holds the producer's record at that offset. */
+  settledAt(producerId: number, offset: number): SettledDoubt | undefined {
+    return this.#settledDoubts.find((one) => holds(one, producerId, offset));
   }
 
   /** The parts in doubt of the marker's own transaction. */
@@ -354,15 +360,18 @@ export class PartitionState {
 
   /** Other damage may have moved the bounds of a doubt, but within those that are named its producer had one transaction. */
   #settle({ type, doubts }: Settlement): void {
-    for (const named of doubts)
-      for (const doubt of this.doubtsOf(named.producerId)) {
-        const { firstOffset } = doubt;
-        if (firstOffset < named.firstOffset || firstOffset > named.markerOffset) continue;
+    for (const named of doubts) {
+      const met = this.#doubts.all.filter((one) => holds(named, one.producerId, one.firstOffset));
+      for (const doubt of met) {
         this.#doubts.remove(doubt);
         if (type === "commit") this.#aborted.remove(doubt);
         this.#settledDoubts = [...this.#settledDoubts, { ...doubt, type }];
         this.#onOutcome?.({ ...doubt, type: type === "commit" ? "withdrawn" : "upheld" });
       }
+      // A state that was sent ahead of a loss batch has not met its doubts, but those who read the log do.
+      if (met.length === 0 && this.settledAt(named.producerId, named.firstOffset) === undefined)
+        this.#settledDoubts = [...this.#settledDoubts, { ...named, type }];
+    }
   }
 
   #abort({ producerId, baseOffset: markerOffset }: BatchHeader): void {

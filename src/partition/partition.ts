@@ -16,12 +16,7 @@ import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import { stampLogAppendTime } from "../records/batch-layout.ts";
 import { buildControlBatch, controlBatchBytes } from "../records/control-batch.ts";
-import type {
-  AbortedTransaction,
-  OnAbortedAtLoss,
-  Ruling,
-  Settlement,
-} from "./aborted-transactions.ts";
+import type { OnAbortedAtLoss, Ruling, Settlement } from "./aborted-transactions.ts";
 import type {
   AppendOutcome,
   AppendRequest,
@@ -31,7 +26,13 @@ import type {
   KeyQuestion,
 } from "./append.ts";
 import { Appender } from "./appender.ts";
-import { CommittedReader, isLoaded, lastStableOffset, settledIn } from "./committed-reader.ts";
+import {
+  CommittedReader,
+  type CommittedReaderParts,
+  isLoaded,
+  lastStableOffset,
+  settledIn,
+} from "./committed-reader.ts";
 import { isAlone, PartitionMachine } from "./partition-machine.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { checkSequence, hasOpen, type KnownProducer } from "./producers.ts";
@@ -64,8 +65,8 @@ export interface PartitionOptions {
   readonly slabs: SlabPool;
   /** "<topicId>/<partition>" */
   readonly logId: string;
-  /** Its topic's name, for messages. */
-  readonly topic?: string;
+  /** Its topic's name and its number, for messages. */
+  readonly place?: CommittedReaderParts["place"];
   /** replica.lag.time.max.ms; its default when left out. */
   readonly lagMsMax?: number;
   /** What its records mean, where the node itself wants to know; left out: nothing but records. */
@@ -144,7 +145,7 @@ export class Partition {
     const logEnd = () => this.#logEnd();
     const reader = new Reader({ replica, journal, logEnd, state, large, tier });
     this.#reader = reader;
-    this.#committed = new CommittedReader({ replica, reader, state, topic: options.topic ?? "" });
+    this.#committed = new CommittedReader({ replica, reader, state, place: options.place });
     machine.attach(this, this.#appender);
   }
 
@@ -448,14 +449,12 @@ export class Partition {
   }
 
   async #settleDoubt(ruling: Ruling & { readonly isUnderWay: boolean }): Promise<Done> {
-    if (!this.replica.ready) return termEnded;
     const [{ type, producerId, offset, isUnderWay }, { state }] = [ruling, this.#machine];
     const action = `Cannot settle the transaction of producer ${producerId} at offset ${offset}`;
-    const isNamed = (one: AbortedTransaction): boolean =>
-      one.producerId === producerId && one.firstOffset <= offset && offset <= one.markerOffset;
-    const doubt = state.doubts.all.find(isNamed);
+    const doubt = await this.#committed.doubtAt(producerId, offset);
+    if (!this.replica.ready) return termEnded;
     const none = refuse("invalid_txn_state", `${action}: none is in doubt there, or not any more`);
-    if (doubt === undefined) return none;
+    if (doubt === null || "ok" in doubt) return doubt ?? none;
     const producer = state.producers.get(producerId);
     const isLast = doubt.firstOffset >= (producer?.transaction?.doubtedOffset ?? Infinity);
     if (isLast && (isUnderWay || hasOpen(producer))) {
@@ -464,7 +463,7 @@ export class Partition {
     }
     const done = await this.#settle({ type, doubts: [doubt] });
     // Of two that are asked at once, the first counts.
-    const isOverruled = state.settledDoubts.some((one) => isNamed(one) && one.type !== type);
+    const isOverruled = (state.settledAt(producerId, offset)?.type ?? type) !== type;
     return done.ok && isOverruled ? none : done;
   }
 

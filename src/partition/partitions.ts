@@ -10,7 +10,13 @@ import { logIndex } from "../quantities.ts";
 import type { OnAbortedAtLoss } from "./aborted-transactions.ts";
 import type { PartitionBounds } from "./append.ts";
 import type { LargeBatches } from "./large-batches.ts";
-import { createPartition, openPartition, type Keep, type Partition } from "./partition.ts";
+import {
+  createPartition,
+  openPartition,
+  type Keep,
+  type Partition,
+  type PartitionOptions,
+} from "./partition.ts";
 import type { RecordMachine } from "./record-machine.ts";
 import type { TierAccess } from "./reader.ts";
 
@@ -34,7 +40,7 @@ export interface OpenOptions {
   /** See StateMachine. */
   readonly isCopy?: boolean;
   /** See PartitionOptions. */
-  readonly topic?: string;
+  readonly place?: PartitionOptions["place"];
 }
 
 export class Partitions {
@@ -55,8 +61,8 @@ export class Partitions {
    *  voter).
    *  Called once until remove(). Rejects with storage_damaged when acknowledged entries are gone. */
   async open(logId: string, wanted: OpenOptions = {}): Promise<Partition> {
-    const { initialMembers, records, isCopy = false, topic = "" } = wanted;
-    const options = { ...this.#options, logId, records, isCopy, topic, tier: this.tier };
+    const { initialMembers, records, isCopy = false, place } = wanted;
+    const options = { ...this.#options, logId, records, isCopy, place, tier: this.tier };
     const known = this.#numbers.has(logId);
     const partition = known
       ? await openPartition(options)

@@ -37,6 +37,7 @@ export interface EndedAtLoss {
 /** A transaction that was in doubt at the loss that ends at `markerOffset`, and how it has ended. */
 export interface SettledDoubt {
   readonly producerId: number;
+  /** Where no state has met the doubt, the offset that the administrator named. */
   readonly firstOffset: number;
   readonly markerOffset: number;
   readonly type: MarkerType;
@@ -74,16 +75,22 @@ export function endedAtLoss(
   return [...open].flatMap(([producerId, firstOffset]): EndedAtLoss | [] => {
     const abortedUpTo = outcomes.get(producerId) ?? outcomes.get(otherProducers) ?? -Infinity;
     if (abortedUpTo === staysOpen) return [];
-    const holdsIt = (one: SettledDoubt): boolean =>
-      one.producerId === producerId &&
-      one.firstOffset <= firstOffset &&
-      firstOffset < one.markerOffset;
     if (abortedUpTo !== inDoubt)
       return { producerId, firstOffset, type: firstOffset <= abortedUpTo ? "abort" : "commit" };
-    const type = settledDoubts.find(holdsIt)?.type;
+    const type = settledDoubts.find((one) => holds(one, producerId, firstOffset))?.type;
     if (type !== undefined) return { producerId, firstOffset, type };
     return { producerId, firstOffset, type: "abort", isInDoubt: true };
   });
+}
+
+/** The producer's record at that offset belongs to the transaction. */
+export function holds(
+  transaction: Omit<SettledDoubt, "type">,
+  producerId: number,
+  offset: number,
+): boolean {
+  const { firstOffset, markerOffset } = transaction;
+  return transaction.producerId === producerId && firstOffset <= offset && offset <= markerOffset;
 }
 
 function outcomesIn(batch: Uint8Array): Outcomes {

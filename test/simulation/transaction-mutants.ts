@@ -201,10 +201,24 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     id: "transactions: a settlement ends older doubts too",
-    file: "src/partition/partition-state.ts",
-    find: "firstOffset < named.firstOffset || ",
-    replace: "",
+    file: "src/records/loss-batch.ts",
+    find: "firstOffset <= offset && offset <= markerOffset",
+    replace: "offset <= markerOffset",
     test: "test/transactions/damage-model.test.ts",
+  },
+  {
+    id: "transactions: a doubt that no state has met stays",
+    file: "src/partition/partition-state.ts",
+    find: "met.length === 0 &&",
+    replace: "met.length < 0 &&",
+    test: "test/transactions/spanned-damage.test.ts",
+  },
+  {
+    id: "transactions: a settled abort that is forgotten is shown",
+    file: "src/partition/committed-reader.ts",
+    find: 'if (type === "abort") aborted.push',
+    replace: "if (markerOffset < 0) aborted.push",
+    test: "test/transactions/spanned-damage.test.ts",
   },
   {
     id: "transactions: compaction does not hear of a settled doubt",

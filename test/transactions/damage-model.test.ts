@@ -230,3 +230,12 @@ test.each([
     expect(fateIn(state, write)).toBe(fate);
   },
 );
+
+test("a settlement does not end an earlier transaction when its damage has grown over that one's marker", () => {
+  const [first, marker, second] = logWith("write", "abort", "write", "commit");
+  const { doubts } = replayed([first, marker, second, null]).state;
+  const { state } = replayed([first, null, null, null]);
+  const meta = encodeCommand({ kind: "settle", type: "commit", doubts: doubts.all });
+  state.apply({ ...emptyEntry({ ...placeAt(4), offsetCount: 0 }), kind: entryKinds.command, meta });
+  expect(fateIn(state, first)).toBe("in doubt");
+});

@@ -90,8 +90,7 @@ async function committedRead(
     release() {},
   });
   const parts = {
-    replica: { ...replica, logId: "id/0" },
-    topic: "t",
+    replica,
     state,
     reader: { fetch },
   } as unknown as CommittedReaderParts;

@@ -7,6 +7,7 @@ import { visibleBatches } from "../../src/broker/fetch.ts";
 import { verbs } from "../../src/broker/partition-verbs.ts";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { granted } from "../../src/errors.ts";
+import { PartitionState } from "../../src/partition/partition-state.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { isLossAt } from "../../src/records/loss-batch.ts";
@@ -232,6 +233,43 @@ test.each([
     expect(await read(0, 6)).toEqual([...wanted]);
     await cluster.eventually("compaction", () => steps.cleanedOffset() > 3);
     expect(await read(0, 6)).toEqual([...wanted]);
+  },
+  60_000,
+);
+
+test.each([
+  ["commit", "the voter", ["before", "behind"]],
+  ["abort", "the voter", []],
+  ["commit", "a replica whose state has not met it", ["before", "behind"]],
+  ["abort", "a replica whose state has not met it", []],
+] as const)(
+  "an administrator's %s ends a doubt behind more aborts than are remembered, at %s",
+  async (type, where, wanted) => {
+    const steps = await spanning(2, where === "the voter" ? {} : compacted);
+    const { cluster, writer, done, flip, restart, move, read, answerAt } = steps;
+    await done(writer.send("behind"));
+    await done(writer.end(type));
+    await cluster.world.run(1_000);
+    const { index } = await steps.lastEntry();
+    await done(writer.send("later"));
+    await done(writer.end("commit"));
+    await flip(index);
+    using apply = spyOn(PartitionState.prototype, "apply");
+    await restart();
+    if (where !== "the voter") await move();
+    const settle = await steps.settler();
+    for (const state of new Set(apply.mock.contexts as PartitionState[])) {
+      if (state.doubts.all.length === 0) continue;
+      state.aborted.forgetBefore(Infinity);
+      if (where !== "the voter") state.doubts.forgetBefore(Infinity);
+    }
+    await cluster.world.run(10_000);
+    expect(await answerAt(0)).toMatchObject(inDoubt);
+    expect(await settle(type)).toMatchObject({ code: 0 });
+    expect((await settle("abort")).err).toContain("none is in doubt there");
+    expect([...(await read(0, 1)), ...(await read(3, 4))]).toEqual([...wanted]);
+    if (where !== "the voter")
+      await cluster.eventually("compaction", () => steps.cleanedOffset() > 3);
   },
   60_000,
 );
