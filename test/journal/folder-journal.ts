@@ -153,10 +153,11 @@ export class FolderJournal {
     });
   }
 
-  /** Bytes of all files. */
+  /** Bytes of all files but the ballast, which holds no entry. */
   usedBytes(): number {
     const names = readdirSync(this.dir, { recursive: true, encoding: "utf8" });
-    return names.reduce((sum, name) => sum + sizeOf(join(this.dir, name)), 0);
+    const files = names.filter((name) => name !== "ballast");
+    return files.reduce((sum, name) => sum + sizeOf(join(this.dir, name)), 0);
   }
 
   /** Indexes of the entries from an index on, as far as they are served; what stops them, last. */
