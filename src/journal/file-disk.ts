@@ -10,7 +10,7 @@
 
 import * as fs from "node:fs";
 import { open, readdir, rm, stat, statfs } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { randomBytes } from "node:crypto";
 import type { SlabPool } from "../bytes/slab.ts";
 import { Fault } from "../errors.ts";
@@ -188,7 +188,8 @@ function openIfThere(path: string): number | null {
   try {
     return fs.openSync(path, "r");
   } catch (error) {
-    if (errnoOf(error) === "ENOENT") return null;
+    // Without its folder the file is not gone: that may be renamed, or unmounted, for a while.
+    if (errnoOf(error) === "ENOENT" && fs.existsSync(dirname(path))) return null;
     throw storageFault(`open ${path}`, error);
   }
 }

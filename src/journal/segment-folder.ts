@@ -72,7 +72,11 @@ export class LibsqlFiles implements SegmentFiles {
     const known = this.#open.get(name);
     this.#open.delete(name);
     const path = this.#path(name);
-    if (known === undefined && opening(path, () => statOf(path)) === undefined) return null;
+    if (known === undefined && opening(path, () => statOf(path)) === undefined) {
+      // Without its folder the file is not lost: that may be renamed, or unmounted, for a while.
+      opening(path, () => fs.statSync(this.#dir));
+      return null;
+    }
     const reader = known ?? openSegment({ path, name }, (read) => this.#judged(name, read));
     this.#open.set(name, reader);
     const [oldest] = this.#open.keys();

@@ -2,11 +2,12 @@
 //
 // A descriptor with O_DSYNC spares the second call of a commit. Where an earlier append was not synced (durability "os") that
 // is not enough, for it waits for its own bytes alone: then fdatasync follows. Promise: messages run in order; a write that
-// took fewer bytes than it was given has found no room.
+// took fewer bytes than it was given has found no room; a file that was deleted takes appends for a second at most.
 
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { assert } from "../assert.ts";
+import { systemWorld } from "../world.ts";
 import { storageFault, zeroBytes } from "./disk.ts";
 import { syncedWritesHold, syncFile, syncFolder } from "./file-sync.ts";
 import { serveVerbs } from "./worker-port.ts";
@@ -30,11 +31,14 @@ interface OpenFile {
   readonly plain: number;
   /** Something of it is in the operating system's hands alone. */
   dirty: boolean;
+  /** When to look whether it still has a name, monotonic ms. Infinity: its file system does not count names. */
+  checkAt: number;
 }
 
 const { O_RDWR, O_DSYNC = 0 } = fs.constants as { O_RDWR: number; O_DSYNC?: number };
 /** Linux takes at most 1,024 pieces a call. */
 const piecesMax = 1_000;
+const checkMs = 1_000;
 
 const slabs = new Map<number, Uint8Array>([[0, zeroBytes]]);
 let open: OpenFile | null = null;
@@ -58,6 +62,7 @@ export type WriteVerbs = ReturnType<typeof verbs>;
 serveVerbs(verbs);
 
 function append(file: OpenFile, { position, sync, places, own }: AppendBody): void {
+  checkLinked(file);
   const direct = sync && !file.dirty && O_DSYNC !== 0 && syncedWritesHold;
   writeAll(direct ? file.synced : file.plain, joined(piecesAt(places, own)), position);
   if (direct) return;
@@ -65,6 +70,14 @@ function append(file: OpenFile, { position, sync, places, own }: AppendBody): vo
   if (!sync) return;
   syncFile(file.plain);
   file.dirty = false;
+}
+
+/** Writes to a deleted file succeed, and are gone when it is closed. */
+function checkLinked(file: OpenFile): void {
+  const now = systemWorld.monotonic();
+  if (now < file.checkAt) return;
+  if (fs.fstatSync(file.plain).nlink === 0) throw new Error("the file was deleted");
+  file.checkAt = now + checkMs;
 }
 
 function piecesAt(places: Float64Array, own: readonly Uint8Array[]): Uint8Array[] {
@@ -94,9 +107,11 @@ function fileAt(path: string): OpenFile {
   if (open?.path === path) return open;
   closeFile();
   const synced = fs.openSync(path, O_RDWR | O_DSYNC);
+  const { size, nlink } = fs.fstatSync(synced);
   // Whoever wrote what it holds may not have synced it.
-  const dirty = fs.fstatSync(synced).size > 0;
-  open = { path, synced, plain: fs.openSync(path, O_RDWR), dirty };
+  const dirty = size > 0;
+  const checkAt = nlink > 0 ? 0 : Infinity;
+  open = { path, synced, plain: fs.openSync(path, O_RDWR), dirty, checkAt };
   return open;
 }
 

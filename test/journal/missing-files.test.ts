@@ -1,0 +1,41 @@
+// Files and folders that are taken away under a running journal.
+
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { FileDisk } from "../../src/journal/file-disk.ts";
+import { Unreadable } from "../../src/journal/segment-file.ts";
+import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
+
+const root = mkdtempSync(join(tmpdir(), "rivulet-missing-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+async function diskIn(name: string) {
+  const dir = join(root, name);
+  const disk = new FileDisk({ dir, slabs: createSlabPool() });
+  await disk.list();
+  return { dir, disk, [Symbol.asyncDispose]: () => disk.close() };
+}
+
+test("appends to a file that was deleted fail within a second", async () => {
+  await using own = await diskIn("deleted");
+  const append = { file: "wal", position: 0, pieces: [new Uint8Array(1)], sync: true };
+  await own.disk.create("wal");
+  await own.disk.append(append);
+  rmSync(join(own.dir, "wal"));
+  const [end, fault] = [performance.now() + 1_000, { code: "storage_failed" }];
+  while (performance.now() <= end) await own.disk.append(append).catch(() => undefined);
+  expect(await own.disk.append(append).catch((thrown: unknown) => thrown)).toMatchObject(fault);
+}, 30_000);
+
+test("a file is not gone while its folder is out of sight", async () => {
+  await using own = await diskIn("renamed");
+  const segments = new LibsqlFiles(join(own.dir, "segments"));
+  const read = () => own.disk.read("wal", 0, 1).catch((thrown: unknown) => thrown);
+  expect([segments.open("a"), await read()]).toEqual([null, new Uint8Array(0)]);
+  renameSync(own.dir, `${own.dir}.away`);
+  expect(() => segments.open("a")).toThrow(Unreadable);
+  expect(await read()).toMatchObject({ code: "storage_failed" });
+}, 30_000);
