@@ -17,7 +17,7 @@ import type { LogRemains, StateCopy } from "../journal/salvage.ts";
 import { decodeCommand } from "../partition/entry-meta.ts";
 import { PartitionState } from "../partition/partition-state.ts";
 import { ownBytesOf } from "../partition/record-machine.ts";
-import type { TierObject } from "../partition/tier-manifest.ts";
+import { isLost, type TierObject } from "../partition/tier-manifest.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 import { Buckets, type ListedObject } from "../tier/buckets.ts";
 import type { World } from "../world.ts";
@@ -49,7 +49,8 @@ async function findManifest(log: LogRemains, buckets: Buckets): Promise<FoundMan
   const listed = await buckets.list(log.logId);
   const known = replay(log);
   const { start, deletedEnd } = known;
-  const named = known.state.manifest?.objects ?? [];
+  const all = known.state.manifest?.objects ?? [];
+  const named = all.filter((one) => !isLost(one));
   const [names, there] = [named, listed].map((some) => new Set(some.map(({ name }) => name)));
   const unnamed = listed.filter(({ name }) => !names.has(name));
   unnamed.sort((a, b) => a.term - b.term || a.serial - b.serial);
@@ -64,14 +65,15 @@ async function findManifest(log: LogRemains, buckets: Buckets): Promise<FoundMan
   const doubt = isNew
     ? await doubtOf(run, { log, buckets, named, kept, found, firstOnDisk })
     : null;
-  const objects = isNew && doubt === null ? run : named;
-  const firstThere = objects.findIndex(({ name }) => there.has(name));
+  const objects = isNew && doubt === null ? run : all;
+  const real = objects.filter((one) => !isLost(one));
+  const firstThere = real.findIndex(({ name }) => there.has(name));
   const isTiered = known.state.manifest !== null || objects.length > 0;
   return {
     copy: isTiered ? copyWith(objects, { ...known, log, term: unnamed.at(-1)?.term ?? 0 }) : null,
-    taken: objects.filter(({ name }) => !names.has(name)),
+    taken: real.filter(({ name }) => !names.has(name)),
     doubt,
-    missing: firstThere < 0 ? objects : objects.slice(0, firstThere),
+    missing: firstThere < 0 ? real : real.slice(0, firstThere),
   };
 }
 

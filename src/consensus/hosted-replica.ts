@@ -32,7 +32,7 @@ import { Membership } from "./membership.ts";
 import { noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import { ReadBarriers } from "./read-barriers.ts";
 import type { ReplicaContext } from "./replica-context.ts";
-import type { EntryDraft, Proposed, Replica, Role, StateMachine } from "./replica.ts";
+import type { EntryDraft, Proposed, Replica, Role, StateMachine, NewLogStart } from "./replica.ts";
 import type { InitialMembers, MemberProgress, Members, MembersTarget } from "./replica.ts";
 import type { StateStore } from "./state-store.ts";
 import { deposed, notLeader, otherLeader, type FoundDamage } from "./replica-faults.ts";
@@ -248,7 +248,7 @@ export class HostedReplica implements Replica, LivenessListener {
     return this.#asLeader((node) => this.#membership.transfer(node, toNode));
   }
 
-  async advanceLogStart(start: LogStart): Promise<Done> {
+  async advanceLogStart(start: NewLogStart): Promise<Done> {
     if (this.#ended !== null) return refusalOf(this.#ended);
     const draft = this.#log.starts.draft(start, this);
     if (draft === null) return this.#log.starts.settled();

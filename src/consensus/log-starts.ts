@@ -12,7 +12,7 @@ import type { Journal, LogStart, ReplicaState } from "../journal/journal.ts";
 import { startsLater } from "../journal/replica-log.ts";
 import { logIndex, offset, type LogIndex, type LocalReplicaId } from "../quantities.ts";
 import { logStartDraft } from "./payload.ts";
-import type { EntryDraft, Replica } from "./replica.ts";
+import type { EntryDraft, Replica, NewLogStart } from "./replica.ts";
 
 type Outcome = Refusal | { readonly ok: true };
 
@@ -56,7 +56,7 @@ export class LogStarts {
 
   /** The entry that moves the start there, where all before it is committed; null: it is there already. */
   draft(
-    start: LogStart,
+    start: NewLogStart,
     at: Pick<Replica, "commitIndex" | "highWatermark" | "nextOffset">,
   ): EntryDraft | null {
     const { index, offset: from } = this.#current;

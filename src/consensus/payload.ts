@@ -13,7 +13,7 @@ import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry, type LogStart } from "../journal/journal.ts";
 import { logIndex, offset, term, type Offset } from "../quantities.ts";
 import { encodeChange } from "./membership-change.ts";
-import type { EntryDraft } from "./replica.ts";
+import type { EntryDraft, NewLogStart } from "./replica.ts";
 
 /** A draft with its time. */
 export interface Payload extends EntryDraft {
@@ -35,19 +35,27 @@ export function changePayload(change: ConfChange, baseOffset: Offset, time: numb
   return { ...emptyDraft(entryKinds.config, baseOffset, encodeChange(change)), time };
 }
 
-/** A log-start entry; meta: [offset, index, term of index - 1]. */
-export function logStartDraft(start: LogStart, baseOffset: Offset): EntryDraft {
-  const meta = pack([start.offset, start.index, start.prevTerm]);
+/** A log-start entry; meta: [offset, index, term of index - 1], and since level 3 an eviction's `keptFrom` behind them. */
+export function logStartDraft(start: NewLogStart, baseOffset: Offset): EntryDraft {
+  const mark = start.keptFrom === undefined ? [] : [start.keptFrom];
+  const meta = pack([start.offset, start.index, start.prevTerm, ...mark]);
   return emptyDraft(entryKinds.logStart, baseOffset, meta);
 }
 
 export function logStartOf(entry: LogEntry): LogStart {
-  const values: unknown = entry.meta === null ? null : unpack(entry.meta);
-  if (!isThreeNumbers(values)) {
-    const detail = `Cannot apply log-start entry ${entry.index}: its meta is not three numbers`;
-    throw new Fault("storage_damaged", detail, { members: { index: entry.index } });
-  }
+  const values = logStartNumbers(entry);
   return { offset: offset(values[0]), index: logIndex(values[1]), prevTerm: term(values[2]) };
+}
+
+/** Of a log-start entry; null: it deletes. */
+export const keptFromOf = (entry: LogEntry): number | null => logStartNumbers(entry).at(3) ?? null;
+
+function logStartNumbers({ meta, index }: LogEntry): readonly number[] {
+  const values: unknown = meta === null ? null : unpack(meta);
+  if (Array.isArray(values) && [3, 4].includes(values.length) && values.every(Number.isSafeInteger))
+    return values as number[];
+  const detail = `Cannot apply log-start entry ${index}: its meta is not three or four numbers`;
+  throw new Fault("storage_damaged", detail, { members: { index } });
 }
 
 /** The journal's form of the core's entry, which has its payload. */
@@ -76,8 +84,4 @@ function emptyDraft(
   meta: Uint8Array | null,
 ): EntryDraft {
   return { kind, baseOffset, offsetCount: 0, maxTimestamp: -1, meta, batch: null };
-}
-
-function isThreeNumbers(values: unknown): values is [number, number, number] {
-  return Array.isArray(values) && values.length === 3 && values.every(Number.isSafeInteger);
 }

@@ -23,6 +23,11 @@ export interface CopiedState {
   readonly state: Uint8Array;
 }
 
+export interface NewLogStart extends LogStart {
+  /** Marks an eviction: the records from this offset on only leave the disks, and are not deleted. Since level 3. */
+  readonly keptFrom?: number;
+}
+
 /** An entry before the core gave it index and term. The host stamps `time`. */
 export interface EntryDraft {
   readonly kind: EntryKind;
@@ -217,7 +222,7 @@ export interface Replica {
    *  there), request_timed_out, not_leader_or_follower. */
   transferLeadership(toNode: number): Promise<{ readonly ok: true } | Refusal>;
   /** Proposes a log-start entry; the state machine's snapshot is made durable before the log is cut. */
-  advanceLogStart(start: LogStart): Promise<Refusal | { readonly ok: true }>;
+  advanceLogStart(start: NewLogStart): Promise<Refusal | { readonly ok: true }>;
 }
 
 /** It has not said whether it has entries that the log's only voter has lost, and other learners wait for that. */

@@ -10,7 +10,7 @@ import { assert } from "../assert.ts";
 import { int64At } from "../bytes/big-endian.ts";
 import { freeBytes } from "../bytes/free.ts";
 import { packApart } from "../bytes/pack-apart.ts";
-import { logStartOf } from "../consensus/payload.ts";
+import { keptFromOf, logStartOf } from "../consensus/payload.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry } from "../journal/journal.ts";
 import {
@@ -36,7 +36,7 @@ import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
 import { changeManifest, followLocalStart, logStartWith, type Manifest } from "./tier-manifest.ts";
-import { tieredEnd } from "./tier-manifest.ts";
+import { followEviction, tieredEnd } from "./tier-manifest.ts";
 import { isOwnMarker, type TransactionMarker } from "./transaction-rules.ts";
 import { neverSealed, rankOf, type Seal } from "./seal.ts";
 
@@ -197,7 +197,7 @@ export class PartitionState {
     this.producers.expire(entry.time);
     if (entry.kind === entryKinds.command) this.#applyCommand(entry);
     if (entry.kind === entryKinds.data) this.#applyData(entry);
-    if (entry.kind === entryKinds.logStart) this.#applyLogStart(logStartOf(entry).offset);
+    if (entry.kind === entryKinds.logStart) this.#applyLogStart(entry);
     this.#appliedEnd = entry.baseOffset + entry.offsetCount;
   }
 
@@ -303,8 +303,12 @@ export class PartitionState {
     this.producers.forgetFrom(offset);
   }
 
-  #applyLogStart(offset: number): void {
-    this.#manifest = followLocalStart(this.#manifest, offset);
+  #applyLogStart(entry: LogEntry): void {
+    const [{ offset }, keptFrom] = [logStartOf(entry), keptFromOf(entry)];
+    this.#manifest =
+      keptFrom === null
+        ? followLocalStart(this.#manifest, offset)
+        : followEviction(this.#manifest, { offset, keptFrom, time: entry.time });
     const start = logStartWith(this.#manifest, offset);
     this.#aborted.forgetBefore(start);
     this.#doubts.forgetBefore(start);

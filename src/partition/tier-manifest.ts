@@ -5,6 +5,7 @@
 //                                  | ................ on the replicas' disks ....... |
 //
 // Promise: pure. The objects follow one another without a gap and reach the local start at least; the log start never falls.
+// A replay that lacks entries deletes nothing for that: where evicted records have no object, a placeholder stands (isLost).
 // Left to others: what an object holds (tier/object-format.ts), who proposes changes (tier/partition-tiering.ts).
 
 import { unreachable } from "../assert.ts";
@@ -47,11 +48,13 @@ export interface Upload {
 
 /** What older ones leave behind goes when the log start passes it. */
 const writersKept = 1_000;
+const lostPrefix = "lost-";
 
 export type ManifestChange =
   /** Committed before each upload, so that its object is known as this log's, and a deletion during the first is recorded. */
   | { readonly kind: "open"; readonly offset: number; readonly upload: Upload }
-  | { readonly kind: "add"; readonly object: TierObject }
+  /** `follows`: it is not the first of its manifest. Since level 3. */
+  | { readonly kind: "add"; readonly object: TierObject; readonly follows?: boolean }
   /** The same records in another bucket. */
   | { readonly kind: "move"; readonly object: TierObject }
   | { readonly kind: "trim"; readonly offset: number }
@@ -64,7 +67,7 @@ export interface TieredBlock {
 }
 
 /** The first block that ends behind the offset and has a record of that time or a later one; null: none does. Rejects with
- *  tier_unavailable. */
+ *  tier_unavailable, or storage_damaged. */
 export type ReadTier = (
   logId: string,
   manifest: Manifest,
@@ -82,7 +85,7 @@ export function changeManifest(before: Manifest | null, change: ManifestChange):
   if (before === null) return null;
   switch (change.kind) {
     case "add":
-      return added(before, change.object);
+      return added(before, change);
     case "move": {
       const { object } = change;
       const objects = before.objects.map((one) =>
@@ -105,6 +108,28 @@ export function followLocalStart(manifest: Manifest | null, offset: number): Man
   return trimmed(manifest, offset);
 }
 
+/** The same for a local start that says it deletes nothing. Beyond the objects it shows that the entries which named more are lost. */
+export function followEviction(
+  before: Manifest | null,
+  { offset, keptFrom, time }: Readonly<Record<"offset" | "keptFrom" | "time", number>>,
+): Manifest {
+  const empty = { originOffset: keptFrom, startOffset: keptFrom, objects: [], uploads: [] };
+  const manifest = before ?? empty;
+  const firstOffset = tieredEnd(manifest) ?? Math.max(manifest.startOffset, keptFrom);
+  if (offset <= firstOffset) return manifest;
+  const place = {
+    name: `${lostPrefix}${firstOffset}`,
+    region: "",
+    firstOffset,
+    nextOffset: offset,
+  };
+  const object = { ...place, maxTimestamp: time, bytes: 0, indexBytes: 0, indexSum: -1 };
+  return added(manifest, { object });
+}
+
+/** It stands for evicted records whose objects are not known. No bucket has it, and it expires as if they were written at their eviction. */
+export const isLost = ({ name }: TierObject): boolean => name.startsWith(lostPrefix);
+
 /** The offset behind the last object; null: there is none. */
 export const tieredEnd = (manifest: Manifest | null): number | null =>
   manifest?.objects.at(-1)?.nextOffset ?? null;
@@ -121,7 +146,13 @@ function opened(before: Manifest | null, offset: number, upload: Upload): Manife
   return { originOffset: offset, startOffset: offset, objects: [], ...before, uploads };
 }
 
-function added(manifest: Manifest, object: TierObject): Manifest {
+function added(
+  manifest: Manifest,
+  { object, follows }: { readonly object: TierObject; readonly follows?: boolean },
+): Manifest {
+  // The entry of the one before it is lost: as the first, it would delete that one's records.
+  const isFirst = manifest.objects.length === 0;
+  if (follows === true && isFirst && object.firstOffset > manifest.startOffset) return manifest;
   if (object.firstOffset !== (tieredEnd(manifest) ?? object.firstOffset)) return manifest;
   const objects = [...manifest.objects, object];
   return trimmed({ ...manifest, objects }, objects[0].firstOffset);

@@ -24,7 +24,12 @@ import {
 } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
 import type { Buckets, SweptObject } from "./buckets.ts";
-import { tieredEnd, type ManifestChange, type TierObject } from "../partition/tier-manifest.ts";
+import {
+  isLost,
+  tieredEnd,
+  type ManifestChange,
+  type TierObject,
+} from "../partition/tier-manifest.ts";
 import { contentOf, decodeIndex, type ObjectOrigin } from "./object-format.ts";
 
 /** Without a reason of its own a sweep looks so often for uploads that arrived after they were given up. */
@@ -89,6 +94,7 @@ export class PartitionTiering {
     if (this.#partition.bounds().lastStableOffset <= this.#nextOffset) return false;
     const upload = await this.#beginUpload();
     const firstOffset = this.#nextOffset;
+    const follows = this.#objects.length > 0 && host.levels.writes("marked evictions", 3);
     const blocks = await this.#readLocal(firstOffset);
     if (blocks.length === 0) return false;
     const object = await buckets.upload(
@@ -97,7 +103,11 @@ export class PartitionTiering {
       contentOf(blocks, world.now()),
     );
     const time = host.levels.writes("upload times", 3) && { uploadedAt: host.clock.now() };
-    await this.#commit({ kind: "add", object: { ...object, ...time } });
+    await this.#commit({
+      kind: "add",
+      object: { ...object, ...time },
+      ...(follows && { follows }),
+    });
     return object.bytes >= this.#parts.objectBytes;
   }
 
@@ -105,7 +115,7 @@ export class PartitionTiering {
   async move(allowed: readonly string[]): Promise<boolean> {
     const { buckets } = this.#parts;
     const { logId } = this.#partition;
-    const misplaced = this.#objects.find(({ region }) => !allowed.includes(region));
+    const misplaced = this.#objects.find((one) => !isLost(one) && !allowed.includes(one.region));
     if (misplaced === undefined) return false;
     const blocks = decodeIndex(await buckets.index(logId, misplaced));
     const log = new Uint8Array(misplaced.bytes);
@@ -129,14 +139,16 @@ export class PartitionTiering {
 
   /** Frees the disks of all replicas up to an evictionPoint(). */
   async evict(start: LogStart): Promise<void> {
-    const { buckets } = this.#parts;
+    const { buckets, host } = this.#parts;
     const { replica, logId } = this.#partition;
     // Days may have passed since the upload, or it went to a bucket that only another node has under this name.
     for (const object of this.#objects)
       if (object.nextOffset > replica.logStart.offset && object.firstOffset < start.offset)
         await buckets.verify(logId, object);
     this.#checkTerm();
-    granted(await replica.advanceLogStart(start));
+    const keptFrom = this.#partition.bounds().logStartOffset;
+    const mark = host.levels.writes("marked evictions", 3) && { keptFrom };
+    granted(await replica.advanceLogStart({ ...start, ...mark }));
   }
 
   /** The log starts at its local start from now on. */
@@ -185,7 +197,10 @@ export class PartitionTiering {
     const found = await buckets.describe(this.logId, object).catch(() => null);
     if (found !== null && found.nextOffset <= this.#partition.bounds().logStartOffset) return true;
     if (this.#objects.some(({ indexSum }) => indexSum === found?.indexSum)) return true;
-    return await this.#logHas(await buckets.download(this.logId, object));
+    const batches = await buckets.download(this.logId, object);
+    // The log may have the part that came, and lack the rest.
+    if (found !== null && batches.length < found.bytes) return false;
+    return await this.#logHas(batches);
   }
 
   /** Those of the batches that are not deleted. Offsets do not tell: something may stand in the place of lost records. */
@@ -267,7 +282,9 @@ export class PartitionTiering {
 
   async #beginUpload(): Promise<Omit<ObjectOrigin, "firstOffset">> {
     const upload = { writer: this.#writer, serial: (this.#serial += 1) };
-    await this.#commit({ kind: "open", offset: this.#nextOffset, upload });
+    // A replay that lacks the first of these must begin its manifest at the same offset.
+    const offset = this.#partition.bounds().logStartOffset;
+    await this.#commit({ kind: "open", offset, upload });
     this.#objectsWritten += 1;
     return { ...upload, term: this.#term };
   }

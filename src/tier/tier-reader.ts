@@ -6,7 +6,12 @@
 import { Fault } from "../errors.ts";
 import { Semaphore } from "../semaphore.ts";
 import type { Buckets } from "./buckets.ts";
-import type { Manifest, TieredBlock, TierObject } from "../partition/tier-manifest.ts";
+import {
+  isLost,
+  type Manifest,
+  type TieredBlock,
+  type TierObject,
+} from "../partition/tier-manifest.ts";
 import { decodeIndex, type IndexedBlock } from "./object-format.ts";
 
 const cacheBytesMax = 32 * 1024 * 1024;
@@ -38,6 +43,7 @@ export class TierReader {
       run.nextOffset > least.offset && run.maxTimestamp >= least.timestamp;
     for (const object of objects) {
       if (!fits(object)) continue;
+      if (isLost(object)) throw lostRecords(logId, object);
       const index = await this.#cached(object.name, () => this.#buckets.index(logId, object));
       const blocks = decodeIndex(index);
       const at = blocks.findIndex(fits);
@@ -79,4 +85,9 @@ export class TierReader {
     this.#pending.set(key, loading);
     return loading;
   }
+}
+
+function lostRecords(logId: string, { firstOffset, nextOffset }: TierObject): Fault {
+  const detail = `Cannot read offsets ${firstOffset} to ${nextOffset - 1} of ${logId}: the entries that named their objects are lost. Copy those out of the bucket, then delete the records before ${nextOffset}`;
+  return new Fault("storage_damaged", detail, { members: { log: logId, offset: firstOffset } });
 }

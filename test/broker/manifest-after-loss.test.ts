@@ -81,8 +81,9 @@ class Remains {
     return { entries: () => this.#entries.toSpliced(1, 1) };
   }
 
-  evict(): void {
-    this.#append(logStartDraft(startAt(this.#end, this.#entries.length + 1), offset(this.#end)));
+  evict(mark: { readonly keptFrom?: number } = {}): void {
+    const start = { ...startAt(this.#end, this.#entries.length + 1), ...mark };
+    this.#append(logStartDraft(start, offset(this.#end)));
   }
 
   change(change: ManifestChange): void {
@@ -224,4 +225,15 @@ test("the state that is saved with a manifest has aborted what was open at a hol
   remains.change({ kind: "open", offset: 0, upload: { writer: "a".repeat(16), serial: 1 } });
   const { aborted } = await remains.find(left);
   expect(aborted.all).toEqual([{ producerId: 7, firstOffset: 0, markerOffset: 1 }]);
+});
+
+test("an object whose entry is lost before its eviction is taken, and those before it stay", async () => {
+  const remains = new Remains();
+  remains.write(8);
+  await remains.name("a 0-4 2.1");
+  await remains.begin("a 4-8 2.2");
+  remains.evict({ keptFrom: 0 });
+  const found = await remains.find();
+  expect(found).toMatchObject({ doubt: null, taken: "4-8", missing: "" });
+  expect(rangesOf(found.manifest!.objects)).toBe("0-4 4-8");
 });

@@ -319,7 +319,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "after a loss: nobody is told of missing objects",
     file: "src/broker/manifest-after-loss.ts",
-    find: "firstThere < 0 ? objects :",
+    find: "firstThere < 0 ? real :",
     replace: "firstThere < 0 ? [] :",
     test: "test/broker/manifest-after-loss.test.ts",
   },
@@ -574,5 +574,12 @@ export const journalMutants: readonly Mutant[] = [
     find: "await restoreTail(this.#context, state, machine);",
     replace: "void 0;",
     test: "test/broker/sole-voter-damage.test.ts",
+  },
+  {
+    id: "a segment counts as lost while its folder is away",
+    file: "src/journal/segment-folder.ts",
+    find: "opening(path, () => fs.statSync(this.#dir));",
+    replace: "",
+    test: "test/journal/missing-files.test.ts",
   },
 ];

@@ -216,4 +216,32 @@ export const tierMutants: readonly Mutant[] = [
     replace: "Promise.resolve(true)",
     test: lostWrites,
   },
+  {
+    id: "tier: an eviction is not marked",
+    file: "src/tier/partition-tiering.ts",
+    find: "{ ...start, ...mark }",
+    replace: "start",
+    test: lostWrites,
+  },
+  {
+    id: "tier: the second object passes for the first",
+    file: "src/tier/partition-tiering.ts",
+    find: "follows && { follows }",
+    replace: "{}",
+    test: lostWrites,
+  },
+  {
+    id: "tier: the second upload opens a manifest behind the first",
+    file: "src/tier/partition-tiering.ts",
+    find: "const offset = this.#partition.bounds().logStartOffset;",
+    replace: "const offset = this.#nextOffset;",
+    test: lostWrites,
+  },
+  {
+    id: "tier: a sweep believes a short download",
+    file: "src/tier/partition-tiering.ts",
+    find: "batches.length < found.bytes",
+    replace: "false",
+    test: lostWrites,
+  },
 ];

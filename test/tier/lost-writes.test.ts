@@ -113,3 +113,62 @@ test("offsets that have jumped are no damage to alert on", () => {
     expect.objectContaining({ name: "rivulet_replicas_with_damage", value: 0 }),
   );
 });
+
+/** Two objects, of offsets 0 to 21 and 22 to 27, and one eviction of both. Loses one command, counted from the first "open", and the
+ *  state that was saved behind the eviction. */
+function evictedWithout(command: number): TieredSite {
+  const site = uploaded();
+  site.fill(1);
+  site.alter({ "local.retention.bytes": "0" });
+  site.untilEvicted();
+  site.fill(1);
+  const [machine] = site.machines;
+  machine.kill();
+  const flushes = machine.store.flushes();
+  const withKind = (wanted: number) =>
+    flushes.filter(({ heads }) => heads.some(({ log, kind }) => log === 1 && kind === wanted));
+  const [commands, [eviction]] = [withKind(entryKinds.command), withKind(entryKinds.logStart)];
+  for (const flush of [commands[command], ...flushes.slice(flushes.indexOf(eviction) + 1)])
+    flush.garble();
+  return site;
+}
+
+test.each([
+  ["the first upload's beginning", 0, 0],
+  ["the first object's entry", 1, 0],
+  ["the last object's entry", 3, 22],
+])("an eviction deletes nothing where %s is lost", (_, command, firstLost) => {
+  using site = evictedWithout(command);
+  const keys = [...site.eu.objects.keys()];
+  // The first start holds cleanup.
+  for (const __ of [1, 2]) {
+    site.restartAll();
+    site.run(5_000);
+  }
+  expect(site.offset("earliest")).toBe(0);
+  expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
+  expect(site.faults.join()).toContain("may hold the last copy");
+  if (firstLost > 0) expect(site.await(site.read(site.broker, 0))).toBeGreaterThan(0);
+  expect(site.await(site.read(site.broker, firstLost))).toMatchObject({
+    code: "storage_damaged",
+    detail: expect.stringContaining(`offsets ${firstLost} to 27`),
+  });
+  site.fill(2);
+  site.untilEvicted();
+  site.await(site.deleteBefore(site.broker, 28));
+  site.until("they go with their records", () => !keys.some((key) => site.eu.objects.has(key)));
+  expect(site.await(site.read(site.broker, site.offset("latest")! - 1))).toBeNumber();
+});
+
+test("an object is not judged by the part of it that a store gives", () => {
+  using site = uploaded();
+  const [[key, bytes]] = site.eu.objects;
+  site.eu.objects.set(key, bytes.subarray(0, 100));
+  site.eu.mode = "down";
+  loseLastChange(site);
+  site.alter({ "remote.log.copy.disable": "true" });
+  site.eu.mode = "healthy";
+  site.restartAll();
+  site.until("it is named", () => site.faults.join().includes("may hold the last copy"));
+  expect(site.eu.objects.has(key)).toBe(true);
+});
