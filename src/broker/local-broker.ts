@@ -274,6 +274,7 @@ export class LocalBroker implements Broker {
     return [
       ...clock,
       ...damageWarning(journal, this.#parts.nodeId),
+      ...lostStateWarning(journal, logs),
       ...(this.#parts.isCleanupHeld ? [cleanupHeld] : []),
       ...awaitedWarning(host.awaitedLearners(), logs),
       ...leaderlessWarning(logs.leaderless()),
@@ -323,6 +324,14 @@ function awaitedWarning(
   const [{ logId, nodeId }] = awaited;
   return [
     `new replicas of ${logs.nameOf(logId)} wait at damaged records, which node ${nodeId} may have. ${learnerAdvice(nodeId)}`,
+  ];
+}
+
+function lostStateWarning({ stateCopies }: Journal, logs: PartitionLogs): readonly string[] {
+  const { lost } = stateCopies;
+  if (lost.length === 0) return [];
+  return [
+    `the saved states of ${lost.length} partitions are lost with their copies, the first is ${logs.nameOf(lost[0].logId)}: they take no writes. Restore the folder, or delete the topic. A node without --peer goes on after one start with --accept-loss`,
   ];
 }
 

@@ -16,6 +16,7 @@ import {
   type LogEntry,
   type LogStart,
   type ReadResult,
+  type StatePart,
 } from "../journal/journal.ts";
 import { endOfLost } from "../journal/lost-entries.ts";
 import { logIndex, type LogIndex, type LocalReplicaId } from "../quantities.ts";
@@ -37,6 +38,8 @@ export interface ApplierParts {
   readonly committed: () => LogIndex;
   /** A log-start entry was applied, or stood in the snapshot. */
   readonly onLogStart: (start: LogStart, index: LogIndex) => void;
+  /** The saved state is lost, and its copy has taken its place. */
+  readonly onStateLost: () => void;
   /** Nobody else has to have what is damaged here. */
   readonly alone: () => boolean;
   /** A page of such entries, if a learner gives one. */
@@ -136,40 +139,79 @@ export class Applier {
     }
   }
 
-  /** From the newest durable state; where that is damaged, from the log's start, if all of it is there, or from the
-   *  machine's copy, if the log goes on behind that. Where others have it the replica is replaced instead. */
+  /** From the newest durable state. Where that is lost: from the journal's copy of it, else from the log's start, if all of it
+   *  is there, or from the machine's copy, if the log goes on behind that. Where others have it, only the first is tried: then the
+   *  replica is replaced. */
   async #restore(): Promise<void> {
+    const { journal, replica, machine, alone } = this.#parts;
     try {
       await this.#restoreState();
     } catch (error) {
-      // A replica that was removed meanwhile is no longer in the journal.
-      if (this.#stopped !== null) throw error;
-      const { journal, replica, machine, alone } = this.#parts;
       const damaged = error instanceof Fault && error.code === "storage_damaged";
-      if (!damaged || this.#applied > 0 || !alone()) throw error;
+      // A replica that was removed meanwhile is no longer in the journal.
+      if (this.#stopped !== null || !damaged || this.#applied > 0) throw error;
+      if (await this.#restoreCopy()) return;
+      if (!alone()) throw error;
       if (firstWholeIndex(journal.state(replica)) === 1) return this.#restoredTo(logIndex(0));
-      const copy = machine.readCopy?.() ?? null;
-      if (copy === null) throw error;
-      const index = logIndex(copy.start.index - 1);
-      if (journal.term(replica, index) !== copy.start.prevTerm) throw error;
-      const sink = machine.restore(index);
-      sink.take(copy.state);
-      sink.end();
-      this.#restoredTo(index);
+      if (machine.readCopy !== undefined) return this.#restoreOwnCopy(error);
+      // The reason matters more than a disk that refuses the note.
+      await journal.stateCopies.noteLost(replica).catch(() => undefined);
+      throw error;
     }
   }
 
-  /** Where another state takes its place meanwhile, nothing has changed yet. */
   async #restoreState(): Promise<void> {
+    const { journal, replica } = this.#parts;
+    const state = journal.state(replica);
+    const { snapshotIndex: index, logId } = state;
+    // No log is cut beyond its state: the write of a newer one is lost.
+    if (index < firstWholeIndex(state) - 1) {
+      const detail = `Cannot read the state of ${logId}: one at ${firstWholeIndex(state) - 1} or later is wanted, the disk has lost it`;
+      throw new Fault("storage_damaged", detail, { members: { log: logId } });
+    }
+    if (index === 0) return this.#restoredTo(index);
+    await this.#restoreParts(index, (number) => journal.readState(replica, { index, number }));
+  }
+
+  /** False: there is none. */
+  async #restoreCopy(): Promise<boolean> {
+    const { journal, replica, onStateLost } = this.#parts;
+    const generation = this.#generation;
+    const copy = await journal.stateCopies.read(replica);
+    if (this.#stopped !== null) throw this.#stopped;
+    if (generation !== this.#generation) return true;
+    if (copy === null) return false;
+    const parts = copy.parts?.[Symbol.asyncIterator]();
+    if (parts === undefined) this.#restoredTo(copy.index);
+    else await this.#restoreParts(copy.index, async () => (await parts.next()).value as StatePart);
+    onStateLost();
+    return true;
+  }
+
+  /** Throws `damage` where the machine has none that will do. */
+  #restoreOwnCopy(damage: Fault): void {
+    const { journal, replica, machine } = this.#parts;
+    const copy = machine.readCopy?.() ?? null;
+    if (copy === null) throw damage;
+    const index = logIndex(copy.start.index - 1);
+    if (journal.term(replica, index) !== copy.start.prevTerm) throw damage;
+    const sink = machine.restore(index);
+    sink.take(copy.state);
+    sink.end();
+    this.#restoredTo(index);
+  }
+
+  /** Where another state takes its place meanwhile, nothing has changed yet. */
+  async #restoreParts(
+    index: LogIndex,
+    read: (number: number) => Promise<StatePart | null>,
+  ): Promise<void> {
     const { journal, replica, machine, onLogStart } = this.#parts;
     const generation = this.#generation;
-    const { snapshotIndex: index, logStart } = journal.state(replica);
-    // A compacted log lacks a state only after an accepted loss (journal/salvage.ts).
-    if (index === 0) return this.#restoredTo(logIndex(firstWholeIndex(journal.state(replica)) - 1));
-    let start = logStart;
+    let start = journal.state(replica).logStart;
     const sink = machine.restore(index);
     for (let number = 0, last = false; !last; number += 1) {
-      const part = await journal.readState(replica, { index, number });
+      const part = await read(number);
       if (this.#stopped !== null) throw this.#stopped;
       if (part === null || generation !== this.#generation) return;
       const first = number === 0 ? openFirst(part.bytes) : null;
@@ -183,6 +225,7 @@ export class Applier {
   }
 
   #restoredTo(index: LogIndex): void {
+    this.#parts.journal.stateCopies.noteRestored(this.#parts.replica);
     this.#restored = true;
     this.#applied = index;
   }

@@ -101,7 +101,7 @@ export class DurableLog {
     this.configurations = new Configurations(this.#stored.configuration, initial);
     this.#witnessed = this.#stored.lastTime;
     this.starts = new LogStarts(journal, replica, {
-      save: () => this.states.save(),
+      save: (cutIndex) => this.states.save(cutIndex),
       committed: () => this.#lastToCut(),
     });
     this.feed = new Applier({
@@ -111,6 +111,7 @@ export class DurableLog {
       machine,
       committed: () => this.commitIndex,
       onLogStart: (start, index) => this.starts.applied(start, index),
+      onStateLost: () => context.schedule.lost(replica),
       alone: () => this.isSoleVoter,
       ofLearners: (range) => entriesToReplay(this.#learners(), range),
       fetch: (range) => fetchFromLearners(() => this.#learners(), this, range),
@@ -119,7 +120,7 @@ export class DurableLog {
 
   /** Made when first needed: most logs are idle. */
   get states(): StateStore {
-    const { context, number: replica, node } = this.#parts;
+    const { context, number: replica, node, machine } = this.#parts;
     return (this.#states ??= new StateStore({
       context,
       replica,
@@ -128,6 +129,7 @@ export class DurableLog {
       unsettled: () =>
         this.writing && (this.#stale || this.#failure !== null) ? this.settled() : null,
       installs: () => (node()?.core.log.unstable.snapshot ?? null) !== null,
+      needsCopy: () => this.isSoleVoter && machine.readCopy === undefined,
       freeze: () => this.feed.snapshot(this.starts.current),
       write: (part) => this.write({ replica, state: part }),
       finish: (part) => this.#finishState(part),

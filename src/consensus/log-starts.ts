@@ -26,8 +26,8 @@ export class LogStarts {
   readonly #replica: LocalReplicaId;
   /** Kept, for the replica may be dropped while its log is cut. */
   readonly #stored: ReplicaState;
-  /** Makes the machine's state and the commit index durable, at its applied index. */
-  readonly #save: () => Promise<void>;
+  /** Makes the machine's state and the commit index durable, at its applied index, for a cut at that one. */
+  readonly #save: (cutIndex: LogIndex) => Promise<void>;
   /** Everything up to here is committed, and no change of members in it waits for a core. */
   readonly #committed: () => LogIndex;
   #current: LogStart;
@@ -39,7 +39,7 @@ export class LogStarts {
   constructor(
     journal: Journal,
     replica: LocalReplicaId,
-    of: { readonly save: () => Promise<void>; readonly committed: () => LogIndex },
+    of: { readonly save: (cutIndex: LogIndex) => Promise<void>; readonly committed: () => LogIndex },
   ) {
     this.#journal = journal;
     this.#replica = replica;
@@ -130,7 +130,7 @@ export class LogStarts {
     try {
       while (this.#behind()) {
         const start = this.#current;
-        await this.#save();
+        await this.#save(start.index);
         await this.#journal.trim(this.#replica, start);
       }
       this.#answer({ ok: true });

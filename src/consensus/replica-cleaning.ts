@@ -23,7 +23,7 @@ export async function cleanReplica(
   const bound = Math.min(policy.endIndex, firstNeeded(journal, replica, policy));
   const endIndex = await journal.cleaner.due(replica.number, { ...policy, endIndex: bound });
   if (endIndex === null) return;
-  await replica.states.save();
+  await replica.states.save(endIndex);
   await journal.cleaner.clean(replica.number, { ...policy, endIndex });
 }
 

@@ -178,8 +178,8 @@ export interface Replica {
   /** The newest applied log start; the journal's own may lag behind it. */
   readonly logStart: LogStart;
   readonly acks: Acknowledgements;
-  /** save() makes the state machine's state durable, loading it if need be. Rejects with a Fault. */
-  readonly states: { save(): Promise<void> };
+  /** save() makes the state machine's state durable, loading it if need be; entries below `cutIndex` may then go. Rejects with a Fault. */
+  readonly states: { save(cutIndex?: number): Promise<void> };
 
   /** The time that an entry proposed now would carry: max(own clock, previous entry's time), ms. */
   clock(): number;

@@ -30,11 +30,19 @@ export class SnapshotSchedule {
   readonly #unsaved = new Map<LocalReplicaId, Unsaved>();
   readonly #snapshotBytes = new Map<LocalReplicaId, number>();
   readonly #large = new Set<LocalReplicaId>();
+  /** Due at each write, until a state is saved. */
+  readonly #lost = new Set<LocalReplicaId>();
   #position = 0;
 
   /** Found at start with entries behind its snapshot. */
   recovered(replica: LocalReplicaId): void {
     this.#unsaved.set(replica, { since: 0, bytes: 0 });
+  }
+
+  /** Its saved state could not be read, and something else took its place: a second fault may find nothing. */
+  lost(replica: LocalReplicaId): void {
+    this.#lost.add(replica);
+    this.#large.add(replica);
   }
 
   wrote(replica: LocalReplicaId, entries: readonly LogEntry[]): void {
@@ -47,7 +55,8 @@ export class SnapshotSchedule {
     }
     unsaved.bytes += bytes;
     this.#position += bytes;
-    if (unsaved.bytes > Math.max(replayBytesMax, this.#worthOf(replica))) this.#large.add(replica);
+    const isLarge = unsaved.bytes > Math.max(replayBytesMax, this.#worthOf(replica));
+    if (isLarge || this.#lost.has(replica)) this.#large.add(replica);
   }
 
   /** Bytes of log that are worth writing its state. */
@@ -63,12 +72,14 @@ export class SnapshotSchedule {
 
   saved(replica: LocalReplicaId, bytes: number): void {
     this.#snapshotBytes.set(replica, bytes);
+    this.#lost.delete(replica);
   }
 
   forget(replica: LocalReplicaId): void {
     this.#unsaved.delete(replica);
     this.#large.delete(replica);
     this.#snapshotBytes.delete(replica);
+    this.#lost.delete(replica);
   }
 
   /** One replica to be saved now, or null. Cost: O(1), and large states that are not due yet are passed over. */

@@ -9,7 +9,7 @@
 
 import type { Snapshot } from "../../raft/types.ts";
 import { Fault } from "../errors.ts";
-import type { StatePart } from "../journal/journal.ts";
+import { firstWholeIndex, type StatePart } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LogIndex, type LocalReplicaId } from "../quantities.ts";
 import type { Applier } from "./applier.ts";
@@ -27,6 +27,8 @@ export interface StateStoreParts {
   readonly unsettled: () => Promise<void> | null;
   /** The core has taken a leader's snapshot that is not durable yet. */
   readonly installs: () => boolean;
+  /** Nobody else has to have this state, and the machine keeps no copy of its own. */
+  readonly needsCopy: () => boolean;
   /** The machine's state, frozen now. */
   readonly freeze: () => Iterable<NumberedPart>;
   readonly write: (part: StatePart) => Promise<void>;
@@ -66,10 +68,13 @@ export class StateStore {
     return feed.loaded && feed.applied > this.#storedIndex;
   }
 
-  /** Makes the machine's state durable, loading it if need be. Rejects with overloaded while a leader's is being
-   *  installed. */
-  save(): Promise<void> {
-    return this.#after(() => this.#save());
+  /** Makes the machine's state durable, loading it if need be. The entries below `cutIndex` may then go: a sole voter has a
+   *  second copy of a state that has seen them. Rejects with overloaded while a leader's is being installed. */
+  save(cutIndex = 0): Promise<void> {
+    return this.#after(async () => {
+      await this.#save();
+      if (this.#parts.needsCopy()) await this.#keepCopy(cutIndex);
+    });
   }
 
   /** A part of a leader's state, or of its copy; the bytes are borrowed. */
@@ -158,6 +163,15 @@ export class StateStore {
       await this.#write({ ...part, index });
     }
     context.schedule.saved(replica, bytes);
+  }
+
+  /** Also for a log that was cut while it had peers. */
+  async #keepCopy(cutIndex: number): Promise<void> {
+    const { context, replica, feed } = this.#parts;
+    if (feed.stopped !== null) throw feed.stopped;
+    const firstIndex = Math.max(cutIndex, firstWholeIndex(context.journal.state(replica)));
+    await context.journal.stateCopies.keep(replica, firstIndex - 1);
+    if (feed.stopped !== null) throw feed.stopped;
   }
 
   /** A replica that has ended writes nothing: its rows would stand behind its own end. */

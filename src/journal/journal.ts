@@ -305,9 +305,26 @@ export interface IndexRange {
   readonly endIndex: number;
 }
 
+/** Second copies of saved states, for logs that nobody else has. Verbs reject with a Fault. */
+export interface StateCopies {
+  /** Replicas of which noteLost() was said, in this run or an earlier one. */
+  readonly lost: readonly ReplicaState[];
+  /** Sees to a durable copy at `indexMin` or behind it, of the newest durable state if need be. Does nothing on a full disk, which
+   *  only a cut can free. */
+  keep(replica: LocalReplicaId, indexMin: number): Promise<void>;
+  /** A whole copy behind which the log goes on; null: there is none. `parts` null: the state was given up by an accepted loss. */
+  read(
+    replica: LocalReplicaId,
+  ): Promise<{ readonly index: LogIndex; readonly parts: AsyncIterable<StatePart> | null } | null>;
+  /** Neither the state nor a copy can be read. Holds until noteRestored(), or an accepted loss. */
+  noteLost(replica: LocalReplicaId): Promise<void>;
+  noteRestored(replica: LocalReplicaId): void;
+}
+
 export interface Journal {
   readonly cleaner: Cleaner;
   readonly copies: Copies;
+  readonly stateCopies: StateCopies;
   /** This opening found that answered flushes are lost: any log may end earlier than it did. */
   readonly hasLostFlushes: boolean;
 

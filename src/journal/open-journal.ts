@@ -43,6 +43,7 @@ import { missingTail, nameHoles, recover, type Recovered } from "./recovery.ts";
 import { noEntry, ReplicaLog, startsLater, type DamagedRange } from "./replica-log.ts";
 import { journalSettings, type JournalSettings } from "./settings.ts";
 import { SpaceWatch } from "./space-watch.ts";
+import { OpenStateCopies, StateFiles } from "./state-copies.ts";
 import type { Store } from "./store.ts";
 import { TailCache } from "./tail-cache.ts";
 import { Wal } from "./wal.ts";
@@ -79,6 +80,8 @@ const stateOfSpace = { ok: "ok", low: "low_space", full: "full" } as const;
 class OpenJournal implements Journal {
   readonly cleaner: LogCleaner;
   readonly copies: LogCopies;
+  readonly stateCopies: OpenStateCopies;
+  readonly #stateFiles: StateFiles;
   readonly #world: World;
   readonly #settings: JournalSettings;
   readonly #disk: Disk;
@@ -147,12 +150,20 @@ class OpenJournal implements Journal {
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);
     this.cleaner = new LogCleaner({ ...parts, compactor, seal });
     this.copies = new LogCopies({ ...parts, compactor, seal });
+    this.#stateFiles = new StateFiles({ disk, table });
+    this.stateCopies = new OpenStateCopies({
+      table,
+      files: this.#stateFiles,
+      readPart: (log, part) => reading.statePart(log, part),
+      isFull: () => this.healthState === "full",
+    });
   }
 
   async start({ rows, unsynced }: Recovered): Promise<void> {
     if (unsynced) for (const file of this.#wal.files) await this.#wal.sync(file);
     await this.#begin(rows);
     await this.#compactor.findSealed();
+    await this.#stateFiles.open();
     for (const log of this.#table.logs.values()) {
       nameHoles(log);
       this.#damageAtOpen += log.damage.length;
@@ -308,7 +319,8 @@ class OpenJournal implements Journal {
     const { fault, stopped } = this.#writer;
     if (fault !== null && !stopped) return Promise.reject(fault);
     return new Promise<void>((resolve, reject) => {
-      this.#writer.push(queuedDrop(log, { resolve: () => resolve(), reject }));
+      const dropped = () => resolve(this.#stateFiles.drop(replica));
+      this.#writer.push(queuedDrop(log, { resolve: dropped, reject }));
     }).catch((error: unknown) => {
       // Its flush found no room. Nobody asks a second time, and the log's bytes would stay until the next start.
       if (this.#writer.stopped) return this.drop(replica);
@@ -426,7 +438,7 @@ class OpenJournal implements Journal {
       flat_pages_read: this.#reading.counters.flatPages,
       sealed_pages_read: this.#reading.counters.sealedPages,
       damage: this.#damageAtOpen + this.#damageMet,
-      damaged_rows_met: this.#damageMet,
+      damaged_rows_met: this.#damageMet + this.stateCopies.used,
       ranges_mended: this.copies.mended,
       files: this.#wal.files.length,
       files_sealed: this.#files.sealed,
@@ -447,6 +459,7 @@ class OpenJournal implements Journal {
 
   async #close(): Promise<void> {
     this.#space.close();
+    this.#stateFiles.close();
     this.#writer.stopWaitingForRoom();
     await this.#compactor.close();
     await this.#writer.close();

@@ -1,4 +1,4 @@
-// Makes a journal that has lost its newest checkpoint usable again, from what is left: `rivulet start --accept-loss`.
+// Makes a journal that has lost its newest checkpoint, or a state, usable again, from what is left: `rivulet start --accept-loss`.
 //
 //   flat files that are left --seal--> segments --read--> each log's start, terms, end and newest whole state
 //                                                         --> one frame in a new flat file: checkpoint, a jump of offsets
@@ -34,6 +34,7 @@ import { partSum, wholeHead, type SegmentFiles, type SegmentHead } from "./segme
 import { jobOf, writeSegments, type LogSource } from "./segment-job.ts";
 import type { SealRange } from "./segments.ts";
 import { openSqlite } from "./sqlite.ts";
+import { StateFiles } from "./state-copies.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { Wal, walNumber } from "./wal.ts";
 
@@ -116,6 +117,10 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   // A start carries the last frame and all that is not committed to its own file. A second loss would take the jumps with it.
   await wal.write([commitOfJumps(partitions)], { sync: true });
   await disk.remove(flat);
+  // Not sooner: the old journal would go on with empty states, and without what findState() has found.
+  const stateFiles = new StateFiles({ disk, table });
+  await stateFiles.open();
+  await stateFiles.giveUp(partitions);
   return new Map(partitions.map(({ logId, nextOffset }) => [logId, nextOffset]));
 }
 

@@ -1,8 +1,8 @@
 // `rivulet start --accept-loss`: a node that runs alone goes on without its newest flat file (journal/salvage.ts). The
 // controller's only voter goes on without the metadata of its learners, and without lost last changes (cluster/recovery-order.ts).
 //
-// Promise: a single node's journal that can be opened is left as it is, and so are the learners of a voter that can start with
-// them; where each partition's records end is written to the log.
+// Promise: a single node's journal that can be opened is left as it is, unless a run has found a state lost in it
+// (journal/state-copies.ts), and so are the learners of a voter that can start with them; where each partition's records end is written to the log.
 
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -27,6 +27,7 @@ import { offsetsSkipped, type Journal } from "../journal/journal.ts";
 import { recover } from "../journal/recovery.ts";
 import { salvage } from "../journal/salvage.ts";
 import { LibsqlFiles } from "../journal/segment-folder.ts";
+import { hasLostState } from "../journal/state-copies.ts";
 import type { World } from "../world.ts";
 import { isMember, journalFolder, lossFile, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
@@ -76,7 +77,11 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
   if (identity !== null && (isMember(identity) || needs.notGiven !== null))
     return await giveUpCommands(opened, needs);
   const fault = await recover(disk, world.monotonic()).catch((thrown: unknown) => thrown);
-  if (dir === null || !(fault instanceof Fault) || fault.code !== "storage_damaged") {
+  const isLost =
+    fault instanceof Error
+      ? fault instanceof Fault && fault.code === "storage_damaged"
+      : await hasLostState(disk);
+  if (dir === null || !isLost) {
     log.write("warn", noFileLost);
     return;
   }

@@ -11,7 +11,7 @@ test("load() ends with the reason of the stop, and asks the journal nothing more
   const journal = {
     state() {
       assert(applier.stopped === null, "The replica is not in the journal");
-      return { snapshotIndex: 5 };
+      return { snapshotIndex: 5, logStart: { index: 1 }, cleaned: { index: 0 } };
     },
     readState: () => Promise.resolve(null),
   };

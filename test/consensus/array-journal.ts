@@ -53,6 +53,14 @@ interface Queued {
 }
 
 export class ArrayJournal implements Journal {
+  /** Its states are never damaged. */
+  readonly stateCopies: Journal["stateCopies"] = {
+    lost: [],
+    keep: () => Promise.resolve(),
+    read: () => Promise.resolve(null),
+    noteLost: () => Promise.resolve(),
+    noteRestored: () => undefined,
+  };
   /** ms that a flush takes. */
   flushMs = 1;
   /** What the next flush fails with. */

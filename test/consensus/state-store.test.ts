@@ -69,6 +69,7 @@ function newStore(): StateStore {
     },
   };
   return new StateStore({
+    needsCopy: () => false,
     context: context as unknown as ReplicaContext,
     replica: localReplicaId(0),
     feed: feed as unknown as Applier,

@@ -6,6 +6,34 @@ const test = "test/simulation/lost-writes.test.ts";
 
 export const lostWriteMutants: readonly Mutant[] = [
   {
+    id: "a sole voter cuts its log without a copy of its state",
+    file: "src/consensus/state-store.ts",
+    find: "await this.#keepCopy(cutIndex);",
+    replace: "void cutIndex;",
+    test: "test/simulation/lost-states.test.ts",
+  },
+  {
+    id: "compaction passes the copy of a state",
+    file: "src/consensus/replica-cleaning.ts",
+    find: "states.save(endIndex)",
+    replace: "states.save()",
+    test: "test/simulation/lost-states.test.ts",
+  },
+  {
+    id: "a cut log without a state goes on with an empty one",
+    file: "src/consensus/applier.ts",
+    find: "if (index < firstWholeIndex(state) - 1) {",
+    replace: "if (index > 0 && index < firstWholeIndex(state) - 1) {",
+    test: "test/simulation/lost-states.test.ts",
+  },
+  {
+    id: "a state from before the cut is restored",
+    file: "src/consensus/applier.ts",
+    find: "if (index < firstWholeIndex(state) - 1) {",
+    replace: "if (index === 0 && index < firstWholeIndex(state) - 1) {",
+    test: "test/simulation/lost-states.test.ts",
+  },
+  {
     id: "only its first flush names a new log",
     file: "src/journal/flush.ts",
     find: "log.isInCheckpoint || ",

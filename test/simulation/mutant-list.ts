@@ -399,7 +399,7 @@ export const hostMutants: readonly Mutant[] = [
   {
     id: "the log is cut before the fold is saved",
     file: "src/consensus/log-starts.ts",
-    find: "        await this.#save();\n",
+    find: "        await this.#save(start.index);\n",
     replace: "",
   },
   {

@@ -1,0 +1,263 @@
+// Second copies of saved states, for logs that nobody else has. Once such a log is cut, its state is all that is left of the
+// entries before: one flipped bit in it, or the loss of its write, would take them all.
+//
+//   log              ......cut......|---------------------------| end
+//   state-copy-7-42                   ^ 42              ^ the journal's state      a copy serves until the cut passes it
+//
+//   state-copy-7-42   | length u32 | last u8 | sum u32 | part 0 | ... | part 1 |   one empty part: the state was given up (salvage.ts)
+//   state-lost-7      empty: neither could be read
+//
+// Files of their own, so that no write, sector or segment holds both, and a program of level 2 passes over them. Promise: the
+// sums cover log id, index and term, so a copy that does not belong to the log as it is now counts as none; an older one goes
+// when the newer is durable. Left to others: which logs need one (consensus/state-store.ts), what the bytes mean.
+
+import { Fault } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { logIndex, type LocalReplicaId, type LogIndex } from "../quantities.ts";
+import { numbersSum, seedOf } from "./block.ts";
+import type { Disk } from "./disk.ts";
+import { firstWholeIndex, type StateCopies, type StatePart } from "./journal.ts";
+import type { LogTable } from "./log-table.ts";
+import type { ReplicaLog } from "./replica-log.ts";
+import { partSum } from "./segment-file.ts";
+
+const headBytes = 9;
+const copyName = (replica: number, index: number): string => `state-copy-${replica}-${index}`;
+const markName = (replica: number): string => `state-lost-${replica}`;
+
+/** Whether a run has found a state lost with its copy. The journal need not be open. */
+export const hasLostState = async (disk: Disk): Promise<boolean> =>
+  (await disk.list()).some(({ name }) => name.startsWith("state-lost-"));
+
+export interface StateFilesParts {
+  readonly disk: Disk;
+  readonly table: LogTable;
+}
+
+/** Reads a part of the journal's own state, as Journal.readState(). */
+type ReadPart = (
+  log: ReplicaLog,
+  part: Pick<StatePart, "index" | "number">,
+) => Promise<StatePart | null>;
+
+/** The files, whether the journal is open or not. */
+export class StateFiles {
+  /** Replicas that have the mark. */
+  readonly lost = new Set<number>();
+  readonly #parts: StateFilesParts;
+  /** Indexes of the copies by replica, the newest first. A crash may leave two. */
+  readonly #indexes = new Map<number, readonly LogIndex[]>();
+  #isClosed = false;
+
+  constructor(parts: StateFilesParts) {
+    this.#parts = parts;
+  }
+
+  /** Finds the files, and deletes those that no log can use. */
+  async open(): Promise<void> {
+    const { disk, table } = this.#parts;
+    const dead: string[] = [];
+    for (const { name } of await disk.list()) {
+      const found = /^state-(?:lost-(\d+)|copy-(\d+)-(\d+))$/.exec(name);
+      if (found === null) continue;
+      const [replica, index] = [Number(found[1] ?? found[2]), logIndex(Number(found[3] ?? 0))];
+      const log = table.logs.get(replica);
+      if (log !== undefined && found[1] !== undefined) this.lost.add(replica);
+      else if (log === undefined || index < firstWholeIndex(log) - 1) dead.push(name);
+      else
+        this.#indexes.set(
+          replica,
+          [...this.#indexesOf(replica), index].sort((a, b) => b - a),
+        );
+    }
+    await this.#remove(dead);
+  }
+
+  /** The newest whole copy behind which the log goes on; null: there is none. Cost: it is read. */
+  async find(log: ReplicaLog): Promise<{ index: LogIndex; isGivenUp: boolean } | null> {
+    for (const index of this.#indexesOf(log.replica)) {
+      if (index < firstWholeIndex(log) - 1) break;
+      try {
+        let bytes = 0;
+        for await (const part of this.read(log, index)) bytes += part.bytes.length;
+        return { index, isGivenUp: bytes === 0 };
+      } catch (error) {
+        if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
+      }
+    }
+    return null;
+  }
+
+  /** Rejects with storage_damaged, and as the disk does. */
+  async *read(log: ReplicaLog, index: LogIndex): AsyncGenerator<StatePart> {
+    const name = copyName(log.replica, index);
+    const damaged = () => new Fault("storage_damaged", `Cannot read ${name}: it is damaged`);
+    for (let number = 0, at = 0, last = false; !last; number += 1) {
+      const head = Buffer.from(await this.#disk.read(name, at, headBytes));
+      if (head.length < headBytes || head.readUInt32LE() > limits.statePartBytesMax)
+        throw damaged();
+      const bytes = await this.#disk.read(name, at + headBytes, head.readUInt32LE());
+      last = head[4] === 1;
+      if (!head.equals(headOf(log, { index, number, last, bytes }))) throw damaged();
+      yield { index, number, last, bytes };
+      at += headBytes + bytes.length;
+    }
+  }
+
+  /** Makes the state at `index` the log's only copy. Rejects as the disk and `parts` do: the copy before it stays then. */
+  async write(
+    log: ReplicaLog,
+    index: LogIndex,
+    parts: AsyncIterable<StatePart> | Iterable<StatePart>,
+  ): Promise<void> {
+    const { replica } = log;
+    const file = copyName(replica, index);
+    try {
+      await this.#disk.create(file);
+      let position = 0;
+      for await (const part of parts) {
+        const pieces = [Buffer.concat([headOf(log, part), part.bytes])];
+        await this.#disk.append({ file, position, pieces, sync: true });
+        position += pieces[0].length;
+      }
+    } catch (error) {
+      await this.#remove([file]);
+      throw error;
+    }
+    const older = this.#indexesOf(replica).filter((one) => one !== index);
+    this.#indexes.set(replica, [index]);
+    await this.#remove(older.map((one) => copyName(replica, one)));
+    if (log.dropped) await this.drop(replica);
+  }
+
+  /** After an accepted loss: a cut log that has neither a state nor a copy goes on with an empty state. */
+  async giveUp(logs: readonly ReplicaLog[]): Promise<void> {
+    for (const log of logs) {
+      const index = logIndex(firstWholeIndex(log) - 1);
+      if (index > log.snapshotIndex && (await this.find(log)) === null)
+        await this.write(log, index, [{ index, number: 0, last: true, bytes: new Uint8Array(0) }]);
+      await this.unmark(log.replica);
+    }
+  }
+
+  async mark(replica: number): Promise<void> {
+    if (this.lost.has(replica)) return;
+    this.lost.add(replica);
+    await this.#disk.create(markName(replica));
+  }
+
+  async unmark(replica: number): Promise<void> {
+    if (this.lost.delete(replica)) await this.#remove([markName(replica)]);
+  }
+
+  async drop(replica: number): Promise<void> {
+    const names = this.#indexesOf(replica).map((index) => copyName(replica, index));
+    this.#indexes.delete(replica);
+    await Promise.all([this.#remove(names), this.unmark(replica)]);
+  }
+
+  /** What is under way ends before its next use of the disk. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  get #disk(): Disk {
+    if (!this.#isClosed) return this.#parts.disk;
+    throw new Fault("shutting_down", "Cannot use the copy of a state: the journal is closing");
+  }
+
+  #indexesOf(replica: number): readonly LogIndex[] {
+    return this.#indexes.get(replica) ?? [];
+  }
+
+  /** What stays is harmless, and the next start tries again. */
+  async #remove(names: readonly string[]): Promise<void> {
+    if (names.length > 0 && !this.#isClosed) await this.#disk.remove(names).catch(() => undefined);
+  }
+}
+
+export interface OpenStateCopiesParts {
+  readonly table: LogTable;
+  readonly files: StateFiles;
+  readonly readPart: ReadPart;
+  readonly isFull: () => boolean;
+}
+
+/** The copies of an open journal. */
+export class OpenStateCopies implements StateCopies {
+  /** How often one took the place of a lost state. */
+  used = 0;
+  readonly #parts: OpenStateCopiesParts;
+  /** The index of the copy that this run has written, or read whole: a crash may have torn what it found. */
+  readonly #whole = new WeakMap<ReplicaLog, number>();
+  /** One after the other: the journal's flushes wait behind each of their writes. */
+  #jobs: Promise<unknown> = Promise.resolve();
+
+  constructor(parts: OpenStateCopiesParts) {
+    this.#parts = parts;
+  }
+
+  get lost(): readonly ReplicaLog[] {
+    const { table, files } = this.#parts;
+    return [...files.lost].flatMap((replica) => table.logs.get(replica) ?? []);
+  }
+
+  async keep(replica: LocalReplicaId, indexMin: number): Promise<void> {
+    const log = this.#parts.table.logs.get(replica);
+    if (log === undefined || indexMin <= (this.#whole.get(log) ?? 0)) return;
+    const done = this.#jobs.then(() => this.#keep(log, indexMin));
+    this.#jobs = done.catch(() => undefined);
+    await done.catch((error: unknown) => {
+      if (!(error instanceof Fault) || error.code !== "storage_full") throw error;
+    });
+  }
+
+  async read(replica: LocalReplicaId): ReturnType<StateCopies["read"]> {
+    const { table, files } = this.#parts;
+    const log = table.logs.get(replica);
+    const found = log === undefined ? null : await files.find(log);
+    if (log === undefined || found === null) return null;
+    const { index, isGivenUp } = found;
+    if (!isGivenUp) this.used += 1;
+    return { index, parts: isGivenUp ? null : files.read(log, index) };
+  }
+
+  noteLost(replica: LocalReplicaId): Promise<void> {
+    return this.#parts.files.mark(replica);
+  }
+
+  noteRestored(replica: LocalReplicaId): void {
+    void this.#parts.files.unmark(replica);
+  }
+
+  async #keep(log: ReplicaLog, indexMin: number): Promise<void> {
+    const { files, isFull } = this.#parts;
+    // One that cannot be read is written anew.
+    const found = this.#whole.has(log) ? null : await files.find(log).catch(() => null);
+    if (found !== null && !found.isGivenUp && found.index >= indexMin)
+      return void this.#whole.set(log, found.index);
+    if (log.dropped || isFull()) return;
+    const index = log.snapshotIndex;
+    await files.write(log, index, this.#partsAt(log, index));
+    this.#whole.set(log, index);
+  }
+
+  async *#partsAt(log: ReplicaLog, index: LogIndex): AsyncGenerator<StatePart> {
+    for (let number = 0, last = false; !last; number += 1) {
+      const part = await this.#parts.readPart(log, { index, number });
+      if (part === null)
+        throw new Fault("overloaded", `Cannot copy the state of ${log.logId}: it is gone`);
+      yield part;
+      last = part.last;
+    }
+  }
+}
+
+function headOf(log: ReplicaLog, { index, number, last, bytes }: StatePart): Buffer {
+  const seed = numbersSum(seedOf(log.logId), [log.termAt(index) ?? -1]);
+  const head = Buffer.alloc(headBytes);
+  head.writeUInt32LE(bytes.length);
+  head[4] = Number(last);
+  head.writeUInt32LE(partSum(seed, { index, part: number, last, bytes }) >>> 0, 5);
+  return head;
+}

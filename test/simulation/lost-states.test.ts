@@ -1,0 +1,178 @@
+// The only replica of a log that was cut, whose saved state the disk loses or damages. Whole nodes in virtual time.
+
+import { describe, expect, test } from "bun:test";
+
+import { rowKinds } from "../../src/journal/control-rows.ts";
+import { healthSamples } from "../../src/monitoring/node-samples.ts";
+import { keyedBatch } from "../mirror/sites.ts";
+import { place, TieredSite } from "../tier/tiered-site.ts";
+import { fetchOffset, Writer } from "../transactions/writer.ts";
+import type { Machine } from "./controller/machine.ts";
+import { Site } from "./controller/site.ts";
+
+const stateWrites = ({ store }: Machine) =>
+  store
+    .flushes()
+    .filter(({ heads }) => heads.some(({ kind, log }) => kind === rowKinds.part && log > 0));
+const filesOf = ({ store }: Machine, prefix = "state-copy-") =>
+  [...store.disk.files.keys()].filter((name) => name.startsWith(prefix));
+
+const faults = {
+  "its write is lost": (node: Machine) => stateWrites(node).at(-1)!.zero(),
+  "a bit of it flips": (node: Machine) => void node.store.flipStates(),
+};
+
+function restart(site: Site, node: Machine): void {
+  node.kill();
+  node.start();
+  expect(site.waitFor(() => node.broker !== null, 60_000)).toBe(true);
+  site.run(3_000);
+}
+
+/** Node 1 is down, and the bucket alone has the records of so many uploads. */
+function tiered(uploads: number, nodes = 1): TieredSite {
+  const site = new TieredSite(1, nodes);
+  for (let i = 0; i < uploads; i++) {
+    site.fill(3);
+    site.untilEvicted();
+  }
+  site.fill(1);
+  site.machines[0].kill();
+  return site;
+}
+
+function expectWhole(site: TieredSite): void {
+  expect(site.offset("earliest")).toBe(0);
+  const { size } = site.acknowledged;
+  site.fill(1);
+  expect(site.acknowledged.size).toBe(size + 2);
+  site.readAll();
+}
+
+describe.each(Object.entries(faults))("the newest saved state, when %s", (_, harm) => {
+  test.each([1, 2])("costs nothing of a tier of %d uploads", (uploads) => {
+    using site = tiered(uploads);
+    const [node] = site.machines;
+    harm(node);
+    restart(site, node);
+    expectWhole(site);
+    expect(filesOf(node)).toHaveLength(1);
+  });
+
+  test("costs nothing where other nodes have no replica", () => {
+    using site = tiered(2, 2);
+    harm(site.machines[0]);
+    restart(site, site.machines[0]);
+    expectWhole(site);
+  });
+
+  test("is saved anew, so that the copy may be lost next", () => {
+    using site = tiered(2);
+    const [node] = site.machines;
+    harm(node);
+    restart(site, node);
+    site.alter({ "local.retention.bytes": "1000000" });
+    site.fill(2);
+    node.kill();
+    node.store.disk.files.delete(filesOf(node)[0]);
+    restart(site, node);
+    expectWhole(site);
+  });
+
+  test("is reported where its copy is damaged too, until that is put back", () => {
+    using site = tiered(1);
+    const [node] = site.machines;
+    const warnings = () => site.broker.status().warnings.filter((one) => /saved states/.test(one));
+    const [copy] = filesOf(node);
+    harm(node);
+    node.store.disk.flip(copy, 12);
+    restart(site, node);
+    const [found] = site.await(site.broker.records.listOffsets([{ ...place, at: "earliest" }]))!;
+    expect(found).toMatchObject({ code: "storage_damaged" });
+    expect(warnings()).toEqual([expect.stringMatching(/t-0.*--accept-loss/)]);
+    expect(healthSamples(site.broker)).toContainEqual(
+      expect.objectContaining({ name: "rivulet_replicas_with_damage", value: 1 }),
+    );
+
+    node.store.disk.flip(copy, 12);
+    restart(site, node);
+    expectWhole(site);
+    expect([...warnings(), ...filesOf(node, "state-lost-")]).toEqual([]);
+  });
+
+  test("comes from the leader where there are peers, which keep no copies", () => {
+    using site = tiered(2, 3);
+    const [node] = site.machines;
+    harm(node);
+    restart(site, node);
+    site.await(site.write(site.broker));
+    site.run(60_000);
+    expectWhole(site);
+    expect(site.machines.flatMap((one) => filesOf(one, "state-"))).toEqual([]);
+  });
+});
+
+test("a copy that a crash has torn is not relied on", () => {
+  using site = tiered(1);
+  const [node] = site.machines;
+  const [copy] = filesOf(node);
+  const log = copy.split("-")[2];
+  node.store.disk.files.set(`state-copy-${log}-1000`, node.store.disk.files.get(copy)!);
+  restart(site, node);
+  site.fill(3);
+  site.untilEvicted();
+  site.fill(1);
+  node.kill();
+  node.store.flipStates();
+  restart(site, node);
+  expectWhole(site);
+});
+
+test("a copy goes with its topic", () => {
+  using site = tiered(1);
+  const [node] = site.machines;
+  restart(site, node);
+  site.await(site.broker.topics.delete("t"));
+  site.until("the copy is deleted", () => filesOf(node).length === 0);
+});
+
+test("a compacted topic and the commits of groups outlive the loss of any one saved state", () => {
+  using site = new Site(1);
+  site.configure = (options) => ({ ...options, peer: null, network: undefined });
+  const node = site.add();
+  site.waitFor(() => node.broker !== null, 60_000);
+  const configs = { "cleanup.policy": "compact", "max.compaction.lag.ms": "1000" };
+  site.await(node.broker!.topics.create({ name: "t", configs }));
+  const append = (value: string) => {
+    const appends = [{ ...place, batch: keyedBatch([value]) }];
+    const how = { acks: "all", timeoutMs: 3_000, trusted: false } as const;
+    return site.await(node.broker!.records.produce({ ...how, appends }))?.[0].ok;
+  };
+  const commit = (offset: number) => {
+    const writer = new Writer((ask) => ask(node.broker!), { transactionalId: "w", version: 2 });
+    site.await(writer.init());
+    site.await(writer.commitOffset("g", offset));
+    return site.await(writer.end("commit"))?.ok;
+  };
+  for (const round of [10, 20]) {
+    for (const value of ["a1", "a2", "b1"]) append(value);
+    for (const offset of [round, round + 1]) commit(offset);
+    site.run(700_000);
+  }
+  for (const value of ["c1", "c2"]) append(value);
+  const committed = site.await(fetchOffset(node.broker!, "g"));
+  node.kill();
+  node.backUp();
+  const folder = node.copies.at(-1)!;
+  expect(filesOf(node).length).toBeGreaterThan(1);
+
+  const writes = stateWrites(node).map(({ heads }) => heads[0].kind !== rowKinds.checkpoint);
+  for (const i of [-1, ...writes.keys().filter((at) => writes[at])]) {
+    node.replaceFolder(folder);
+    if (i < 0) node.store.flipStates();
+    else stateWrites(node)[i].zero();
+    restart(site, node);
+    expect(site.await(fetchOffset(node.broker!, "g"))).toEqual(committed);
+    expect([append("d1"), commit(99)]).toEqual([true, true]);
+  }
+}, 60_000);
