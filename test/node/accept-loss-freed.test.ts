@@ -2,9 +2,12 @@
 
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { cpSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { rowKinds } from "../../src/journal/control-rows.ts";
+import { openFlatFile } from "../../src/journal/flat-file.ts";
+import { eachHead } from "../../src/journal/flat-source.ts";
 import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
@@ -66,6 +69,21 @@ class Site {
   /** The last is the empty next one. */
   loseNewest(): void {
     rmSync(join(this.journal, this.#flat().at(-2)!));
+  }
+
+  /** A bit flips in each state of a partition that the newest flat file has. */
+  flipStates(): void {
+    const path = join(this.journal, this.#flat().at(-2)!);
+    const [bytes, file] = [readFileSync(path), openFlatFile(path)];
+    eachHead(file, Infinity, ({ kind, log, batchPosition }) => {
+      if (kind === rowKinds.part && log > 0) bytes[batchPosition] ^= 1;
+    });
+    file.close();
+    writeFileSync(path, bytes);
+  }
+
+  stateFiles(): string[] {
+    return readdirSync(this.journal).filter((name) => name.startsWith("state-"));
   }
 
   #flat(): string[] {
@@ -282,4 +300,24 @@ test("a state that takes objects does not claim to know their aborted transactio
   state.takeManifest({ originOffset: 0, startOffset: 0, objects, uploads: [] });
   restored.restore(state.snapshot());
   expect(restored.aborted.completeFrom).toBe(9);
+});
+
+test("a state that is lost with its copy is rebuilt, with the tier, when the loss is accepted", async () => {
+  const site = new Site();
+  await site.live(async (node) => {
+    await node.broker.topics.create({ name: "t", partitions: 1, configs: tiered });
+    await write(node, 4);
+    await evict(node);
+  });
+  site.flipStates();
+  for (const name of site.stateFiles()) rmSync(join(site.journal, name));
+  await site.live(async (node) => expect(await read(node)).toEqual(["storage_damaged"]));
+  expect(site.stateFiles()).toEqual(["state-lost-1"]);
+
+  const expectWhole = async (node: RunningNode) => {
+    expect(await read(node)).toEqual(upTo(4));
+    expect(await offsetAt(node, "latest")).toBe(4 + offsetsSkipped);
+  };
+  // The second time it changes nothing.
+  for (const _ of [1, 2]) await site.live(expectWhole, { acceptLoss: true });
 });

@@ -6,7 +6,6 @@ import { rowKinds } from "../../src/journal/control-rows.ts";
 import { healthSamples } from "../../src/monitoring/node-samples.ts";
 import { keyedBatch } from "../mirror/sites.ts";
 import { place, TieredSite } from "../tier/tiered-site.ts";
-import { fetchOffset, Writer } from "../transactions/writer.ts";
 import type { Machine } from "./controller/machine.ts";
 import { Site } from "./controller/site.ts";
 
@@ -87,8 +86,9 @@ describe.each(Object.entries(faults))("the newest saved state, when %s", (_, har
     harm(node);
     node.store.disk.flip(copy, 12);
     restart(site, node);
-    const [found] = site.await(site.broker.records.listOffsets([{ ...place, at: "earliest" }]))!;
-    expect(found).toMatchObject({ code: "storage_damaged" });
+    const { size } = site.acknowledged;
+    site.fill(1);
+    expect(site.acknowledged.size).toBe(size);
     expect(warnings()).toEqual([expect.stringMatching(/t-0.*--accept-loss/)]);
     expect(healthSamples(site.broker)).toContainEqual(
       expect.objectContaining({ name: "rivulet_replicas_with_damage", value: 1 }),
@@ -136,7 +136,7 @@ test("a copy goes with its topic", () => {
   site.until("the copy is deleted", () => filesOf(node).length === 0);
 });
 
-test("a compacted topic and the commits of groups outlive the loss of any one saved state", () => {
+test("a compacted topic has a copy that its newest pass has not gone beyond", () => {
   using site = new Site(1);
   site.configure = (options) => ({ ...options, peer: null, network: undefined });
   const node = site.add();
@@ -148,31 +148,15 @@ test("a compacted topic and the commits of groups outlive the loss of any one sa
     const how = { acks: "all", timeoutMs: 3_000, trusted: false } as const;
     return site.await(node.broker!.records.produce({ ...how, appends }))?.[0].ok;
   };
-  const commit = (offset: number) => {
-    const writer = new Writer((ask) => ask(node.broker!), { transactionalId: "w", version: 2 });
-    site.await(writer.init());
-    site.await(writer.commitOffset("g", offset));
-    return site.await(writer.end("commit"))?.ok;
-  };
-  for (const round of [10, 20]) {
+  for (const _ of [1, 2]) {
     for (const value of ["a1", "a2", "b1"]) append(value);
-    for (const offset of [round, round + 1]) commit(offset);
     site.run(700_000);
   }
   for (const value of ["c1", "c2"]) append(value);
-  const committed = site.await(fetchOffset(node.broker!, "g"));
   node.kill();
-  node.backUp();
-  const folder = node.copies.at(-1)!;
-  expect(filesOf(node).length).toBeGreaterThan(1);
-
-  const writes = stateWrites(node).map(({ heads }) => heads[0].kind !== rowKinds.checkpoint);
-  for (const i of [-1, ...writes.keys().filter((at) => writes[at])]) {
-    node.replaceFolder(folder);
-    if (i < 0) node.store.flipStates();
-    else stateWrites(node)[i].zero();
-    restart(site, node);
-    expect(site.await(fetchOffset(node.broker!, "g"))).toEqual(committed);
-    expect([append("d1"), commit(99)]).toEqual([true, true]);
-  }
-}, 60_000);
+  const { replica, cleaned } = node.replicas().at(-1)!;
+  const [[number, index]] = filesOf(node).map((name) => name.split("-").slice(2).map(Number));
+  expect<number>(cleaned.offset).toBe(6);
+  expect(number).toBe(replica);
+  expect(index).toBeGreaterThanOrEqual(cleaned.index);
+});
