@@ -39,7 +39,10 @@ export class LogStarts {
   constructor(
     journal: Journal,
     replica: LocalReplicaId,
-    of: { readonly save: (cutIndex: LogIndex) => Promise<void>; readonly committed: () => LogIndex },
+    of: {
+      readonly save: (cutIndex: LogIndex) => Promise<void>;
+      readonly committed: () => LogIndex;
+    },
   ) {
     this.#journal = journal;
     this.#replica = replica;

@@ -7,14 +7,14 @@
 //   state-copy-7-42   | length u32 | last u8 | sum u32 | part 0 | ... | part 1 |   one empty part: the state was given up (salvage.ts)
 //   state-lost-7      empty: neither could be read
 //
-// Files of their own, so that no write, sector or segment holds both, and a program of level 2 passes over them. Promise: the
-// sums cover log id, index and term, so a copy that does not belong to the log as it is now counts as none; an older one goes
+// Files of their own, so that no write, sector or segment holds both, and a program of level 2 passes over them. Promise: a
+// copy that is torn, damaged or of another log counts as none; no new record gets an index that a copy has seen; an older one goes
 // when the newer is durable. Left to others: which logs need one (consensus/state-store.ts), what the bytes mean.
 
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId, type LogIndex } from "../quantities.ts";
-import { numbersSum, seedOf } from "./block.ts";
+import { seedOf } from "./block.ts";
 import type { Disk } from "./disk.ts";
 import { firstWholeIndex, type StateCopies, type StatePart } from "./journal.ts";
 import type { LogTable } from "./log-table.ts";
@@ -53,7 +53,8 @@ export class StateFiles {
     this.#parts = parts;
   }
 
-  /** Finds the files, and deletes those that no log can use. */
+  /** Finds the files, and deletes those that no log can use. Where a log has lost its end together with its state, the copy stays
+   *  and tells how far it was committed. */
   async open(): Promise<void> {
     const { disk, table } = this.#parts;
     const dead: string[] = [];
@@ -63,14 +64,18 @@ export class StateFiles {
       const [replica, index] = [Number(found[1] ?? found[2]), logIndex(Number(found[3] ?? 0))];
       const log = table.logs.get(replica);
       if (log !== undefined && found[1] !== undefined) this.lost.add(replica);
-      else if (log === undefined || index < firstWholeIndex(log) - 1) dead.push(name);
-      else
-        this.#indexes.set(
-          replica,
-          [...this.#indexesOf(replica), index].sort((a, b) => b - a),
-        );
+      else if (log === undefined || !isOfUse(log, index)) dead.push(name);
+      else this.#found(log, index);
     }
     await this.#remove(dead);
+  }
+
+  #found(log: ReplicaLog, index: LogIndex): void {
+    const indexes = [...this.#indexesOf(log.replica), index].sort((a, b) => b - a);
+    this.#indexes.set(log.replica, indexes);
+    if (index <= Math.max(log.lastIndex, log.hardState.commit)) return;
+    log.hardState = { ...log.hardState, commit: index };
+    log.packed = null;
   }
 
   /** The newest whole copy behind which the log goes on; null: there is none. Cost: it is read. */
@@ -130,9 +135,11 @@ export class StateFiles {
     if (log.dropped) await this.drop(replica);
   }
 
-  /** After an accepted loss: a cut log that has neither a state nor a copy goes on with an empty state. */
+  /** After an accepted loss, which lets logs go on at their ends: one that is cut and has neither a state nor a copy gets an empty
+   *  state. */
   async giveUp(logs: readonly ReplicaLog[]): Promise<void> {
     for (const log of logs) {
+      if (this.#indexesOf(log.replica)[0] > log.lastIndex) await this.drop(log.replica);
       const index = logIndex(firstWholeIndex(log) - 1);
       if (index > log.snapshotIndex && (await this.find(log)) === null)
         await this.write(log, index, [{ index, number: 0, last: true, bytes: new Uint8Array(0) }]);
@@ -253,11 +260,16 @@ export class OpenStateCopies implements StateCopies {
   }
 }
 
+function isOfUse(log: ReplicaLog, index: number): boolean {
+  const indexMin = firstWholeIndex(log) - 1;
+  const isReached = index <= Math.max(log.lastIndex, log.hardState.commit);
+  return index >= indexMin && (isReached || log.snapshotIndex < indexMin);
+}
+
 function headOf(log: ReplicaLog, { index, number, last, bytes }: StatePart): Buffer {
-  const seed = numbersSum(seedOf(log.logId), [log.termAt(index) ?? -1]);
   const head = Buffer.alloc(headBytes);
   head.writeUInt32LE(bytes.length);
   head[4] = Number(last);
-  head.writeUInt32LE(partSum(seed, { index, part: number, last, bytes }) >>> 0, 5);
+  head.writeUInt32LE(partSum(seedOf(log.logId), { index, part: number, last, bytes }) >>> 0, 5);
   return head;
 }

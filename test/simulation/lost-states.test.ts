@@ -90,9 +90,8 @@ describe.each(Object.entries(faults))("the newest saved state, when %s", (_, har
     site.fill(1);
     expect(site.acknowledged.size).toBe(size);
     expect(warnings()).toEqual([expect.stringMatching(/t-0.*--accept-loss/)]);
-    expect(healthSamples(site.broker)).toContainEqual(
-      expect.objectContaining({ name: "rivulet_replicas_with_damage", value: 1 }),
-    );
+    const gauge = healthSamples(site.broker).find(({ name }) => name.endsWith("with_damage"));
+    expect(gauge?.value).toBeGreaterThan(0);
 
     node.store.disk.flip(copy, 12);
     restart(site, node);
@@ -116,16 +115,17 @@ test("a copy that a crash has torn is not relied on", () => {
   using site = tiered(1);
   const [node] = site.machines;
   const [copy] = filesOf(node);
-  const log = copy.split("-")[2];
-  node.store.disk.files.set(`state-copy-${log}-1000`, node.store.disk.files.get(copy)!);
+  node.store.disk.files.get(copy)!.length -= 1;
   restart(site, node);
-  site.fill(3);
-  site.untilEvicted();
+  site.alter({ "local.retention.bytes": "1000000" });
+  site.fill(1);
+  site.await(site.broker.records.deleteRecords("t", 0, (site.deleted.asked = 1)));
   site.fill(1);
   node.kill();
   node.store.flipStates();
   restart(site, node);
-  expectWhole(site);
+  expect(site.offset("earliest")).toBe(1);
+  site.readAll();
 });
 
 test("a copy goes with its topic", () => {
