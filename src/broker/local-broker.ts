@@ -159,8 +159,9 @@ export class LocalBroker implements Broker {
   /** The mark of a lost vote that does no harm is none. Cost: every replica, once there was some. */
   get replicasWithDamage(): number {
     const { journal, nodeId } = this.#parts;
-    if ((journal.metrics().damage ?? 0) === 0) return 0;
-    return [...journal.replicas()].filter((state) => harmIn(state, nodeId).length > 0).length;
+    const marked = (journal.metrics().damage ?? 0) === 0 ? [] : [...journal.replicas()];
+    const harmed = marked.filter((state) => harmIn(state, nodeId).length > 0);
+    return new Set([...harmed, ...journal.stateCopies.lost]).size;
   }
 
   /** A peer speaks to a replica that is not open here: it is opened or created, if the metadata names it. */

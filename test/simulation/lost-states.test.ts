@@ -3,7 +3,6 @@
 import { describe, expect, test } from "bun:test";
 
 import { rowKinds } from "../../src/journal/control-rows.ts";
-import { healthSamples } from "../../src/monitoring/node-samples.ts";
 import { keyedBatch } from "../mirror/sites.ts";
 import { place, TieredSite } from "../tier/tiered-site.ts";
 import type { Machine } from "./controller/machine.ts";
@@ -90,8 +89,7 @@ describe.each(Object.entries(faults))("the newest saved state, when %s", (_, har
     site.fill(1);
     expect(site.acknowledged.size).toBe(size);
     expect(warnings()).toEqual([expect.stringMatching(/t-0.*--accept-loss/)]);
-    const gauge = healthSamples(site.broker).find(({ name }) => name.endsWith("with_damage"));
-    expect(gauge?.value).toBeGreaterThan(0);
+    expect(site.broker.replicasWithDamage).toBe(1);
 
     node.store.disk.flip(copy, 12);
     restart(site, node);
