@@ -18,6 +18,7 @@ function scriptedJournal(logs: ScriptedPartitions): Journal {
   return {
     health: () => ({ state: "ok", detail: "", queuedBytes: 0, oldestFlushMs: 0 }),
     metrics: () => ({}),
+    stateCopies: { lost: [] },
     close: () => Promise.resolve(),
     replicas: () => [...logs.logs.keys()].map((logId) => ({ logId })).values(),
   } as unknown as Journal;

@@ -314,10 +314,13 @@ test("a state that is lost with its copy is rebuilt, with the tier, when the los
   await site.live(async (node) => expect(await read(node)).toEqual(["storage_damaged"]));
   expect(site.stateFiles()).toEqual(["state-lost-1"]);
 
-  const expectWhole = async (node: RunningNode) => {
-    expect(await read(node)).toEqual(upTo(4));
-    expect(await offsetAt(node, "latest")).toBe(4 + offsetsSkipped);
-  };
   // The second time it changes nothing.
-  for (const _ of [1, 2]) await site.live(expectWhole, { acceptLoss: true });
+  for (const _ of [1, 2])
+    await site.live(
+      async (node) => {
+        expect(await read(node)).toEqual(upTo(4));
+        expect(await offsetAt(node, "latest")).toBe(4 + offsetsSkipped);
+      },
+      { acceptLoss: true },
+    );
 });
