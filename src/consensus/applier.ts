@@ -147,9 +147,10 @@ export class Applier {
     try {
       await this.#restoreState();
     } catch (error) {
-      const damaged = error instanceof Fault && error.code === "storage_damaged";
       // A replica that was removed meanwhile is no longer in the journal.
-      if (this.#stopped !== null || !damaged || this.#applied > 0) throw error;
+      if (this.#stopped !== null) throw error;
+      const damaged = error instanceof Fault && error.code === "storage_damaged";
+      if (!damaged || this.#applied > 0) throw error;
       if (await this.#restoreCopy()) return;
       if (!alone()) throw error;
       if (firstWholeIndex(journal.state(replica)) === 1) return this.#restoredTo(logIndex(0));
