@@ -241,6 +241,7 @@ export class RaftDriver {
         (range) => log.fillIn(range),
       ),
       refusesRecords: (to, lastIndex) => this.#refusesRecords(to, lastIndex),
+      isProbed: (to) => this.node?.core.tracker.progress(to)?.state === "probe",
       snapshot: () => this.#takeSnapshot(),
     });
     const config = {

@@ -25,7 +25,7 @@ const restMs = 60_000;
 interface Route {
   /** Raft id. */
   readonly source: number;
-  /** Of the newest append that went this way. */
+  /** Of the newest entries that went this way. */
   readonly lastIndex: number;
   /** What the learner had acknowledged then. */
   readonly match: number;
@@ -71,7 +71,9 @@ export class RelayRoutes {
       return this.#rest(to);
     if (source === undefined) return false;
     if (!sender.sendAnswer(source, encodeOrder(this.#logId, source, append))) return this.#rest(to);
-    this.#routes.set(to, { source, lastIndex, match, stalledAt });
+    // An empty probe must not hide that the entries before it are still awaited.
+    const awaited = entries.length === 0 ? route!.lastIndex : lastIndex;
+    this.#routes.set(to, { source, lastIndex: awaited, match, stalledAt });
     return true;
   }
 

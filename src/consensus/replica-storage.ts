@@ -35,6 +35,8 @@ export interface ReplicaStorageParts {
   readonly reads: CatchUpReads;
   /** The follower would refuse records in a page that reaches no further than this index. */
   readonly refusesRecords: (to: NodeId, lastIndex: number) => boolean;
+  /** The leader has yet to find out where the follower's log ends. */
+  readonly isProbed: (to: NodeId) => boolean;
   /** A leader's snapshot for a follower; "unavailable" while it is being made. */
   readonly snapshot: () => Snapshot | "unavailable";
 }
@@ -53,6 +55,9 @@ interface RefusedPage {
   readonly term: number;
 }
 
+/** A probe of up to this size is repeated as it is, which saves a round trip where it was lost. */
+const repeatedBytesMax = 1024;
+
 export class ReplicaStorage implements Storage<Payload> {
   readonly #parts: ReplicaStorageParts;
   #held: Held[] = [];
@@ -60,6 +65,8 @@ export class ReplicaStorage implements Storage<Payload> {
   readonly #behind = new Map<NodeId, number>();
   /** By follower, so that it is not read anew with each tick. */
   readonly #refused = new Map<NodeId, RefusedPage>();
+  /** By follower: where the last large page for it began. */
+  readonly #sentFrom = new Map<NodeId, number>();
 
   constructor(parts: ReplicaStorageParts) {
     this.#parts = parts;
@@ -88,10 +95,14 @@ export class ReplicaStorage implements Storage<Payload> {
     to: NodeId,
   ): readonly Entry<Payload>[] | "compacted" | "unavailable" {
     if (lo < this.firstIndex()) return "compacted";
-    if (this.#isStillRefused(to, lo)) return [];
+    if (this.#isStillRefused(to, lo) || this.#mayBeUnderWay(to, lo)) return [];
     const near = this.#inMemory(lo, end, maxBytes, to);
     const page = near.length > 0 ? near : this.#fromDisk({ lo, end, maxBytes, to });
-    return page === "unavailable" || to === 0 ? page : this.#unlessRefused(page, { lo, end, to });
+    if (page === "unavailable" || to === 0) return page;
+    const given = this.#unlessRefused(page, { lo, end, to });
+    const bytes = given.reduce((sum, entry) => sum + entry.bytes, 0);
+    if (bytes > repeatedBytesMax) this.#sentFrom.set(to, lo);
+    return given;
   }
 
   snapshot(): Snapshot | "unavailable" {
@@ -131,6 +142,12 @@ export class ReplicaStorage implements Storage<Payload> {
     if ((node.core.tracker.progress(to)?.match ?? 0) < until) return true;
     this.#behind.delete(to);
     return false;
+  }
+
+  /** The core repeats a probe with each heartbeat, and a slow line would carry nothing but copies of one page. So the repetition
+   *  is empty. It follows the page in its lane; if that was lost, the answer ends the probing, and the page is sent again. */
+  #mayBeUnderWay(to: NodeId, lo: number): boolean {
+    return this.#sentFrom.get(to) === lo && this.#parts.isProbed(to);
   }
 
   #isStillRefused(to: NodeId, lo: number): boolean {

@@ -60,6 +60,8 @@ interface Written {
 /** A lane fills no more than this in one turn: a full window of bulk would keep a heartbeat waiting for milliseconds.
  *  */
 const turnBytesMax = 128 * 1024;
+/** Bytes that are acknowledged later than this stood in a queue: no trip takes so long. */
+const lateMs = 1_000;
 
 export class LaneSender {
   readonly #options: LaneSenderOptions;
@@ -83,6 +85,7 @@ export class LaneSender {
   #sentBytes = 0;
   #ackedBytes = 0;
   #ackedAt = 0;
+  #ackedLateAt = -Infinity;
 
   constructor(options: LaneSenderOptions) {
     this.#options = options;
@@ -117,9 +120,9 @@ export class LaneSender {
     return Math.min(this.waitingMs, this.#options.now() - this.#ackedAt);
   }
 
-  /** How long it has been stuck, ms. A far link may take many seconds for a window, and is no worse for this node than for another. */
-  get stuckMs(): number {
-    return this.#window.isFar ? this.stalledMs : this.waitingMs;
+  /** How long ago bytes were acknowledged that had stood in a queue, ms. */
+  get sinceLateAckMs(): number {
+    return this.#options.now() - this.#ackedLateAt;
   }
 
   /** Much waits for a far peer, and for long: one connection does not carry it. */
@@ -154,7 +157,10 @@ export class LaneSender {
   /** The peer has taken this many bytes of the lane. False: more than were sent, or fewer than it said before. */
   acked(bytes: number): boolean {
     if (!(bytes >= this.#ackedBytes && bytes <= this.#sentBytes)) return false;
-    if (bytes > this.#ackedBytes) this.#ackedAt = this.#options.now();
+    if (bytes > this.#ackedBytes) {
+      this.#ackedAt = this.#options.now();
+      if (this.waitingMs > lateMs) this.#ackedLateAt = this.#ackedAt;
+    }
     this.#ackedBytes = bytes;
     let sentAt: number | null = null;
     while (this.#writtenAt < this.#written.length && this.#written[this.#writtenAt].end <= bytes) {
@@ -327,6 +333,14 @@ export class LaneSender {
     this.#written.push({ end: this.#sentBytes, at: this.#options.now(), chunk: null });
     this.#options.write(bytes);
   }
+}
+
+/** How long a connection with these lanes has made no progress, ms. On a slow line one lane waits behind another's window for
+ *  many seconds: that is no stall while the queue moves. A prompt acknowledgement excuses nothing, for it shows that there is no
+ *  queue: the lane that waits is stuck by itself, on a stripe or in a proxy. */
+export function stalledMsOf(senders: readonly LaneSender[]): number {
+  const longest = Math.max(0, ...senders.map((sender) => sender.stalledMs));
+  return Math.min(longest, ...senders.map((sender) => sender.sinceLateAckMs));
 }
 
 function pieceOf({ head, body }: OutPacket, piece: number): Uint8Array {

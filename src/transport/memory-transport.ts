@@ -236,12 +236,13 @@ class MemoryLink {
   }
 
   state(): LinkState {
-    const oldest = this.#queues.append.waiting[0] as Waiting | undefined;
+    const { append, call } = this.#queues;
+    const sentAt = Math.min(...[append, call].map(({ waiting }) => waiting[0]?.sentAt ?? Infinity));
     return {
       nodeId: this.#to,
       connected: this.connected,
       queuedBytes: lanes.reduce((sum, lane) => sum + this.#queues[lane].bytes, 0),
-      appendStalledMs: oldest === undefined ? 0 : this.#now() - oldest.sentAt,
+      appendStalledMs: Math.max(0, this.#now() - sentAt),
     };
   }
 

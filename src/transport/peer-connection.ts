@@ -15,7 +15,7 @@ import { faultIn, shakeHands, type HandshakeSide, type Handshake } from "./hands
 import { seedOf } from "./handshake.ts";
 import { Http1Wire } from "./http1-wire.ts";
 import { Http2Wire } from "./http2-wire.ts";
-import { LaneSender } from "./lane-sender.ts";
+import { LaneSender, stalledMsOf } from "./lane-sender.ts";
 import type { PeerAuth } from "./peer-auth.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { LaneWire, PeerClient, WireTarget } from "./peer-client.ts";
@@ -130,6 +130,11 @@ export class PeerConnection {
     return this.#bootId;
   }
 
+  /** How long it has made no progress although something is under way, ms. */
+  get stalledMs(): number {
+    return stalledMsOf([...this.#senders.values()]);
+  }
+
   sender(lane: Lane): LaneSender | undefined {
     return this.#senders.get(lane);
   }
@@ -161,11 +166,11 @@ export class PeerConnection {
   /** To be called several times a second: watches and keeps alive. */
   tick(): void {
     const { stallMs, pingMs } = this.#self.timings;
+    if (this.stalledMs > stallMs) {
+      const detail = `Lane ${this.lanes.join(" or ")} stalled: an acknowledgement is wanted within ${stallMs} ms`;
+      return this.#broken(new Fault("request_timed_out", detail));
+    }
     for (const [lane, sender] of this.#senders) {
-      if (sender.stalledMs > stallMs) {
-        const detail = `Lane ${lane} stalled: an acknowledgement is wanted within ${stallMs} ms`;
-        return this.#broken(new Fault("request_timed_out", detail));
-      }
       if (sender.silentMs > pingMs) sender.ping();
       if (sender.isBackedUp) void this.#unstriped.get(lane)?.();
     }

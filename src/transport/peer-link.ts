@@ -15,9 +15,7 @@ import { Fault } from "../errors.ts";
 import { type ConnectionEvents, isLasting, PeerConnection, type Self } from "./peer-connection.ts";
 import type { LaneSender } from "./lane-sender.ts";
 import type { PeerTls } from "./peer-auth.ts";
-import { type Lane, lanes, type LinkState, type Peer } from "./transport.ts";
-
-const connections: readonly (readonly Lane[])[] = [["control"], ["append", "call"], ["bulk"]];
+import { type Lane, lanes, lanesByConnection, type LinkState, type Peer } from "./transport.ts";
 
 /** Nodes of a cluster start one after the other: for so long nobody wonders that one does not answer. */
 const patienceMs = 2_000;
@@ -44,7 +42,7 @@ export class PeerLink {
     this.#events = events;
     this.#createdAt = self.world.monotonic();
     const target = { host: peer.host, port: peer.port, tls };
-    this.#connections = connections.map((lanes) => {
+    this.#connections = lanesByConnection.map((lanes) => {
       const connection: PeerConnection = new PeerConnection(
         self,
         { nodeId: peer.nodeId, target, lanes },
@@ -74,11 +72,12 @@ export class PeerLink {
 
   state(): LinkState {
     const senders = lanes.map((lane) => this.sender(lane));
+    const appends = this.#connections.find((one) => one.lanes.includes("append"))!;
     return {
       nodeId: this.peer.nodeId,
       connected: this.connected,
       queuedBytes: senders.reduce((sum, sender) => sum + (sender?.queuedBytes ?? 0), 0),
-      appendStalledMs: Math.round(this.sender("append")?.stuckMs ?? 0),
+      appendStalledMs: Math.round(appends.stalledMs),
     };
   }
 

@@ -31,7 +31,7 @@ import type { PeerLog } from "./peer-log.ts";
 import type { PeerAnswer, PeerRequest } from "./peer-server.ts";
 import { sha256 } from "./sha256.ts";
 import { stripesOf } from "./stripes.ts";
-import { type InPacket, type Lane, lanes } from "./transport.ts";
+import { type InPacket, type Lane, lanes, lanesByConnection } from "./transport.ts";
 
 export const sessionHeader = "rivulet-session";
 export const proofHeader = "rivulet-proof";
@@ -119,7 +119,7 @@ export class PeerRoutes {
   /** To be called from time to time: ends silent lanes, forgets sessions that led to nothing. */
   tick(): void {
     for (const lane of this.#inbound)
-      if (lane.silentMs > silenceMsMax)
+      if (lane.silentMs > silenceMsMax && !this.#waitsBehindAnother(lane))
         lane.end(refuse("request_timed_out", `Nothing was heard for ${silenceMsMax} ms`));
     const now = this.#options.world.monotonic();
     for (const [id, session] of this.#sessions)
@@ -298,6 +298,14 @@ export class PeerRoutes {
     this.#inbound.add(inbound);
     this.#options.onLanes(hello.from);
     return inbound;
+  }
+
+  /** On a slow line a ping stands behind all that another lane of its connection has under way. */
+  #waitsBehindAnother({ from, lane }: InboundLane): boolean {
+    const shared = lanesByConnection.find((some) => some.includes(lane))!;
+    return [...this.#inbound].some(
+      (other) => other.from === from && shared.includes(other.lane) && other.silentMs <= silenceMsMax,
+    );
   }
 
   /** Else an old machine that wakes up would shut its successor out for good, wherever it is not remembered. The lanes of a

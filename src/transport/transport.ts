@@ -11,6 +11,7 @@
 
 export const lanes = ["control", "append", "call", "bulk"] as const;
 export type Lane = (typeof lanes)[number];
+export const lanesByConnection: readonly (readonly Lane[])[] = [["control"], ["append", "call"], ["bulk"]];
 
 /** Another node of the cluster, and where its peer port is. */
 export interface Peer {
@@ -52,8 +53,7 @@ export interface LinkState {
   readonly connected: boolean;
   /** Bytes of all lanes that wait here. */
   readonly queuedBytes: number;
-  /** How long the oldest packet of the append lane waits for the peer's acknowledgement, ms; 0: none waits. Of a far peer,
-   *  only since it last acknowledged anything. */
+  /** How long the connection of appends and calls has made no progress, ms; 0: nothing waits. A slow one makes progress. */
   readonly appendStalledMs: number;
 }
 

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import * as fc from "fast-check";
 import { limits } from "../../src/limits.ts";
 import { ChunkPool } from "../../src/transport/chunk-pool.ts";
-import { LaneSender } from "../../src/transport/lane-sender.ts";
+import { LaneSender, stalledMsOf } from "../../src/transport/lane-sender.ts";
 import { LaneWindow } from "../../src/transport/lane-window.ts";
 import { StripedBytes, StripedWire } from "../../src/transport/stripes.ts";
 import { startNode } from "./http2-nodes.ts";
@@ -37,7 +37,23 @@ test("a far lane that moves slowly is not stuck", () => {
   });
   lane.push(textPacket("", [new Uint8Array(MiB)]), MiB);
   for (now = 1_000; now < 9_000; now += 1_000) lane.acked(now * 80);
-  expect([lane.waitingMs, lane.stuckMs, lane.isBackedUp]).toEqual([9_000, 1_000, true]);
+  expect([lane.waitingMs, lane.stalledMs, lane.isBackedUp]).toEqual([9_000, 1_000, true]);
+});
+
+test("a lane that waits behind another is not stalled, one that is overtaken is", () => {
+  let now = 0;
+  const options = { seed: 1, pool: new ChunkPool(), now: () => now, write: () => undefined };
+  const lanes = [0, 1].map(() => new LaneSender({ ...options, defer: (fn) => fn() }));
+  const [append, call] = lanes;
+  append.push(textPacket("", [new Uint8Array(MiB)]), MiB);
+  call.ping();
+  for (now = 1_000; now < 9_000; now += 1_000) append.acked(now * 80);
+  expect([call.stalledMs, stalledMsOf(lanes)]).toEqual([9_000, 1_000]);
+  for (call.acked(call.sentBytes); now < 15_000; now += 1_000) {
+    call.ping();
+    call.acked(call.sentBytes);
+  }
+  expect(stalledMsOf(lanes)).toBe(6_000);
 });
 
 test("striped bytes are put in order, however they are cut and whichever stripe is first", () => {

@@ -105,6 +105,22 @@ describe("lanes through a network that", () => {
     expect([a.told.events, b.told.events]).toEqual([["up 2"], ["up 1"]]);
   });
 
+  test("brings appends and nothing behind them keep the lane of calls open", async () => {
+    let aheadMs = 0;
+    const world = { ...systemWorld, monotonic: () => systemWorld.monotonic() + aheadMs };
+    const a = await startNode(1, { timings: { pingMs: Infinity } });
+    const b = await startNode(2, { world });
+    ends.push(...[a, b].map(({ transport }) => () => transport.close()));
+    a.transport.setPeers([addressed(b)]);
+    await until(() => a.told.events.includes("up 2"), "node 2 to be up");
+    aheadMs += 6_000;
+    a.transport.send(2, "append", textPacket("append"));
+    await until(() => b.told.heads().includes("append"), "the append");
+    aheadMs += 4_001;
+    await until(() => a.told.events.lastIndexOf("up 2") > 0, "silent lanes to be opened anew");
+    expect(a.told.events).not.toContain("broken 2 call");
+  });
+
   test("resets connections: what is broken is told, and one way open is not down", async () => {
     const { a, proxy } = await throughProxy({ timings: quick }, { back: true });
     proxy.cut();
