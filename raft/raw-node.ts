@@ -181,6 +181,11 @@ export class RawNode<P> {
     leaveJointIfDue(this.core);
   }
 
+  /** A leader becomes a follower of nobody in its term, as when it has lost its quorum. */
+  stepDown(): void {
+    if (this.core.role === "leader") becomeFollower(this.core, this.core.term, 0);
+  }
+
   /** A follower stops believing in its leader, so that it grants pre-votes and votes at once. */
   forgetLeader(): void {
     step(this.core, this.core.draft("MsgForgetLeader", this.core.id));

@@ -19,7 +19,7 @@ import { nodeOf } from "./identity.ts";
 import { nearMs } from "./liveness/round-trips.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 import type { Configurations } from "./configurations.ts";
-import { hasQuorum } from "./liveness/quiescence.ts";
+import { hasQuorum, isMajority } from "./liveness/quiescence.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { successorOf } from "./liveness/successor.ts";
 import { StandIn } from "./stand-in.ts";
@@ -126,11 +126,26 @@ export class ElectionTrigger {
     const { node } = driver;
     const leads = node !== null && node.core.role === "leader";
     if (!leads || configurations.isAlone(raftId)) return "leads not";
+    if (this.#shouldStepDown(node, canLead)) {
+      driver.guarded(() => node.stepDown());
+      changed();
+      return "offered";
+    }
     const to = this.#nextSuccessor(node, canLead);
     if (to === 0) return "waits";
     driver.guarded(() => node.transferLeader(to));
     changed();
     return "offered";
+  }
+
+  /** A successor needs the very appends that do not arrive. So when an offer has failed, the others elect one among themselves,
+   *  if they can: this replica's log is the longest, and it would refuse them its vote. */
+  #shouldStepDown({ core }: RawNode<unknown>, canLead: (nodeId: number) => boolean): boolean {
+    if (this.#parts.context.liveness?.unfit !== "lanes") return false;
+    if (this.#offered.term !== core.term || core.leadTransferee !== 0) return false;
+    const { incoming, outgoing } = core.tracker.configuration.voters;
+    const isAble = (id: number): boolean => canLead(nodeOf(id));
+    return isMajority(incoming, isAble) && isMajority(outgoing, isAble);
   }
 
   /** Voters take turns: one may ignore every offer, because it is damaged, or has applied its removal while this leader's disk

@@ -95,7 +95,8 @@ export class ReplicaStorage implements Storage<Payload> {
     to: NodeId,
   ): readonly Entry<Payload>[] | "compacted" | "unavailable" {
     if (lo < this.firstIndex()) return "compacted";
-    if (this.#isStillRefused(to, lo) || this.#mayBeUnderWay(to, lo)) return [];
+    if (this.#isStillRefused(to, lo)) return [];
+    if (this.#mayBeUnderWay(to, lo)) return [];
     const near = this.#inMemory(lo, end, maxBytes, to);
     const page = near.length > 0 ? near : this.#fromDisk({ lo, end, maxBytes, to });
     if (page === "unavailable" || to === 0) return page;

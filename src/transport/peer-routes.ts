@@ -304,7 +304,8 @@ export class PeerRoutes {
   #waitsBehindAnother({ from, lane }: InboundLane): boolean {
     const shared = lanesByConnection.find((some) => some.includes(lane))!;
     return [...this.#inbound].some(
-      (other) => other.from === from && shared.includes(other.lane) && other.silentMs <= silenceMsMax,
+      (other) =>
+        other.from === from && shared.includes(other.lane) && other.silentMs <= silenceMsMax,
     );
   }
 

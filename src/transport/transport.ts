@@ -11,7 +11,11 @@
 
 export const lanes = ["control", "append", "call", "bulk"] as const;
 export type Lane = (typeof lanes)[number];
-export const lanesByConnection: readonly (readonly Lane[])[] = [["control"], ["append", "call"], ["bulk"]];
+export const lanesByConnection: readonly (readonly Lane[])[] = [
+  ["control"],
+  ["append", "call"],
+  ["bulk"],
+];
 
 /** Another node of the cluster, and where its peer port is. */
 export interface Peer {

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, mock, setDefaultTimeout, spyOn, test } from "bun:test";
 
-import { TestCluster } from "./cluster.ts";
+import { command, TestCluster, type TestNode } from "./cluster.ts";
 
 setDefaultTimeout(60_000);
 afterEach(() => mock.restore());
@@ -20,7 +20,8 @@ async function rested(): Promise<TestCluster> {
 
 interface Line {
   readonly from: number;
-  readonly to: number;
+  /** Left out: every peer. */
+  readonly to?: number;
   /** For a large packet, and what stands behind it in its lane. */
   readonly delayMs: number;
 }
@@ -32,14 +33,14 @@ function holdLarge(cluster: TestCluster, { from, to, delayMs }: Line): { count: 
   const held = { count: 0 };
   spyOn(transport, "send").mockImplementation((peer, lane, packet) => {
     const bytes = packet.body.reduce((sum, { length }) => sum + length, packet.head.length);
-    if (peer !== to || bytes < large.length) return send(peer, lane, packet);
+    if (peer !== (to ?? peer) || bytes < large.length) return send(peer, lane, packet);
     held.count += 1;
-    const faults = cluster.network.faults(from, to);
+    const faults = cluster.network.faults(from, peer);
     const { delay } = faults;
     faults.delay = { minMs: delayMs, maxMs: delayMs };
-    const sent = send(to, lane, packet);
+    const sent = send(peer, lane, packet);
     faults.delay = delay;
-    if (delayMs > 5_250) cluster.world.setTimer(5_250, () => transport.breakLane(to, lane));
+    if (delayMs > 5_250) cluster.world.setTimer(5_250, () => transport.breakLane(peer, lane));
     return sent;
   });
   return held;
@@ -55,4 +56,63 @@ test("a follower that returns behind a slow line is sent a page once", async () 
   await cluster.world.run(6_000);
   await cluster.heard([large]);
   expect(held.count).toBe(1);
+});
+
+const lost = 1_000_000;
+
+function proposeLarge(cluster: TestCluster, nodeId: number): void {
+  const { replica } = cluster.on(nodeId);
+  replica.propose(command(replica, large), replica.role.term);
+}
+
+async function successor(cluster: TestCluster): Promise<TestNode> {
+  const leader = () => [2, 3].find((nodeId) => cluster.on(nodeId).replica.ready);
+  return cluster.node(await cluster.eventually("another leader", leader, 8_000));
+}
+
+test("a leader whose large packets are lost steps down, and is tried again later", async () => {
+  const cluster = await rested();
+  holdLarge(cluster, { from: 1, delayMs: lost });
+  proposeLarge(cluster, 1);
+  await cluster.say(await successor(cluster), [`${large}!`]);
+  await cluster.world.run(15_000);
+  await cluster.heard([`${large}!`]);
+  expect(cluster.node(1).host.unfit).toContain("no progress");
+  await cluster.world.run(25_000);
+  expect(cluster.node(1).host.unfit).toBeNull();
+});
+
+test("a leader that large packets do not reach hands over", async () => {
+  const cluster = await rested();
+  for (const from of [2, 3]) {
+    holdLarge(cluster, { from, to: 1, delayMs: lost });
+    cluster.node(from).transport.send(1, "call", { head: Buffer.from(large), body: [] });
+  }
+  await cluster.say(await successor(cluster), ["a"]);
+});
+
+test("a leader whose large packets are lost stays where the others cannot do without it", async () => {
+  const cluster = await rested();
+  cluster.group("pair", cluster.nodes.slice(0, 2));
+  const { replica } = cluster.on(1, "pair");
+  await cluster.until(replica.lead());
+  holdLarge(cluster, { from: 1, delayMs: lost });
+  proposeLarge(cluster, 1);
+  replica.propose(command(replica, large), replica.role.term);
+  await successor(cluster);
+  await cluster.world.run(500);
+  expect(replica.role.leader).toBe(true);
+});
+
+test("where all lines lose large packets, a majority stays fit and the group has a leader", async () => {
+  const cluster = await rested();
+  for (const from of [1, 2, 3]) holdLarge(cluster, { from, delayMs: lost });
+  proposeLarge(cluster, 1);
+  const { id } = await successor(cluster);
+  proposeLarge(cluster, id.nodeId);
+  await cluster.world.run(20_000);
+  mock.restore();
+  await cluster.world.run(6_000);
+  expect(cluster.nodes.filter(({ host }) => host.unfit === null).length).toBeGreaterThan(1);
+  await cluster.leader("g");
 });

@@ -15,6 +15,7 @@ import { groupMutants } from "./group-mutants.ts";
 import { interruptionMutants } from "./interruption-mutants.ts";
 import { jobMutants } from "./job-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
+import { lineMutants } from "./line-mutants.ts";
 import { lostWriteMutants } from "./lost-write-mutants.ts";
 import { registryMutants } from "./registry-mutants.ts";
 import { relayMutants } from "./relay-mutants.ts";
@@ -459,6 +460,7 @@ export const mutants: readonly Mutant[] = [
   ...compactionMutants,
   ...drawnMutants,
   ...relayMutants,
+  ...lineMutants,
   ...secondVoterMutants,
   ...testedMutants,
   ...metadataMutants,

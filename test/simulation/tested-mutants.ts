@@ -535,13 +535,6 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/recovery.test.ts",
   },
   {
-    id: "a page is sent again with each heartbeat",
-    file: "src/consensus/replica-storage.ts",
-    find: " || this.#mayBeUnderWay(to, lo)",
-    replace: "",
-    test: "test/consensus/bad-lines.test.ts",
-  },
-  {
     id: "a leaving leader hands over to a damaged replica",
     file: "src/cluster/reconfiguration-step.ts",
     find: "handOver(view, [...given.target.voters, ...interim.voters])",

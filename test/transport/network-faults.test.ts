@@ -110,7 +110,13 @@ describe("lanes through a network that", () => {
     const world = { ...systemWorld, monotonic: () => systemWorld.monotonic() + aheadMs };
     const a = await startNode(1, { timings: { pingMs: Infinity } });
     const b = await startNode(2, { world });
-    ends.push(...[a, b].map(({ transport }) => () => transport.close()));
+    ends.push(
+      ...[a, b].map(
+        ({ transport }) =>
+          () =>
+            transport.close(),
+      ),
+    );
     a.transport.setPeers([addressed(b)]);
     await until(() => a.told.events.includes("up 2"), "node 2 to be up");
     aheadMs += 6_000;

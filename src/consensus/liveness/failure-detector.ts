@@ -233,6 +233,12 @@ export class FailureDetector {
     return peer !== undefined && peer.live && peer.heartbeat!.healthy;
   }
 
+  /** How long its appends and calls to this node have made no progress, as it said last, ms. */
+  stalledMsOf(node: number): number {
+    const peer = this.#peers.get(node);
+    return peer?.live === true ? peer.heartbeat!.appendStalledMs : 0;
+  }
+
   peers(nowMs: number): PeerView[] {
     const awake = this.#awakeAt(nowMs);
     return [...this.#peers].map(

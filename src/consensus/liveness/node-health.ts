@@ -4,7 +4,7 @@
 //   storage    the journal failed                                             never (restart)
 //   flush      the oldest flush under way is older than 5 s                   younger than 1 s
 //   lanes      appends to so many nodes have made no progress for 5 s that    fewer
-//              no majority is left
+//              no majority is left; or did lately (blocked-links.ts)
 //
 // A node that is unfit hands its leaderships over, does not campaign and is not ready; its heartbeats go on, because a
 // slow disk is no reason for an election. Promise: pure, told the time; a disk that is merely slow
@@ -22,15 +22,18 @@ export type UnfitReason = "storage" | "flush" | "lanes";
 export const unfitWords: Readonly<Record<UnfitReason, string>> = {
   storage: "the journal failed",
   flush: `a flush to the disk takes longer than ${flushMsMax / 1_000} s`,
-  lanes: `appends to a majority of the nodes make no progress for ${stalledMsMax / 1_000} s`,
+  lanes:
+    "appends between this node and most others made no progress for seconds: check the line and its MTU",
 };
 
 export interface Vitals {
   readonly storageFailed: boolean;
   readonly oldestFlushMs: number;
-  /** Per peer, how long the oldest append waits there, ms. A peer without a connection counts as not stalled: its
+  /** Per peer, how long appends have made no progress, ms. A peer without a connection counts as not stalled: its
    *  silence is liveness's matter, not a fault of this node's lanes. */
   readonly stalledMs: readonly number[];
+  /** As BlockedLinks tells it. */
+  readonly isBlocked: boolean;
 }
 
 export class NodeHealth {
@@ -59,11 +62,11 @@ export class NodeHealth {
 }
 
 function reasonOf(vitals: Vitals, former: UnfitReason | null): UnfitReason | null {
-  const { storageFailed, oldestFlushMs, stalledMs } = vitals;
+  const { storageFailed, oldestFlushMs, stalledMs, isBlocked } = vitals;
   if (storageFailed) return "storage";
   if (oldestFlushMs > (former === "flush" ? flushMsFit : flushMsMax)) return "flush";
   const stuck = stalledMs.filter((ms) => ms > stalledMsMax).length;
   const nodes = stalledMs.length + 1;
   const majority = Math.floor(nodes / 2) + 1;
-  return nodes - stuck < majority ? "lanes" : null;
+  return isBlocked || nodes - stuck < majority ? "lanes" : null;
 }

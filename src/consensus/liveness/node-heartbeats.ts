@@ -11,9 +11,10 @@
 // counted and dropped. Left to others: what a replica does without its leader, or with one that it hears of (host).
 
 import type { JournalHealth } from "../../journal/journal.ts";
-import type { InPacket, OutPacket } from "../../transport/transport.ts";
+import type { InPacket, LinkState, OutPacket } from "../../transport/transport.ts";
 import type { Timer, World } from "../../world.ts";
 import type { AgreedClock } from "./agreed-clock.ts";
+import { BlockedLinks } from "./blocked-links.ts";
 import { FullDisks } from "./full-disks.ts";
 import { decodeHeartbeat, encodeHeartbeat } from "./heartbeat.ts";
 import { LeaderTable, type Leadership } from "./leader-table.ts";
@@ -67,6 +68,7 @@ export class NodeHeartbeats {
   readonly #options: NodeHeartbeatsOptions;
   readonly #detector: FailureDetector;
   readonly #health = new NodeHealth();
+  readonly #blocked = new BlockedLinks();
   readonly #answeredAt = new Map<number, number>();
   readonly #reached = new Set<number>();
   #timer: Timer | null = null;
@@ -173,7 +175,7 @@ export class NodeHeartbeats {
     const { world, transport } = this.#options;
     this.#timer = world.setTimer(heartbeatMs, () => this.#heartbeat());
     const links = transport.links();
-    this.#observeHealth(links.map((link) => (link.connected ? link.appendStalledMs : 0)));
+    this.#observeHealth(links);
     this.#perform(this.#detector.setPeers(links.map((link) => link.nodeId)));
     this.#perform(this.#detector.tick(world.monotonic()));
     for (const link of links) {
@@ -205,14 +207,20 @@ export class NodeHeartbeats {
     }
   }
 
-  #observeHealth(stalledMs: readonly number[]): void {
+  #observeHealth(links: readonly LinkState[]): void {
     const before = this.#health.reason;
     const { state, oldestFlushMs } = this.#options.health();
     const storageFailed = state === "failed";
-    this.#health.observe(
-      { storageFailed, oldestFlushMs, stalledMs },
-      this.#options.world.monotonic(),
-    );
+    const nowMs = this.#options.world.monotonic();
+    const stalledMs = links.map((link) => (link.connected ? link.appendStalledMs : 0));
+    const bothWays = links.map(({ nodeId, appendStalledMs }) => ({
+      nodeId,
+      stalledMs: Math.max(appendStalledMs, this.#detector.stalledMsOf(nodeId)),
+      isActive: this.active(nodeId),
+      canLead: this.canLead(nodeId),
+    }));
+    const isBlocked = this.#blocked.observe(bothWays, nowMs);
+    this.#health.observe({ storageFailed, oldestFlushMs, stalledMs, isBlocked }, nowMs);
     const { reason } = this.#health;
     if (reason !== before) this.#options.events.onFitness(reason);
     if (state === "full") this.#options.events.onFull();

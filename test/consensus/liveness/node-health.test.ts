@@ -6,7 +6,12 @@ import {
   type Vitals,
 } from "../../../src/consensus/liveness/node-health.ts";
 
-const well: Vitals = { storageFailed: false, oldestFlushMs: 3, stalledMs: [0, 0] };
+const well: Vitals = {
+  storageFailed: false,
+  oldestFlushMs: 3,
+  stalledMs: [0, 0],
+  isBlocked: false,
+};
 
 describe("a node's fitness to lead", () => {
   const table: readonly [string, Partial<Vitals>, UnfitReason | null][] = [
@@ -19,6 +24,7 @@ describe("a node's fitness to lead", () => {
     ["the only peer takes no appends", { stalledMs: [6_000] }, "lanes"],
     ["two of four peers take no appends", { stalledMs: [6_000, 6_000, 0, 0] }, null],
     ["three of four peers take none", { stalledMs: [6_000, 6_000, 6_000, 0] }, "lanes"],
+    ["its links were blocked lately", { isBlocked: true }, "lanes"],
     ["alone", { stalledMs: [] }, null],
   ];
   for (const [name, vitals, reason] of table) {

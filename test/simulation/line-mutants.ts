@@ -1,0 +1,34 @@
+// Mutants that show on a line which is slow, or loses large packets: each names the test that must fail with it.
+
+import type { Mutant } from "./mutant-list.ts";
+
+export const lineMutants: readonly Mutant[] = [
+  {
+    id: "a page is sent again with each heartbeat",
+    file: "src/consensus/replica-storage.ts",
+    find: "if (this.#mayBeUnderWay(to, lo)) return [];",
+    replace: "",
+    test: "test/consensus/bad-lines.test.ts",
+  },
+  {
+    id: "a leader whose appends are lost never steps down",
+    file: "src/consensus/election-trigger.ts",
+    find: "node.stepDown()",
+    replace: "undefined",
+    test: "test/consensus/bad-lines.test.ts",
+  },
+  {
+    id: "a leader steps down though the others need its vote",
+    file: "src/consensus/election-trigger.ts",
+    find: "isMajority(incoming, isAble) && ",
+    replace: "",
+    test: "test/consensus/bad-lines.test.ts",
+  },
+  {
+    id: "a stall is forgotten with its connection",
+    file: "src/consensus/liveness/node-health.ts",
+    find: "isBlocked || ",
+    replace: "",
+    test: "test/consensus/bad-lines.test.ts",
+  },
+];
