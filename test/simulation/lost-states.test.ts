@@ -134,7 +134,7 @@ test("a copy goes with its topic", () => {
   site.until("the copy is deleted", () => filesOf(node).length === 0);
 });
 
-test("a compacted topic has a copy that its newest pass has not gone beyond", () => {
+test.each([1, 2])("a compacted topic has a copy that pass %d has not gone beyond", (passes) => {
   using site = new Site(1);
   site.configure = (options) => ({ ...options, peer: null, network: undefined });
   const node = site.add();
@@ -146,7 +146,7 @@ test("a compacted topic has a copy that its newest pass has not gone beyond", ()
     const how = { acks: "all", timeoutMs: 3_000, trusted: false } as const;
     return site.await(node.broker!.records.produce({ ...how, appends }))?.[0].ok;
   };
-  for (const _ of [1, 2]) {
+  for (let pass = 0; pass < passes; pass++) {
     for (const value of ["a1", "a2", "b1"]) append(value);
     site.run(700_000);
   }
@@ -154,7 +154,7 @@ test("a compacted topic has a copy that its newest pass has not gone beyond", ()
   node.kill();
   const { replica, cleaned } = node.replicas().at(-1)!;
   const [[number, index]] = filesOf(node).map((name) => name.split("-").slice(2).map(Number));
-  expect<number>(cleaned.offset).toBe(6);
+  expect<number>(cleaned.offset).toBe(3 * passes);
   expect(number).toBe(replica);
   expect(index).toBeGreaterThanOrEqual(cleaned.index);
 });
