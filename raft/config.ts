@@ -31,6 +31,7 @@ export function settingsOf<P>(config: Config<P>): Settings<P> {
     disableConfChangeValidation: false,
     readOnly: "safe",
     priority: 0,
+    termsToSkip: 0,
     electAloneAtOnce: true,
     electable: () => true,
     ownData: noData,
@@ -62,6 +63,7 @@ function minimums(settings: Settings<unknown>) {
     ["maxInflightMessages", 1],
     ["maxInflightBytes", settings.maxSizePerMessage],
     ["priority", 0],
+    ["termsToSkip", 0],
   ] as const;
 }
 

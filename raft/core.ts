@@ -59,6 +59,8 @@ export class Core<P> {
   randomizedElectionTicks = 0;
   /** Candidates refused for their priority since a leader was last heard. */
   priorityRefusals = 0;
+  /** By the next candidacy (Config.termsToSkip): its own, or a pre-voter's. 0 once it has voted or heard a leader. */
+  termsToSkip: number;
 
   /** May leave at once. Never addressed to this node. */
   messages: Message<P>[] = [];
@@ -71,6 +73,7 @@ export class Core<P> {
   constructor(config: Config<P>, storage: Storage<P>) {
     this.settings = settingsOf(config);
     this.id = config.id;
+    this.termsToSkip = this.settings.termsToSkip;
     this.random = new Random(config.seed);
     this.reads = new ReadRequests(config.seed);
     this.log = new Log(storage, {

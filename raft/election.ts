@@ -7,6 +7,7 @@
 //
 // Promise: a term has at most one leader: one vote a term, durable before it is told. Pre-vote raises no term;
 // check-quorum deposes a leader that nobody answers, and its followers ignore candidates as long as they hear it.
+// A voter whose storage went back breaks that promise; skipping terms makes it unlikely (Config.termsToSkip).
 // Left to others: terms of arriving messages (step.ts).
 
 import { bug } from "./bug.ts";
@@ -40,7 +41,8 @@ function becomePreCandidate<P>(core: Core<P>): void {
 
 function becomeCandidate<P>(core: Core<P>): void {
   if (core.role === "leader") bug("Cannot become candidate: role is leader");
-  reset(core, core.term + 1);
+  reset(core, core.term + 1 + core.termsToSkip);
+  core.termsToSkip = 0;
   core.vote = core.id;
   core.role = "candidate";
 }
@@ -134,6 +136,7 @@ function campaign<P>(core: Core<P>, kind: Campaign): void {
 /** Candidates of both kinds: an answer to the question they asked. */
 export function handleVoteResponse<P>(core: Core<P>, message: Message<P>): void {
   if (message.reject && learnCommitted(core, message)) return;
+  core.termsToSkip = Math.max(core.termsToSkip, message.context);
   const result = core.tracker.recordVote(message.from, !message.reject);
   if (result === "lost") {
     becomeFollower(core, core.term, 0);
@@ -169,10 +172,12 @@ export function handleVote<P>(core: Core<P>, message: Message<P>): void {
   if (canVote && upToDate && !yieldsToPriority(core, message)) {
     // The asked term, not the own: a pre-candidate asks for a term that is not reached yet.
     response.term = message.term;
+    if (pre) response.context = core.termsToSkip;
     core.sendAsIs(response);
     if (!pre) {
       core.electionElapsed = 0;
       core.vote = message.from;
+      core.termsToSkip = 0;
     }
     return;
   }

@@ -85,7 +85,7 @@ export interface Snapshot {
  *      MsgAppResp                          index: last matching; or reject with index, rejectHint, logTerm (of the hint)
  *      MsgVote, MsgPreVote                 index, logTerm: the candidate's last entry; priority; context 1: a transfer;
  *                                          known, knownTerm
- *      MsgVoteResp, MsgPreVoteResp         reject; then known, knownTerm
+ *      MsgVoteResp, MsgPreVoteResp         reject; then known, knownTerm. A granted pre-vote: context: terms to skip
  *      MsgSnap                             snapshot
  *      MsgHeartbeat, MsgHeartbeatResp      commit; context: read round, 0 for none
  *      MsgUnreachable, MsgSnapStatus       local reports about peer `from`; reject: the snapshot failed
@@ -263,6 +263,10 @@ export interface Config<P> {
   /** The only member of a log counts its own vote at once, so that term, vote and first entry go in one write. Safe
    *  because nobody else hears of the term before that write. Default true. */
   readonly electAloneAtOnce?: boolean;
+  /** For a node whose storage may be an older copy, and so may have forgotten elections: the first election that it stands
+   *  in or grants a pre-vote for skips this many terms, unless it hears a leader before. Draw it at random. Entries are
+   *  compared by index and term alone, so logs would part unnoticed in a term that is led twice. Default 0. */
+  readonly termsToSkip?: number;
   /** Asked before each campaign. False: votes and follows, but does not campaign, unless it is the only member. Default: true. */
   readonly electable?: () => boolean;
   /** Makes the payload of an entry that the core appends itself: a new leader's first one, the one that leaves a joint

@@ -36,6 +36,8 @@ import { StateSendings } from "./state-sending.ts";
 import { isSameAnswer, latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts";
 
 const seedRange = 2 ** 31;
+/** A forgotten term is led again once in about this many times; Kafka's 31 bits of leader epoch last for two million skips. */
+const termsToSkipMax = 1_000;
 /** Snapshots on their way from this node at a time: each is one replica's whole state in memory. */
 const snapshotsMax = 8;
 /** Appends under way to one follower: a flush each millisecond over the longest link, and a far lane's window. */
@@ -75,6 +77,8 @@ export class RaftDriver {
   /** Changes of configuration are being read before the core can start. */
   #starting = false;
   #startWanted = false;
+  /** What the last core left of Config.termsToSkip; null before the first. */
+  #termsToSkip: number | null = null;
   /** States on their way to followers; null before the first. */
   sendings: StateSendings | null = null;
   /** What the core is told in the next turn. */
@@ -127,6 +131,7 @@ export class RaftDriver {
 
   /** The core is gone; its log ends where the journal says. */
   end(): void {
+    this.#termsToSkip = this.node?.core.termsToSkip ?? this.#termsToSkip;
     this.#run?.storage.end();
     this.#run = null;
     this.#resting = null;
@@ -244,10 +249,13 @@ export class RaftDriver {
       isProbed: (to) => this.node?.core.tracker.progress(to)?.state === "probe",
       snapshot: () => this.#takeSnapshot(),
     });
+    const seed = Math.floor(world.random() * seedRange);
+    this.#termsToSkip ??= context.recollection?.mayHaveForgotten(number) === true ? 1 + (seed % termsToSkipMax) : 0;
     const config = {
       ...inflight,
       id: raftId,
-      seed: Math.floor(world.random() * seedRange),
+      seed,
+      termsToSkip: this.#termsToSkip,
       electable: this.#parts.mayLead,
       applied: unapplied === undefined ? commitIndex : unapplied - 1,
       ownData: (entry: OwnEntry) => this.#ownData(entry),

@@ -85,7 +85,12 @@ export class Recollection {
 
   /** The replica may not vote or campaign yet. */
   waits(replica: LocalReplicaId): boolean {
-    return this.#disks.waits && this.#found.has(replica) && this.#mayHarm(replica);
+    return this.#disks.waits && this.mayHaveForgotten(replica);
+  }
+
+  /** The replica is from before the start, and could do harm if that was an older copy: no warning proves nothing. */
+  mayHaveForgotten(replica: LocalReplicaId): boolean {
+    return this.#found.has(replica) && this.#mayHarm(replica);
   }
 
   /** The replica is gone from the disk. */

@@ -5,6 +5,13 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
+    id: "a restarted voter lets a forgotten term be led again",
+    file: "raft/election.ts",
+    find: "if (pre) response.context = core.termsToSkip;",
+    replace: "",
+    test: "test/consensus/forgotten-terms.test.ts",
+  },
+  {
     id: "a retry is placed by a clock that has leapt",
     file: "src/broker/create-broker.ts",
     find: "new IdempotentPlacement(host.clock,",
