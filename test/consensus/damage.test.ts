@@ -496,12 +496,17 @@ describe("a bit that flips in the rows", () => {
 
     test("stops at a record that both have lost, and nobody writes over it", async () => {
       const cluster = await twoFlips([15], [15]);
-      await cluster.world.run(100_000);
+      // Counted, for the first election after a start skips terms.
+      const terms = new Set<number>();
+      for (let ms = 0; ms < 100_000; ms += 20) {
+        await cluster.world.run(20);
+        terms.add(cluster.on(1).replica.role.term);
+      }
       expect(cluster.leading("g")).toBeNull();
       const { lastIndex } = cluster.on(3).replica;
       expect(Number(lastIndex)).toBe(15);
       // They go on to try, ever more seldom.
-      expect(cluster.on(1).replica.role.term).toBeLessThan(30);
+      expect(terms.size).toBeLessThan(30);
     });
   });
 
