@@ -15,7 +15,7 @@ import type { Lost } from "./committed-log.ts";
 import { Consumers } from "./consumers.ts";
 import { GroupInvariants } from "./group-invariants.ts";
 import { History } from "../history.ts";
-import { Losses } from "./losses.ts";
+import { Losses, type Votes } from "./losses.ts";
 import { Nemesis } from "./nemesis.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { SimulatedNode, type Group } from "./node.ts";
@@ -179,10 +179,11 @@ export class Cluster {
   }
 
   /** The node is killed, and its folder is one that it had before. */
-  putBack(node: SimulatedNode): boolean {
-    const copy = node.disk.copyThat((replicas) => this.losses.fits(node, replicas));
+  putBack(node: SimulatedNode, votes: Votes = "kept"): boolean {
+    const copy = node.disk.copyThat((replicas) => this.losses.fits(node, replicas, votes));
     // A member that is lost for good counts until another one has taken its place.
-    const isWhole = [...this.logs.keys()].every((id) => this.#unsettled(id, Infinity) === null);
+    // Who forgets an election does so while the former leader is down.
+    const isWhole = votes === "forgotten" || [...this.logs.keys()].every((id) => this.#unsettled(id, Infinity) === null);
     if (copy === null || !node.up || !isWhole) return false;
     this.crash(node, "power");
     node.disk.putBack(copy);
@@ -219,7 +220,7 @@ export class Cluster {
     this.#lineages += 1;
     const clocks = this.#stream(`clock ${id}`);
     const { clockOffsetMsMax, clockDriftMax, diskSlowness, fileRowsMax, cacheBytesMax } = scenario;
-    const copies = scenario.faults.includes("older-folder");
+    const copies = scenario.faults.some((kind) => kind === "older-folder" || kind === "forgotten-election");
     const disk = new NodeDisk(
       { lineage: this.#lineages, time, random: this.#stream(`disk ${id}`) },
       {

@@ -13,6 +13,9 @@ import type { CopiedReplica } from "./node-disk.ts";
 import type { Group, SimulatedNode } from "./node.ts";
 import { Violation } from "./violation.ts";
 
+/** What becomes of the votes of a node whose folder goes back. */
+export type Votes = "kept" | "forgotten";
+
 export class Losses {
   readonly #nodes: ReadonlyMap<number, SimulatedNode>;
   readonly #logs: ReadonlyMap<string, Group>;
@@ -51,8 +54,8 @@ export class Losses {
     );
   }
 
-  /** A copy of the node's folder may be put back: the node has given no vote since, and no membership has changed. */
-  fits(node: SimulatedNode, replicas: readonly CopiedReplica[]): boolean {
+  /** A copy of the node's folder may be put back: no membership has changed since, and the node has given no vote, unless it may forget those. */
+  fits(node: SimulatedNode, replicas: readonly CopiedReplica[], votes: Votes): boolean {
     return [...this.#logs].every(([logId, { placement, invariants }]) => {
       const incarnation = placement.incarnationOn(node.id);
       if (incarnation === undefined) return true;
@@ -60,7 +63,8 @@ export class Losses {
       if (copy?.incarnation !== incarnation || copy.lastIndex < invariants.changedAt) return false;
       const now = invariants.disk(raftIdOf({ nodeId: node.id, incarnation }), node.disk.lineage);
       const { term, vote } = copy.hardState;
-      return term === now.term && vote === now.vote && this.spares(logId, node);
+      const isKept = term === now.term && vote === now.vote;
+      return (isKept || votes === "forgotten") && this.spares(logId, node);
     });
   }
 

@@ -7,7 +7,7 @@
 import type { Cluster } from "./cluster.ts";
 import type { Replica } from "../../../src/consensus/replica.ts";
 import type { SimulatedNode } from "./node.ts";
-import { olderFolder } from "./older-folder.ts";
+import { forgottenElection, olderFolder } from "./older-folder.ts";
 import type { FaultKind } from "./scenario.ts";
 import type { Stream } from "../../world/random.ts";
 import { tugOfWar } from "./tug-of-war.ts";
@@ -88,7 +88,8 @@ export class Nemesis {
       "disk-slow": () => this.#slow(),
       "reads-held": () => this.#holdReads(),
       "bit-flip": () => this.#flip(),
-      "older-folder": () => this.#putBack(),
+      "older-folder": () => this.#putBack(olderFolder),
+      "forgotten-election": () => this.#putBack(forgottenElection),
       membership: () => this.#change(),
       transfer: () => this.#transfer(),
       "tug-of-war": () => this.#tugOfWar(),
@@ -328,12 +329,12 @@ export class Nemesis {
     return this.#cluster.flip(this.#victim());
   }
 
-  #putBack(): boolean {
+  #putBack(script: typeof olderFolder): boolean {
     const members = this.#three(this.#random.pick([...this.#cluster.logs.keys()]));
     // Who holds what a group has lost must be replaced before the next one loses anything.
     if (members === null || this.#scripted || !this.#cluster.settled()) return false;
     this.#scripted = true;
-    olderFolder({
+    script({
       cluster: this.#cluster,
       random: this.#random,
       members,

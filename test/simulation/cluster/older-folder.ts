@@ -60,3 +60,28 @@ export function olderFolder({ cluster, random, members, later, ended }: OlderFol
   };
   later(at, () => goOn(electionMsMax));
 }
+
+/** The leader dies, the two others elect and write; then one of them dies, and the other comes back without that election.
+ *  The first leader returns, and last the one that remembers. */
+export function forgottenElection({ cluster, random, members, later, ended }: OlderFolder): void {
+  const { nodes } = cluster;
+  const [leader, back, holder] = members;
+  const crash = (id: number): void => {
+    const node = nodes.get(id);
+    if (node !== undefined) cluster.crash(node, "process");
+  };
+  let at = 0;
+  const after = (restMs: number, act: () => void): void => later((at += restMs), act);
+  after(0, () => crash(back));
+  after(20, () => nodes.get(back)?.start());
+  after(random.between(500, 1_000), () => crash(leader));
+  after(random.between(1_000, electionMsMax), () => {
+    const node = nodes.get(back);
+    if (node !== undefined && cluster.putBack(node, "forgotten")) crash(holder);
+  });
+  after(20, () => [leader, back].forEach((id) => nodes.get(id)?.start()));
+  after(random.between(2_000, electionMsMax), () => {
+    nodes.get(holder)?.start();
+    ended();
+  });
+}

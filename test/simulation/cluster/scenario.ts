@@ -42,7 +42,9 @@ const commonFaults = [
 ] as const;
 /** Aimed at single writes (interruptions.ts). Drawn from a stream of their own, so that known seeds keep the rest. */
 const interruptions = ["crash-behind-write", "writes-refused"] as const;
-export const faultKinds = [...commonFaults, ...interruptions, "downtime"] as const;
+/** Never drawn: among other faults, and once in a thousand times by itself, it meets a limit that docs/cluster.md tells. */
+const onRequest = ["forgotten-election"] as const;
+export const faultKinds = [...commonFaults, ...interruptions, "downtime", ...onRequest] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface Scenario {
@@ -88,6 +90,7 @@ const needThree: ReadonlySet<FaultKind> = new Set([
   "replace-node",
   "bit-flip",
   "older-folder",
+  "forgotten-election",
   "clock-leap",
 ]);
 
