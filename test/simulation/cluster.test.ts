@@ -48,6 +48,17 @@ describe("a simulated cluster", () => {
   );
 
   test(
+    "has one leader a term though a restored node has forgotten an election",
+    () => {
+      for (const seed of [2, 6]) {
+        const { acknowledged } = simulateCluster({ seed, faults: ["forgotten-election"] });
+        expect(acknowledged).toBeGreaterThan(0);
+      }
+    },
+    patienceMs,
+  );
+
+  test(
     "the same seed gives the same trace",
     () => {
       const faults = ["crash", "split", "disk-full", "membership", "pause"] as const;

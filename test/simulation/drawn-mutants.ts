@@ -15,6 +15,14 @@ const withoutTermCheck: Edit = {
 
 export const drawnMutants: readonly Mutant[] = [
   {
+    id: "no term is skipped after a start",
+    file: "raft/election.ts",
+    find: "core.term + 1 + core.termsToSkip",
+    replace: "core.term + 1",
+    faults: ["forgotten-election"],
+    test: "test/consensus/forgotten-terms.test.ts",
+  },
+  {
     id: "a page read in a former term is sent",
     file: "src/consensus/replica-storage.ts",
     find: "    this.#parts.reads.forget(to);",
