@@ -250,7 +250,8 @@ export class RaftDriver {
       snapshot: () => this.#takeSnapshot(),
     });
     const seed = Math.floor(world.random() * seedRange);
-    this.#termsToSkip ??= context.recollection?.mayHaveForgotten(number) === true ? 1 + (seed % termsToSkipMax) : 0;
+    this.#termsToSkip ??=
+      context.recollection?.mayHaveForgotten(number) === true ? 1 + (seed % termsToSkipMax) : 0;
     const config = {
       ...inflight,
       id: raftId,

@@ -38,7 +38,10 @@ test.each([
   if (!first.alive) await first.start();
   await restored.start();
   // The node that has forgotten nothing campaigns.
-  cluster.on(first.nodeId).replica.leader(30_000).catch(() => undefined);
+  cluster
+    .on(first.nodeId)
+    .replica.leader(30_000)
+    .catch(() => undefined);
   const third = await cluster.leader();
   expect(third.nodeId).toBe(first.nodeId);
   const words = ["a", "b", "c"];

@@ -183,7 +183,9 @@ export class Cluster {
     const copy = node.disk.copyThat((replicas) => this.losses.fits(node, replicas, votes));
     // A member that is lost for good counts until another one has taken its place.
     // Who forgets an election does so while the former leader is down.
-    const isWhole = votes === "forgotten" || [...this.logs.keys()].every((id) => this.#unsettled(id, Infinity) === null);
+    const isWhole =
+      votes === "forgotten" ||
+      [...this.logs.keys()].every((id) => this.#unsettled(id, Infinity) === null);
     if (copy === null || !node.up || !isWhole) return false;
     this.crash(node, "power");
     node.disk.putBack(copy);
@@ -220,7 +222,9 @@ export class Cluster {
     this.#lineages += 1;
     const clocks = this.#stream(`clock ${id}`);
     const { clockOffsetMsMax, clockDriftMax, diskSlowness, fileRowsMax, cacheBytesMax } = scenario;
-    const copies = scenario.faults.some((kind) => kind === "older-folder" || kind === "forgotten-election");
+    const copies = scenario.faults.some(
+      (kind) => kind === "older-folder" || kind === "forgotten-election",
+    );
     const disk = new NodeDisk(
       { lineage: this.#lineages, time, random: this.#stream(`disk ${id}`) },
       {
