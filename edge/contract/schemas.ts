@@ -498,6 +498,7 @@ export const shapes = {
         partition: partitionSchema,
         ...logStatus,
         assigned: { ...listOf(nodeIdSchema), description: "Where its replicas are to be" },
+        replicationFactor: { ...count, description: "Voters wanted, as far as there are machines" },
         logStartOffset: offsetSchema,
         highWatermark: offsetSchema,
       }),

@@ -272,6 +272,8 @@ export interface PartitionStatus extends LogStatus {
   readonly partition: number;
   /** Node ids where the cluster's metadata wants the replicas, the preferred leader first. */
   readonly assigned: readonly number[];
+  /** Voters that it is to have, as far as there are machines. `assigned` has fewer until it is this partition's turn. */
+  readonly replicationFactor: number;
   readonly logStartOffset: number;
   readonly highWatermark: number;
 }

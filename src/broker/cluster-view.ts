@@ -5,7 +5,7 @@
 
 import { addressText } from "../address.ts";
 import type { Controller } from "../cluster/controller.ts";
-import { idsOf } from "../cluster/layout.ts";
+import { chosenFactor, idsOf, Layout } from "../cluster/layout.ts";
 import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
 import { controllerLogId } from "../cluster/controller.ts";
@@ -279,6 +279,7 @@ export class ClusterView {
     const logId = topic.logId(partition);
     const report = reports.get(logId);
     const bounds = report?.bounds ?? topic.bounds(partition);
+    const layout = Layout.of(this.#parts.controller.state, topic.state.configs);
     const status: LogStatus = {
       leader: report?.leader ?? (of.local === true ? this.#reachedLeader(logId) : null),
       term: report?.term ?? this.#parts.logs.termOf(logId) ?? bounds.leaderEpoch,
@@ -289,6 +290,7 @@ export class ClusterView {
       topic: topic.name,
       partition,
       assigned: topic.state.assignments[partition].map(({ nodeId }) => nodeId),
+      replicationFactor: layout.factor(chosenFactor(topic.state, partition)),
       logStartOffset: bounds.logStartOffset,
       highWatermark: bounds.highWatermark,
       ...status,

@@ -57,6 +57,8 @@ export interface PartitionRow extends GroupRow {
   readonly topic: string;
   readonly partition: number;
   readonly assigned: readonly number[];
+  /** Left out by older programs. */
+  readonly replicationFactor?: number;
 }
 
 export interface ClusterAnswer {

@@ -63,16 +63,25 @@ function describe(
       .filter((one) => one.leader === null || one.members.some(isBehind) || isCopying(one))
       .sort(internalLast)
       .slice(0, 20)
-      .map((one) => `  ${partitionName(one)}: ${groupText(one)}`),
+      .map((one) => `  ${partitionName(one)}: ${groupText(one)}${factorText(one)}`),
   ];
 }
 
 /** A learner is never counted as in sync. */
 const isBehind = ({ voter, inSync }: MemberRow): boolean => voter && !inSync;
 
-/** A node that is to vote does not yet. */
-const isCopying = ({ assigned, members }: PartitionRow): boolean =>
-  members.some(({ nodeId, voter }) => !voter && assigned.includes(nodeId));
+/** A node that is to vote does not yet, or is not even chosen. Only a leader tells the members. */
+function isCopying(row: PartitionRow): boolean {
+  const { assigned, members } = row;
+  const votes = (node: number) => members.some(({ nodeId, voter }) => voter && nodeId === node);
+  return isBelowFactor(row) || (members.length > 0 && !assigned.every(votes));
+}
+
+const isBelowFactor = ({ assigned, replicationFactor = 0 }: PartitionRow): boolean =>
+  assigned.length < replicationFactor;
+
+const factorText = (row: PartitionRow): string =>
+  isBelowFactor(row) ? `; ${row.replicationFactor} replicas are wanted` : "";
 
 function regionLines(cluster: ClusterAnswer): readonly string[] {
   const regions = regionsOf(cluster);

@@ -324,9 +324,9 @@ function refuse({ logId, logStart }: ReplicaLog, from: From): Fault | null {
 }
 
 function damagedFault({ logId: log }: ReplicaLog, range: DamagedRange): Fault {
-  const { firstIndex: index, firstOffset, detail } = range;
+  const { firstIndex: index, firstOffset: offset, nextOffset, detail } = range;
   const message = `Cannot read ${log}, index ${index}: ${detail}`;
-  return new Fault("storage_damaged", message, { members: { log, index, offset: firstOffset } });
+  return new Fault("storage_damaged", message, { members: { log, index, offset, nextOffset } });
 }
 
 const gone = ({ logId }: ReplicaLog): Fault =>

@@ -143,9 +143,10 @@ export class Partition {
     const { state } = machine;
     this.#appender = new Appender({ replica, slabs, state, lagMsMax, levels: options.host.levels });
     const logEnd = () => this.#logEnd();
-    const reader = new Reader({ replica, journal, logEnd, state, large, tier });
+    const { place } = options;
+    const reader = new Reader({ replica, journal, logEnd, state, large, tier, place });
     this.#reader = reader;
-    this.#committed = new CommittedReader({ replica, reader, state, place: options.place });
+    this.#committed = new CommittedReader({ replica, reader, state, place });
     machine.attach(this, this.#appender);
   }
 

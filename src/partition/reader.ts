@@ -50,6 +50,8 @@ export interface TierAccess {
 export interface ReaderParts {
   readonly tier?: TierAccess | undefined;
   readonly replica: Replica;
+  /** As a person names it. */
+  readonly place?: { readonly topic: string; readonly partition: number } | undefined;
   readonly journal: Journal;
   /** Log end, in-flight appends included. */
   readonly logEnd: () => number;
@@ -97,12 +99,24 @@ export class Reader {
             (thrown: unknown) =>
               this.#isEvicted(from.offset)
                 ? this.#fetchTiered(from, end)
-                : (this.#refuseOffset(from.offset) ?? refusalOf(thrown)),
+                : (this.#refuseOffset(from.offset) ?? this.#refuseRead(thrown)),
           )
         : this.#batchesOf(found, from, end);
     } catch (thrown) {
-      return refusalOf(thrown);
+      return this.#refuseRead(thrown);
     }
+  }
+
+  /** The journal names damage by log id and index, which tell a consumer nothing. */
+  #refuseRead(thrown: unknown): Refusal {
+    const refusal = refusalOf(thrown);
+    const { offset: first, nextOffset } = refusal.members ?? {};
+    if (refusal.code !== "storage_damaged" || typeof first !== "number") return refusal;
+    const { place, replica } = this.#parts;
+    const name = place === undefined ? replica.logId : `${place.topic}-${place.partition}`;
+    const advice = Number(nextOffset) > first ? `. Go on from offset ${Number(nextOffset)}` : "";
+    const detail = `Cannot read offset ${first} of ${name}: it is damaged (${refusal.detail})${advice}`;
+    return { ...refusal, detail };
   }
 
   /** null: there is none. */

@@ -45,6 +45,15 @@ describe("three nodes", () => {
     }
   });
 
+  test.each([
+    [{}, 3],
+    [{ replicationFactor: 1 }, 1],
+  ])("tell how many replicas a topic with %j is to have", async (topic, replicationFactor) => {
+    const cluster = await clusterWith(topic);
+    const status = must(await cluster.until(cluster.broker(2).cluster.status({ topic: "t" })));
+    expect(status.partitions).toMatchObject([{ replicationFactor }]);
+  });
+
   test("serve a partition of one replica wherever it lies", async () => {
     const cluster = await clusterWith({ partitions: 3, replicationFactor: 1 });
     for (const nodeId of all)

@@ -126,6 +126,15 @@ describe("cluster status", () => {
     expect(out).toContain("2; 1 with a replica that is still to be copied\n  a-1: led by node 1");
   });
 
+  test("counts a partition below its factor, and one whose new replica is no member yet", async () => {
+    const members = [{ nodeId: 1, voter: true, inSync: true }];
+    const row = { topic: "a", leader: 1, term: 7, members, replicationFactor: 2 };
+    const items = [[1], [1, 2]].map((assigned, partition) => ({ ...row, partition, assigned }));
+    const { out } = await runLine(`cluster status --url ${openDoor({ items }).url}`);
+    expect(out).toContain("2; 2 with a replica that is still to be copied\n");
+    expect(out).toContain("a-0: led by node 1 in term 7; members 1; 2 replicas are wanted\n");
+  });
+
   test("of a node that is alone is well", async () => {
     await using broker = await startBroker();
     const { code, out } = await runLine(`cluster status --url ${broker.url}`);

@@ -263,7 +263,7 @@ test("damage that a read meets: what comes before and behind is served, the entr
   expect(await read(one, a, 1, 6)).toEqual([1, 2]);
   const fault = await faultOf(read(one, a, 3));
   expect(fault.code).toBe("storage_damaged");
-  expect(fault.members).toEqual({ log: "a/0", index: 3, offset: 2 });
+  expect(fault.members).toEqual({ log: "a/0", index: 3, offset: 2, nextOffset: 3 });
   expect(one.journal.state(a).damage.length).toBe(1);
   expect(await read(one, a, 4, 6)).toEqual([4, 5]);
   await one.journal.close();

@@ -25,7 +25,7 @@ async function startNode(world: VirtualWorld, store: SimulatedStore): Promise<St
   const slabs = createSlabPool();
   const journal = await world.until(openJournal({ world, store, slabs, freeBytesMin: 0 }));
   const host = createReplicaHost({ world, journal, nodeId: 1 });
-  const options = { host, journal, slabs, logId };
+  const options = { host, journal, slabs, logId, place: { topic: "orders", partition: 0 } };
   const partition = host.logIds().includes(logId)
     ? await world.until(openPartition(options))
     : createPartition(options);
@@ -97,4 +97,20 @@ test("the last entries, damaged behind a clean stop, are refused by name, the fo
     if (ending === "stop") await stop();
     else next = next.crash("process");
   }
+});
+
+test("the refusal of a damaged entry names the partition, and the offset to go on from", async () => {
+  const world = new VirtualWorld(5);
+  const store = new SimulatedStore({ random: () => world.random() });
+  const first = await start(world, store);
+  for (const [i, value] of ["a", "b", "c"].entries()) await append(world, first, value, i);
+  await world.run(100);
+  const next = store.crash("process");
+  next.flip(entryAt(next, 1));
+  const partition = await start(world, next);
+  const refusal = await world.until(Promise.resolve(partition.fetch({ offset: 1, maxBytes: 1 })));
+  expect(refusal).toMatchObject({
+    detail: expect.stringMatching(/^Cannot read offset 1 of orders-0: .*Go on from offset 2$/),
+    members: { offset: 1, nextOffset: 2 },
+  });
 });

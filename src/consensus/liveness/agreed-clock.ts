@@ -189,7 +189,10 @@ export class AgreedClock {
     // A clock that is right is followed: it is nearer to the truth than a median of times that travelled.
     this.#agreed = isOff ? agreed : own;
     if (!isOff) this.#steady = own;
-    const others = this.#peers.size > 0 ? "the other nodes' clocks" : "where it was until it leapt";
+    const before = this.#isGreeting
+      ? "its last write, and no other node has confirmed that yet"
+      : "where it was until it leapt";
+    const others = this.#peers.size > 0 ? "the other nodes' clocks" : before;
     const trusted = this.#leap?.from ?? agreed;
     const isTrusted = isNear(own, trusted);
     this.#tell(isTrusted ? null : `this node's clock is ${distanceText(own - trusted)} ${others}`);

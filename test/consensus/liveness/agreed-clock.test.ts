@@ -65,6 +65,7 @@ test("a member that boots with a wrong clock goes on from its newest entry until
   expect([alone.now(), member.now()]).toEqual([birth + 500, birth + 500]);
   // Every clock is ahead of the newest entry: that is nothing to show in a status.
   expect(alone.aheadMs).toBe(0);
+  expect(alone.fault).toContain("40 days ahead of its last write, and no other node has confirmed");
   for (const peer of [2, 3]) member.hear(peer, birth + 1_000);
   expect(member.aheadMs).toBeGreaterThan(39 * day);
   expect(member.now()).toBe(birth + 1_000);
