@@ -171,6 +171,7 @@ async function printSetAside(call: Invocation, path: string): Promise<number> {
     partition,
     offset: start.offset ?? 0,
     since,
+    acceptLoss: call.options.acceptLoss,
   })) {
     await printer.print(record);
     if (printer.done) break;

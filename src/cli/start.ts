@@ -178,7 +178,7 @@ async function startOrExplain(
     ...secured
   }: StartContext & { readonly lost: Fault | null },
 ): Promise<RunningNode> {
-  const { data, corsOrigins, durability, acceptLoss } = call.options;
+  const { data, corsOrigins, durability, acceptLoss, clusterId } = call.options;
   const hosts = call.options.hosts.map((name) => name.toLowerCase());
   try {
     const storage = { dir: data };
@@ -196,6 +196,7 @@ async function startOrExplain(
       corsOrigins,
       durability,
       acceptLoss,
+      clusterId,
       tier: await tierOf(call, log),
       jobs: {
         ...call.options,

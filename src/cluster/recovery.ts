@@ -491,7 +491,7 @@ function moveOf(state: Controller["state"], logId: string): Reassignment | undef
   return state.topicById(topicId)?.moves.get(partition);
 }
 
-function logIdsOf(state: Controller["state"]): readonly string[] {
+export function logIdsOf(state: Controller["state"]): readonly string[] {
   return state.names.flatMap((name) => {
     const { topicId, assignments } = state.topic(name)!;
     return assignments.map((_, partition) => logIdOf({ topicId, partition }));
@@ -540,8 +540,13 @@ type Kept = Readonly<Record<string, ReplicaIdentity>>;
  *  would lead under one name. */
 function nextNumber(told: Told, of: { readonly nodeId: number; readonly now: number }): number {
   const highest = Math.max(of.now, ...[...told.values()].map(({ recovery }) => recovery));
+  return numberAbove(highest, of.nodeId);
+}
+
+/** That node's next recovery number. */
+export function numberAbove(highest: number, nodeId: number): number {
   const round = Math.floor(highest / numbersPerRound) + 1;
-  return round * numbersPerRound + (of.nodeId % numbersPerRound);
+  return round * numbersPerRound + (nodeId % numbersPerRound);
 }
 
 function clusterOrders(

@@ -296,7 +296,7 @@ export function missingTail({ rows, logStart, hardState, ...end }: ReplicaLog): 
 
 /** What was written before there were flat files is not taken for an empty journal. */
 function formerFormat(name: string): Fault {
-  const detail = `Cannot open the journal: ${name} was written by an earlier Rivulet, which this program cannot read. Start with an empty folder`;
+  const detail = `Cannot open the journal: ${name} was written by an earlier Rivulet, which this program cannot read. Move the folder aside, and start with an empty one`;
   return new Fault("storage_failed", detail, { members: { file: name } });
 }
 
@@ -309,8 +309,8 @@ function newestLost(name: string): Fault {
   const detail =
     `Cannot open the journal: ${name}, its newest file, is missing or has no whole checkpoint, so nobody can tell where the ` +
     "logs ended. It may have held acknowledged records of earlier runs too. " +
-    "Restore the folder from a copy, or go on with what is left: rivulet start --accept-loss. That needs the list of topics " +
-    "from an older file: if this was the node's first, only an empty folder is left. A member of a " +
-    "cluster rather starts without its journal/ folder, and takes everything from the others";
-  return new Fault("storage_damaged", detail, { members: { file: name } });
+    "Delete nothing: the other files may hold the only copy of older records. A member of a cluster takes everything from " +
+    "the others by itself, if they have it. Else restore the folder from a copy, or go on with what is left: rivulet start " +
+    "--accept-loss. That needs the list of topics from an older file, so it fails if this was the node's first";
+  return new Fault("storage_damaged", detail, { members: { file: name, isNewestLost: true } });
 }

@@ -75,7 +75,8 @@ const firstStart: LogStart = { index: logIndex(1), prevTerm: term(0), offset: of
 export class ReplicaLog implements ReplicaState {
   readonly replica: LocalReplicaId;
   readonly logId: string;
-  readonly incarnation: number;
+  /** Set anew only by salvage.ts. */
+  incarnation: number;
   configuration: Uint8Array | null;
   hardState = noHardState;
   logStart = firstStart;

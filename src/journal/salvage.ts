@@ -4,8 +4,8 @@
 //                                                         --> one frame in a new flat file: checkpoint, a jump of offsets
 //
 // Promise: no record that can still be read is lost, unless it had been deleted, and offsets and terms go on far behind those that are left. Until that one frame is
-// whole the journal refuses to open as before, so a crash means no more than doing it again. Only for logs that never had
-// peers: votes and configurations are gone. Left to others: whether it is wanted (node/accept-loss.ts).
+// whole the journal refuses to open as before, so a crash means no more than doing it again. Votes and configurations are
+// gone. Left to others: whether it is wanted (node/accept-loss.ts), keeping such a log from its former peers (node/salvaged-member.ts).
 
 import { Fault } from "../errors.ts";
 import { localReplicaId, logIndex, term } from "../quantities.ts";
@@ -80,6 +80,12 @@ export interface SalvageParts {
   readonly holdsRecords?: (logId: string) => boolean;
   /** Asked for each log that holds records: a better state, at its end or behind it. Null: there is none. */
   readonly findState?: (log: LogRemains) => Promise<StateCopy | null>;
+  /** The replicas' incarnations by log id, also of logs of which nothing is left; 1 for the others. Called before the journal
+   *  becomes usable. */
+  readonly nameReplicas?: (
+    metadata: LogRemains,
+    logIds: readonly string[],
+  ) => Iterable<readonly [string, number]>;
   /** Called before the journal becomes usable. `logs` reads each log's id and entries, anew at every call. */
   readonly onRead?: (logs: () => Iterable<readonly [string, Iterable<LogEntry>]>) => void;
   /** Told of each log that lacks entries between its newest whole state and its end. */
@@ -98,7 +104,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   const table = await tableOf(parts, left.dropped);
   if (!hasMetadata(table, metadataLogId)) {
     const detail =
-      "Cannot go on with what is left: the list of topics is lost too. Restore the folder from a copy, or start with an empty one";
+      "Cannot go on with what is left: the list of topics is lost too. Restore the folder from a copy, or move it aside and start with an empty one";
     throw new Fault("storage_damaged", detail);
   }
   const logs = [...table.logs.values()];
@@ -124,7 +130,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   return new Map(partitions.map(({ logId, nextOffset }) => [logId, nextOffset]));
 }
 
-/** What the frames of flat files hold, with or without a checkpoint before them. A log without peers cuts nothing off. */
+/** What the frames of flat files hold, with or without a checkpoint before them. What a follower had not committed counts too. */
 class FlatRemains {
   readonly dropped = new Set<number>();
   readonly #logIds: Map<number, string>;
@@ -207,7 +213,9 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
     ({ log }) => log,
   );
   const table = new LogTable();
-  for (const number of catalogue.logs()) {
+  // Shared segments keep the entries of a replica that was replaced.
+  const numbers = [...catalogue.logs()].sort((a, b) => a - b);
+  for (const number of new Map(numbers.map((one) => [catalogue.logId(one), one])).values()) {
     const log = addLog(table, number, catalogue.logId(number));
     let lastMissingIndex = 0;
     const firstIndex =
@@ -234,6 +242,7 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
   for (const logId of parts.logIds) if (!known.has(logId)) addLog(table, table.nextLog, logId);
   try {
     if (!hasMetadata(table, metadataLogId)) return table;
+    nameReplicas(table, parts, { files, catalogue });
     for (const log of table.logs.values().filter(({ logId }) => holdsRecords(logId))) {
       const found =
         (await parts.findState?.(remainsOf(log, { files, catalogue }, lastCatalogue))) ?? null;
@@ -246,6 +255,19 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
     lastCatalogue?.close();
     files.forget(files.list());
   }
+}
+
+function nameReplicas(table: LogTable, parts: SalvageParts, sealed: SealedRemains): void {
+  const { metadataLogId, metadataCopy: copy } = parts;
+  const logs = new Map(table.logs.values().map((log) => [log.logId, log]));
+  const metadata = logs.get(metadataLogId)!;
+  const remains = remainsOf(metadata, sealed);
+  // The catalogue is older than the segment into which the copy was written.
+  const isCopied = copy?.index === metadata.snapshotIndex;
+  const state = isCopied ? () => copy.parts.map(({ bytes }) => bytes) : remains.state;
+  const names = parts.nameReplicas?.({ ...remains, state }, [...logs.keys()]) ?? [];
+  for (const [logId, incarnation] of names)
+    (logs.get(logId) ?? addLog(table, table.nextLog, logId)).incarnation = incarnation;
 }
 
 const isNewer = ({ index, start }: StateCopy, log: ReplicaLog): boolean =>

@@ -1,5 +1,6 @@
-// `rivulet start --accept-loss`: a node that runs alone goes on without its newest flat file (journal/salvage.ts). The
-// controller's only voter goes on without the metadata of its learners, and without lost last changes (cluster/recovery-order.ts).
+// `rivulet start --accept-loss`: a node with nobody to copy from goes on without its newest flat file (journal/salvage.ts,
+// salvaged-member.ts). The controller's only voter goes on without the metadata of its learners, and without lost last changes
+// (cluster/recovery-order.ts).
 //
 // Promise: a single node's journal that can be opened is left as it is, unless a run has found a state lost in it
 // (journal/state-copies.ts), and so are the learners of a voter that can start with them; where each partition's records end is written to the log.
@@ -16,7 +17,9 @@ import type { TopicPartition } from "../broker/transactions.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import { logIdOf, placeOf } from "../cluster/initial-members.ts";
+import { peersOf } from "../cluster/member-service.ts";
 import { isForMetadataAlone, orderWithoutLearners } from "../cluster/recovery-order.ts";
+import { offsetsPassedOver } from "../cluster/sole-survivor.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { committedIn, endsBeforeCommit } from "../consensus/committed-index.ts";
 import { partsOf, partsToStore } from "../consensus/state-parts.ts";
@@ -25,19 +28,30 @@ import { openCatalogue } from "../journal/catalogue.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
 import { offsetsSkipped, type Journal } from "../journal/journal.ts";
 import { recover } from "../journal/recovery.ts";
-import { salvage } from "../journal/salvage.ts";
+import { salvage, type SalvageParts } from "../journal/salvage.ts";
 import { LibsqlFiles } from "../journal/segment-folder.ts";
 import { hasLostState } from "../journal/state-copies.ts";
+import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
-import { isMember, journalFolder, lossFile, writeWhole } from "./data-folder.ts";
-import type { Log } from "./logs.ts";
+import { isMember, journalFolder, lossFile, writeWhole, type Identity } from "./data-folder.ts";
+import { writePeers } from "./known-peers.ts";
+import { silentLog, type Log } from "./logs.ts";
 import { metadataCopyIn } from "./metadata-copy.ts";
-import { readOrder, writeOrder } from "./recovering.ts";
+import type { PeerOptions } from "./peering.ts";
+import { readNotices, readOrder, writeOrder } from "./recovering.ts";
+import { writeRefusal } from "./refused-folder.ts";
+import { orderOfSoleMember, orderOfSoleSurvivor, replayRemains } from "./salvaged-member.ts";
 import type { Opened } from "./storage.ts";
 import { storedTopics, topicNames } from "./topic-names.ts";
 
 const notForMembers =
-  "--accept-loss is for a node that never had --peer. A member takes what it has lost from the others; if most are gone: rivulet cluster recover";
+  "Start without --accept-loss: it is for a node that has nobody to copy from. A member takes what it has lost from the others; if most are gone: rivulet cluster recover";
+const othersFound =
+  "This folder's metadata names other nodes, which may have what is lost here. They are in peers.json now: start again, with --peer, to ask them";
+const othersGivenUp =
+  "No other node answers: the cluster goes on with what is left here. Start the others without --accept-loss: they set their folders aside and join anew";
+const onlyForReading =
+  "This folder was salvaged for reading. It has forgotten its votes, and must not run as a node";
 const learnersGivenUp =
   "The other nodes take the metadata anew from this one. Changes that are damaged here are lost: check topics and configs, and leave --accept-loss out from now on";
 const onlyIfNeeded =
@@ -64,27 +78,80 @@ interface LossNeeds {
   readonly world: World;
   readonly log: Log;
   readonly tier?: BrokerTier | undefined;
-  /** Why a start has just failed that needed metadata which nobody gave; null: none has. */
+  readonly levels: Levels;
+  readonly peer?: PeerOptions | null;
+  /** As a person has confirmed it. */
+  readonly clusterId?: string | null;
+  /** Why a start has just failed that needed what nobody gave; null: none has. */
   readonly notGiven: Fault | null;
 }
 
-/** Before the journal is opened. Rejects with invalid_config for any other member of a cluster, with tier_unavailable,
+/** Before the journal is opened. Rejects with invalid_config for a member that must not go on so, with tier_unavailable,
  *  and as salvage() does: it can then be done again. */
 export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void> {
-  const { world, log, tier } = needs;
-  const { dir, identity } = opened;
-  const { disk } = opened.store;
-  if (identity !== null && (isMember(identity) || needs.notGiven !== null))
+  const { world, log, notGiven } = needs;
+  const { dir, identity, store } = opened;
+  const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => thrown);
+  const isLost = dir !== null && found instanceof Fault && found.code === "storage_damaged";
+  if (identity !== null && isMember(identity) && isLost)
+    return await salvageMember({ ...opened, dir, identity }, needs);
+  if (identity !== null && (isMember(identity) || notGiven !== null))
     return await giveUpCommands(opened, needs);
-  const fault = await recover(disk, world.monotonic()).catch((thrown: unknown) => thrown);
-  const isLost =
-    fault instanceof Error
-      ? fault instanceof Fault && fault.code === "storage_damaged"
-      : await hasLostState(disk);
-  if (dir === null || !isLost) {
-    log.write("warn", noFileLost);
-    return;
-  }
+  const isNeeded = found instanceof Error ? isLost : await hasLostState(store.disk);
+  if (dir === null || !isNeeded) return log.write("warn", noFileLost);
+  await salvageFolder({ ...opened, dir }, { ...needs, skipped: offsetsSkipped });
+}
+
+type Folder = Opened & { readonly dir: string };
+
+/** Does nothing until the others were asked in vain: the start goes on to ask them (membership.ts). */
+async function salvageMember(
+  folder: Folder & { readonly identity: Identity },
+  needs: LossNeeds,
+): Promise<void> {
+  const { world, log, levels, peer, notGiven } = needs;
+  const { dir, identity, peers } = folder;
+  const isAsked = notGiven !== null;
+  if (!isAsked && peers.length + (peer?.join.length ?? 0) > 0) return;
+  if (isAsked && needs.clusterId !== identity.clusterId) throw notGiven;
+  const nameReplicas: SalvageParts["nameReplicas"] = (metadata, logIds) => {
+    const member = { identity, logIds, state: replayRemains(metadata, levels) };
+    const { nodes } = member.state;
+    if (!isAsked && (nodes.size > 1 || !nodes.has(identity.nodeId))) {
+      const others = peersOf(member.state).filter(({ nodeId }) => nodeId !== identity.nodeId);
+      writePeers(dir, others);
+      throw new Fault("invalid_config", othersFound);
+    }
+    const known = [identity.recovery ?? 0, ...readNotices(dir).map(({ recovery }) => recovery)];
+    const order = isAsked
+      ? orderOfSoleSurvivor(member, Math.max(world.now(), ...known))
+      : orderOfSoleMember(member);
+    writeOrder(dir, order);
+    return order.alone;
+  };
+  const skipped = offsetsSkipped + offsetsPassedOver;
+  await salvageFolder(folder, { ...needs, nameReplicas, skipped });
+  if (isAsked) log.write("warn", othersGivenUp);
+}
+
+/** Makes the journal of a folder that was set aside readable, if it has lost its newest flat file. Rejects as salvage() does. */
+export async function salvageForReading(folder: Folder, world: World): Promise<void> {
+  const found = await recover(folder.store.disk, world.monotonic()).catch((thrown) => thrown);
+  if (!(found instanceof Fault) || found.code !== "storage_damaged") return;
+  writeRefusal(folder.dir, new Fault("policy_violation", onlyForReading));
+  await salvageFolder(folder, { world, log: silentLog, skipped: offsetsSkipped });
+}
+
+interface SalvageNeeds
+  extends Pick<LossNeeds, "world" | "log" | "tier">, Pick<SalvageParts, "nameReplicas"> {
+  /** Offsets that will have been passed over when the node serves. */
+  readonly skipped: number;
+}
+
+async function salvageFolder(
+  { dir, identity, store: { disk } }: Folder,
+  { world, log, tier, nameReplicas, skipped }: SalvageNeeds,
+): Promise<void> {
   const metadataCopy = copyOf(dir, identity?.clusterId ?? null);
   const places = new Map<string, TopicPartition>();
   const withRecords = new Set<string>();
@@ -109,6 +176,7 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
     metadataLogId: controllerLogId,
     logIds: places.keys(),
     metadataCopy,
+    nameReplicas,
     lastCatalogue: openCatalogue(join(folder, "catalogue.db")),
     holdsRecords: (logId) => withRecords.has(logId),
     findState: async (remains) => {
@@ -127,7 +195,7 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
     const facts = {
       partition: place === undefined ? logId : nameOf(place),
       fromOffset,
-      nextOffset: fromOffset + offsetsSkipped,
+      nextOffset: fromOffset + skipped,
     };
     log.write("warn", "Records may be lost", facts);
   }
@@ -142,6 +210,7 @@ async function giveUpCommands(
   const own = logs.findLast(({ logId }) => logId === controllerLogId);
   // A start with the option may have broken off, before its order was obeyed or after.
   const waiting = dir === null ? null : readOrder(dir);
+  if (waiting?.survivors !== undefined && waiting.stay !== null) return;
   const isShort = own !== undefined && endsBeforeCommit(own);
   const fresh = (own && orderWithoutLearners(own, identity!)) ?? null;
   const order = fresh === null || (fresh.used === 0 && !isShort) ? (waiting ?? fresh) : fresh;

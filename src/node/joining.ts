@@ -103,7 +103,8 @@ export async function askMembers(
       try {
         const answer = (await ask(place)) as JoinAnswer;
         if (answer.ok) return answer;
-        faults.push(new Fault(answer.code, answer.detail, { members: answer.members ?? {} }));
+        const members = { ...answer.members, isAnswer: true };
+        faults.push(new Fault(answer.code, answer.detail, { members }));
         if (answer.members?.["final"] === true) break;
       } catch (fault) {
         if (!(fault instanceof Fault)) throw fault;
@@ -218,6 +219,16 @@ export function joinRequestId(dir: string, world: World): JoinRequest["requestId
 export function forgetRequest(dir: string): void {
   rmSync(requestFile(dir), { force: true });
 }
+
+/** Of what askMembers() has rejected with: no member was reached. */
+export const isUnanswered = ({ code, members }: Fault): boolean =>
+  code === "node_unreachable" && members["isAnswer"] !== true;
+
+/** For a member that has lost its newest flat file, and reaches no other. */
+export const lastResortAdvice = (clusterId: string | null): string =>
+  "\nStart the other nodes: this one takes everything from them. If fewer than a majority can start: rivulet cluster recover --url URL." +
+  `\nOnly if none of them can ever start: copy this folder, and start this node, and no other, once with --accept-loss --cluster-id ${clusterId}. ` +
+  "The cluster then has only what is left here.";
 
 /** What a person reads beside a refusal's own words. */
 export function joinAdvice(fault: Fault): string {

@@ -43,8 +43,10 @@ import {
   askMembers,
   findMembers,
   forgetRequest,
+  isUnanswered,
   joinAdvice,
   joinRequestId,
+  lastResortAdvice,
   membersOf,
   otherCluster,
   type Joining,
@@ -163,6 +165,19 @@ export async function settleMembership(
   return { identity, joined: false, peers: [] };
 }
 
+/** A member that is damaged, or was left behind by a recovery, takes everything from the others. */
+export function isRenewable(
+  fault: unknown,
+  membership: Membership | null,
+  { peer = null, storage }: { readonly peer?: PeerOptions | null; readonly storage: Storage },
+): fault is Fault {
+  if (!(fault instanceof Fault)) return false;
+  if (fault.code === "wrong_cluster") return fault.members.recovery !== undefined;
+  if (fault.code !== "storage_damaged" || fault.members["isOnlyVoter"] === true) return false;
+  if (membership === null || !isMember(membership.identity) || !("dir" in storage)) return false;
+  return membership.peers.length > 0 || (peer !== null && peer.join.length > 0);
+}
+
 function needsPeer({ nodeId, clusterId }: Identity): Fault {
   const detail = `This folder is node ${nodeId} of cluster ${clusterId}, which has other nodes: start it with --peer HOST:PORT, as before`;
   return new Fault("invalid_config", detail);
@@ -210,8 +225,11 @@ async function join(
     if (!(fault instanceof Fault)) throw fault;
     // A refusal is the last word; without one the next start asks for the same again.
     if (!fault.retryable && dir !== null) forgetRequest(dir);
-    const { code, message, members, sideEffects } = fault;
-    const detail = `${message}${joinAdvice(fault)}`;
+    const { code, message, sideEffects } = fault;
+    const isNotGiven = needs.lost?.members["isNewestLost"] === true && isUnanswered(fault);
+    const clusterId = opened.identity?.clusterId ?? null;
+    const detail = message + (isNotGiven ? lastResortAdvice(clusterId) : joinAdvice(fault));
+    const members = { ...fault.members, isNotGiven };
     throw new Fault(code, detail, { cause: fault, members, sideEffects });
   }
 }

@@ -69,7 +69,7 @@ import type { KafkaPort } from "./kafka-port.ts";
 import { withKnownPort } from "./known-kafka-port.ts";
 import { followFolder, writeLevel } from "./known-level.ts";
 import { silentLog, type Log } from "./logs.ts";
-import { placesToJoin, settleMembership, type Membership } from "./membership.ts";
+import { isRenewable, placesToJoin, settleMembership, type Membership } from "./membership.ts";
 import type { MonitoringOptions } from "./monitoring.ts";
 import { ownerOf } from "./peer-owner.ts";
 import { PeerSide, type Ending } from "./peer-side.ts";
@@ -114,6 +114,8 @@ export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
   readonly durability?: "full" | "os";
   /** Go on with what is left, should the newest flat file be lost (accept-loss.ts). */
   readonly acceptLoss?: boolean;
+  /** With acceptLoss: confirms that the other members of this cluster are given up, should none answer. */
+  readonly clusterId?: string | null;
   /** Broker settings under Kafka's names. */
   readonly settings?: ConfigValues;
   readonly log?: Log;
@@ -212,7 +214,7 @@ async function startOnce(
   let membership: Membership | null = null;
   try {
     if (options.acceptLoss === true)
-      await (await loadLoss()).acceptLoss(opened, { ...options, world, log, notGiven });
+      await (await loadLoss()).acceptLoss(opened, { ...options, world, log, levels, notGiven });
     const key = await keyOf(options, opened);
     const settled = await settleMembership(opened, places, { ...needs, key });
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
@@ -281,7 +283,7 @@ async function openCertificates(
   });
 }
 
-/** No learner has given metadata that is damaged here (consensus/lost-commands.ts, cluster/damaged-metadata.ts). */
+/** No other node has given what is damaged here (consensus/lost-commands.ts, cluster/damaged-metadata.ts, membership.ts). */
 const isNotGiven = (fault: unknown): fault is Fault =>
   fault instanceof Fault && fault.members["isNotGiven"] === true;
 
@@ -296,19 +298,6 @@ async function finishLoss({ opened: { dir }, log }: Parts, broker: LocalBroker):
 function placeIn(options: NodeOptions) {
   const { peer = null, durability = "full" } = options;
   return { peer, http: peer === null ? null : httpOf(peer, options), durability };
-}
-
-/** A member that is damaged, or was left behind by a recovery, takes everything from the others. */
-function isRenewable(
-  fault: unknown,
-  membership: Membership | null,
-  { peer = null, storage }: NodeOptions,
-): fault is Fault {
-  if (!(fault instanceof Fault)) return false;
-  if (fault.code === "wrong_cluster") return fault.members.recovery !== undefined;
-  if (fault.code !== "storage_damaged" || fault.members["isOnlyVoter"] === true) return false;
-  if (membership === null || !isMember(membership.identity) || !("dir" in storage)) return false;
-  return membership.peers.length > 0 || (peer !== null && peer.join.length > 0);
 }
 
 /** A member tells the others its URL before its door is open. */

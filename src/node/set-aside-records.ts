@@ -34,6 +34,8 @@ export interface Wanted {
   /** The least offset, and the least timestamp (ms). */
   readonly offset: number;
   readonly since: number;
+  /** A folder that has lost its newest flat file is rewritten from what is left. */
+  readonly acceptLoss?: boolean;
 }
 
 /** Partition after partition. Throws Fault: invalid_request, and where what is stored is damaged. */
@@ -56,6 +58,8 @@ export async function* setAsideRecords(given: string, wanted: Wanted): AsyncGene
   if ("heldBy" in opened) throw new Fault("invalid_request", `Another process is reading ${given}`);
   let journal: Journal | null = null;
   try {
+    if (wanted.acceptLoss === true)
+      await (await import("./accept-loss.ts")).salvageForReading({ ...opened, dir: path }, world);
     journal = await openJournal({ world, store: opened.store, slabs });
     for (const log of logsOf(journal, topicNames(path), wanted))
       yield* recordsOf(journal, log, wanted);

@@ -8,7 +8,7 @@ import { Controller } from "../../src/cluster/controller.ts";
 import { orderWithoutLearners } from "../../src/cluster/recovery-order.ts";
 import { Fault, refusalOf } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
-import { thisProgram } from "../../src/levels.ts";
+import { Levels, thisProgram } from "../../src/levels.ts";
 import { acceptLoss } from "../../src/node/accept-loss.ts";
 import { formatVersion, newcomer as nobodyYet } from "../../src/node/data-folder.ts";
 import { silentLog } from "../../src/node/logs.ts";
@@ -160,7 +160,8 @@ test("--accept-loss leaves an order for the only voter, also after a start that 
     node.crash();
     const identity = { ...nobodyYet, formatVersion, nodeId: node.nodeId };
     const opened = { store: node.store, lock: null, identity, peers: [], dir };
-    const accepted = acceptLoss(opened, { world: cluster.world, log: silentLog, notGiven });
+    const needs = { world: cluster.world, log: silentLog, levels: new Levels(), notGiven };
+    const accepted = acceptLoss(opened, needs);
     return await cluster.until(accepted.then(() => readOrder(dir), refusalOf));
   };
   try {

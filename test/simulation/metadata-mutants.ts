@@ -5,8 +5,23 @@ import type { Mutant } from "./mutant-list.ts";
 const test = "test/broker/damaged-metadata.test.ts";
 const singleNode = "test/simulation/damaged-single-node.test.ts";
 const wholeNodes = "test/simulation/damaged-voter.test.ts";
+const salvaged = "test/node/salvaged-member.test.ts";
 
 export const metadataMutants: readonly (Mutant & { readonly test: string })[] = [
+  {
+    id: "a salvaged replica has another name than the metadata knows",
+    file: "src/node/salvaged-member.ts",
+    find: "incarnationOf(logId) ?? 1",
+    replace: "1",
+    test: salvaged,
+  },
+  {
+    id: "a salvaged member without peers.json votes alone under the cluster's name",
+    file: "src/node/accept-loss.ts",
+    find: "!isAsked && (nodes.size > 1 || !nodes.has(identity.nodeId))",
+    replace: "false",
+    test: salvaged,
+  },
   {
     id: "a newcomer that never came keeps a damaged voter from starting",
     file: "src/cluster/damaged-metadata.ts",

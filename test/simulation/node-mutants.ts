@@ -472,7 +472,7 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "decision: two nodes choose one number",
     file: "src/cluster/recovery.ts",
-    find: " + (of.nodeId % numbersPerRound)",
+    find: " + (nodeId % numbersPerRound)",
     replace: "",
     test: secondRecovery,
   },

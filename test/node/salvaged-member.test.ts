@@ -1,0 +1,129 @@
+// Members of a cluster have lost their newest flat file, and nobody can give them what they had: real processes.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "../../edge/client/client.ts";
+import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { offsetsSkipped } from "../../src/journal/journal.ts";
+import { walNumber } from "../../src/journal/wal.ts";
+import { readIdentity } from "../../src/node/data-folder.ts";
+import { runLine } from "../cli/memory-terminal.ts";
+import {
+  ClusterProcesses,
+  json,
+  threeNodes,
+  until,
+  type ClusterMember,
+} from "./cluster-processes.ts";
+
+setDefaultTimeout(240_000);
+
+const records = ({ url }: ClusterMember): string => `${url}/v1/topics/t/partitions/0/records`;
+
+async function write(member: ClusterMember, body: string): Promise<number> {
+  const request = { method: "POST", headers: { "content-type": "text/plain" }, body };
+  const answer = await fetch(records(member), request);
+  return ((await answer.json()) as { receipts: { offset: number }[] }).receipts[0].offset;
+}
+
+async function read(member: ClusterMember): Promise<string[]> {
+  return (await json(records(member))).records.map(({ value }) => value);
+}
+
+const hasVoters = (member: ClusterMember, count: number) => async (): Promise<boolean> => {
+  const [{ members, joint }] = (await json(`${member.url}/v1/cluster/partitions?topic=t`)).items;
+  return !joint && members.filter(({ voter }) => voter).length === count;
+};
+
+const flatFiles = ({ data }: ClusterMember): string[] =>
+  readdirSync(join(data, "journal"))
+    .filter((name) => walNumber(name) !== null)
+    .sort();
+
+/** A start seals the file of the run before, and writes to a new one: that is lost. */
+async function sealAndLose(cluster: ClusterProcesses, members = cluster.members): Promise<void> {
+  for (const member of members) {
+    await member.process.stop();
+    await cluster.restart(member);
+    // Only the active file and the empty next one are left.
+    await until("the file is sealed", () => Promise.resolve(flatFiles(member).length === 2));
+  }
+  await Promise.all(members.map(({ process }) => process.killHard()));
+  for (const member of members) rmSync(join(member.data, "journal", flatFiles(member)[0]));
+}
+
+test("the only member goes on with what is left, and takes in another", async () => {
+  await using cluster = new ClusterProcesses();
+  const first = await cluster.add();
+  await write(first, "sealed");
+  await sealAndLose(cluster);
+  expect(await cluster.lastWords(first)).toContain("Delete nothing");
+  await cluster.restart(first, "--accept-loss");
+  const next = 1 + offsetsSkipped + offsetsPassedOver;
+  expect(await write(first, "after")).toBe(next);
+  expect(first.process.output()).toContain(`"fromOffset":1,"nextOffset":${next}`);
+  await first.process.killHard();
+  await cluster.restart(first);
+  const second = await cluster.add();
+  await until("two voters", hasVoters(first, 2));
+  expect(await read(second)).toEqual(["sealed", "after"]);
+});
+
+test("of three that have all lost it, the one that a person names goes on, and the others follow", async () => {
+  await using cluster = await threeNodes();
+  const [first, second, third] = cluster.members;
+  await connect(first.url).admin.createTopic("t");
+  await write(first, "sealed");
+  await until("three voters", hasVoters(first, 3));
+  await sealAndLose(cluster);
+  const id = readIdentity(second.data)!.clusterId!;
+
+  const aside = cluster.folder(join("set-aside", "third"));
+  cpSync(third.data, aside, { recursive: true });
+  const printed = await runLine(`consume t --file ${aside} --accept-loss`);
+  expect(printed).toMatchObject({ out: "sealed\n", code: 0 });
+  expect(existsSync(join(aside, "refused.txt"))).toBe(true);
+
+  // Without its hint it must not take itself for the only member.
+  rmSync(join(second.data, "peers.json"));
+  expect(await cluster.lastWords(second, "--accept-loss")).toContain("names other nodes");
+  const unconfirmed = await cluster.lastWords(second, "--accept-loss");
+  expect(unconfirmed).toContain(`--accept-loss --cluster-id ${id}`);
+  await cluster.restart(second, "--accept-loss", "--cluster-id", id);
+  expect(readIdentity(second.data)!.recovery).toBeGreaterThan(0);
+  expect(await write(second, "after")).toBe(1 + offsetsSkipped + offsetsPassedOver);
+
+  // While somebody answers, the options give nobody up.
+  await Promise.all([
+    cluster.restart(first),
+    cluster.restart(third, "--accept-loss", "--cluster-id", id),
+  ]);
+  await until("three voters", hasVoters(second, 3), 60_000);
+  expect(readIdentity(third.data)!.recovery).toBe(readIdentity(second.data)!.recovery);
+  expect(readdirSync(join(third.data, "set-aside"))).toHaveLength(1);
+  await second.process.killHard();
+  await until("a new leader", async () => (await read(third)).length > 0);
+  expect(await read(first)).toEqual(["sealed", "after"]);
+});
+
+test("so does the last member of a cluster that was larger, whose replicas came later", async () => {
+  await using cluster = new ClusterProcesses();
+  const first = await cluster.add();
+  await write(first, "sealed");
+  const second = await cluster.add();
+  await until("two voters", hasVoters(first, 2));
+  expect(await runLine(`cluster remove 1 --yes --url ${second.url}`)).toMatchObject({ code: 0 });
+  await first.process.killHard();
+  await until(
+    "it is alone",
+    () => Promise.resolve(!existsSync(join(second.data, "peers.json"))),
+    60_000,
+  );
+  await sealAndLose(cluster, [second]);
+  await cluster.restart(second, "--accept-loss");
+  expect(await write(second, "after")).toBe(1 + offsetsSkipped + offsetsPassedOver);
+  await second.process.stop();
+  await cluster.restart(second);
+  expect(await read(second)).toEqual(["sealed", "after"]);
+});
