@@ -98,7 +98,7 @@ export const readingMutants: readonly Mutant[] = [
     id: "at home: a read that a deletion overtakes is not told the log start",
     file: "src/partition/reader.ts",
     test: "test/partition/log-start.test.ts",
-    find: ": (this.#refuseOffset(from.offset) ?? refusalOf(thrown))",
+    find: ": (this.#refuseOffset(from.offset) ?? this.#refuseRead(thrown))",
     replace: ": refusalOf(thrown)",
   },
   {
