@@ -72,10 +72,14 @@ export class ElectionTrigger {
     this.standIn = new StandIn(parts.context.world);
   }
 
-  /** A peer may still tell that the disk had more: until then no campaign, also not by the core's timeout. */
-  get waits(): boolean {
-    const { context, number, driver } = this.#parts;
-    return context.recollection?.waits(number) === true && driver.node?.core.role !== "leader";
+  /** No campaign, also not by the core's timeout: a peer may still tell that the disk had more, or this node is unfit. Bad lanes
+   *  count only where the others can do without it: all voters may stand on this side of the bad line. */
+  waits(node: RawNode<unknown>): boolean {
+    const { context, number } = this.#parts;
+    if (node.core.role === "leader") return false;
+    if (context.recollection?.waits(number) === true) return true;
+    const unfit = context.liveness?.unfit ?? null;
+    return unfit === "lanes" ? this.#othersCanElect(node) : unfit !== null;
   }
 
   /** The replica is used: starts the core, and an election where no leader is known. */
@@ -126,7 +130,7 @@ export class ElectionTrigger {
     const { node } = driver;
     const leads = node !== null && node.core.role === "leader";
     if (!leads || configurations.isAlone(raftId)) return "leads not";
-    if (this.#shouldStepDown(node, canLead)) {
+    if (this.#shouldStepDown(node)) {
       driver.guarded(() => node.stepDown());
       changed();
       return "offered";
@@ -140,11 +144,16 @@ export class ElectionTrigger {
 
   /** A successor needs the very appends that do not arrive. So when an offer has failed, the others elect one among themselves,
    *  if they can: this replica's log is the longest, and it would refuse them its vote. */
-  #shouldStepDown({ core }: RawNode<unknown>, canLead: (nodeId: number) => boolean): boolean {
+  #shouldStepDown(node: RawNode<unknown>): boolean {
+    const { term, leadTransferee } = node.core;
     if (this.#parts.context.liveness?.unfit !== "lanes") return false;
-    if (this.#offered.term !== core.term || core.leadTransferee !== 0) return false;
+    return this.#offered.term === term && leadTransferee === 0 && this.#othersCanElect(node);
+  }
+
+  #othersCanElect({ core }: RawNode<unknown>): boolean {
+    const { liveness } = this.#parts.context;
     const { incoming, outgoing } = core.tracker.configuration.voters;
-    const isAble = (id: number): boolean => canLead(nodeOf(id));
+    const isAble = (id: number): boolean => liveness?.canLead(nodeOf(id)) === true;
     return isMajority(incoming, isAble) && isMajority(outgoing, isAble);
   }
 
@@ -238,8 +247,8 @@ export class ElectionTrigger {
   }
 
   #campaign(node: RawNode<unknown>): void {
-    const { context, raftId, driver, configurations, changed } = this.#parts;
-    const mayNot = context.liveness?.fit === false || this.waits || this.#isElecting(node);
+    const { raftId, driver, configurations, changed } = this.#parts;
+    const mayNot = this.waits(node) || this.#isElecting(node);
     if (mayNot && !configurations.isAlone(raftId)) return;
     driver.guarded(() => node.campaign());
     changed();

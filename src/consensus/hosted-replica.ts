@@ -292,7 +292,7 @@ export class HostedReplica implements Replica, LivenessListener {
     }
     const rests = !this.#standsIn && !needsTicks(node, liveness);
     if (rests && !this.#membership.commitUntold(node)) return false;
-    if (!this.#elections.waits) this.#driver.guarded(() => tickCore(node, liveness));
+    if (!this.#elections.waits(node)) this.#driver.guarded(() => tickCore(node, liveness));
     if (rests) this.#membership.commitTold(node);
     if (this.#role.leader) this.#membership.tick(node, this.lastIndex);
     this.#context.changed(this);

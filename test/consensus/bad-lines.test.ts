@@ -116,3 +116,46 @@ test("where all lines lose large packets, a majority stays fit and the group has
   expect(cluster.nodes.filter(({ host }) => host.unfit === null).length).toBeGreaterThan(1);
   await cluster.leader("g");
 });
+
+/** The line between the first `near` nodes and the others loses a large packet of each link every six seconds, one by one. */
+function divide(cluster: TestCluster, near: number): void {
+  for (const { id, transport } of cluster.nodes) {
+    const from = id.nodeId;
+    const far = from <= near ? cluster.nodes.slice(near) : cluster.nodes.slice(0, near);
+    holdLarge(cluster, { from, delayMs: lost });
+    const send = (to: number): void => {
+      if (!cluster.node(from).alive) return;
+      transport.send(to, "call", { head: Buffer.from(large), body: [] });
+      cluster.world.setTimer(6_000, () => send(to));
+    };
+    far.forEach((node, at) => cluster.world.setTimer(500 * at, () => send(node.id.nodeId)));
+  }
+}
+
+test("a region whose line loses large packets still elects the leaders of its own groups", async () => {
+  const cluster = await TestCluster.of(7);
+  cluster.group("g", cluster.nodes.slice(0, 3));
+  await cluster.until(cluster.on(1).replica.lead());
+  divide(cluster, 3);
+  await cluster.world.run(8_000);
+  const former = await cluster.leader("g");
+  expect(former.host.unfit).toContain("no progress");
+  former.crash();
+  await cluster.world.run(3_000);
+  await cluster.say(await cluster.leader("g", 5_000), ["a"]);
+});
+
+test("two halves that find each other blocked do not take turns at being all unfit and all fit", async () => {
+  const cluster = await TestCluster.of(4);
+  for (const from of [1, 2, 3, 4])
+    for (const to of [1, 2, 3, 4])
+      cluster.network.faults(from, to).delay = { minMs: 40, maxMs: 40 };
+  await cluster.world.run(1_000);
+  divide(cluster, 2);
+  let allUnfitMs = 0;
+  for (let ms = 0; ms < 20_000; ms += 50) {
+    await cluster.world.run(50);
+    if (cluster.nodes.every(({ host }) => host.unfit !== null)) allUnfitMs += 50;
+  }
+  expect(allUnfitMs).toBeLessThan(3_000);
+});

@@ -31,4 +31,18 @@ export const lineMutants: readonly Mutant[] = [
     replace: "",
     test: "test/consensus/bad-lines.test.ts",
   },
+  {
+    id: "voters behind one bad line elect nobody",
+    file: "src/consensus/election-trigger.ts",
+    find: "? this.#othersCanElect(node) :",
+    replace: "? true :",
+    test: "test/consensus/bad-lines.test.ts",
+  },
+  {
+    id: "nodes that find each other blocked give way again at once",
+    file: "src/consensus/liveness/blocked-links.ts",
+    find: " || nowMs - this.#neededAt < rememberedMs",
+    replace: "",
+    test: "test/consensus/bad-lines.test.ts",
+  },
 ];

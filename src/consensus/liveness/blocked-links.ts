@@ -31,6 +31,10 @@ interface Link {
 export class BlockedLinks {
   #links = new Map<number, Link>();
   #observedAt = -Infinity;
+  #isBlocked = false;
+  /** When it ceased to be blocked because the others need it. It stays so for a while: nodes that find each other blocked would
+   *  all give way, and all return, again and again. */
+  #neededAt = -Infinity;
 
   /** Takes the links to all peers, with each heartbeat. True: this node is blocked. Cost: O(peers). */
   observe(links: readonly LinkVitals[], nowMs: number): boolean {
@@ -49,6 +53,8 @@ export class BlockedLinks {
     }
     const nodes = links.length + 1;
     const able = links.filter(({ canLead }) => canLead).length;
-    return 2 * (nodes - blocked) <= nodes && 2 * able > nodes;
+    if (this.#isBlocked && 2 * able <= nodes) this.#neededAt = nowMs;
+    const isNeeded = 2 * able <= nodes || nowMs - this.#neededAt < rememberedMs;
+    return (this.#isBlocked = 2 * blocked >= nodes && !isNeeded);
   }
 }

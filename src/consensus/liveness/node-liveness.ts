@@ -5,7 +5,8 @@
 //   node heard or silent    --> replicas look whether time concerns them (quiescence.ts); where one that was missing makes a
 //                               quorum and no leader is known: paced --> campaigns
 //   this node unfit         --> every leadership is offered to a fit node, again each heartbeat, 256 a heartbeat; no campaigns;
-//                               where its lanes are the reason and an offer fails, the leader steps down
+//                               where its lanes are the reason and an offer fails, the leader steps down; but it leads, and
+//                               campaigns, where the other voters have no majority
 //   this node's disk full   --> the same offers, to nodes with room; it campaigns, for only a leader can make room
 //
 // Promise: nothing here costs anything for a replica at rest; one timer while campaigns wait. Left to others: what a

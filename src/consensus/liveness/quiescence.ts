@@ -65,15 +65,10 @@ export function enterLeadership(
   }
 }
 
-/** A tick passes. A node that should not lead lets no time pass for those that would campaign. A living node stands for a
- *  member that follows and lacks nothing. Any other must answer itself: a damaged replica takes no part, and a leader that
- *  was left with such ones would lead for ever and commit nothing. */
-export function tickCore(
-  node: RawNode<unknown>,
-  nodes: NodeTable & { readonly fit: boolean },
-): void {
+/** A tick passes. A living node stands for a member that follows and lacks nothing. Any other must answer itself: a damaged
+ *  replica takes no part, and a leader that was left with such ones would lead for ever and commit nothing. */
+export function tickCore(node: RawNode<unknown>, nodes: NodeTable): void {
   const { core } = node;
-  if (core.role !== "leader" && !nodes.fit) return;
   const last = core.log.lastIndex();
   for (const [id, progress] of core.tracker.members) {
     if (id !== core.id && !lacks(progress, last) && nodes.active(nodeOf(id))) node.reportActive(id);
