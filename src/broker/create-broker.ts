@@ -196,6 +196,7 @@ export async function startBroker(
     recordMachine,
     settings,
     trips: needs.host,
+    clock: needs.host.clock,
   });
   const built = await build({
     ...needs,

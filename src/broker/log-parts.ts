@@ -4,7 +4,7 @@ import type { PartitionBounds } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
-import type { ForwardBudget } from "./ordered-appends.ts";
+import type { ForwardBudget, LineClock } from "./ordered-appends.ts";
 import type { PeerCalls } from "./peer-calls.ts";
 import type { Regions } from "./regions/regions.ts";
 import type { SecondVoter } from "./second-voter.ts";
@@ -12,6 +12,7 @@ import type { Shutdown } from "./shutdown.ts";
 
 export interface LogParts {
   readonly world: World;
+  readonly clock: LineClock;
   readonly nodeId: number;
   readonly shutdown: Shutdown;
   readonly assignments: Assignments;

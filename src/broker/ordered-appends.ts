@@ -8,13 +8,15 @@
 // idempotency key, a producer's sequence); else its caller hears that its fate is unknown. A batch is held until its
 // answer. Appends of one partition are sent in the order of submit(); after a refusal they go again in that order, and
 // none goes to the next leader while the former one may still send earlier ones back (for drainMs at most).
+// Timestamps that this node gave after a restart reach no log that needs other nodes before those have confirmed its clock.
 // Left to others: who leads (leader-finder.ts), what is decided there (partition).
 
+import type { AgreedClock } from "../consensus/liveness/agreed-clock.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { int32At, int64At } from "../bytes/big-endian.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
-import { field } from "../records/batch-layout.ts";
+import { field, maxTimestampAt } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
 import type { AppendOutcome, AppendRequest, Where } from "../partition/append.ts";
 import { appendInAllRegions } from "./all-regions.ts";
@@ -36,8 +38,11 @@ export interface ForwardBudget {
   bytes: number;
 }
 
+export type LineClock = Pick<AgreedClock, "isCompared" | "defers" | "defersForOthers" | "disowns">;
+
 export interface LineParts {
   readonly world: World;
+  readonly clock: LineClock;
   readonly nodeId: number;
   readonly finder: LeaderFinder;
   readonly peers: PeerCalls;
@@ -52,6 +57,8 @@ export interface LogAppend extends AppendRequest {
   readonly timeoutMs: number;
   /** "anywhere" when left out. */
   readonly where?: Where;
+  /** Its timestamps may be from this node's clock. */
+  readonly isStampedHere?: boolean;
 }
 
 interface Waiting {
@@ -99,15 +106,18 @@ export class OrderedAppends {
       isInDoubt: false,
       isCounted: false,
     };
-    const leader = this.#line.length === 0 ? finder.now() : null;
+    const known = this.#line.length === 0 ? finder.now() : null;
+    const leader = known !== null && this.#awaitsClock(append, known) ? null : known;
     const { to, count } = this.#flight;
     if (leader !== null && (leader === to || count === 0)) this.#send(waiting, leader);
     else this.#enqueue(waiting);
   }
 
   #send(waiting: Waiting, to: number): void {
-    const { nodeId, finder, world } = this.#parts;
+    const { nodeId, finder, world, clock } = this.#parts;
     const { append } = waiting;
+    if (append.isStampedHere === true && clock.disowns(maxTimestampAt(append.batch.bytes, 0)))
+      return this.#end(waiting, wronglyStamped);
     const { here } = finder;
     if (to === nodeId) {
       // The replica here was dropped meanwhile.
@@ -169,12 +179,37 @@ export class OrderedAppends {
       if (this.#flight.count > 0) await this.#drain();
       const giveUpAt = this.#line.reduce((first, one) => Math.min(first, one.giveUpAt), Infinity);
       const found = await finder.find(Math.max(0, giveUpAt - world.monotonic()));
+      if (
+        typeof found === "number" &&
+        this.#line.some((one) => this.#awaitsClock(one.append, found))
+      )
+        await this.#clockKnown(found);
       const line = this.#line;
       this.#line = [];
       if (typeof found === "number") for (const one of line) this.#send(one, found);
       else this.#sortOut(line, found);
     }
     this.#isPumping = false;
+  }
+
+  #awaitsClock({ isStampedHere }: LogAppend, leader: number): boolean {
+    const { clock, finder } = this.#parts;
+    if (isStampedHere !== true || clock.isCompared) return false;
+    return !this.#leadsAlone(leader) || finder.here?.replica.ready !== true;
+  }
+
+  /** Any other leader proves that there is a second clock to compare with. */
+  #leadsAlone(leader: number): boolean {
+    const { nodeId, finder } = this.#parts;
+    return leader === nodeId && (finder.here?.replica.members.voters.length ?? 0) <= 1;
+  }
+
+  #clockKnown(leader: number): Promise<void> {
+    const { clock } = this.#parts;
+    const isAlone = this.#leadsAlone(leader);
+    return new Promise((resume) => {
+      if (!(isAlone ? clock.defers(resume) : clock.defersForOthers(resume))) resume();
+    });
   }
 
   async #drain(): Promise<void> {
@@ -242,6 +277,12 @@ function wouldBeNoticed({ batch, idempotency }: LogAppend): boolean {
   const { bytes } = batch;
   return int64At(bytes, field.producerId) >= 0 && int32At(bytes, field.baseSequence) >= 0;
 }
+
+const wronglyStamped = refuse(
+  "not_leader_or_follower",
+  "Cannot append: this node stamped the records before the other nodes corrected its time; send them again",
+  { sideEffects: "none" },
+);
 
 function tooMuch(): Refusal {
   const detail = `Cannot append: ${limits.journalQueueBytesMax} bytes wait for leaders on other nodes already`;

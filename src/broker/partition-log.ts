@@ -83,6 +83,7 @@ export class PartitionLog {
     this.finder = new LeaderFinder(finderParts, logId);
     this.#appends = new OrderedAppends({
       world,
+      clock: parts.clock,
       nodeId,
       peers,
       budget,

@@ -36,6 +36,7 @@ const newsMs = 50;
 export interface PartitionLogsParts extends RegionsParts {
   readonly partitions: Partitions;
   readonly trips: TripTimes;
+  readonly clock: LogParts["clock"];
   readonly settings: Pick<BrokerSettings, "secondVoter">;
   /** What the records of a topic's partition mean to this node; undefined: nothing. Left out: no topic's do. */
   readonly recordMachine?: (topic: string) => Promise<RecordMachine> | undefined;

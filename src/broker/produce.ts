@@ -166,6 +166,7 @@ export class Producing {
         conditions,
         idempotency,
         stampTime,
+        isStampedHere: request.trusted && !stampTime,
         minInsyncReplicas,
         timeoutMs,
         where,

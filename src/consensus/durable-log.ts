@@ -191,6 +191,12 @@ export class DurableLog {
     return machine.outcomesAt(at);
   }
 
+  /** True: its leader may not stamp yet, and `resume` is called when it may. Who was elected has a clock to compare with. */
+  awaitsClock(resume: () => void): boolean {
+    const { clock } = this.#parts.context;
+    return this.isSoleVoter ? clock.defers(resume) : clock.defersForOthers(resume);
+  }
+
   /** The time of the next entry, ms. */
   clock(): number {
     const lastTime = this.#newest?.time ?? this.#stored.lastTime;

@@ -533,7 +533,7 @@ export class HostedReplica implements Replica, LivenessListener {
       if (this.#waiters.any || !this.#alone) void this.load();
       return;
     }
-    if (this.#context.clock.defers(() => this.#becomeReady())) return;
+    if (this.#log.awaitsClock(() => this.#becomeReady())) return;
     this.#ready = true;
     this.#machine.onReady(this.#role.term);
     this.#waiters.ready(this.#role.term, this.identity.nodeId);

@@ -268,7 +268,7 @@ export interface ReplicaHost extends TripTimes {
   /** `isWaiting`: not all peers have told yet whether this disk has lost something. Left out or null: the node is alone. */
   readonly recollection?: { readonly isWaiting: boolean } | null;
   /** The time by which entries are stamped and records expire. */
-  readonly clock: Pick<AgreedClock, "now" | "fault" | "aheadMs" | "peerAheadMs">;
+  readonly clock: Omit<AgreedClock, "hear" | "witness" | "forget">;
   /** Hears of each replica here, and of each member of a log that is led here, when it is found to be damaged, until
    *  the answer is called; of those found before, at once. */
   onDamage(listener: (damaged: DamagedReplica) => void): () => void;

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { ProduceRequest } from "../../src/broker/broker.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { Fault, refuse, type Code, type SideEffects } from "../../src/errors.ts";
+import { AgreedClock } from "../../src/consensus/liveness/agreed-clock.ts";
 import { Assignments } from "../../src/broker/assignments.ts";
 import { Shutdown } from "../../src/broker/shutdown.ts";
 import { LeaderFinder } from "../../src/broker/leader-finder.ts";
@@ -57,6 +58,7 @@ class Bench {
     );
     this.line = new OrderedAppends({
       world,
+      clock: new AgreedClock({ world }),
       nodeId: 1,
       finder,
       peers,

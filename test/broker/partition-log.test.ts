@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { Assignments } from "../../src/broker/assignments.ts";
 import { Shutdown } from "../../src/broker/shutdown.ts";
+import { AgreedClock } from "../../src/consensus/liveness/agreed-clock.ts";
 import type { LogParts } from "../../src/broker/log-parts.ts";
 import { PartitionLog } from "../../src/broker/partition-log.ts";
 import { verbs } from "../../src/broker/partition-verbs.ts";
@@ -47,7 +48,8 @@ function damagedFollower(boundsHere = bounds): {
   };
   const assignments = new Assignments({ state: new ClusterState(), isDeleted: () => false }, 1);
   const peers = new PeerCalls(calls, new AbortController().signal);
-  const parts = { world, nodeId: 1, shutdown: new Shutdown(), assignments, peers };
+  const clock = new AgreedClock({ world });
+  const parts = { world, clock, nodeId: 1, shutdown: new Shutdown(), assignments, peers };
   const none = { budget: { bytes: 0 }, host: () => null, peek: () => null };
   const log = new PartitionLog({ ...parts, ...none, reachable: () => true }, "t/0");
   const hosted = {

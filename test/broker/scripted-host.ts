@@ -136,7 +136,17 @@ export class ScriptedHost implements ReplicaHost {
   readonly bootIdOf = () => null;
   readonly tripMs = () => null;
   readonly tripBetween = () => null;
-  readonly clock = { now: () => this.now(), fault: null, aheadMs: 0, peerAheadMs: () => null };
+  readonly clock = {
+    now: () => this.now(),
+    fault: null,
+    wall: () => this.now(),
+    aheadMs: 0,
+    peerAheadMs: () => null,
+    isCompared: true,
+    defers: () => false,
+    defersForOthers: () => false,
+    disowns: () => false,
+  };
 
   /** `logs` of an earlier host: a restart. */
   constructor(logs = new Map<string, LogEntry[]>()) {

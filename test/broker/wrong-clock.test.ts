@@ -178,3 +178,74 @@ test("a fast node that began alone deletes nothing while the only other restarts
   await cluster.until(fast.broker.runRetention(), 60_000);
   expect(await cluster.until(cluster.read(1, "u"))).toEqual(["a"]);
 });
+
+/** As a door writes a record that came without a timestamp. */
+async function writeUndated(cluster: BrokerCluster, topic: string) {
+  const { broker, host } = cluster.node(1);
+  const timestamp = host.clock.wall();
+  const appends = [{ topic, partition: 0, batch: batchOf({ value: "a", timestamp }) }];
+  const request = { acks: "all", timeoutMs: 30_000, trusted: true, appends } as const;
+  const [outcome] = await broker.records.produce(request);
+  return { outcome, timestamp };
+}
+
+/** All nodes are down for 8 days. Node 1 comes back first, its clock so many days off, and is alone for 15 s. */
+async function firstToBoot(daysOff: number, all: readonly number[]): Promise<BrokerCluster> {
+  const cluster = await BrokerCluster.of(all.length);
+  await createStamped(cluster, all);
+  // These brokers, unlike a node's, check timestamps against their machine's clock.
+  const configs = { "message.timestamp.after.max.ms": String(100 * day) };
+  for (const [name, replicas] of Object.entries({ here: all, there: [2], sole: [1] })) {
+    granted(
+      await cluster.until(cluster.broker(1).topics.create({ name, replicas: [replicas], configs })),
+    );
+    granted(await cluster.until(cluster.append(1, name, ["old"])));
+  }
+  await write(cluster, "before");
+  await cluster.world.run(1_000);
+  for (const node of cluster.nodes) node.crash();
+  for (const node of cluster.nodes) node.clockAheadMs = 8 * day;
+  cluster.node(1).clockAheadMs += daysOff * day;
+  await cluster.until(cluster.node(1).start());
+  await cluster.world.run(15_000);
+  return cluster;
+}
+
+test.each([-40, -8, 0, 40])(
+  "writes that wait at the first node to boot, its clock %d days off, are stored with the right time",
+  async (daysOff) => {
+    const cluster = await firstToBoot(daysOff, [1, 2, 3]);
+    const errorOf = (time: number): number => Math.abs(time - cluster.world.now() - 8 * day);
+    const waiting = ["here", "there"].map(
+      (topic) => [topic, writeUndated(cluster, topic)] as const,
+    );
+    const request = { acks: "all", timeoutMs: 30_000, trusted: true } as const;
+    const appends = [{ topic: "t", partition: 0, batch: batchOf("a") }];
+    const stampedByLeader = cluster.broker(1).records.produce({ ...request, appends });
+    const second = cluster.node(2).start();
+    await cluster.world.run(2_500);
+    await cluster.until(Promise.all([second, cluster.node(3).start()]));
+
+    for (const [topic, first] of waiting) {
+      const tried = await cluster.until(first);
+      expect(tried.outcome).toMatchObject(daysOff === 0 ? { ok: true } : { sideEffects: "none" });
+      const stored = tried.outcome.ok ? tried : await cluster.until(writeUndated(cluster, topic));
+      expect(stored.outcome).toMatchObject({ ok: true, baseOffset: 1 });
+      expect(errorOf(stored.timestamp)).toBeLessThan(60_000);
+    }
+    const [stamped] = await cluster.until(stampedByLeader);
+    expect(errorOf(granted(stamped).logAppendTime)).toBeLessThan(60_000);
+  },
+);
+
+test("a member alone whose clock is behind its last write goes on from there until the clock is set", async () => {
+  const cluster = await firstToBoot(-40, [1, 2]);
+  const { outcome, timestamp } = await cluster.until(writeUndated(cluster, "sole"));
+  granted(outcome);
+  expect(timestamp).toBeGreaterThan(cluster.world.now() - 60_000);
+  expect(await cluster.until(cluster.read(1, "sole"))).toEqual(["old", "a"]);
+  expect(cluster.broker(1).status().warnings.join()).toContain("32 days behind its last write");
+
+  cluster.node(1).clockAheadMs = 8 * day;
+  expect(cluster.node(1).host.clock.wall()).toBe(cluster.world.now() + 8 * day);
+});

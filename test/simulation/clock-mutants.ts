@@ -81,4 +81,32 @@ export const clockMutants: readonly Mutant[] = [
       "    this.#stamped(request); const submit = (): void => this.#appender.submit(request, answer);",
     test: "test/partition/partition.test.ts",
   },
+  {
+    id: "records keep the stamps of a node that booted alone with a wrong clock",
+    file: "src/broker/produce.ts",
+    find: "request.trusted && !stampTime",
+    replace: "false",
+    test: "test/broker/wrong-clock.test.ts",
+  },
+  {
+    id: "the first clock that is heard ends the comparison",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "if (this.#confirmed > -Infinity) this",
+    replace: "if (this.#hasHeard) this",
+    test: "test/broker/wrong-clock.test.ts",
+  },
+  {
+    id: "a leader that was long alone stamps before it has compared its clock",
+    file: "src/consensus/durable-log.ts",
+    find: "clock.defersForOthers(resume)",
+    replace: "clock.defers(resume)",
+    test: "test/broker/wrong-clock.test.ts",
+  },
+  {
+    id: "a member alone believes a clock that is behind its last write",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "    if (this.#isContradicted(own)) return this.#floor;",
+    replace: "",
+    test: "test/broker/wrong-clock.test.ts",
+  },
 ];

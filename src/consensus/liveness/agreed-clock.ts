@@ -5,7 +5,10 @@
 //                         that is not behind an entry which several nodes have accepted
 //   nobody is heard       a clock that leaps is believed when it has stayed there for ten minutes; sleep is no leap
 //   nobody ever was       likewise, but stamps follow at once where the leap looks like the setting of a wrong clock
-//   nobody is heard yet   a member whose clock is far from its newest entry takes no writes, for ten seconds at most
+//   nobody is heard yet   a member whose clock is far from its newest entry takes no writes, for ten seconds at most;
+//                         one that is behind that entry goes on from there
+//   others are back       what needs them waits until two clocks agree, for three seconds at most; timestamps that were
+//                         given out before, and prove wrong, are disowned
 //
 // Why here: a leader's stamp is the only clock that state machines know, and entry time never runs back. A leader two days ahead
 // for three seconds would make every replica forget its idempotency keys and producers, and hold all later stamps two days
@@ -20,6 +23,7 @@
 
 import { limits } from "../../limits.ts";
 import type { Timer, World } from "../../world.ts";
+import { EarlyStamps } from "./early-stamps.ts";
 
 /** A leap that nobody can confirm is believed when the clock has stayed there for so long, ms. */
 export const leapMsMin = 600_000;
@@ -31,6 +35,10 @@ const bootMsMax = 600_000;
 
 /** Whoever starts hears others within this, ms; else nobody is there, and its clock is believed. */
 const greetingMsMax = 10_000;
+/** Once another node is there, a clock that agrees with a second one is waited for so long, ms. */
+const comparisonMsMax = 3_000;
+/** Longer than a write waits for its leader, ms. Not for ever: a writer may date its records to the same time. */
+const disownMs = 60_000;
 
 export interface AgreedClockOptions {
   readonly world: Pick<World, "now" | "monotonic" | "uptime" | "setTimer">;
@@ -79,6 +87,12 @@ export class AgreedClock {
   #isGreeting: boolean;
   readonly #deferred: (() => void)[] = [];
   #timer: Timer | null = null;
+  /** Monotonic: when the first comparison with other clocks ended. null: it has not. */
+  #comparedAt: number | null;
+  readonly #awaitingOthers: (() => void)[] = [];
+  #comparisonTimer: Timer | null = null;
+  /** null: none can be under way any more. */
+  #early: EarlyStamps | null;
   /** Time that the machine has slept, as far as it was counted, ms. */
   #slept: number;
   #leap: Leap | null = null;
@@ -98,6 +112,9 @@ export class AgreedClock {
     this.#newest = newest;
     this.#floor = newest === 0 ? this.#own : newest - now;
     this.#greetedAt = newest === 0 || hasPeers === undefined ? -Infinity : now + greetingMsMax;
+    const isRestartedMember = newest > 0 && hasPeers !== undefined;
+    this.#comparedAt = isRestartedMember ? null : now;
+    this.#early = isRestartedMember ? new EarlyStamps() : null;
     if (proven > 0) this.witness(proven);
     this.#isGreeting = hasPeers !== undefined && !isNear(this.#floor, this.#own);
     this.#judge();
@@ -116,6 +133,28 @@ export class AgreedClock {
     return true;
   }
 
+  /** False from a member's restart until it has compared its clock with the others'. */
+  get isCompared(): boolean {
+    return this.#comparedAt !== null;
+  }
+
+  /** As defers(), for who knows that another node is there, such as a leader that was elected: then the own clock need not be
+   *  believed, however long the node was alone. */
+  defersForOthers(resume: () => void): boolean {
+    if (this.isCompared) return this.defers(resume);
+    this.#awaitingOthers.push(resume);
+    this.#beginComparison();
+    return true;
+  }
+
+  /** Whether wall() may have given out that timestamp before the other clocks showed it to be wrong. */
+  disowns(timestamp: number): boolean {
+    if (this.#early === null || !this.#hasHeard) return false;
+    const at = this.#world.monotonic();
+    if (at - (this.#comparedAt ?? at) > disownMs) this.#early = null;
+    return this.#early?.isWrong(timestamp, { time: this.#wall(), at }) === true;
+  }
+
   /** For stamps and for what expires, integer ms since the Unix epoch. While defers() is true it may be far too early. */
   now(): number {
     const own = this.#offset();
@@ -129,6 +168,12 @@ export class AgreedClock {
    *  and no majority says that it is off. One peer does not outvote a clock that has run evenly: records stamped too early
    *  expire too early. */
   wall(): number {
+    const time = this.#wall();
+    if (!this.isCompared) this.#early?.add({ time, at: this.#world.monotonic() });
+    return time;
+  }
+
+  #wall(): number {
     const agreed = this.now();
     if (this.#fault === null || this.#peers.size > 1) return agreed;
     const isSteady = this.#peers.size === 0 || isNear(this.#offset(), this.#steady);
@@ -158,6 +203,9 @@ export class AgreedClock {
     this.#peers.set(nodeId, time - this.#world.monotonic());
     this.#hasHeard = true;
     this.#endGreeting();
+    if (this.isCompared) return;
+    if (this.#confirmed > -Infinity) this.#endComparison();
+    else this.#beginComparison();
   }
 
   /** That time, ms, has passed: an entry proves it (entry-times.ts). */
@@ -168,6 +216,16 @@ export class AgreedClock {
   /** The peer is not heard any more. */
   forget(nodeId: number): void {
     this.#peers.delete(nodeId);
+  }
+
+  #beginComparison(): void {
+    this.#comparisonTimer ??= this.#world.setTimer(comparisonMsMax, () => this.#endComparison());
+  }
+
+  #endComparison(): void {
+    this.#comparedAt = this.#world.monotonic();
+    this.#comparisonTimer?.cancel();
+    for (const resume of this.#awaitingOthers.splice(0)) resume();
   }
 
   /** Judges anew, and lets those go on who have waited. */
@@ -189,9 +247,10 @@ export class AgreedClock {
     // A clock that is right is followed: it is nearer to the truth than a median of times that travelled.
     this.#agreed = isOff ? agreed : own;
     if (!isOff) this.#steady = own;
-    const before = this.#isGreeting
-      ? "its last write, and no other node has confirmed that yet"
-      : "where it was until it leapt";
+    const before =
+      this.#isGreeting || this.#isContradicted(own)
+        ? "its last write, and no other node has confirmed that yet"
+        : "where it was until it leapt";
     const others = this.#peers.size > 0 ? "the other nodes' clocks" : before;
     const trusted = this.#leap?.from ?? agreed;
     const isTrusted = isNear(own, trusted);
@@ -232,10 +291,10 @@ export class AgreedClock {
   /** Nobody else tells the time: the own clock, but for a leap that is still young. */
   #believed(own: number): number {
     const now = this.#world.monotonic();
-    if (this.#isGreeting) {
-      this.#isGreeting = now < this.#greetedAt;
-      return this.#isGreeting ? Math.min(own, this.#floor) : own;
-    }
+    const wasGreeting = this.#isGreeting;
+    this.#isGreeting &&= now < this.#greetedAt;
+    if (this.#isContradicted(own)) return this.#floor;
+    if (wasGreeting) return this.#isGreeting ? Math.min(own, this.#floor) : own;
     const from = this.#leap?.from ?? this.#agreed;
     if (isNear(own, from)) this.#leap = null;
     else if (this.#leap === null || !isNear(own, this.#leap.to))
@@ -244,12 +303,19 @@ export class AgreedClock {
     return this.#leap === null || this.#leap.isFollowed ? own : this.#agreed;
   }
 
+  /** A member that has heard nobody, and whose clock has been behind its newest entry since the start. */
+  #isContradicted(own: number): boolean {
+    if (this.#hasHeard || !isBehind(Math.max(own, this.#steady), this.#floor)) return false;
+    return this.#isGreeting || this.#hasPeers?.() === true;
+  }
+
   /** Whether a leap to that offset looks like the setting of a wrong clock: back to a time that the entries allow; ahead soon after
    *  the boot, or from before the newest entry. Else ten minutes of stamps would be wrong. What a peer has told counts for more. */
   #isSetting(own: number): boolean {
     if (this.#hasHeard) return false;
     if (own < this.#agreed) return !isBehind(own, this.#floor);
-    const isBeforeNewest = isBehind(this.#agreed, this.#newest - this.#world.monotonic());
+    const before = Math.min(this.#agreed, this.#steady);
+    const isBeforeNewest = isBehind(before, this.#newest - this.#world.monotonic());
     return isBeforeNewest || this.#world.uptime() < bootMsMax;
   }
 
