@@ -94,7 +94,7 @@ export class PartitionTiering {
     if (this.#partition.bounds().lastStableOffset <= this.#nextOffset) return false;
     const upload = await this.#beginUpload();
     const firstOffset = this.#nextOffset;
-    const follows = this.#objects.length > 0 && host.levels.writes("marked evictions", 3);
+    const follows = this.#objects.length > 0 && this.#marks;
     const blocks = await this.#readLocal(firstOffset);
     if (blocks.length === 0) return false;
     const object = await buckets.upload(
@@ -139,7 +139,7 @@ export class PartitionTiering {
 
   /** Frees the disks of all replicas up to an evictionPoint(). */
   async evict(start: LogStart): Promise<void> {
-    const { buckets, host } = this.#parts;
+    const { buckets } = this.#parts;
     const { replica, logId } = this.#partition;
     // Days may have passed since the upload, or it went to a bucket that only another node has under this name.
     for (const object of this.#objects)
@@ -147,7 +147,7 @@ export class PartitionTiering {
         await buckets.verify(logId, object);
     this.#checkTerm();
     const keptFrom = this.#partition.bounds().logStartOffset;
-    const mark = host.levels.writes("marked evictions", 3) && { keptFrom };
+    const mark = this.#marks && { keptFrom };
     granted(await replica.advanceLogStart({ ...start, ...mark }));
   }
 
@@ -223,6 +223,11 @@ export class PartitionTiering {
     return at === batches.length;
   }
 
+  /** Evictions, and objects that follow others, say so. */
+  get #marks(): boolean {
+    return this.#parts.host.levels.writes("marked evictions", 3);
+  }
+
   get #objects(): readonly TierObject[] {
     return this.#partition.manifest?.objects ?? [];
   }
@@ -282,8 +287,9 @@ export class PartitionTiering {
 
   async #beginUpload(): Promise<Omit<ObjectOrigin, "firstOffset">> {
     const upload = { writer: this.#writer, serial: (this.#serial += 1) };
-    // A replay that lacks the first of these must begin its manifest at the same offset.
-    const offset = this.#partition.bounds().logStartOffset;
+    // A replay that lacks the first of these must begin its manifest at the same offset. But without marks the next "add" would
+    // then read as a deletion of all before it.
+    const offset = this.#marks ? this.#partition.bounds().logStartOffset : this.#nextOffset;
     await this.#commit({ kind: "open", offset, upload });
     this.#objectsWritten += 1;
     return { ...upload, term: this.#term };

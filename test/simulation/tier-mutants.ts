@@ -233,8 +233,15 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: the second upload opens a manifest behind the first",
     file: "src/tier/partition-tiering.ts",
-    find: "const offset = this.#partition.bounds().logStartOffset;",
-    replace: "const offset = this.#nextOffset;",
+    find: "const offset = this.#marks ?",
+    replace: "const offset = false ?",
+    test: lostWrites,
+  },
+  {
+    id: "tier: an upload without marks opens a manifest at the log start",
+    file: "src/tier/partition-tiering.ts",
+    find: "const offset = this.#marks ?",
+    replace: "const offset = true ?",
     test: lostWrites,
   },
   {

@@ -1,7 +1,8 @@
 // A single node's disk loses the entry that named an object, when it has let go of that object's records already.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { entryKinds } from "../../src/journal/journal.ts";
+import { Levels } from "../../src/levels.ts";
 import { healthSamples } from "../../src/monitoring/node-samples.ts";
 import { TieredSite } from "./tiered-site.ts";
 
@@ -116,8 +117,7 @@ test("offsets that have jumped are no damage to alert on", () => {
 
 /** Two objects, of offsets 0 to 21 and 22 to 27, and one eviction of both. Loses one command, counted from the first "open", and the
  *  state that was saved behind the eviction. */
-function evictedWithout(command: number): TieredSite {
-  const site = uploaded();
+function evictedWithout(command: number, site = uploaded()): TieredSite {
   site.fill(1);
   site.alter({ "local.retention.bytes": "0" });
   site.untilEvicted();
@@ -158,6 +158,20 @@ test.each([
   site.await(site.deleteBefore(site.broker, 28));
   site.until("they go with their records", () => !keys.some((key) => site.eu.objects.has(key)));
   expect(site.await(site.read(site.broker, site.offset("latest")! - 1))).toBeNumber();
+});
+
+test("in level 2 an earlier leader's object outlives the loss of the manifest's beginning", () => {
+  using _ = spyOn(Levels.prototype, "writes").mockImplementation((__, since) => since <= 2);
+  using site = uploaded();
+  site.restartAll();
+  evictedWithout(0, site);
+  const keys = [...site.eu.objects.keys()];
+  for (const __ of [1, 2]) {
+    site.restartAll();
+    site.run(5_000);
+  }
+  expect(site.offset("earliest")).toBe(22);
+  expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
 });
 
 test("an object is not judged by the part of it that a store gives", () => {
