@@ -19,6 +19,7 @@ import { WorkerPort } from "./worker-port.ts";
 import {
   ballastName,
   errnoOf,
+  stateCopyPrefix,
   storageFault,
   zeroBytes,
   type Append,
@@ -198,11 +199,18 @@ function openIfThere(path: string): number | null {
 const sizeOf = async (path: string): Promise<number> =>
   (await stat(path).catch(() => null))?.size ?? 0;
 
-/** Of more files in a folder a sample is measured: this is asked at each start, and every few seconds. */
+/** Of more files of a kind a sample is measured: this is asked at each start, and every few seconds. */
 const measuredFilesMax = 500;
 
 async function bytesIn(dir: string): Promise<number> {
   const names = await readdir(dir).catch(() => []);
+  // In one sample with thousands of small copies, a flat file would count many times, or not at all.
+  const kinds = Map.groupBy(names, (name) => name.startsWith(stateCopyPrefix)).values();
+  const sizes = await Promise.all([...kinds].map((alike) => sampledBytes(dir, alike)));
+  return sizes.reduce((sum, bytes) => sum + bytes, 0);
+}
+
+async function sampledBytes(dir: string, names: readonly string[]): Promise<number> {
   const step = Math.ceil(names.length / measuredFilesMax);
   const sample = names.filter((_, i) => i % step === 0);
   const sizes = await Promise.all(sample.map((name) => sizeOf(join(dir, name))));

@@ -8,21 +8,23 @@
 //   state-lost-7      empty: neither could be read
 //
 // Files of their own, so that no write, sector or segment holds both, and a program of level 2 passes over them. Promise: a
-// copy that is torn, damaged or of another log counts as none; no new record gets an index that a copy has seen; an older one goes
+// copy that is torn, damaged, on a bad sector or of another log counts as none; no new record gets an index that a copy has seen; an older one goes
 // when the newer is durable. Left to others: which logs need one (consensus/state-store.ts), what the bytes mean.
 
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId, type LogIndex } from "../quantities.ts";
+import { isIoError } from "./bad-sectors.ts";
 import { seedOf } from "./block.ts";
-import type { Disk } from "./disk.ts";
+import { stateCopyPrefix, type Disk } from "./disk.ts";
 import { firstWholeIndex, type StateCopies, type StatePart } from "./journal.ts";
 import type { LogTable } from "./log-table.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 import { partSum } from "./segment-file.ts";
 
 const headBytes = 9;
-const copyName = (replica: number, index: number): string => `state-copy-${replica}-${index}`;
+const copyName = (replica: number, index: number): string =>
+  `${stateCopyPrefix}${replica}-${index}`;
 const markName = (replica: number): string => `state-lost-${replica}`;
 
 /** Whether a run has found a state lost with its copy. The journal need not be open. */
@@ -87,7 +89,8 @@ export class StateFiles {
         for await (const part of this.read(log, index)) bytes += part.bytes.length;
         return { index, isGivenUp: bytes === 0 };
       } catch (error) {
-        if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
+        const isDamaged = error instanceof Fault && error.code === "storage_damaged";
+        if (!isDamaged && !isIoError(error)) throw error;
       }
     }
     return null;

@@ -60,6 +60,19 @@ describe("a disk of real files", () => {
       rmSync(dir, { recursive: true });
     }
   });
+
+  test.each([1_200, 1_201])("counts a flat file once beside %d copies of states", async (count) => {
+    const dir = mkdtempSync(join(tmpdir(), "rivulet-space-"));
+    const disk = new FileDisk({ dir, slabs: createSlabPool() });
+    try {
+      for (let i = 0; i < count; i++) writeFileSync(join(dir, `state-copy-${i}-5`), "x");
+      writeFileSync(join(dir, "wal-0000000001"), new Uint8Array(1_000_000));
+      expect((await disk.space()).usedBytes).toBeWithin(1_001_000, 1_001_400);
+    } finally {
+      await disk.close();
+      rmSync(dir, { recursive: true });
+    }
+  });
 });
 
 describe("a simulated disk at a crash", () => {

@@ -1,8 +1,10 @@
 // The only replica of a log that was cut, whose saved state the disk loses or damages. Whole nodes in virtual time.
 
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 
 import { rowKinds } from "../../src/journal/control-rows.ts";
+import { storageFault } from "../../src/journal/disk.ts";
+import { MemoryDisk } from "../../src/journal/memory-disk.ts";
 import { keyedBatch } from "../mirror/sites.ts";
 import { place, TieredSite } from "../tier/tiered-site.ts";
 import type { Machine } from "./controller/machine.ts";
@@ -124,6 +126,21 @@ test("a copy that a crash has torn is not relied on", () => {
   restart(site, node);
   expect(site.offset("earliest")).toBe(1);
   site.readAll();
+});
+
+test("a copy on a bad sector counts as lost, so that the loss can be accepted", () => {
+  using site = tiered(1);
+  const [node] = site.machines;
+  node.store.flipStates();
+  const cause = Object.assign(new Error("i/o error"), { code: "EIO" });
+  using read = spyOn(MemoryDisk.prototype, "read");
+  read.mockImplementation(function (this: MemoryDisk, name, position, length) {
+    if (name.startsWith("state-copy-")) return Promise.reject(storageFault("read", cause));
+    return Promise.resolve(this.files.get(name)?.read(position, length) ?? new Uint8Array(0));
+  });
+  restart(site, node);
+  site.fill(1);
+  expect(filesOf(node, "state-lost-")).toHaveLength(1);
 });
 
 test("a copy goes with its topic", () => {

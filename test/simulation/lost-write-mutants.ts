@@ -13,6 +13,13 @@ export const lostWriteMutants: readonly Mutant[] = [
     test: "test/simulation/lost-states.test.ts",
   },
   {
+    id: "a copy on a bad sector hides that the state is lost",
+    file: "src/journal/state-copies.ts",
+    find: " && !isIoError(error)",
+    replace: "",
+    test: "test/simulation/lost-states.test.ts",
+  },
+  {
     id: "compaction passes the copy of a state",
     file: "src/consensus/replica-cleaning.ts",
     find: "states.save(endIndex)",
