@@ -90,7 +90,8 @@ export class StateFiles {
         return { index, isGivenUp: bytes === 0 };
       } catch (error) {
         const isDamaged = error instanceof Fault && error.code === "storage_damaged";
-        if (!isDamaged && !isIoError(error)) throw error;
+        // The device may come back: giveUp() must not replace a copy for one failed read.
+        if (!isDamaged && !(isIoError(error) && this.lost.has(log.replica))) throw error;
       }
     }
     return null;
@@ -225,8 +226,12 @@ export class OpenStateCopies implements StateCopies {
   async read(replica: LocalReplicaId): ReturnType<StateCopies["read"]> {
     const { table, files } = this.#parts;
     const log = table.logs.get(replica);
-    const found = log === undefined ? null : await files.find(log);
-    if (log === undefined || found === null) return null;
+    if (log === undefined) return null;
+    const found = await files.find(log).catch((error: unknown) => {
+      if (!isIoError(error)) throw error;
+      return null;
+    });
+    if (found === null) return null;
     const { index, isGivenUp } = found;
     if (!isGivenUp) this.used += 1;
     return { index, parts: isGivenUp ? null : files.read(log, index) };

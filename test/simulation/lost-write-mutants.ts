@@ -15,8 +15,8 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a copy on a bad sector hides that the state is lost",
     file: "src/journal/state-copies.ts",
-    find: " && !isIoError(error)",
-    replace: "",
+    find: "if (!isIoError(error)) throw error;",
+    replace: "throw error;",
     test: "test/simulation/lost-states.test.ts",
   },
   {
