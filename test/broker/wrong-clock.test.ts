@@ -249,3 +249,26 @@ test("a member alone whose clock is behind its last write goes on from there unt
   cluster.node(1).clockAheadMs = 8 * day;
   expect(cluster.node(1).host.clock.wall()).toBe(cluster.world.now() + 8 * day);
 });
+
+test("a member alone keeps its right clock, though one node once stamped a log of its own 40 days ahead", async () => {
+  const cluster = await BrokerCluster.of(2);
+  await createStamped(cluster, [1]);
+  for (const [name, replicas] of Object.entries({ both: [1, 2], sole: [1] }))
+    granted(await cluster.until(cluster.broker(1).topics.create({ name, replicas: [replicas] })));
+  granted(await cluster.until(cluster.append(1, "both", ["old"])));
+  await write(cluster, "before");
+  await cluster.world.run(1_000);
+  const bootAlone = async (clockAheadMs: number) => {
+    for (const node of cluster.living) node.crash();
+    cluster.node(1).clockAheadMs = clockAheadMs;
+    await cluster.until(cluster.node(1).start());
+    await cluster.world.run(15_000);
+  };
+  await bootAlone(40 * day);
+  granted(await cluster.until(cluster.append(1, "sole", ["ahead"])));
+  await cluster.world.run(1_000);
+
+  await bootAlone(0);
+  expect(await write(cluster, "before")).toMatchObject({ duplicate: true, baseOffset: 0 });
+  expect((await write(cluster, "after")).logAppendTime).toBeLessThan(cluster.world.now() + 60_000);
+});

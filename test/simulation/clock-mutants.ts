@@ -109,4 +109,11 @@ export const clockMutants: readonly Mutant[] = [
     replace: "",
     test: "test/broker/wrong-clock.test.ts",
   },
+  {
+    id: "a member alone follows a stamp that nobody confirmed into the future",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "this.#written > -Infinity ? this.#written : this.#floor",
+    replace: "this.#floor",
+    test: "test/broker/wrong-clock.test.ts",
+  },
 ];

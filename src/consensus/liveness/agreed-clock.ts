@@ -303,9 +303,11 @@ export class AgreedClock {
     return this.#leap === null || this.#leap.isFollowed ? own : this.#agreed;
   }
 
-  /** A member that has heard nobody, and whose clock has been behind its newest entry since the start. */
+  /** A member that has heard nobody, and whose clock has been behind its newest entry since the start. Where several nodes have
+   *  accepted one, only that counts: what one node stamped alone may be weeks ahead, and would take every other log there. */
   #isContradicted(own: number): boolean {
-    if (this.#hasHeard || !isBehind(Math.max(own, this.#steady), this.#floor)) return false;
+    const passed = this.#written > -Infinity ? this.#written : this.#floor;
+    if (this.#hasHeard || !isBehind(Math.max(own, this.#steady), passed)) return false;
     return this.#isGreeting || this.#hasPeers?.() === true;
   }
 
