@@ -38,6 +38,8 @@ export interface RecoveryOrder {
   readonly survivors?: readonly number[] | undefined;
   /** Single partitions are recovered, or the metadata alone: the other replicas here go on as they are. */
   readonly othersStay?: true;
+  /** It counts only with the journal that a salvage has made (node/accept-loss.ts). */
+  readonly salvaged?: true;
   /** The first half is done. */
   readonly obeyed?: true;
 }

@@ -38,7 +38,7 @@ import { writePeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { metadataCopyIn } from "./metadata-copy.ts";
 import type { PeerOptions } from "./peering.ts";
-import { readNotices, readOrder, writeOrder } from "./recovering.ts";
+import { forgetOrder, readNotices, readOrder, writeOrder } from "./recovering.ts";
 import { writeRefusal } from "./refused-folder.ts";
 import { orderOfSoleMember, orderOfSoleSurvivor, replayRemains } from "./salvaged-member.ts";
 import type { Opened } from "./storage.ts";
@@ -134,6 +134,26 @@ async function salvageMember(
   if (isAsked) log.write("warn", othersGivenUp);
 }
 
+/** Before the order is taken. That of a salvage is written first, and must not outlive one that broke off: the node could never join
+ *  the others again, and with a journal that was put back it would give them up unasked. */
+export async function forgetBrokenSalvage(
+  { dir, identity, store }: Opened,
+  world: World,
+): Promise<void> {
+  if (dir === null || (identity?.recovery ?? 0) >= readOrder(dir)!.recovery) return;
+  const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => {
+    if (thrown instanceof Fault && thrown.code === "storage_damaged") return null;
+    throw thrown;
+  });
+  const own = [...(found?.table.logs.values() ?? [])].findLast(isMetadata);
+  // Only a salvage leaves the metadata without a configuration.
+  if (own?.configuration === null) return;
+  rmSync(lossFile(dir), { force: true });
+  forgetOrder(dir, readNotices(dir));
+}
+
+const isMetadata = ({ logId }: { readonly logId: string }): boolean => logId === controllerLogId;
+
 /** Makes the journal of a folder that was set aside readable, if it has lost its newest flat file. Rejects as salvage() does. */
 export async function salvageForReading(folder: Folder, world: World): Promise<void> {
   const found = await recover(folder.store.disk, world.monotonic()).catch((thrown) => thrown);
@@ -207,7 +227,7 @@ async function giveUpCommands(
 ): Promise<void> {
   const recovered = await recover(store.disk, world.monotonic()).catch(() => null);
   const logs = [...(recovered?.table.logs.values() ?? [])];
-  const own = logs.findLast(({ logId }) => logId === controllerLogId);
+  const own = logs.findLast(isMetadata);
   // A start with the option may have broken off, before its order was obeyed or after.
   const waiting = dir === null ? null : readOrder(dir);
   if (waiting?.survivors !== undefined && waiting.stay !== null) return;

@@ -95,6 +95,8 @@ export async function askMembers(
   places: readonly PeerPlace[],
   ask: (place: PeerPlace) => Promise<unknown>,
 ): Promise<JoinAnswer & { readonly ok: true }> {
+  // A member that has answered once is not gone, though it may be restarting when patience ends.
+  let answered: Fault | undefined;
   return await withPatience(joining, async () => {
     const faults: Fault[] = [];
     // These say least: the address of the member that this node replaces is among them.
@@ -111,7 +113,8 @@ export async function askMembers(
         (fault.code === "node_unreachable" ? unreached : faults).push(fault);
       }
     }
-    throw faults.find(({ retryable }) => !retryable) ?? faults.at(0) ?? unreached[0];
+    answered = faults.find(({ retryable }) => !retryable) ?? faults.at(0) ?? answered;
+    throw answered ?? unreached[0];
   });
 }
 

@@ -76,7 +76,7 @@ import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
 import { setAsideIn } from "./set-aside.ts";
-import { forgetOrder, leftBehind, orderObeyed, takeOrder } from "./recovering.ts";
+import { forgetOrder, leftBehind, orderObeyed, readOrder, takeOrder } from "./recovering.ts";
 import { openStorage, peek, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
 export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
@@ -215,6 +215,8 @@ async function startOnce(
   try {
     if (options.acceptLoss === true)
       await (await loadLoss()).acceptLoss(opened, { ...options, world, log, levels, notGiven });
+    if (opened.dir !== null && readOrder(opened.dir)?.salvaged === true)
+      await (await loadLoss()).forgetBrokenSalvage(opened, world);
     const key = await keyOf(options, opened);
     const settled = await settleMembership(opened, places, { ...needs, key });
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);

@@ -59,5 +59,6 @@ export function orderOfSoleSurvivor(member: SalvagedMember, above: number): Reco
   const { nodeId } = member.identity;
   const { alone } = orderOfSoleMember(member);
   const stay = Object.fromEntries(alone.map(([id, incarnation]) => [id, { nodeId, incarnation }]));
-  return { recovery: numberAbove(above, nodeId), survivors: [nodeId], alone, stay, used: 0 };
+  const recovery = numberAbove(above, nodeId);
+  return { recovery, survivors: [nodeId], alone, stay, used: 0, salvaged: true };
 }

@@ -10,6 +10,7 @@ import {
   askMembers,
   findMembers,
   forgetRequest,
+  isUnanswered,
   joinPatienceMs,
   joinRequestId,
   otherCluster,
@@ -199,6 +200,15 @@ describe("askMembers()", () => {
       return refuse("not_leader_or_follower", "No leader");
     });
     expect(await settle(world, outcome)).toMatchObject({ code: "not_leader_or_follower" });
+  });
+
+  test("a member that has answered once is not taken for gone", async () => {
+    const { joining, world } = setting(nobody);
+    const outcome = askMembers(joining, places, async () => {
+      if (world.monotonic() > 1_000) throw new Fault("node_unreachable", "Gone");
+      return refuse("not_leader_or_follower", "No leader");
+    });
+    expect(isUnanswered((await settle(world, outcome)) as Fault)).toBe(false);
   });
 
   test("waits for a majority, but not for ever", async () => {

@@ -1,19 +1,21 @@
 // Members of a cluster have lost their newest flat file, and nobody can give them what they had: real processes.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { walNumber } from "../../src/journal/wal.ts";
-import { readIdentity } from "../../src/node/data-folder.ts";
+import { lossFile, readIdentity } from "../../src/node/data-folder.ts";
+import { readOrder } from "../../src/node/recovering.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import {
   ClusterProcesses,
   json,
   threeNodes,
   until,
+  untilThreeVoters,
   type ClusterMember,
 } from "./cluster-processes.ts";
 
@@ -41,17 +43,34 @@ const flatFiles = ({ data }: ClusterMember): string[] =>
     .filter((name) => walNumber(name) !== null)
     .sort();
 
+/** Only the active file and the empty next one are left. */
+const isSealed = (member: ClusterMember): boolean => flatFiles(member).length === 2;
+
 /** A start seals the file of the run before, and writes to a new one: that is lost. */
 async function sealAndLose(cluster: ClusterProcesses, members = cluster.members): Promise<void> {
-  for (const member of members) {
-    await member.process.stop();
-    await cluster.restart(member);
-    // Only the active file and the empty next one are left.
-    await until("the file is sealed", () => Promise.resolve(flatFiles(member).length === 2));
-  }
+  await Promise.all(members.map(({ process }) => process.stop()));
+  await Promise.all(members.map((member) => cluster.restart(member)));
+  await until("the files are sealed", () => Promise.resolve(members.every(isSealed)));
   await Promise.all(members.map(({ process }) => process.killHard()));
   for (const member of members) rmSync(join(member.data, "journal", flatFiles(member)[0]));
 }
+
+/** For starts that nobody can answer: they ask once, and not for 20 seconds. */
+const impatient = {
+  command: [
+    process.execPath,
+    "--preload",
+    join(import.meta.dir, "../levels/edited-source.ts"),
+    join(import.meta.dir, "../../src/main.ts"),
+  ],
+  env: {
+    EDIT: JSON.stringify({
+      file: "src/node/joining.ts",
+      find: "joinPatienceMs = 20_000",
+      replace: "joinPatienceMs = 0",
+    }),
+  },
+};
 
 test("the only member goes on with what is left, and takes in another", async () => {
   await using cluster = new ClusterProcesses();
@@ -85,6 +104,7 @@ test("of three that have all lost it, the one that a person names goes on, and t
   expect(printed).toMatchObject({ out: "sealed\n", code: 0 });
   expect(existsSync(join(aside, "refused.txt"))).toBe(true);
 
+  cluster.program = impatient;
   // Without its hint it must not take itself for the only member.
   rmSync(join(second.data, "peers.json"));
   expect(await cluster.lastWords(second, "--accept-loss")).toContain("names other nodes");
@@ -94,6 +114,7 @@ test("of three that have all lost it, the one that a person names goes on, and t
   expect(readIdentity(second.data)!.recovery).toBeGreaterThan(0);
   expect(await write(second, "after")).toBe(1 + offsetsSkipped + offsetsPassedOver);
 
+  cluster.program = {};
   // While somebody answers, the options give nobody up.
   await Promise.all([
     cluster.restart(first),
@@ -102,6 +123,8 @@ test("of three that have all lost it, the one that a person names goes on, and t
   await until("three voters", hasVoters(second, 3), 60_000);
   expect(readIdentity(third.data)!.recovery).toBe(readIdentity(second.data)!.recovery);
   expect(readdirSync(join(third.data, "set-aside"))).toHaveLength(1);
+  // The metadata gets its voters in its own time, and a read needs them too.
+  await untilThreeVoters(second.url);
   await second.process.killHard();
   await until("a new leader", async () => (await read(third)).length > 0);
   expect(await read(first)).toEqual(["sealed", "after"]);
@@ -126,4 +149,36 @@ test("so does the last member of a cluster that was larger, whose replicas came 
   await second.process.stop();
   await cluster.restart(second);
   expect(await read(second)).toEqual(["sealed", "after"]);
+});
+
+test("a salvage that breaks off gives nobody up, also if the journal is put back", async () => {
+  await using cluster = new ClusterProcesses();
+  const first = await cluster.add();
+  await write(first, "sealed");
+  const second = await cluster.add();
+  await until("two voters", hasVoters(first, 2));
+  await second.process.stop();
+  await cluster.restart(second);
+  await until("the file is sealed", () => Promise.resolve(isSealed(second)));
+  await Promise.all(cluster.members.map(({ process }) => process.killHard()));
+  const [journal, copy] = [join(second.data, "journal"), cluster.folder("copy")];
+  cpSync(journal, copy, { recursive: true });
+  rmSync(join(journal, flatFiles(second)[0]));
+
+  // This file is the last that is written before the journal becomes usable.
+  const obstacle = `${lossFile(second.data)}.tmp`;
+  mkdirSync(obstacle);
+  cluster.program = impatient;
+  const id = readIdentity(second.data)!.clusterId!;
+  const words = await cluster.lastWords(second, "--accept-loss", "--cluster-id", id);
+  expect(words).toContain("accepted-loss.json");
+  expect(readOrder(second.data)).not.toBeNull();
+  rmSync(obstacle, { recursive: true });
+
+  rmSync(journal, { recursive: true });
+  cpSync(copy, journal, { recursive: true });
+  cluster.program = {};
+  await Promise.all(cluster.members.map((member) => cluster.restart(member)));
+  expect(readIdentity(second.data)!.recovery).toBeUndefined();
+  expect(await write(first, "after")).toBe(1);
 });
