@@ -4,6 +4,7 @@
 
 import { readdirSync, statfsSync } from "node:fs";
 import process from "node:process";
+import { residentBytes } from "../resident-bytes.ts";
 import { descriptorsMax } from "../sockets/connections-max.ts";
 import type { World } from "../world.ts";
 import { samplesOf, type Sample } from "./samples.ts";
@@ -28,7 +29,7 @@ export function processSamples(world: World): readonly Sample[] {
   startedAt ??= Math.round(world.now() / 1_000 - process.uptime());
   return samplesOf({
     process_cpu_seconds_total: (user + system) / 1e6,
-    process_resident_memory_bytes: process.memoryUsage.rss(),
+    process_resident_memory_bytes: residentBytes(),
     process_start_time_seconds: startedAt,
     ...(open === null ? {} : { process_open_fds: open, process_max_fds: descriptorsMax() }),
   });

@@ -1,7 +1,7 @@
 // Bounds the time and memory of a job in a Worker. A Worker's heap has no limit of its own, and a schema of 1 KB can make a
 // validator collect 2^30 errors; so the growth of the whole process is taken for the job's.
 
-import process from "node:process";
+import { residentBytes } from "../resident-bytes.ts";
 import type { Timer, World } from "../world.ts";
 
 /** The costliest schemas that are accepted take some 200 MB. */
@@ -14,7 +14,7 @@ export function watchJob(
   world: World,
   {
     msMax,
-    bytesUsed = () => process.memoryUsage.rss(),
+    bytesUsed = residentBytes,
   }: { readonly msMax: number; readonly bytesUsed?: () => number },
   end: () => void,
 ): Timer {
