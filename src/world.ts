@@ -21,7 +21,8 @@ export interface World {
   uptime(): number;
   /** CPU time that the process has used, in all its threads, ms. A simulated world has none. */
   readonly cpuMs?: () => number;
-  /** Above 0 while callers make memory short (node/memory-watch.ts): long work rests so many times as long as it has run. */
+  /** Above 0 while callers make memory short (node/memory-watch.ts): long work rests so many times as long as it has run.
+   *  At 4, the most, large requests wait before they begin. */
   readonly memoryShortage?: () => number;
   /** A number in [0, 1). Not for secrets. */
   random(): number;

@@ -165,7 +165,7 @@ export const routes: readonly Route[] = [
 export function createDoor({ broker, slabs, world, options = {} }: DoorParts): Door {
   const closing = new AbortController();
   const precedence = new Precedence(world);
-  const pageTurns = new Turns(limits.pagedBytesMax, { spareBytes: largeBytesMin });
+  const pageTurns = new Turns(limits.pagedBytesMax, { world, spareBytes: largeBytesMin });
   const services: Services = {
     broker,
     security: options.security ?? new Security({ world }),

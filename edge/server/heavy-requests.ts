@@ -8,6 +8,7 @@
 
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { shortageOf, type World } from "../../src/world.ts";
 import { crowded } from "./body.ts";
 import { endHeavyTurn, endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -30,8 +31,9 @@ const waiterBytes = 16 * partitionBytes;
 /** A coordinator that works answers sooner. */
 const overdueMs = 500;
 
-/** How many places a request of this weight takes among those who wait. */
-export const placesOf = (bytes: number): number => 1 + Math.floor(bytes / waiterBytes);
+/** How many places a request of this weight takes among those who wait: four times as many while callers make memory shortest. */
+export const waiterPlacesOf = (world: World, bytes: number): number =>
+  1 + Math.floor(bytes / waiterBytes) * (shortageOf(world) > 2 ? 4 : 1);
 
 /** Of work on so many partitions; 0: they are done in one go, and wait for no step. */
 export const weightOfPartitions = (count: number): number =>
@@ -115,8 +117,9 @@ function stepAsideWhenOverdue({ services: { world, waiters }, context }: RouteCo
   // Again and again: a long poll takes no room until its caller leaves.
   const look = (): void => {
     timer = world.setTimer(overdueMs, look);
-    if (turn.sharedBytes === 0 || waiters.taken + placesOf(bytes) > limits.waitersMax) return;
-    waiters.take(member, placesOf(bytes));
+    const places = waiterPlacesOf(world, bytes);
+    if (turn.sharedBytes === 0 || waiters.taken + places > limits.waitersMax) return;
+    waiters.take(member, places);
     turn.stepAside();
   };
   let timer = world.setTimer(overdueMs, look);

@@ -7,7 +7,7 @@
 import type { Refusal } from "../../src/errors.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { pause } from "../../src/world.ts";
-import { placesOf } from "./heavy-requests.ts";
+import { waiterPlacesOf } from "./heavy-requests.ts";
 import { endHeavyTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -66,7 +66,7 @@ export class LongPoll implements Member {
     // One that waits no longer is at work again: a crowd must not begin faster than those end whom it pushes out.
     const atWork = (): void => heavy?.turn.weigh(heavy.bytes);
     if (heavy !== null) this.signal.addEventListener("abort", atWork);
-    waiters.take(this, placesOf(heavy?.bytes ?? 0));
+    waiters.take(this, waiterPlacesOf(services.world, heavy?.bytes ?? 0));
     // A wait for records takes no room. Its first look is heavy work still, so the next one begins a step later.
     if (heavy !== null)
       void steps.next(this.address).then(() => this.signal.aborted || heavy.turn.weigh(0));

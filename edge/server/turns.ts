@@ -8,7 +8,7 @@
 // Promise: addresses take turns, and each has its own in the order in which they came; together they have at most `bytesMax` and the
 // spare room. As much again may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
 
-import { Crowd, isVeryShort, lessWhenShort, type Member } from "../../src/sockets/crowd.ts";
+import { Crowd, isCritical, isVeryShort, lessWhenShort, type Member } from "../../src/sockets/crowd.ts";
 import { Rounds } from "../../src/rounds.ts";
 import type { World } from "../../src/world.ts";
 
@@ -20,6 +20,11 @@ interface Waiter extends Member {
 export const largeBytesMin = 2 * 1_048_576;
 const placeOfLeft = "left";
 const leftMax = 32;
+/** Of each half, while memory is very short. With less, an ordinary page waited ten seconds behind slow ones. */
+const shortRoomBytes = 4 * 1_048_576;
+/** While memory is critical: a body of 16 MB every five seconds. */
+const pacedBytesPerMs = 3_200;
+const lookMs = 20;
 
 export interface Size {
   readonly bytes: number;
@@ -38,7 +43,8 @@ export interface Leaving {
 }
 
 interface TurnsOptions {
-  /** Given: while its memory is very short less may wait, and only a quarter of the room is given out. */
+  /** Given: while its memory is very short less may wait, and less of the room is given out; while it is
+   *  critical, large turns are paced. */
   readonly world?: World;
   readonly spareBytes?: number;
   /** Who waits, if that has one bound with other turns. */
@@ -54,11 +60,10 @@ export class Turns {
   constructor(bytesMax: number, options: TurnsOptions = {}) {
     const { world, spareBytes = 0 } = options;
     const waiting = options.waiting ?? new Crowd(world ? lessWhenShort(world, bytesMax) : bytesMax);
-    const isShort = (): boolean => world !== undefined && isVeryShort(world);
     this.#spareBytes = spareBytes;
-    this.#spare = new Lane(spareBytes, waiting, () => false);
-    this.#small = new Lane(bytesMax / 2, waiting, isShort);
-    this.#large = new Lane(bytesMax / 2, waiting, isShort);
+    this.#spare = new Lane(spareBytes, waiting);
+    this.#small = new Lane(bytesMax / 2, waiting, world);
+    this.#large = new Lane(bytesMax / 2, waiting, world);
   }
 
   /** A turn without waiting; null: there is no room, or others wait for it. */
@@ -100,11 +105,14 @@ class Lane {
   readonly #bytesMax: number;
   readonly #queue = new Rounds<Waiter>();
   readonly #crowd: Crowd;
-  readonly #isShort: () => boolean;
+  readonly #world: World | undefined;
   #free: number;
+  /** world.monotonic() until which the last large turn keeps the next one waiting, if memory is critical. */
+  #pacedUntil = 0;
+  #willLook = false;
 
-  constructor(bytesMax: number, waiting: Crowd, isShort: () => boolean) {
-    this.#isShort = isShort;
+  constructor(bytesMax: number, waiting: Crowd, world?: World) {
+    this.#world = world;
     this.#bytesMax = bytesMax;
     this.#free = bytesMax;
     this.#crowd = waiting;
@@ -165,11 +173,28 @@ class Lane {
 
   #fits(bytes: number): boolean {
     const taken = this.#bytesMax - this.#free;
-    return taken === 0 || taken + bytes <= this.#bytesMax / (this.#isShort() ? 4 : 1);
+    const isShort = this.#world !== undefined && isVeryShort(this.#world);
+    const room = Math.min(this.#bytesMax, isShort ? shortRoomBytes : Infinity);
+    return (taken === 0 || taken + bytes <= room) && !this.#isPaced();
+  }
+
+  /** While it is, the queue is looked at again and again. */
+  #isPaced(): boolean {
+    const world = this.#world;
+    if (!world || !isCritical(world) || world.monotonic() >= this.#pacedUntil) return false;
+    if (this.#willLook) return true;
+    this.#willLook = true;
+    world.setTimer(lookMs, () => {
+      this.#willLook = false;
+      this.#give(0);
+    });
+    return true;
   }
 
   #begin(bytes: number): Turn {
     this.#free -= bytes;
+    if (this.#world !== undefined && bytes >= largeBytesMin)
+      this.#pacedUntil = this.#world.monotonic() + bytes / pacedBytesPerMs;
     let taken: number | null = bytes;
     const change = (to: number | null): void => {
       if (taken === null) return;

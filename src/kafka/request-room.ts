@@ -21,8 +21,8 @@ export interface Claim extends Member {
   admitted(): void;
 }
 
-/** An address that has nothing in the room gets in until it is so full: a crowd elsewhere does not hold it up. */
-const overbooking = 1.25;
+/** An address that has nothing in the room gets in until it is overbooked by this part: a crowd elsewhere does not hold it up. */
+const overbooking = 0.25;
 const checkMs = 500;
 /** A request stands still when so many checks in a row (one may follow a pause of this process) ... */
 const idleChecksMax = 3;
@@ -38,7 +38,7 @@ interface Holder extends Member {
 }
 
 export class RequestRoom {
-  readonly #world: Pick<World, "setTimer">;
+  readonly #world: World;
   readonly #bytesMax: number;
   readonly #holders = new Map<Claim, Holder>();
   /** Holders of each address; none is 0. */
@@ -56,7 +56,7 @@ export class RequestRoom {
     this.#unread = new Crowd(lessWhenShort(world, Infinity));
     this.#world = world;
     this.#bytesMax = bytesMax;
-    this.#stalled = new Crowd(bytesMax / 2);
+    this.#stalled = new Crowd(() => this.#givenMax / 2);
   }
 
   /** Of the requests that have their room. */
@@ -98,7 +98,16 @@ export class RequestRoom {
 
   /** Never true for an address that waits: it would have been let in. So nobody overtakes at its own address. */
   #hasRoomFor(address: string): boolean {
-    return this.#bytes < this.#bytesMax * (this.#counts.has(address) ? 1 : overbooking);
+    return this.#bytes < (this.#counts.has(address) ? this.#givenMax : this.#overbookedMax);
+  }
+
+  /** A quarter of the room while callers make memory shortest. */
+  get #givenMax(): number {
+    return this.#bytesMax / (shortageOf(this.#world) > 2 ? 4 : 1);
+  }
+
+  get #overbookedMax(): number {
+    return this.#givenMax + this.#bytesMax * overbooking;
   }
 
   #hold(claim: Claim): void {
@@ -122,7 +131,7 @@ export class RequestRoom {
   /** An address that was served stands last, and is met again by this loop. */
   #admit(): void {
     for (const address of this.#line.addresses()) {
-      if (this.#bytes >= this.#bytesMax * overbooking) return;
+      if (this.#bytes >= this.#overbookedMax) return;
       if (!this.#hasRoomFor(address)) continue;
       const claim = this.#line.takeOf(address)!;
       this.#leaveLine(claim);
@@ -157,6 +166,8 @@ export class RequestRoom {
       if (this.#holders.has(claim)) this.#stalled.take(holder, claim.bytes);
     // A crowd spares its newest member, which may be too large by itself.
     this.#stalled.take(nobody, 0);
+    // The room may have grown.
+    this.#admit();
     for (const claim of this.#waiting) this.waits(claim);
   }
 }

@@ -4,36 +4,43 @@
 // collector's own (../launcher/collector.ts).
 //
 // Why stages: collections that this thread waits for were the p99 of every other caller, so they are the last resort.
-// Before it comes a shortage: caches shrink and long work rests, so that the collector keeps up by itself.
-// Promise: a process that is large by its own needs, and cuts nobody off, is never short. Nothing runs unless the process has grown by
-// a stage's `growthBytes` since that last ran, and at most one stage in a turn of the event loop. Elsewhere than on Bun nothing is done.
+// Before it comes a shortage: caches shrink and long work rests, so that the collector keeps up by itself. At its worst, large
+// requests wait before they begin (edge/server/turns.ts).
+// Promise: a process that is large by its own needs, and cuts nobody off, is never short. At most one stage runs in a turn of the
+// event loop. Elsewhere than on Bun nothing is done.
 
-import process from "node:process";
 import { collectInWorkers } from "../journal/worker-port.ts";
+import { residentBytes } from "../resident-bytes.ts";
 import { countDropped } from "../sockets/crowd.ts";
 import type { Timer, World } from "../world.ts";
 
 const busyBytes = 250e6;
+/** The dearest request takes 80 MB, and must still fit below 500. */
+const criticalBytes = 405e6;
 
 interface Stage {
   readonly part: "beside" | "all";
   readonly aboveBytes: number;
+  /** Since it last ran. */
   readonly growthBytes: number;
   readonly restMs: number;
-  /** Given: only while memory is short, or only while it is not. */
-  readonly whenShort?: boolean;
+  /** Given: only in a shortage of at least, or at most, so much. */
+  readonly leastShortage?: number;
+  readonly mostShortage?: number;
 }
 
 const stages: readonly Stage[] = [
   // The Workers' heaps, and as much of this one as its collector finds due, while the work goes on.
   { part: "beside", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
+  // Large work waits now, and with it the allocations that would set off the collection which it waits for.
+  { part: "beside", aboveBytes: criticalBytes, growthBytes: -Infinity, restMs: 1_000, leastShortage: 4 },
   // 60 to 300 ms in which this thread does nothing else. Without a rest they took half of its time, and freed little.
   // One step of a dear body may add 40 MB before the next look.
   { part: "all", aboveBytes: 450e6, growthBytes: 25e6, restMs: 400 },
   // A dear body beside a crowd: 45 MB came during one rest.
-  { part: "all", aboveBytes: 475e6, growthBytes: 8e6, restMs: 100, whenShort: true },
+  { part: "all", aboveBytes: 475e6, growthBytes: 8e6, restMs: 100, leastShortage: 1 },
   // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes. Not so under a crowd.
-  { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000, whenShort: false },
+  { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000, mostShortage: 0 },
 ];
 
 /** Within `sinceMs` after a caller was cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and
@@ -46,7 +53,11 @@ const shortages = [
   { shortage: 2, aboveBytes: 345e6, sinceMs: 60_000, forMs: 3_000 },
   { shortage: 3, aboveBytes: 345e6, sinceMs: 30_000, forMs: 3_000 },
   { shortage: 3, aboveBytes: 400e6, sinceMs: 60_000, forMs: 3_000 },
+  { shortage: 4, aboveBytes: criticalBytes, sinceMs: 60_000, forMs: 50 },
 ] as const;
+
+/** A process that took more before anybody was cut off needs it for itself: to let requests wait would not bring it down. */
+const promisedBytes = 500e6;
 
 /** How often it is looked, from how many bytes on: a crowd of callers brings a gigabyte a second. */
 const lookMs = (bytes: number): number =>
@@ -61,7 +72,7 @@ export interface Memory {
 }
 
 const ownMemory: Memory = {
-  bytes: () => process.memoryUsage.rss(),
+  bytes: residentBytes,
   dropped: countDropped,
   collect(part) {
     collectInWorkers();
@@ -85,10 +96,10 @@ export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWat
     let bytes = memory.bytes();
     shortage.note({ bytes, dropped: memory.dropped(), now: world.monotonic() });
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
-    const isShort = shortage.level > 0;
     const due = stages.findLastIndex(
-      ({ aboveBytes, growthBytes, restMs, whenShort }, i) =>
-        (whenShort ?? isShort) === isShort &&
+      ({ aboveBytes, growthBytes, restMs, leastShortage = 0, mostShortage = Infinity }, i) =>
+        leastShortage <= shortage.level &&
+        shortage.level <= mostShortage &&
         world.monotonic() >= ranAt[i] + restMs &&
         bytes > Math.max(aboveBytes, floors[i] + growthBytes),
     );
@@ -110,6 +121,8 @@ class Shortage {
   #dropped = 0;
   /** Monotonic ms. */
   #droppedAt = -Infinity;
+  /** When memory was last not short. */
+  #calmBytes = 0;
   readonly #until = shortages.map(() => -Infinity);
 
   note({ bytes, dropped, now }: { bytes: number; dropped: number; now: number }): void {
@@ -117,6 +130,8 @@ class Shortage {
     this.#dropped = dropped;
     for (const [i, { aboveBytes, sinceMs, forMs }] of shortages.entries())
       if (bytes > aboveBytes && now < this.#droppedAt + sinceMs) this.#until[i] = now + forMs;
-    this.level = shortages.findLast((_, i) => now <= this.#until[i])?.shortage ?? 0;
+    const level = shortages.findLast((_, i) => now <= this.#until[i])?.shortage ?? 0;
+    if (level === 0) this.#calmBytes = bytes;
+    this.level = this.#calmBytes > promisedBytes ? Math.min(level, 3) : level;
   }
 }

@@ -37,6 +37,9 @@ export const countDropped = (): number => droppedCount;
 
 export const isVeryShort = (world: World): boolean => shortageOf(world) > 1;
 
+/** The next large request may not fit. */
+export const isCritical = (world: World): boolean => shortageOf(world) > 3;
+
 /** The `max` of a crowd that holds bytes. */
 export const lessWhenShort = (world: World, bytesMax: number) => (): number =>
   shortageOf(world) > 2 ? Math.min(bytesMax, limits.shortBytesMax) : bytesMax;

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { createDoor } from "../../edge/server/door.ts";
+import { waiterPlacesOf, weightOfPartitions } from "../../edge/server/heavy-requests.ts";
 import { Turns } from "../../edge/server/turns.ts";
 import { Security } from "../../src/security/security.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
@@ -90,6 +91,12 @@ test("a long poll takes no turn from others, and counts among the waiters by its
   expect(await first.json()).toMatchObject({ records: [] });
   const { text } = await whenDone(node.ask("GET /metrics"));
   expect(text).toContain("\nrivulet_http_waiting 312\n");
+});
+
+test("while memory is shortest a wide poll takes four times its places, and a narrow one no more", () => {
+  const world = { ...systemWorld, memoryShortage: () => 3 };
+  const weights = [500, 64].map(weightOfPartitions);
+  expect(weights.map((bytes) => waiterPlacesOf(world, bytes))).toEqual([125, 1]);
 });
 
 const hasBegun = (): boolean => begun > 0;

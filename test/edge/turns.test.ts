@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { Turns } from "../../edge/server/turns.ts";
 import { limits } from "../../src/limits.ts";
 import { systemWorld } from "../../src/world.ts";
+import { StillWorld } from "../world/virtual-world.ts";
 
 /** What has settled by now. */
 async function state<T>(promise: Promise<T>): Promise<T | "waits"> {
@@ -93,4 +94,26 @@ test("while memory is very short fewer have a turn at once, and less may wait", 
   shortage = 1;
   void turns.take("a", size);
   expect(await state(second)).toBe("waits");
+});
+
+test("while memory is critical large turns are paced, and small ones are not", async () => {
+  let shortage = 4;
+  const world = Object.assign(new StillWorld(), { memoryShortage: () => shortage });
+  const turns = new Turns(limits.workedBytesMax, { world });
+  const begun: number[] = [];
+  const take = async (bytes: number): Promise<void> => {
+    (await turns.take("a", { bytes, heldBytes: 0 }))!.end();
+    begun.push(world.monotonic());
+  };
+  const startedAt = world.monotonic();
+  for (const bytes of [16e6, 1e6, 1e6]) await take(bytes);
+  const [second, third] = [take(16e6), take(16e6)];
+  world.advance(4_990);
+  world.advance(10);
+  await second;
+  world.advance(1_000);
+  shortage = 3;
+  world.advance(20);
+  await third;
+  expect(begun.map((at) => at - startedAt)).toEqual([0, 0, 0, 5_000, 6_020]);
 });

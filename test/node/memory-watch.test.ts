@@ -60,7 +60,7 @@ test("memory is short only while callers are cut off, and stays so for a while",
   [bytes, dropped] = [300e6, 1];
   expect(after(1_000)).toBe(0);
   bytes = 430e6;
-  expect(after(1_000)).toBe(3);
+  expect(after(1_000)).toBe(4);
   bytes = 300e6;
   expect([after(1_000), after(5_000), after(30_000)]).toEqual([3, 1, 0]);
   world.advance(25_000);
@@ -74,8 +74,26 @@ test("half a minute after the last caller was cut off, they get their room back,
   using watch = watchMemory(world, { bytes: () => bytes, dropped: () => 1, collect() {} });
   const after = (ms: number): number => (world.advance(ms), watch.shortage());
   expect([after(29_000), after(5_000)]).toEqual([3, 2]);
-  bytes = 450e6;
+  bytes = 402e6;
   expect([after(100), after(30_000)]).toEqual([3, 0]);
+});
+
+test.each([
+  { calmMb: 300, shortage: 4, collections: 3 },
+  { calmMb: 600, shortage: 3, collections: 0 },
+])("memory is critical only in a process that callers have made large: %j", (one) => {
+  const world = new StillWorld();
+  let [bytes, dropped, count] = [one.calmMb * 1e6, 0, 0];
+  using watch = watchMemory(world, {
+    bytes: () => bytes,
+    dropped: () => dropped,
+    collect: () => void (count += 1),
+  });
+  [bytes, dropped] = [420e6, 1];
+  world.advance(1_000);
+  count = 0;
+  world.advance(3_000);
+  expect([watch.shortage(), count]).toEqual([one.shortage, one.collections]);
 });
 
 test.each([

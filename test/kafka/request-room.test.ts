@@ -1,0 +1,24 @@
+import { expect, test } from "bun:test";
+import { RequestRoom, type Claim } from "../../src/kafka/request-room.ts";
+import { StillWorld } from "../world/virtual-world.ts";
+
+const claimOf = (address: string): Claim => ({
+  address,
+  bytes: 100,
+  unreadBytes: () => 0,
+  progress: () => null,
+  admitted: () => undefined,
+  drop: () => undefined,
+});
+
+test("while memory is shortest a quarter of the room is given out, and the rest once that is over", () => {
+  let shortage = 3;
+  const world = Object.assign(new StillWorld(), { memoryShortage: () => shortage });
+  const room = new RequestRoom(world, 1_600);
+  for (let n = 0; n < 30; n += 1) room.enter(claimOf("crowd"));
+  expect(room.bytes).toBe(400);
+  expect(room.enter(claimOf("other"))).toBe(true);
+  shortage = 0;
+  world.advance(500);
+  expect(room.bytes).toBe(1_600);
+});
