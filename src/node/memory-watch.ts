@@ -33,7 +33,13 @@ const stages: readonly Stage[] = [
   // The Workers' heaps, and as much of this one as its collector finds due, while the work goes on.
   { part: "beside", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
   // Large work waits now, and with it the allocations that would set off the collection which it waits for.
-  { part: "beside", aboveBytes: criticalBytes, growthBytes: -Infinity, restMs: 1_000, leastShortage: 4 },
+  {
+    part: "beside",
+    aboveBytes: criticalBytes,
+    growthBytes: -Infinity,
+    restMs: 1_000,
+    leastShortage: 4,
+  },
   // 60 to 300 ms in which this thread does nothing else. Without a rest they took half of its time, and freed little.
   // One step of a dear body may add 40 MB before the next look.
   { part: "all", aboveBytes: 450e6, growthBytes: 25e6, restMs: 400 },
