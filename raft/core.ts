@@ -59,6 +59,8 @@ export class Core<P> {
   randomizedElectionTicks = 0;
   /** Candidates refused for their priority since a leader was last heard. */
   priorityRefusals = 0;
+  /** Granted by voters whose committed entries are not all here, since a leader was last heard. */
+  preVotesDeclined = 0;
   /** By the next candidacy (Config.termsToSkip): its own, or a pre-voter's. 0 once it has voted or heard a leader. */
   termsToSkip: number;
 

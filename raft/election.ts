@@ -25,6 +25,8 @@ export type Campaign = "preElection" | "election" | "transfer";
 export const transferContext = 1;
 /** How often a voter refuses a candidate for its priority before it lets it pass. */
 const priorityRefusalsMax = 2;
+/** Enough for several elections among the others. */
+const preVotesDeclinedMax = 20;
 
 export function becomeFollower<P>(core: Core<P>, term: number, lead: NodeId): void {
   reset(core, term);
@@ -137,7 +139,8 @@ function campaign<P>(core: Core<P>, kind: Campaign): void {
 export function handleVoteResponse<P>(core: Core<P>, message: Message<P>): void {
   if (message.reject && learnCommitted(core, message)) return;
   core.termsToSkip = Math.max(core.termsToSkip, message.context);
-  const result = core.tracker.recordVote(message.from, !message.reject);
+  const counts = !message.reject && !yieldsToCommitted(core, message);
+  const result = core.tracker.recordVote(message.from, counts);
   if (result === "lost") {
     becomeFollower(core, core.term, 0);
   } else if (result === "won" && core.role === "preCandidate") {
@@ -146,6 +149,16 @@ export function handleVoteResponse<P>(core: Core<P>, message: Message<P>): void 
     becomeLeader(core);
     broadcastAppend(core);
   }
+}
+
+/** The voter has committed an entry that is not here. Only where storage went back could this node win all the same, by a term
+ *  that the others have forgotten; it would part from a majority, and nobody could lead any more. So it lets them elect first.
+ *  Not for ever: where they cannot, only a leader brings to light that the logs have parted. */
+function yieldsToCommitted<P>(core: Core<P>, { known, knownTerm }: Message<P>): boolean {
+  const { log } = core;
+  const isComparable = knownTerm !== 0 && known + 1 >= log.firstIndex();
+  if (!isComparable || log.matches(known, knownTerm)) return false;
+  return core.preVotesDeclined++ < preVotesDeclinedMax;
 }
 
 /** The own vote is counted when it is durable, and a majority without it is not enough: requests for votes leave before
@@ -173,6 +186,7 @@ export function handleVote<P>(core: Core<P>, message: Message<P>): void {
     // The asked term, not the own: a pre-candidate asks for a term that is not reached yet.
     response.term = message.term;
     if (pre) response.context = core.termsToSkip;
+    if (pre) tellCommitted(core, response);
     core.sendAsIs(response);
     if (!pre) {
       core.electionElapsed = 0;

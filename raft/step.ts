@@ -211,6 +211,7 @@ function stepFollower<P>(core: Core<P>, message: Message<P>): void {
 
 function hearLeader<P>(core: Core<P>, message: Message<P>): void {
   core.priorityRefusals = 0;
+  core.preVotesDeclined = 0;
   core.termsToSkip = 0;
   if (message.type === "MsgApp") handleAppend(core, message);
   else if (message.type === "MsgHeartbeat") handleHeartbeat(core, message);

@@ -85,7 +85,8 @@ export interface Snapshot {
  *      MsgAppResp                          index: last matching; or reject with index, rejectHint, logTerm (of the hint)
  *      MsgVote, MsgPreVote                 index, logTerm: the candidate's last entry; priority; context 1: a transfer;
  *                                          known, knownTerm
- *      MsgVoteResp, MsgPreVoteResp         reject; then known, knownTerm. A granted pre-vote: context: terms to skip
+ *      MsgVoteResp, MsgPreVoteResp         reject; then known, knownTerm. A granted pre-vote has them too, and
+ *                                          context: terms to skip
  *      MsgSnap                             snapshot
  *      MsgHeartbeat, MsgHeartbeatResp      commit; context: read round, 0 for none
  *      MsgUnreachable, MsgSnapStatus       local reports about peer `from`; reject: the snapshot failed

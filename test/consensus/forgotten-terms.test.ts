@@ -54,6 +54,61 @@ test.each([
   await cluster.heard(["old", ...words, "d"], [first, restored]);
 });
 
+/** The holder is down, with so many words in a term above that in which the others have written ten since. */
+async function higherForgottenTerm(lostWords: number) {
+  const cluster = await TestCluster.of(3, 1);
+  cluster.group("g");
+  cluster.wake();
+  const first = await cluster.leader();
+  await cluster.say(first, ["old"]);
+  await cluster.heard(["old"]);
+  const [holder, restored] = cluster.nodes.filter((node) => node !== first);
+  const copy = restored.store.copy();
+  const termOn = ({ nodeId }: TestNode): number => cluster.on(nodeId).replica.role.term;
+  const startTogether = async (nodes: readonly TestNode[]): Promise<TestNode> => {
+    for (const node of cluster.living) node.crash();
+    for (const node of nodes) await node.start();
+    cluster.wake();
+    return await cluster.leader();
+  };
+  // Each start skips terms.
+  for (let starts = 0; starts < 5; starts++) await startTogether([holder, restored]);
+  const lost = Array.from({ length: lostWords }, (_, n) => `lost ${n}`);
+  await cluster.say(await cluster.leader(), lost);
+  await cluster.world.run(1_000);
+  const forgotten = termOn(holder);
+  for (const node of cluster.living) node.crash();
+  restored.store = copy;
+  const leader = await startTogether([first, restored]);
+  const words = Array.from({ length: 10 }, (_, n) => `new ${n}`);
+  await cluster.say(leader, words);
+  await cluster.heard(["old", ...words], [first, restored]);
+  expect(termOn(leader)).toBeLessThan(forgotten);
+  return { cluster, first, holder, restored, words };
+}
+
+test.each([
+  ["shorter", 1],
+  ["longer", 11],
+])("who holds a higher forgotten term and a %s log is not elected", async (_, lostWords) => {
+  const { cluster, first, holder, restored, words } = await higherForgottenTerm(lostWords);
+  await holder.start();
+  cluster.wake();
+  await cluster.world.run(15_000);
+  expect([...first.damage, ...restored.damage]).toEqual([]);
+  await cluster.say(await cluster.leader(), ["last"]);
+  await cluster.heard(["old", ...words, "last"], [first, restored]);
+  expect(holder.damage.join()).toContain("is committed here");
+});
+
+test("two parted logs that nobody else can decide between are reported in the end", async () => {
+  const { cluster, first, holder, restored } = await higherForgottenTerm(1);
+  restored.crash();
+  await holder.start();
+  cluster.wake();
+  await cluster.eventually("the report", () => first.damage.length > 0, 60_000);
+});
+
 test("terms are counted one by one again once a restarted replica has had a leader", async () => {
   const cluster = await TestCluster.of(3);
   cluster.group("g");

@@ -5,6 +5,13 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
+    id: "a candidate counts the pre-vote of one whose committed entry it lacks",
+    file: "raft/election.ts",
+    find: " && !yieldsToCommitted(core, message)",
+    replace: "",
+    test: "test/consensus/forgotten-terms.test.ts",
+  },
+  {
     id: "a restarted voter lets a forgotten term be led again",
     file: "raft/election.ts",
     find: "if (pre) response.context = core.termsToSkip;",
