@@ -110,7 +110,7 @@ export async function askMembers(
         if (answer.members?.["final"] === true) break;
       } catch (fault) {
         if (!(fault instanceof Fault)) throw fault;
-        (fault.code === "node_unreachable" ? unreached : faults).push(fault);
+        (isUnanswered(fault) ? unreached : faults).push(fault);
       }
     }
     answered = faults.find(({ retryable }) => !retryable) ?? faults.at(0) ?? answered;
@@ -223,9 +223,9 @@ export function forgetRequest(dir: string): void {
   rmSync(requestFile(dir), { force: true });
 }
 
-/** Of what askMembers() has rejected with: no member was reached. */
+/** Of what askMembers() has rejected with: no member was reached. A dead host refuses nothing, it is silent. */
 export const isUnanswered = ({ code, members }: Fault): boolean =>
-  code === "node_unreachable" && members["isAnswer"] !== true;
+  (code === "node_unreachable" || members["isSilent"] === true) && members["isAnswer"] !== true;
 
 /** For a member that has lost its newest flat file, and reaches no other. */
 export const lastResortAdvice = (clusterId: string | null): string =>

@@ -26,7 +26,7 @@ export interface JoinQuestion extends PeerAuthOptions {
 }
 
 /** What the member's onJoin() answered. Throws Fault: what it threw, peer_authentication_failed, node_unreachable,
- *  request_timed_out. The question is safe to repeat as far as its request is. */
+ *  request_timed_out (member `isSilent`: not even the handshake was answered). The question is safe to repeat as far as its request is. */
 export async function askToJoin(question: JoinQuestion): Promise<unknown> {
   const { world, address, tls = null } = question;
   const target: WireTarget = { ...address, tls };
@@ -62,8 +62,10 @@ async function ask(
       wire.close();
     });
   let timer = closeAfter(timeoutMs);
+  let isSilent = true;
   try {
     const handshake = await shakeHands(wire, who, { world, auth, target });
+    isSilent = false;
     timer.cancel();
     timer = closeAfter(answerTimes * timeoutMs);
     const body = encodeHead(request);
@@ -75,7 +77,8 @@ async function ask(
   } catch (thrown) {
     if (missedMs === undefined) throw thrown;
     const detail = `Asked to join in vain: an answer is wanted within ${missedMs} ms`;
-    throw new Fault("request_timed_out", detail, { cause: thrown, sideEffects: "unknown" });
+    const facts = { cause: thrown, sideEffects: "unknown", members: { isSilent } } as const;
+    throw new Fault("request_timed_out", detail, facts);
   } finally {
     timer.cancel();
   }

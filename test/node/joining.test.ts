@@ -211,6 +211,18 @@ describe("askMembers()", () => {
     expect(isUnanswered((await settle(world, outcome)) as Fault)).toBe(false);
   });
 
+  test.each([
+    ["nobody", new Fault("node_unreachable", "Gone"), true],
+    ["a member", new Fault("request_timed_out", "Nobody leads"), false],
+  ])("beside a host that drops packets, %s has answered", async (_, other, wanted) => {
+    const { joining, world } = setting(nobody);
+    const silence = new Fault("request_timed_out", "Late", { members: { isSilent: true } });
+    const outcome = askMembers(joining, places, async ({ host }) => {
+      throw host === "a" ? silence : other;
+    });
+    expect(isUnanswered((await settle(world, outcome)) as Fault)).toBe(wanted);
+  });
+
   test("waits for a majority, but not for ever", async () => {
     const { joining, world } = setting(nobody);
     const outcome = askMembers(joining, places, async () => {
