@@ -275,6 +275,7 @@ export class LocalBroker implements Broker {
     return [
       ...clock,
       ...damageWarning(journal, this.#parts.nodeId),
+      ...(journal.outdated === null ? [] : [journal.outdated]),
       ...lostStateWarning(journal, logs),
       ...(this.#parts.isCleanupHeld ? [cleanupHeld] : []),
       ...awaitedWarning(host.awaitedLearners(), logs),

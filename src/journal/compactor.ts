@@ -40,6 +40,7 @@ export interface CompactorParts {
   readonly freeBytes: () => number;
   readonly onDamage: (log: ReplicaLog, range: DamagedRange) => void;
   readonly onCatalogueFault: ((fault: Fault) => void) | undefined;
+  readonly onOutdated: ((detail: string) => void) | undefined;
 }
 
 /** What one read of sealed data brings. */
@@ -71,6 +72,10 @@ export class Compactor {
   #opening: Promise<void> | null = null;
   #finding: Promise<void> | null = null;
   #closed = false;
+  /** Where the logs ended at the start; until the segments were compared with that. */
+  #ends: readonly (LogName & { readonly lastIndex: number })[] = [];
+  /** See Journal.outdated. */
+  outdated: string | null = null;
 
   constructor(parts: CompactorParts) {
     this.#parts = parts;
@@ -221,6 +226,10 @@ export class Compactor {
 
   async #findSealed(): Promise<void> {
     const { files, table } = this.#parts;
+    this.#ends = Array.from(table.logs.values(), ({ sealedName, lastIndex }) => ({
+      ...sealedName,
+      lastIndex,
+    }));
     const doubtful = [...table.logs.values()].filter((log) => unplacedEnd(log) > log.rows.first);
     if (doubtful.length === 0) return;
     await this.#open();
@@ -260,7 +269,7 @@ export class Compactor {
       logs = logs.map((one) => ({ ...one, partialIndex: table.logs.get(one.log)?.partial?.index }));
     for (const log of table.reserved)
       logs.push({ log, logId: "", firstIndex: 1, stateIndex: 0, sealedIndex: 0 });
-    const { bytes, damage } = await segments.open(logs, (fault) => {
+    const { bytes, lastIndexes, damage } = await segments.open(logs, (fault) => {
       this.#parts.onCatalogueFault?.(fault);
       this.wake();
     });
@@ -270,6 +279,19 @@ export class Compactor {
       if (log !== undefined) onDamage(log, range);
     }
     this.#opened = true;
+    this.#compareEnds(lastIndexes);
+  }
+
+  /** Only what was committed is sealed, so no segment reaches behind the end of its log. */
+  #compareEnds(sealed: ReadonlyMap<number, number>): void {
+    const short = this.#ends.filter(({ log, lastIndex }) => (sealed.get(log) ?? 0) > lastIndex);
+    this.#ends = [];
+    if (short.length === 0) return;
+    this.outdated =
+      `the wal files are older than the segments: ${short.length} logs lack their last entries, the first is ${short[0].logId}. ` +
+      "New records may get offsets that were used. Stop the node and copy its folder. Then restore it as a whole, or move " +
+      "journal/wal-* away and start as the refusal says";
+    this.#parts.onOutdated?.(this.outdated);
   }
 
   /** False when nothing was due. Until something is, and as long as no log has sealed data, the segments stay closed:

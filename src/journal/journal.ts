@@ -327,6 +327,9 @@ export interface Journal {
   readonly stateCopies: StateCopies;
   /** This opening found that answered flushes are lost: any log may end earlier than it did. */
   readonly hasLostFlushes: boolean;
+  /** For people: segments reach further than the flat files did at this opening, so those are from an older copy. Null: they do
+   *  not, or the segments are not open yet. */
+  readonly outdated: string | null;
 
   /** The replicas found at open, and those created since, dropped ones excluded. */
   replicas(): IterableIterator<ReplicaState>;

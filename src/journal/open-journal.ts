@@ -58,6 +58,10 @@ export interface OpenJournalOptions extends Partial<JournalSettings> {
   readonly slabs: SlabPool;
   /** The catalogue was found damaged while the journal was open, and is being made again. */
   readonly onCatalogueFault?: (fault: Fault) => void;
+  /** A write has failed, and none is made until a restart. Told once. */
+  readonly onFailed?: (fault: Fault) => void;
+  /** See Journal.outdated. */
+  readonly onOutdated?: (detail: string) => void;
   /** See Journal.hasLostFlushes. Told before the first frame, behind which no opening finds that again; if it throws, that frame is
    *  not written. After storage_full it is told once more. */
   readonly onLostFlushes?: () => void;
@@ -104,7 +108,7 @@ class OpenJournal implements Journal {
   #closing: Promise<void> | null = null;
 
   constructor(options: OpenJournalOptions, recovered: Recovered) {
-    const { world, store, slabs, onCatalogueFault } = options;
+    const { world, store, slabs, onCatalogueFault, onFailed, onOutdated } = options;
     const { disk, segments } = store;
     const settings = journalSettings(options);
     const { table } = recovered;
@@ -138,6 +142,7 @@ class OpenJournal implements Journal {
       },
       onWritten: () => this.#space.onWritten(),
       onDied: (log) => this.#compactor.died(log),
+      onFailed,
     });
     const [writer, reading, space] = [this.#writer, this.#reading, this.#space];
     const files = new FullFiles({ wal, table, writer, reading, onDamage });
@@ -145,7 +150,8 @@ class OpenJournal implements Journal {
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
     const parts = { world, settings, table, wal, writer, reading, segments, space, files };
-    const compactor = new Compactor({ ...parts, busy, freeBytes, onDamage, onCatalogueFault });
+    const told = { onDamage, onCatalogueFault, onOutdated };
+    const compactor = new Compactor({ ...parts, busy, freeBytes, ...told });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);
     this.cleaner = new LogCleaner({ ...parts, compactor, seal });
@@ -392,6 +398,10 @@ class OpenJournal implements Journal {
 
   get hasLostFlushes(): boolean {
     return this.#table.gapped;
+  }
+
+  get outdated(): string | null {
+    return this.#compactor.outdated;
   }
 
   get reach(): Journal["reach"] {

@@ -98,7 +98,9 @@ export class SegmentKeeper {
     // A file without a whole head was never finished, or it is damaged, and may be what is missed.
     if (damage.length === 0) this.#files.remove(broken.filter((name) => !inCatalogue.has(name)));
     this.#isOpen = true;
-    return { bytes: this.#catalogue.allBytes(), damage };
+    const lastOf = (log: number) => this.#catalogue.spanBefore(log, Number.MAX_SAFE_INTEGER);
+    const lastIndexes = new Map(logs.map(({ log }) => [log, lastOf(log)?.lastIndex ?? 0]));
+    return { bytes: this.#catalogue.allBytes(), lastIndexes, damage };
   }
 
   #checkOpen(): void {

@@ -241,6 +241,8 @@ export interface Dead {
 
 export interface SegmentsFound {
   readonly bytes: readonly LogBytes[];
+  /** The last index that segments hold, by log. */
+  readonly lastIndexes: ReadonlyMap<number, number>;
   /** Living ranges that no whole segment has. */
   readonly damage: readonly SegmentDamage[];
 }

@@ -49,6 +49,8 @@ export interface WriterParts {
   readonly onWritten: () => void;
   /** A drop, a new beginning or a newer state became durable. */
   readonly onDied: (log: ReplicaLog) => void;
+  /** Told once: nothing is written until a restart. */
+  readonly onFailed: ((fault: Fault) => void) | undefined;
 }
 
 /** Rows of the journal itself that ride with the next flush; none: it only wants that flush to be over. */
@@ -78,6 +80,7 @@ export class Writer {
   #flushBytes = 0;
   /** Null while running. */
   #fault: Fault | null = null;
+  #hasFailed = false;
   /** Wakes the writer while it waits for room. */
   #onNote: (() => void) | null = null;
   #waitsForRoom = true;
@@ -370,6 +373,9 @@ export class Writer {
 
   #fail(fault: Fault): void {
     this.#fault = fault;
+    // A full disk ends here only while the journal opens or closes.
+    if (!this.#hasFailed && fault.code !== "storage_full") this.#parts.onFailed?.(fault);
+    this.#hasFailed = true;
     for (const log of this.queue.byLog.keys()) this.#rejectQueued(log, fault);
     for (const note of this.#notes.splice(0)) note.reject(fault);
   }

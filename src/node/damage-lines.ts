@@ -4,6 +4,7 @@ import type { OnAbortedAtLoss } from "../broker/create-broker.ts";
 import { learnerAdvice, missingTailOf } from "../consensus/replica-faults.ts";
 import type { AwaitedLearner } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
+import type { OpenJournalOptions } from "../journal/open-journal.ts";
 import type { Log } from "./logs.ts";
 
 const offsetsJump =
@@ -21,6 +22,16 @@ export function tellDamage(journal: Journal, log: Log): void {
   }
   const { detail } = journal.health();
   if (detail !== "") log.write("warn", "The journal has something to say", { detail });
+}
+
+/** What the journal meets while it is open. */
+export function tellJournalEvents(log: Log) {
+  return {
+    onCatalogueFault: ({ message }) => log.write("warn", message),
+    onFailed: (fault) =>
+      log.write("error", "Storage has failed: nothing is written until a restart", { fault }),
+    onOutdated: (detail) => log.write("error", "Records are missing", { detail }),
+  } satisfies Partial<OpenJournalOptions>;
 }
 
 export function tellAwaited(log: Log): (learner: AwaitedLearner) => void {

@@ -48,7 +48,7 @@ import { cacheLimit, systemWorld, withWallClock, type World } from "../world.ts"
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
-import { tellAborted, tellAwaited, tellDamage } from "./damage-lines.ts";
+import { tellAborted, tellAwaited, tellDamage, tellJournalEvents } from "./damage-lines.ts";
 import {
   becomeMember,
   withClusterId,
@@ -373,8 +373,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   const peers = network === null ? null : await openPeers(parts, network);
   const { openJournal } = await import("../journal/open-journal.ts");
   const durability = options.durability ?? "full";
-  const onCatalogueFault = ({ message }: Error): void => log.write("warn", message);
-  const told = { onCatalogueFault, onLostFlushes: loss.onLostFlushes };
+  const told = { ...tellJournalEvents(log), onLostFlushes: loss.onLostFlushes };
   const opening = openJournal({ world, store, slabs, durability, ...told });
   // While the writer's Worker takes inventory, this thread loads the rest of the program.
   opening.catch(() => undefined);
@@ -528,7 +527,9 @@ async function refuseEmpty(journal: Journal, { unborn, nodeId }: Identity): Prom
   if (unborn === true) return;
   for (const { logId } of journal.replicas()) if (logId === "controller") return;
   await journal.close();
-  const detail = `Cannot start node ${nodeId}: its journal is gone. Start it with --join URL, and it takes everything from the others`;
+  const detail =
+    `Cannot start node ${nodeId}: its journal is gone. If it was the only node, restore the folder from a copy, or move it aside and ` +
+    "start with an empty one. Else start it with --join URL, and it takes everything from the others";
   throw new Fault("storage_damaged", detail);
 }
 

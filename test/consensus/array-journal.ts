@@ -67,6 +67,7 @@ export class ArrayJournal implements Journal {
   failNext: Fault | null = null;
   healthState: JournalHealth["state"] = "ok";
   readonly hasLostFlushes = false;
+  readonly outdated = null;
   readonly reach = { found: 0, durable: 0 };
   /** Reads come from the "disk": a promise, as for a cold log. */
   coldReads = false;

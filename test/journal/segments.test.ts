@@ -254,6 +254,7 @@ for (const [form, make] of [
         const found = await bench.segments.open([living(orders, 60)]);
         expect(found).toEqual({
           bytes: [{ log: 3, bytes: bytesIn(entriesFrom(1, 60)) }],
+          lastIndexes: new Map([[3, 60]]),
           damage: [],
         });
         const read = await readAll(bench.segments, orders, { end: 61 });

@@ -104,6 +104,36 @@ test.each([
   },
 );
 
+const flatIn = (dir: string) => readdirSync(dir).filter((name) => name.startsWith("wal-"));
+
+test("flat files that are older than the segments are named, with a way out", async () => {
+  const data = join(root, "older flat files");
+  const journal = join(data, "journal");
+  const deleteFlat = () => flatIn(journal).forEach((name) => rmSync(join(journal, name)));
+  cpSync(whole, data, { recursive: true });
+  await using writing = await startNodeProcess({ data });
+  for (const value of ["a", "b", "c"]) await write(writing, 0, value);
+  await writing.stop();
+  await using sealing = await startNodeProcess({ data });
+  await until(() => !existsSync(join(journal, walName(3))));
+  await sealing.stop();
+  const words = "older than the segments";
+  expect(writing.output() + sealing.output()).not.toContain(words);
+
+  deleteFlat();
+  for (const name of flatIn(join(whole, "journal")))
+    cpSync(join(whole, "journal", name), join(journal, name));
+  await using older = await startNodeProcess({ data });
+  await until(() => older.output().includes(words));
+  expect(await (await fetch(`${older.url}/readyz`)).text()).toContain(words);
+  await older.stop();
+
+  deleteFlat();
+  await using node = await startNodeProcess({ data, args: ["--accept-loss"] });
+  expect(await read(node)).toEqual(["sealed", "newest", "a", "b", "c"]);
+  expect(await write(node, 0, "after")).toBeGreaterThan(offsetsSkipped);
+});
+
 /** Writes the key twice, and waits until compaction has removed the first record. */
 async function overwrite(node: NodeProcess, key: string, left: readonly string[]): Promise<void> {
   for (const value of ["old", key]) await connect(node.url).send("t", { key, value });

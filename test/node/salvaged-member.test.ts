@@ -182,3 +182,19 @@ test("a salvage that breaks off gives nobody up, also if the journal is put back
   expect(readIdentity(second.data)!.recovery).toBeUndefined();
   expect(await write(first, "after")).toBe(1);
 });
+
+test("the only member logs once that its file was deleted, and its next start says what helps", async () => {
+  await using cluster = new ClusterProcesses();
+  const only = await cluster.add();
+  await write(only, "first");
+  for (const name of flatFiles(only)) rmSync(join(only.data, "journal", name));
+  const isRefused = async () => (await write(only, "more").catch(() => null)) === null;
+  await until("writes are refused", isRefused);
+  await only.process.stop();
+  const lines = [...(only.process.output().match(/Storage has failed.*/g) ?? [])];
+  rmSync(join(only.data, "journal"), { recursive: true });
+  expect({ lines, refusal: await cluster.lastWords(only) }).toEqual({
+    lines: [expect.stringContaining("the file was deleted")],
+    refusal: expect.stringContaining("If it was the only node, restore the folder"),
+  });
+});

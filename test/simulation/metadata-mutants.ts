@@ -23,6 +23,13 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: salvaged,
   },
   {
+    id: "flat files of an older copy go unnoticed beside newer segments",
+    file: "src/journal/compactor.ts",
+    find: "this.#compareEnds(lastIndexes);",
+    replace: "",
+    test: "test/node/accept-loss.test.ts",
+  },
+  {
     id: "a newcomer that never came keeps a damaged voter from starting",
     file: "src/cluster/damaged-metadata.ts",
     find: "if (!alone) return",
