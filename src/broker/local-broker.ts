@@ -14,7 +14,12 @@ import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import type { Recovery } from "../cluster/recovery.ts";
 import type { ReadModel } from "../cluster/read-model.ts";
 import { votersWarnings } from "../cluster/voters.ts";
-import { harmIn, missingTailOf, learnerAdvice } from "../consensus/replica-faults.ts";
+import {
+  harmIn,
+  missingTailOf,
+  learnerAdvice,
+  lostStateAdvice,
+} from "../consensus/replica-faults.ts";
 import type { AwaitedLearner, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
@@ -333,7 +338,7 @@ function lostStateWarning({ stateCopies }: Journal, logs: PartitionLogs): readon
   const { lost } = stateCopies;
   if (lost.length === 0) return [];
   return [
-    `the saved states of ${lost.length} partitions are lost with their copies, the first is ${logs.nameOf(lost[0].logId)}: they take no writes. Restore the folder, or delete the topic. A node without --peer goes on after one start with --accept-loss`,
+    `the saved states of ${lost.length} partitions are lost with their copies, the first is ${logs.nameOf(lost[0].logId)}: they take no writes. ${lostStateAdvice}`,
   ];
 }
 

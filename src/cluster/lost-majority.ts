@@ -1,7 +1,7 @@
 // Whether a partition can still have a leader, by what all nodes that are left say of their copies.
 //
 //   copy      can lead           its records are whole
-//             votes              a record is damaged: it knows where its log ends, and for whom it voted
+//             votes              a record is damaged, or a sole voter's state: it knows where its log ends, and for whom it voted
 //             takes no part      its vote may be lost
 //   no copy   may do anything    the node is a member and silent: it may come back
 //             nothing            the node was removed from the cluster

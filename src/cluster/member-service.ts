@@ -106,7 +106,7 @@ export class MemberService {
       );
     const sole = request.holds === true ? this.#soleNames(nodeId) : null;
     if (sole !== null) {
-      const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else, so delete nothing. Restore it from a copy; or give it up: rivulet cluster remove ${nodeId} --force, then move the folder to OTHER/set-aside/NAME and start with an empty one. rivulet consume TOPIC --file OTHER/set-aside/NAME --accept-loss prints the records that are left`;
+      const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else, so delete nothing. Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and let those partitions go on empty: rivulet cluster recover --accept-loss. rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss then prints the records that are left`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
     if (!isCurrent)

@@ -88,6 +88,8 @@ export async function obeyOrder(
   for (const { logId, replica } of later) if (!chosen.has(logId)) await node.journal.drop(replica);
   for (const { logId, replica } of node.journal.replicas())
     if (!chosen.has(logId) && othersStay !== true) await standAside(node.journal, replica);
+  for (const { logId, replica } of node.journal.stateCopies.lost)
+    if (chosen.has(logId)) await node.journal.stateCopies.giveUp(replica);
   for (const [logId, incarnation] of alone) {
     const replica = { nodeId: node.nodeId, incarnation };
     const records = logId !== controllerLogId;

@@ -426,7 +426,9 @@ function standingOf(
   if (configuration === null) return { part: "leads", voters: [] };
   const { voters, votersOutgoing } = decodeConfiguration(configuration).state;
   const halves = [voters, votersOutgoing].filter((half) => half.length > 0);
-  const damage = voters.length === 1 ? null : damageOf(of, replica);
+  const lostState = of.journal.stateCopies.lost.includes(log) ? { votes: true } : null;
+  // A sole voter goes on past damaged entries, but not without its state.
+  const damage = voters.length === 1 ? lostState : damageOf(of, replica);
   const part = damage === null ? "leads" : damage.votes ? "votes" : "none";
   return { part, voters: halves.map((half) => half.map(replicaOf)) };
 }

@@ -24,6 +24,7 @@ import { nextTurn, type World } from "../world.ts";
 import type { Range } from "./learner-entries.ts";
 import { logStartOf } from "./payload.ts";
 import type { StateMachine } from "./replica.ts";
+import { lostStateAdvice } from "./replica-faults.ts";
 import { openFirst, partsToStore, type NumberedPart } from "./state-parts.ts";
 
 const pageBytesMax = 1024 * 1024;
@@ -157,7 +158,8 @@ export class Applier {
       if (machine.readCopy !== undefined) return this.#restoreOwnCopy(error);
       // The reason matters more than a disk that refuses the note.
       await journal.stateCopies.noteLost(replica).catch(() => undefined);
-      throw error;
+      const { code, message, members } = error;
+      throw new Fault(code, `${message}. ${lostStateAdvice}`, { cause: error, members });
     }
   }
 

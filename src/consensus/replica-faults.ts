@@ -108,6 +108,10 @@ export function accusedReplica(
 export const learnerAdvice = (nodeId: number): string =>
   `Start node ${nodeId}, or see to its disk. To go on without what it has: cancel the reassignment and begin another, or rivulet cluster remove ${nodeId}`;
 
+/** For a person: what helps where a sole voter's state is lost with its copy. */
+export const lostStateAdvice =
+  "Restore the folder, delete the topic, or go on without that state: rivulet cluster recover --accept-loss; on a node without --peer, one start with --accept-loss";
+
 /** Acknowledged entries of a sole voter's log are gone: halt, never clamp (a clamped log would give their offsets to
  *  others). */
 export function lostTail(state: ReplicaState): Fault {

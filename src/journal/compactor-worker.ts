@@ -4,6 +4,7 @@
 import { join } from "node:path";
 import { openCatalogue } from "./catalogue.ts";
 import { openFlatFile } from "./flat-file.ts";
+import { markSealed } from "./seal-mark.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 import { SegmentKeeper } from "./segment-keeper.ts";
 import { serveVerbs } from "./worker-port.ts";
@@ -14,5 +15,6 @@ serveVerbs(
       files: new LibsqlFiles(join(dir, "segments")),
       catalogue: openCatalogue(join(dir, "catalogue.db")),
       openFlat: (name) => openFlatFile(join(dir, name)),
+      onSeal: (name) => markSealed(join(dir, "segments"), name),
     }),
 );

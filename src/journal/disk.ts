@@ -38,7 +38,7 @@ export interface FoundFile {
 }
 
 export interface Disk {
-  /** Files and folders, by name. */
+  /** Files and folders, by name; then the marks that lie among the segments, as "segments/NAME" (seal-mark.ts). */
   list(): Promise<readonly FoundFile[]>;
   /** Makes the file, or cuts it to nothing; durable when settled. */
   create(name: string): Promise<void>;

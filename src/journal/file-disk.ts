@@ -15,6 +15,7 @@ import { randomBytes } from "node:crypto";
 import type { SlabPool } from "../bytes/slab.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
+import { markNumber } from "./seal-mark.ts";
 import { WorkerPort } from "./worker-port.ts";
 import {
   ballastName,
@@ -59,6 +60,8 @@ export class FileDisk implements Disk {
     const { dir } = this.#options;
     await fs.promises.mkdir(dir, { recursive: true });
     const names = (await readdir(dir)).sort();
+    const sealed = names.includes("segments") ? await readdir(join(dir, "segments")) : [];
+    for (const name of sealed) if (markNumber(name) !== null) names.push(`segments/${name}`);
     const sizes = await Promise.all(names.map((name) => sizeOf(join(dir, name))));
     return names.map((name, i) => ({ name, bytes: sizes[i] }));
   }

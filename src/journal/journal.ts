@@ -319,6 +319,8 @@ export interface StateCopies {
   /** Neither the state nor a copy can be read. Holds until noteRestored(), or an accepted loss. */
   noteLost(replica: LocalReplicaId): Promise<void>;
   noteRestored(replica: LocalReplicaId): void;
+  /** A person has accepted the loss. One of `lost` that still has neither gets an empty state at its log's start; others stay as they are. */
+  giveUp(replica: LocalReplicaId): Promise<void>;
 }
 
 export interface Journal {
@@ -327,8 +329,9 @@ export interface Journal {
   readonly stateCopies: StateCopies;
   /** This opening found that answered flushes are lost: any log may end earlier than it did. */
   readonly hasLostFlushes: boolean;
-  /** For people: segments reach further than the flat files did at this opening, so those are from an older copy. Null: they do
-   *  not, or the segments are not open yet. */
+  /** For people: segments reach further than the flat files did at this opening, so those are from an older copy. Only where
+   *  the segments have no mark, as those of version 0.2.0 (seal-mark.ts): else the opening is refused. Null: they do not, or the
+   *  segments are not open yet. */
   readonly outdated: string | null;
 
   /** The replicas found at open, and those created since, dropped ones excluded. */

@@ -21,6 +21,7 @@ import { LogTable, nowhere } from "./log-table.ts";
 import { damagedEntry, noEntry } from "./replica-log.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { RowPlace } from "./row-table.ts";
+import { markNumber } from "./seal-mark.ts";
 import { firstFrameNumber, scanWal } from "./wal-scan.ts";
 import type { Frame, LostFrames, ScanEnd, ScanOptions } from "./wal-scan.ts";
 import { walName, walNumber, type FoundWal, type WalFile } from "./wal.ts";
@@ -38,7 +39,7 @@ export interface Recovered extends FoundWal {
 }
 
 /** Cost: the heads of all flat files, and the batches of the last frame. Rejects with storage_damaged where the newest file
- *  or its checkpoint is lost: nobody could tell where the logs ended. */
+ *  or its checkpoint is lost, as where all are older than the segments: nobody could tell where the logs ended. */
 export function recover(disk: Disk, now: number): Promise<Recovered> {
   return new Recovery(disk, now).run();
 }
@@ -68,6 +69,8 @@ class Recovery {
   #relaxed = false;
   /** The folder of segments is there, which is made after the first frame. */
   #wasUsed = false;
+  /** The latest flat file of which segments were made. */
+  #lastSealed = 0;
 
   constructor(disk: Disk, now: number) {
     this.#disk = disk;
@@ -81,6 +84,8 @@ class Recovery {
     const newest = files.at(-1);
     if (spare !== undefined && newest !== undefined && newest.number + 1 !== spare.number)
       throw newestLost(walName(spare.number - 1));
+    if (newest !== undefined && newest.number <= this.#lastSealed)
+      throw olderThanSegments(newest.name, this.#lastSealed);
     const nextFrame = newest === undefined ? null : await this.#followNewest(newest);
     if (spare === undefined || newest === undefined || nextFrame === null)
       return await this.#withoutNewest(files, spare);
@@ -111,6 +116,7 @@ class Recovery {
     for (const { name, bytes } of await this.#disk.list()) {
       if (/^(?:journal|sealed)-.*\.db$/.test(name)) throw formerFormat(name);
       this.#wasUsed ||= name === "segments";
+      this.#lastSealed = Math.max(this.#lastSealed, markNumber(name) ?? 0);
       const number = walNumber(name);
       if (number !== null) files.push({ name, bytes, number });
     }
@@ -305,12 +311,21 @@ function otherFormat(name: string): Fault {
   return new Fault("storage_failed", detail, { members: { file: name } });
 }
 
-function newestLost(name: string): Fault {
+function olderThanSegments(newest: string, lastSealed: number): Fault {
+  const name = walName(lastSealed + 1);
+  const found = `its wal files are older than its segments, as after a restore of a part of the folder: the newest must be ${name} or a later one, got ${newest}`;
+  return newestLost(name, found);
+}
+
+function newestLost(
+  name: string,
+  found = `${name}, its newest file, is missing or has no whole checkpoint`,
+): Fault {
   const detail =
-    `Cannot open the journal: ${name}, its newest file, is missing or has no whole checkpoint, so nobody can tell where the ` +
+    `Cannot open the journal: ${found}, so nobody can tell where the ` +
     "logs ended. It may have held acknowledged records of earlier runs too. " +
     "Delete nothing: the other files may hold the only copy of older records. A member of a cluster takes everything from " +
-    "the others by itself, if they have it. Else restore the folder from a copy, or go on with what is left: rivulet start " +
+    "the others by itself, if they have it. Else restore the whole folder from a copy, into an empty place, or go on with what is left: rivulet start " +
     "--accept-loss. That needs the list of topics from an older file, so it fails if this was the node's first";
   return new Fault("storage_damaged", detail, { members: { file: name, isNewestLost: true } });
 }

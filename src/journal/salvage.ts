@@ -30,7 +30,9 @@ import {
 import { LogTable } from "./log-table.ts";
 import { emptyEntry } from "./lost-entries.ts";
 import { ReplicaLog, type StoredState } from "./replica-log.ts";
-import { partSum, wholeHead, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
+import { lastSealed } from "./seal-mark.ts";
+import { partSum, wholeHead } from "./segment-file.ts";
+import type { SegmentFiles, SegmentHead, Span } from "./segment-file.ts";
 import { jobOf, writeSegments, type LogSource } from "./segment-job.ts";
 import type { SealRange } from "./segments.ts";
 import { openSqlite } from "./sqlite.ts";
@@ -96,10 +98,9 @@ export interface SalvageParts {
  *  storage_damaged where the metadata is lost, and as the disk does. Cost: reads every record once, and as onRead does. */
 export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, number>> {
   const { world, disk, files, metadataLogId } = parts;
-  const flat = (await disk.list())
-    .map(({ name }) => name)
-    .filter((name) => walNumber(name) !== null);
-  const left = new FlatRemains(headsOf(files));
+  const names = (await disk.list()).map(({ name }) => name);
+  const flat = names.filter((name) => walNumber(name) !== null);
+  const left = new FlatRemains(headsOf(files), lastSealed(names));
   left.seal(flat, parts);
   const table = await tableOf(parts, left.dropped);
   if (!hasMetadata(table, metadataLogId)) {
@@ -114,7 +115,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   // It has forgotten what died by rows that are lost now, and is made again from the segments.
   await disk.remove(["catalogue.db", "catalogue.db-wal", "catalogue.db-shm"]);
   // A gap in the numbers keeps the journal closed while the new file is empty.
-  const nextFile = Math.max(0, ...flat.map((name) => walNumber(name)!)) + 3;
+  const nextFile = Math.max(lastSealed(names), ...flat.map((name) => walNumber(name)!)) + 3;
   const wal = new Wal(
     { world, disk, durability: "full" },
     { files: [], nextFrame: 1, nextFile, spareReady: false },
@@ -135,11 +136,16 @@ class FlatRemains {
   readonly dropped = new Set<number>();
   readonly #logIds: Map<number, string>;
   readonly #ranges = new Map<number, Omit<SealRange, "log" | "logId">>();
+  /** The span of each log that reaches furthest. */
+  readonly #ends: ReadonlyMap<number, Span>;
+  readonly #lastSealed: number;
 
-  constructor(heads: readonly SegmentHead[]) {
-    this.#logIds = new Map(
-      heads.flatMap(({ spans }) => spans.map(({ log, logId }) => [log, logId] as const)),
-    );
+  /** `lastSealedFile`: the number of the latest flat file of which segments were made. */
+  constructor(heads: readonly SegmentHead[], lastSealedFile: number) {
+    const spans = heads.flatMap((head) => head.spans).sort((a, b) => a.lastIndex - b.lastIndex);
+    this.#logIds = new Map(heads.flatMap((head) => head.spans.map((one) => [one.log, one.logId])));
+    this.#ends = new Map(spans.map((span) => [span.log, span]));
+    this.#lastSealed = lastSealedFile;
   }
 
   /** `names`: oldest first. */
@@ -147,7 +153,7 @@ class FlatRemains {
     const full = fullFilesOf(names, openFlat);
     for (const { name, endNumber } of full) {
       const file = openFlat(name);
-      eachHead(file, endNumber, (head) => this.#take(head));
+      eachHead(file, endNumber, (head) => this.#take(head, walNumber(name)!));
       file.close();
     }
     const logs = [...this.#ranges].flatMap(([log, range]) => {
@@ -159,12 +165,21 @@ class FlatRemains {
     sources.close();
   }
 
-  #take(head: RowHead): void {
+  /** What is sealed here takes the place of the segments' entries. A file that was sealed before may be from an older copy: it would
+   *  bring back what was overwritten, compacted or deleted since. */
+  #isNews({ log, index, term: itsTerm }: RowHead, file: number): boolean {
+    const end = this.#ends.get(log);
+    if (file > this.#lastSealed || end === undefined) return true;
+    return index > end.lastIndex && itsTerm >= end.lastTerm;
+  }
+
+  #take(head: RowHead, file: number): void {
     const { log, kind, index } = head;
     const range = this.#ranges.get(log) ?? { firstIndex: Infinity, lastIndex: 0, states: [] };
     if (entryKindOf(kind) !== null) {
       const lastIndex = isMoved(kind) ? Math.max(index, range.lastIndex) : index;
-      this.#ranges.set(log, { ...range, firstIndex: Math.min(index, range.firstIndex), lastIndex });
+      const firstIndex = Math.min(this.#isNews(head, file) ? index : Infinity, range.firstIndex);
+      this.#ranges.set(log, { ...range, firstIndex, lastIndex });
     }
     if (kind === rowKinds.part && head.offsetCount === 1)
       this.#ranges.set(log, { ...range, states: [index] });
@@ -225,6 +240,7 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
     for (const entry of wholeEntries(log, { files, catalogue }, firstIndex)) {
       const before = (entry.firstIndex ?? entry.index) - 1;
       if (before > log.lastIndex) lastMissingIndex = before;
+      if (log.logId !== metadataLogId) noteUnknownTerms(log, entry);
       extend(log, entry);
     }
     log.seal(log.lastIndex, 0);
@@ -335,6 +351,14 @@ function addLog(table: LogTable, number: number, logId: string): ReplicaLog {
   table.logs.set(number, log);
   table.nextLog = Math.max(table.nextLog, number + 1);
   return log;
+}
+
+/** Of a hole before the entry in which a term has ended. It is named now, so that no copy of a state is judged by its terms. */
+function noteUnknownTerms(log: ReplicaLog, entry: LogEntry): void {
+  const [firstIndex, lastIndex] = [log.lastIndex + 1, (entry.firstIndex ?? entry.index) - 1];
+  if (log.lastIndex === 0 || firstIndex > lastIndex || entry.term === log.lastTerm) return;
+  const offsets = { firstOffset: log.nextOffset, nextOffset: entry.baseOffset };
+  log.noteDamage({ firstIndex, lastIndex, ...offsets, detail: "no segment has them whole" });
 }
 
 function extend(log: ReplicaLog, entry: LogEntry): void {

@@ -41,6 +41,8 @@ export interface KeeperParts {
   readonly files: SegmentFiles;
   readonly catalogue: Catalogue;
   readonly openFlat: (name: string) => FlatFile;
+  /** Told the name of a flat file before a segment is made from it. If it throws, none is. */
+  readonly onSeal?: (name: string) => void;
   readonly filesPerMerge?: number;
 }
 
@@ -53,6 +55,7 @@ export class SegmentKeeper {
   readonly #files: SegmentFiles;
   readonly #catalogue: Catalogue;
   readonly #openFlat: (name: string) => FlatFile;
+  readonly #onSeal: KeeperParts["onSeal"];
   readonly #filesPerMerge: number;
   #nextJob = 1;
   /** open() has succeeded: until then `#nextJob` may be the name of a file that lives. */
@@ -70,6 +73,7 @@ export class SegmentKeeper {
     this.#files = parts.files;
     this.#catalogue = parts.catalogue;
     this.#openFlat = parts.openFlat;
+    this.#onSeal = parts.onSeal;
     this.#filesPerMerge = parts.filesPerMerge ?? filesPerMerge;
     this.#deaths = new SegmentDeaths(parts.files, parts.catalogue);
   }
@@ -158,6 +162,7 @@ export class SegmentKeeper {
 
   /** Seals flat files, a few MB a step. */
   *write(job: SealJob): Generator<void, Sealed, undefined> {
+    for (const { name } of job.files) this.#onSeal?.(name);
     for (const { log } of job.logs) this.#deaths.begins(log);
     const sources = flatSources(job, this.#openFlat);
     this.#isSealing = true;

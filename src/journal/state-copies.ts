@@ -4,28 +4,51 @@
 //   log              ......cut......|---------------------------| end
 //   state-copy-7-42                   ^ 42              ^ the journal's state      a copy serves until the cut passes it
 //
-//   state-copy-7-42   | length u32 | last u8 | sum u32 | part 0 | ... | part 1 |   one empty part: the state was given up (salvage.ts)
+//   state-copy-7-42   | length u32 | last u8 | term f64 | sum u32 | part 0 | ... | part 1 |   one empty part: the state was given up
 //   state-lost-7      empty: neither could be read
 //
 // Files of their own, so that no write, sector or segment holds both, and a program of level 2 passes over them. Promise: a
-// copy that is torn, damaged, on a bad sector or of another log counts as none; no new record gets an index that a copy has seen; an older one goes
+// copy that is torn, damaged, on a bad sector, of another log or of another history of this one (isOfHistory) counts as none;
+// no new record gets an index that a copy has seen; an older one goes
 // when the newer is durable. Left to others: which logs need one (consensus/state-store.ts), what the bytes mean.
 
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId, type LogIndex } from "../quantities.ts";
 import { isIoError } from "./bad-sectors.ts";
-import { seedOf } from "./block.ts";
+import { numbersSum, seedOf } from "./block.ts";
 import { stateCopyPrefix, type Disk } from "./disk.ts";
+import type { FlatFile } from "./flat-file.ts";
 import { firstWholeIndex, type StateCopies, type StatePart } from "./journal.ts";
 import type { LogTable } from "./log-table.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 import { partSum } from "./segment-file.ts";
 
-const headBytes = 9;
+const headBytes = 17;
 const copyName = (replica: number, index: number): string =>
   `${stateCopyPrefix}${replica}-${index}`;
 const markName = (replica: number): string => `state-lost-${replica}`;
+
+/** Null: it is not the name of a copy. */
+export function copyOfName(name: string): { replica: number; index: LogIndex } | null {
+  const found = /^state-copy-(\d+)-(\d+)$/.exec(name);
+  return found && { replica: Number(found[1]), index: logIndex(Number(found[2])) };
+}
+
+/** For a thread that may wait for the disk: whether the log would take the file as its copy. */
+export function isWholeCopy(file: FlatFile, log: ReplicaLog, index: LogIndex): boolean {
+  const read = (position: number, length: number): Buffer => {
+    const into = Buffer.alloc(length);
+    return into.subarray(0, file.read(into, position));
+  };
+  for (let number = 0, at = 0; ; number += 1) {
+    const head = read(at, headBytes);
+    const bytes = read(at + headBytes, lengthIn(head));
+    const part = checkedPart(log, head, { index, number, bytes });
+    if (part === null || part.last) return part !== null;
+    at += headBytes + bytes.length;
+  }
+}
 
 /** Whether a run has found a state lost with its copy. The journal need not be open. */
 export const hasLostState = async (disk: Disk): Promise<boolean> =>
@@ -100,15 +123,13 @@ export class StateFiles {
   /** Rejects with storage_damaged, and as the disk does. */
   async *read(log: ReplicaLog, index: LogIndex): AsyncGenerator<StatePart> {
     const name = copyName(log.replica, index);
-    const damaged = () => new Fault("storage_damaged", `Cannot read ${name}: it is damaged`);
     for (let number = 0, at = 0, last = false; !last; number += 1) {
       const head = Buffer.from(await this.#disk.read(name, at, headBytes));
-      if (head.length < headBytes || head.readUInt32LE() > limits.statePartBytesMax)
-        throw damaged();
-      const bytes = await this.#disk.read(name, at + headBytes, head.readUInt32LE());
-      last = head[4] === 1;
-      if (!head.equals(headOf(log, { index, number, last, bytes }))) throw damaged();
-      yield { index, number, last, bytes };
+      const bytes = await this.#disk.read(name, at + headBytes, lengthIn(head));
+      const part = checkedPart(log, head, { index, number, bytes });
+      if (part === null) throw new Fault("storage_damaged", `Cannot read ${name}: it is damaged`);
+      yield part;
+      last = part.last;
       at += headBytes + bytes.length;
     }
   }
@@ -121,11 +142,12 @@ export class StateFiles {
   ): Promise<void> {
     const { replica } = log;
     const file = copyName(replica, index);
+    const term = log.termAt(index) ?? 0;
     try {
       await this.#disk.create(file);
       let position = 0;
       for await (const part of parts) {
-        const pieces = [Buffer.concat([headOf(log, part), part.bytes])];
+        const pieces = [Buffer.concat([headOf(log, part, term), part.bytes])];
         await this.#disk.append({ file, position, pieces, sync: true });
         position += pieces[0].length;
       }
@@ -140,12 +162,15 @@ export class StateFiles {
   }
 
   /** After an accepted loss, which lets logs go on at their ends: one that is cut and has neither a state nor a copy gets an empty
-   *  state. */
-  async giveUp(logs: readonly ReplicaLog[]): Promise<void> {
+   *  state. `stateIndexOf`: the index of its newest state that can be read. */
+  async giveUp(
+    logs: readonly ReplicaLog[],
+    stateIndexOf = (log: ReplicaLog): number => log.snapshotIndex,
+  ): Promise<void> {
     for (const log of logs) {
       if (this.#indexesOf(log.replica)[0] > log.lastIndex) await this.drop(log.replica);
       const index = logIndex(firstWholeIndex(log) - 1);
-      if (index > log.snapshotIndex && (await this.find(log)) === null)
+      if (index > stateIndexOf(log) && (await this.find(log)) === null)
         await this.write(log, index, [{ index, number: 0, last: true, bytes: new Uint8Array(0) }]);
       await this.unmark(log.replica);
     }
@@ -245,6 +270,25 @@ export class OpenStateCopies implements StateCopies {
     void this.#parts.files.unmark(replica);
   }
 
+  async giveUp(replica: LocalReplicaId): Promise<void> {
+    const { table, files } = this.#parts;
+    const log = table.logs.get(replica);
+    if (log === undefined || !files.lost.has(replica)) return;
+    const stateIndex = (await this.#canRead(log)) ? log.snapshotIndex : 0;
+    await files.giveUp([log], () => stateIndex);
+  }
+
+  /** Its state. A sector that an earlier run has given up is a failed read in this one. */
+  async #canRead(log: ReplicaLog): Promise<boolean> {
+    try {
+      for await (const _ of this.#partsAt(log, log.snapshotIndex));
+      return true;
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      return false;
+    }
+  }
+
   async #keep(log: ReplicaLog, indexMin: number): Promise<void> {
     const { files, isFull } = this.#parts;
     // One that cannot be read is written anew.
@@ -268,16 +312,47 @@ export class OpenStateCopies implements StateCopies {
   }
 }
 
-function isOfUse(log: ReplicaLog, index: number): boolean {
+/** Else a start deletes the copy at that index. */
+export function isOfUse(log: ReplicaLog, index: number): boolean {
   const indexMin = firstWholeIndex(log) - 1;
   const isReached = index <= Math.max(log.lastIndex, log.hardState.commit);
   return index >= indexMin && (isReached || log.snapshotIndex < indexMin);
 }
 
-function headOf(log: ReplicaLog, { index, number, last, bytes }: StatePart): Buffer {
+/** Of the part behind the head; 0 where that is cut off or cannot be right. */
+function lengthIn(head: Buffer): number {
+  const length = head.length < headBytes ? 0 : head.readUInt32LE();
+  return length > limits.statePartBytesMax ? 0 : length;
+}
+
+/** Null: it is damaged, or not this log's. */
+function checkedPart(
+  log: ReplicaLog,
+  head: Buffer,
+  found: Omit<StatePart, "last">,
+): StatePart | null {
+  if (head.length < headBytes) return null;
+  const [part, term] = [{ ...found, last: head[4] === 1 }, head.readDoubleLE(5)];
+  return head.equals(headOf(log, part, term)) && isOfHistory(log, part.index, term) ? part : null;
+}
+
+/** Entries with the same index and term have the same ones before them (Raft's log matching). But what stands in the place of lost
+ *  entries has terms of its own, and the copy must serve then above all: so it is refused only where the log is sure of the entry. */
+function isOfHistory(log: ReplicaLog, index: number, term: number): boolean {
+  if (index < firstWholeIndex(log) || index > log.lastIndex) return true;
+  const mayBeLost = log.damagedRanges.some(
+    ({ firstIndex, lastIndex }) => firstIndex === 0 || (firstIndex <= index && index <= lastIndex),
+  );
+  return mayBeLost || log.termAt(index) === term;
+}
+
+/** `term`: of the entry at the state's index. */
+function headOf(log: ReplicaLog, { index, number, last, bytes }: StatePart, term: number): Buffer {
+  const seed = numbersSum(seedOf(log.logId), [term]);
   const head = Buffer.alloc(headBytes);
   head.writeUInt32LE(bytes.length);
   head[4] = Number(last);
-  head.writeUInt32LE(partSum(seedOf(log.logId), { index, part: number, last, bytes }) >>> 0, 5);
+  head.writeDoubleLE(term, 5);
+  head.writeUInt32LE(partSum(seed, { index, part: number, last, bytes }) >>> 0, 13);
   return head;
 }

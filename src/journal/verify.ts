@@ -2,6 +2,7 @@
 //
 //   flat files   the scan of a start, but over all batches
 //   segments     heads, blocks and parts of states; and that they hold all that the logs have sealed
+//   copies       of states, each as its log would read it
 //
 // Promise: nothing in the folder is changed; damage is named by file, log, index and offset where an entry can be
 // named, else by file. Left to others: naming topics (log ids hold the topic's id), what to do about damage.
@@ -10,7 +11,7 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
 import { shareFolder, type LockOwner } from "./folder-lock.ts";
-import type { Damage } from "./journal.ts";
+import { firstWholeIndex, type Damage } from "./journal.ts";
 import { logIndex, offset, localReplicaId } from "../quantities.ts";
 import { seedOf } from "./block.ts";
 import { holesAmong } from "./catalogue.ts";
@@ -19,9 +20,11 @@ import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
 import { LogTable, nowhere as unplaced } from "./log-table.ts";
+import { lastSealed } from "./seal-mark.ts";
 import { partSum, type SegmentFiles, type Span } from "./segment-file.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 import type { SegmentDamage } from "./segments.ts";
+import { copyOfName, isOfUse, isWholeCopy } from "./state-copies.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { fullFilesOf } from "./flat-source.ts";
 import { scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
@@ -90,21 +93,20 @@ class Verification {
   }
 
   run(): Omit<VerifyReport, "dir"> {
-    const flat = readdirSync(this.#dir)
-      .filter((name) => walNumber(name) !== null)
-      .sort()
-      .map((name) => ({ name, bytes: statSync(join(this.#dir, name)).size }));
+    const flat = this.#list((name) => walNumber(name) !== null);
+    const copies = this.#list((name) => copyOfName(name) !== null);
     const folder = join(this.#dir, "segments");
     const segments = existsSync(folder) ? new LibsqlFiles(folder) : null;
     const sealed = (segments?.list() ?? []).map((name) => {
       const { size } = statSync(join(folder, `${name}.db`));
       return { name: `segments/${name}.db`, bytes: size, segment: name };
     });
-    const files = [...flat, ...sealed.map(({ name, bytes }) => ({ name, bytes }))];
+    const files = [...flat, ...sealed.map(({ name, bytes }) => ({ name, bytes })), ...copies];
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0);
     let bytesDone = 0;
     const done = ({ name: file, bytes }: FoundFile) =>
       this.#onProgress({ file, bytesDone: (bytesDone += bytes), bytesTotal });
+    this.#verifyNewest(flat, segments === null ? 0 : lastSealed(readdirSync(folder)));
     this.#verifyFlat(flat, done);
     for (const file of sealed) {
       this.#verifySegment(segments!, file.segment);
@@ -114,11 +116,21 @@ class Verification {
     this.#verifyComplete();
     for (const one of this.#sealedDamage)
       this.#damage.push(sealedDamage(`segments/${one.file}.db`, one));
+    for (const file of copies) {
+      this.#verifyCopy(file.name);
+      done(file);
+    }
     const found = { damage: this.#damage, harmless: this.#harmless };
     return { files, entries: this.#entries, bytes: bytesTotal, ...found };
   }
 
-  #verifyFlat(files: readonly FoundFile[], done: (file: FoundFile) => void): void {
+  #list(isWanted: (name: string) => boolean): FoundFile[] {
+    const names = readdirSync(this.#dir).filter(isWanted).sort();
+    return names.map((name) => ({ name, bytes: statSync(join(this.#dir, name)).size }));
+  }
+
+  /** `sealed`: the number of the latest flat file of which segments were made. */
+  #verifyNewest(files: readonly FoundFile[], sealed: number): void {
     const newest = files.at(-1);
     if (newest === undefined) return this.#fileDamage("journal", "there is no flat file");
     if (newest.bytes > 0)
@@ -128,6 +140,12 @@ class Verification {
     const before = spare === undefined ? 0 : walNumber(spare.name)! - 1;
     if (before > 0 && used.at(-1)?.name !== walName(before))
       this.#fileDamage(walName(before), "the newest flat file is missing");
+    else if (spare !== undefined && sealed > 0 && before <= sealed)
+      this.#fileDamage(walName(sealed + 1), "the flat files are older than the segments");
+  }
+
+  #verifyFlat(files: readonly FoundFile[], done: (file: FoundFile) => void): void {
+    const used = files.filter(({ bytes }) => bytes > 0);
     const open = (name: string) => openFlatFile(join(this.#dir, name));
     const names = used.map(({ name }) => name);
     for (const [i, { name, endNumber }] of fullFilesOf(names, open).entries()) {
@@ -193,6 +211,25 @@ class Verification {
       const detail = `its saved state at entry ${state!.index} is missing or incomplete`;
       this.#damage.push({ file: "segments", replica, logId, ...noRecords, detail });
     }
+  }
+
+  /** After all else. A crash may have torn it, so it is damage only where the state itself is lost too. */
+  #verifyCopy(file: string): void {
+    const { replica, index } = copyOfName(file)!;
+    const log = this.#table?.logs.get(replica);
+    if (log === undefined || !isOfUse(log, index)) return;
+    const copy = openFlatFile(join(this.#dir, file));
+    try {
+      if (isWholeCopy(copy, log, index)) return;
+    } finally {
+      copy.close();
+    }
+    const detail = "this copy of a saved state is bad, or from another history of the log";
+    const isNeeded =
+      log.snapshotIndex < firstWholeIndex(log) - 1 ||
+      this.#damage.some((one) => one.replica === replica && one.index === null);
+    if (!isNeeded) return void this.#harmless.push(`${file}: ${detail}; the state itself is whole`);
+    this.#damage.push({ file, replica: log.replica, logId: log.logId, ...noRecords, detail });
   }
 
   #verifySegment(files: SegmentFiles, name: string): void {

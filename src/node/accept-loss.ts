@@ -36,6 +36,7 @@ import type { World } from "../world.ts";
 import { isMember, journalFolder, lossFile, writeWhole, type Identity } from "./data-folder.ts";
 import { writePeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
+import { replacesItself } from "./membership.ts";
 import { metadataCopyIn } from "./metadata-copy.ts";
 import type { PeerOptions } from "./peering.ts";
 import { forgetOrder, readNotices, readOrder, writeOrder } from "./recovering.ts";
@@ -91,6 +92,8 @@ interface LossNeeds {
 export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void> {
   const { world, log, notGiven } = needs;
   const { dir, identity, store } = opened;
+  // That loss is accepted when the others are asked (membership.ts).
+  if (notGiven === null && replacesItself(identity, needs.peer ?? null)) return;
   const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => thrown);
   const isLost = dir !== null && found instanceof Fault && found.code === "storage_damaged";
   if (identity !== null && isMember(identity) && isLost)

@@ -11,7 +11,8 @@
 //   member, but the journal or the identity is gone or damaged
 //                   yes     any     itself with new replicas, which take everything from the others; asked are those that
 //                                   it knew, and --join if that names its cluster or it knew nobody. What the folder held
-//                                   is set aside (former-data.ts)
+//                                   is set aside (former-data.ts). Refused while it has a partition's only replica,
+//                                   but with --accept-loss --replace
 //   member          no              itself while it is the only one; else refused, for nobody could reach it
 //
 // With durability "os" only who is alone and never was a member: after a power cut a voter would have forgotten what it
@@ -82,6 +83,7 @@ export interface MembershipNeeds {
   /** Why what the folder holds cannot be used, so that the node begins anew; null: it is not known to be so. */
   readonly lost: Fault | null;
   readonly durability: "full" | "os";
+  readonly acceptLoss?: boolean | undefined;
   /** Left out or null: it has none. */
   readonly key?: NodeKey | null;
 }
@@ -178,6 +180,10 @@ export function isRenewable(
   return membership.peers.length > 0 || (peer !== null && peer.join.length > 0);
 }
 
+/** With --accept-loss: should its journal be of no use, the member gives up the partitions that it alone has. */
+export const replacesItself = (identity: Identity | null, peer: PeerOptions | null): boolean =>
+  identity !== null && isMember(identity) && peer?.replaces === identity.nodeId;
+
 function needsPeer({ nodeId, clusterId }: Identity): Fault {
   const detail = `This folder is node ${nodeId} of cluster ${clusterId}, which has other nodes: start it with --peer HOST:PORT, as before`;
   return new Fault("invalid_config", detail);
@@ -236,9 +242,11 @@ async function join(
 
 function requestOf(
   { dir, identity }: Opened,
-  { world, version, levels, peer, http, lost }: MembershipNeeds & { readonly peer: PeerOptions },
+  needs: MembershipNeeds & { readonly peer: PeerOptions },
 ): JoinRequest {
+  const { world, version, levels, peer, http, lost } = needs;
   const behind = lost?.members.recovery;
+  const isGivenUp = needs.acceptLoss === true && replacesItself(identity, peer);
   return {
     requestId: dir === null ? hex(world.randomBytes(16)) : joinRequestId(dir, world),
     version,
@@ -253,7 +261,7 @@ function requestOf(
     replaces: peer.replaces ?? null,
     // What a node left behind holds beyond the others is gone for the cluster: it is set aside, and asked for by
     // nobody.
-    holds: behind === undefined && dir !== null && hasJournal(dir),
+    holds: behind === undefined && !isGivenUp && dir !== null && hasJournal(dir),
     recovery: typeof behind === "number" ? behind : (identity?.recovery ?? 0),
   };
 }

@@ -298,8 +298,8 @@ async function finishLoss({ opened: { dir }, log }: Parts, broker: LocalBroker):
 }
 
 function placeIn(options: NodeOptions) {
-  const { peer = null, durability = "full" } = options;
-  return { peer, http: peer === null ? null : httpOf(peer, options), durability };
+  const { peer = null, durability = "full", acceptLoss } = options;
+  return { peer, http: peer === null ? null : httpOf(peer, options), durability, acceptLoss };
 }
 
 /** A member tells the others its URL before its door is open. */

@@ -60,6 +60,7 @@ export class ArrayJournal implements Journal {
     read: () => Promise.resolve(null),
     noteLost: () => Promise.resolve(),
     noteRestored: () => undefined,
+    giveUp: () => Promise.resolve(),
   };
   /** ms that a flush takes. */
   flushMs = 1;

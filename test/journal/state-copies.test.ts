@@ -1,9 +1,10 @@
 import { expect, spyOn, test } from "bun:test";
 
+import { emptyEntry } from "../../src/journal/lost-entries.ts";
 import { storageFault } from "../../src/journal/disk.ts";
 import type { LogTable } from "../../src/journal/log-table.ts";
 import { MemoryDisk } from "../../src/journal/memory-disk.ts";
-import { ReplicaLog } from "../../src/journal/replica-log.ts";
+import { noEntry, ReplicaLog } from "../../src/journal/replica-log.ts";
 import { StateFiles } from "../../src/journal/state-copies.ts";
 import { localReplicaId, logIndex, offset, term } from "../../src/quantities.ts";
 
@@ -29,4 +30,34 @@ test("an accepted loss gives up a copy that cannot be read only if a run has rep
   read.mockRejectedValueOnce(storageFault("read", cause));
   await files.giveUp([log]);
   expect(await files.find(log)).toEqual({ index, isGivenUp: true });
+});
+
+/** Its entries have these terms. */
+function logOf(terms: readonly number[]): ReplicaLog {
+  const identity = { logId: "t", incarnation: 1, configuration: null };
+  const log = new ReplicaLog(localReplicaId(1), identity);
+  for (const [i, one] of terms.entries()) {
+    const place = { index: logIndex(i + 1), term: term(one), baseOffset: offset(0) };
+    log.endWith(emptyEntry({ ...place, offsetCount: 0, time: 0 }));
+  }
+  return log;
+}
+
+const lostEntry = { ...noEntry, firstIndex: 2, lastIndex: 2 };
+
+test.each([
+  ["serves the log that it was made of", [1, 2, 3], null, true],
+  ["does not serve one with a later term there", [1, 3, 3], null, false],
+  ["does not serve one with an earlier term there", [1, 1], null, false],
+  ["serves one that has lost its end", [1], null, true],
+  ["serves one that has filled its lost end", [1, 3, 3], noEntry, true],
+  ["serves one that has a hole there", [1, 1, 3], lostEntry, true],
+])("a copy at entry 2 of term 2 %s", async (_, terms, lost, serves) => {
+  const files = new StateFiles({ disk: new MemoryDisk(), table: {} as LogTable });
+  const index = logIndex(2);
+  const part = { index, number: 0, last: true, bytes: Uint8Array.of(7) };
+  await files.write(logOf([1, 2]), index, [part]);
+  const log = logOf(terms);
+  if (lost !== null) log.noteDamage({ ...lost, detail: "lost" });
+  expect(await files.find(log)).toEqual(serves ? { index, isGivenUp: false } : null);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mkdtempDisposableSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempDisposableSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { verifyFolder } from "../../src/journal/verify.ts";
@@ -27,4 +27,30 @@ test("verify names the saved state that a lost segment held", async () => {
       { logId: "a/0", detail: "its saved state at entry 2 is missing or incomplete" },
     ],
   });
+}, 60_000);
+
+test("verify reads the copy of a state: a bad one is damage where the state is lost too", async () => {
+  using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
+  await using bench = new FolderJournal({}, join(data.path, "journal"));
+  const journal = await bench.open();
+  const replica = bench.create("a/0");
+  await bench.append(replica, { count: 2 });
+  const bytes = Buffer.from("the state");
+  await journal.enqueue({ replica, state: { index: logIndex(2), number: 0, last: true, bytes } });
+  await journal.stateCopies.keep(replica, 2);
+  await bench.append(replica, { count: 1 });
+  await journal.close();
+  expect(verifyFolder(data.path)).toMatchObject({ damage: [], harmless: [] });
+
+  const flipIn = (file: string): void => {
+    const content = readFileSync(join(bench.dir, file));
+    content[content.indexOf(bytes)] ^= 1;
+    writeFileSync(join(bench.dir, file), content);
+  };
+  const [copy, flat] = [`state-copy-${replica}-2`, "wal-0000000001"];
+  flipIn(copy);
+  const harmless = [expect.stringContaining(copy)];
+  expect(verifyFolder(data.path)).toMatchObject({ damage: [], harmless });
+  flipIn(flat);
+  expect(verifyFolder(data.path)).toMatchObject({ damage: [{ file: flat }, { file: copy }] });
 }, 60_000);

@@ -62,13 +62,20 @@ class Site {
   ownSegments(): string[] {
     const folder = join(this.journal, "segments");
     return readdirSync(folder)
-      .filter((name) => !name.endsWith("-0.db"))
+      .filter((name) => name.endsWith(".db") && !name.endsWith("-0.db"))
       .map((name) => join(folder, name));
   }
 
   /** The last is the empty next one. */
   loseNewest(): void {
     rmSync(join(this.journal, this.#flat().at(-2)!));
+  }
+
+  /** In place of its own flat files. */
+  takeFlatOf(journal: string): void {
+    for (const name of this.#flat()) rmSync(join(this.journal, name));
+    for (const name of readdirSync(journal))
+      if (name.startsWith("wal-")) cpSync(join(journal, name), join(this.journal, name));
   }
 
   /** A bit flips in each state of a partition that the newest flat file has. */
@@ -278,6 +285,24 @@ test("records on the disk do not give way to a bucket that has lost one of their
   site.loseNewest();
   await site.live(async (node) => expect(await read(node)).toEqual(upTo(8)), { acceptLoss: true });
   expect(site.errors).toEqual([expect.stringContaining("lacks an object")]);
+});
+
+test("flat files of an older copy bring back nothing that was deleted since", async () => {
+  const site = new Site();
+  const copy = mkdtempSync(join(root, "copy-"));
+  await site.live(({ broker }) => broker.topics.create({ name: "t", partitions: 1, configs: {} }));
+  await site.live((node) => write(node, 10, 900_000));
+  cpSync(site.journal, copy, { recursive: true });
+  await site.live((node) => write(node, 10, 900_000));
+  await site.live((node) => write(node, 2));
+  await site.live(async (node) => {
+    await offsetAt(node, "latest");
+    await node.broker.records.deleteRecords("t", 0, 20);
+    await until(() => site.ownSegments().length === 0);
+  });
+  site.takeFlatOf(copy);
+  await site.live(async (node) => expect(await read(node)).toEqual([20, 21]), { acceptLoss: true });
+  expect(site.ownSegments()).toEqual([]);
 });
 
 test("a second loss does not undo the first one's jump of offsets", async () => {

@@ -13,6 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { offsetsSkipped } from "../../src/journal/journal.ts";
+import { markNumber } from "../../src/journal/seal-mark.ts";
 import { segmentName } from "../../src/journal/segment-job.ts";
 import { walName } from "../../src/journal/wal.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
@@ -35,8 +36,8 @@ async function write({ url }: NodeProcess, partition: number, body: string): Pro
   return ((await answer.json()) as { receipts: { offset: number }[] }).receipts[0].offset;
 }
 
-async function read({ url }: { readonly url: string }): Promise<string[]> {
-  const answer = await fetch(`${url}/v1/topics/t/partitions/0/records`);
+async function read({ url }: { readonly url: string }, topic = "t"): Promise<string[]> {
+  const answer = await fetch(`${url}/v1/topics/${topic}/partitions/0/records`);
   return ((await answer.json()) as { records: { value: string }[] }).records.map(
     ({ value }) => value,
   );
@@ -70,7 +71,7 @@ function keepSegments(journal: string): void {
 
 function deleteStates(journal: string): void {
   const segments = join(journal, "segments");
-  for (const name of readdirSync(segments)) {
+  for (const name of readdirSync(segments).filter((one) => one.endsWith(".db"))) {
     using segment = new Database(join(segments, name));
     segment.run("DELETE FROM state");
   }
@@ -106,32 +107,57 @@ test.each([
 
 const flatIn = (dir: string) => readdirSync(dir).filter((name) => name.startsWith("wal-"));
 
-test("flat files that are older than the segments are named, with a way out", async () => {
-  const data = join(root, "older flat files");
+const olderWords = /older than (the|its) segments/;
+
+/** Later lives have sealed more records, and a new topic. Then the flat files of `whole` take the place of theirs. */
+async function withOlderFlatFiles(name: string): Promise<{ data: string; journal: string }> {
+  const data = join(root, name);
   const journal = join(data, "journal");
-  const deleteFlat = () => flatIn(journal).forEach((name) => rmSync(join(journal, name)));
   cpSync(whole, data, { recursive: true });
   await using writing = await startNodeProcess({ data });
   for (const value of ["a", "b", "c"]) await write(writing, 0, value);
+  await connect(writing.url).send("later", { value: "unknown" });
   await writing.stop();
-  await using sealing = await startNodeProcess({ data });
-  await until(() => !existsSync(join(journal, walName(3))));
-  await sealing.stop();
-  const words = "older than the segments";
-  expect(writing.output() + sealing.output()).not.toContain(words);
+  // So many that numbers which went on from the older files would not pass theirs.
+  for (const life of [3, 4, 5, 6, 7]) {
+    await using sealing = await startNodeProcess({ data });
+    await write(sealing, 1, "more");
+    await until(() => !existsSync(join(journal, walName(life))));
+    await sealing.stop();
+    expect(sealing.output()).not.toMatch(olderWords);
+  }
+  for (const file of flatIn(journal)) rmSync(join(journal, file));
+  for (const file of flatIn(join(whole, "journal")))
+    cpSync(join(whole, "journal", file), join(journal, file));
+  return { data, journal };
+}
 
-  deleteFlat();
-  for (const name of flatIn(join(whole, "journal")))
-    cpSync(join(whole, "journal", name), join(journal, name));
-  await using older = await startNodeProcess({ data });
-  await until(() => older.output().includes(words));
-  expect(await (await fetch(`${older.url}/readyz`)).text()).toContain(words);
-  await older.stop();
+test("flat files that are older than the segments are refused, and an accepted loss keeps all", async () => {
+  const { data, journal } = await withOlderFlatFiles("older flat files");
+  const files = () => readdirSync(journal, { recursive: true, encoding: "utf8" }).sort();
+  const before = files();
+  const refusal = await startNodeProcess({ data }).then((node) => node.stop(), String);
+  expect(refusal).toMatch(/older than its segments.*--accept-loss/s);
+  expect(files()).toEqual(before);
+  expect(verifyFolder(data)).toMatchObject({
+    damage: [{ detail: expect.stringMatching(olderWords) }],
+  });
 
-  deleteFlat();
   await using node = await startNodeProcess({ data, args: ["--accept-loss"] });
-  expect(await read(node)).toEqual(["sealed", "newest", "a", "b", "c"]);
-  expect(await write(node, 0, "after")).toBeGreaterThan(offsetsSkipped);
+  expect(await write(node, 0, "after")).toBe(5 + offsetsSkipped);
+  await node.killHard();
+  await using again = await startNodeProcess({ data });
+  expect(await read(again)).toEqual(["sealed", "newest", "a", "b", "c", "after"]);
+  expect(await read(again, "later")).toEqual(["unknown"]);
+});
+
+test("beside segments without a mark, as version 0.2.0 leaves them, they are named", async () => {
+  const { data, journal } = await withOlderFlatFiles("no mark");
+  for (const name of readdirSync(join(journal, "segments")))
+    if (markNumber(name) !== null) rmSync(join(journal, "segments", name));
+  await using older = await startNodeProcess({ data });
+  await until(() => olderWords.test(older.output()));
+  expect(await (await fetch(`${older.url}/readyz`)).text()).toMatch(olderWords);
 });
 
 /** Writes the key twice, and waits until compaction has removed the first record. */

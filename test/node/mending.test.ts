@@ -14,8 +14,11 @@ const valueAt = (offset: number) => `record-${offset}-${"x".repeat(100_000)}`;
 /** Oldest first, without the newest two, which may be unfinished or hold the partition's saved state. */
 function segmentsOf({ data }: ClusterMember): string[] {
   const folder = join(data, "journal/segments");
-  const names = existsSync(folder) ? readdirSync(folder).sort().slice(0, -2) : [];
-  return names.map((name) => join(folder, name));
+  const names = existsSync(folder) ? readdirSync(folder).filter((one) => one.endsWith(".db")) : [];
+  return names
+    .sort()
+    .slice(0, -2)
+    .map((name) => join(folder, name));
 }
 
 const holds = (text: string) => (file: string) => readFileSync(file).includes(text);

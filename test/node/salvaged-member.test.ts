@@ -198,3 +198,55 @@ test("the only member logs once that its file was deleted, and its next start sa
     refusal: expect.stringContaining("If it was the only node, restore the folder"),
   });
 });
+
+test("a member whose flat files are older than its segments begins anew", async () => {
+  await using cluster = await threeNodes();
+  const [first, , third] = cluster.members;
+  await connect(first.url).admin.createTopic("t");
+  await write(first, "first");
+  await until("three voters", hasVoters(first, 3));
+  await third.process.stop();
+  const [journal, copy] = [join(third.data, "journal"), cluster.folder("copy")];
+  const older = flatFiles(third);
+  cpSync(journal, copy, { recursive: true });
+  await cluster.restart(third);
+  await until("the file is sealed", () => Promise.resolve(isSealed(third)));
+  await write(third, "second");
+  await third.process.stop();
+  for (const name of flatFiles(third)) rmSync(join(journal, name));
+  for (const name of older) cpSync(join(copy, name), join(journal, name));
+
+  await cluster.restart(third);
+  expect(third.process.output()).toMatch(/begins anew.*older than its segments/);
+  expect(readdirSync(join(third.data, "set-aside"))).toHaveLength(1);
+  expect(await read(third)).toEqual(["first", "second"]);
+});
+
+test("one that has the only replica of a partition goes on by the commands that its refusal names", async () => {
+  await using cluster = await threeNodes();
+  const { url } = cluster.members[0];
+  await connect(url).admin.createTopic("t", { replicationFactor: 1 });
+  await write(cluster.members[0], "sealed");
+  const [{ members }] = (await json(`${url}/v1/cluster/partitions?topic=t`)).items;
+  const { nodeId } = members[0];
+  const holder = cluster.members.find(({ data }) => readIdentity(data)!.nodeId === nodeId)!;
+  const other = cluster.members.find((member) => member !== holder)!;
+  const { clusterId } = readIdentity(holder.data)!;
+  await sealAndLose(cluster, [holder]);
+
+  const replace = ["--replace", String(nodeId), "--join", other.url];
+  // Neither option gives anything up by itself: --replace may have stayed in a unit file.
+  for (const args of [["--accept-loss"], replace])
+    expect(await cluster.lastWords(holder, ...args)).toContain(
+      `--accept-loss --replace ${nodeId} --join URL`,
+    );
+  await cluster.restart(holder, "--accept-loss", ...replace);
+  const recover = `cluster recover --accept-loss --cluster-id ${clusterId} --url ${other.url}`;
+  expect(await runLine(recover)).toMatchObject({ code: 0 });
+  await until("it takes writes", async () => (await write(other, "after")) >= offsetsPassedOver);
+  const [kept] = readdirSync(join(holder.data, "set-aside"));
+  const printed = await runLine(
+    `consume t --file ${join(holder.data, "set-aside", kept)} --accept-loss`,
+  );
+  expect(printed).toMatchObject({ out: "sealed\n", code: 0 });
+});

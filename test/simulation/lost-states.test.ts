@@ -2,6 +2,7 @@
 
 import { describe, expect, spyOn, test } from "bun:test";
 
+import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { rowKinds } from "../../src/journal/control-rows.ts";
 import { storageFault } from "../../src/journal/disk.ts";
 import { MemoryDisk } from "../../src/journal/memory-disk.ts";
@@ -110,6 +111,45 @@ describe.each(Object.entries(faults))("the newest saved state, when %s", (_, har
     expect(site.machines.flatMap((one) => filesOf(one, "state-"))).toEqual([]);
   });
 });
+
+test.each([1, 2])(
+  "a recovery gives up a state that is lost with its copy, in a cluster of %d",
+  (nodes) => {
+    using site = tiered(2, nodes);
+    const [node] = site.machines;
+    const { configure } = site;
+    if (nodes === 1)
+      site.configure = (options) => ({
+        ...configure(options),
+        peer: options.peer!,
+        network: options.network!,
+      });
+    node.store.flipStates();
+    for (const copy of filesOf(node)) node.store.disk.files.delete(copy);
+    restart(site, node);
+    const [end, keys] = [site.acknowledged.size, [...site.eu.objects.keys()]];
+    const appends = [{ ...place, batch: keyedBatch(["a1"]) }];
+    const how = { acks: "all", timeoutMs: 3_000, trusted: false } as const;
+    expect(site.await(site.broker.records.produce({ ...how, appends }))).toMatchObject([
+      { detail: expect.stringContaining("cluster recover --accept-loss") },
+    ]);
+
+    const { cluster, controller } = site.brokers.at(-1)!;
+    expect(site.await(cluster.recover(controller.state.clusterId!))).toMatchObject({
+      partitions: [{ topic: "t", best: { nextOffset: end } }],
+    });
+    site.run(10_000);
+    restart(site, node);
+    expect(site.await(site.read(site.broker, end - 2))).toBeGreaterThanOrEqual(end);
+    site.fill(3);
+    site.untilEvicted();
+    expect(site.offset("latest")).toBe(end + offsetsPassedOver + 6);
+    expect(filesOf(node, "state-lost-")).toEqual([]);
+    site.run(60_000);
+    expect(keys).not.toEqual([]);
+    expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
+  },
+);
 
 test("a copy that a crash has torn is not relied on", () => {
   using site = tiered(1);

@@ -20,6 +20,20 @@ export const lostWriteMutants: readonly Mutant[] = [
     test: "test/simulation/lost-states.test.ts",
   },
   {
+    id: "a copy of a state serves another history of its log",
+    file: "src/journal/state-copies.ts",
+    find: "mayBeLost || log.termAt(index) === term",
+    replace: "true",
+    test: "test/journal/state-copies.test.ts",
+  },
+  {
+    id: "a recovery leaves a lost state lost",
+    file: "src/cluster/recovery-order.ts",
+    find: "await node.journal.stateCopies.giveUp(replica)",
+    replace: "void replica",
+    test: "test/simulation/lost-states.test.ts",
+  },
+  {
     id: "compaction passes the copy of a state",
     file: "src/consensus/replica-cleaning.ts",
     find: "states.save(endIndex)",
