@@ -11,7 +11,7 @@
 // Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
 import { joinBytes } from "../bytes/join.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, faultOf, granted } from "../errors.ts";
 import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
@@ -92,6 +92,7 @@ export class PartitionTiering {
     const { host, world, buckets } = this.#parts;
     if (!(await this.#isDue(waiting))) return false;
     if (this.#partition.bounds().lastStableOffset <= this.#nextOffset) return false;
+    this.#checkLevel();
     const upload = await this.#beginUpload();
     const firstOffset = this.#nextOffset;
     const follows = this.#objects.length > 0 && this.#marks;
@@ -141,6 +142,7 @@ export class PartitionTiering {
   async evict(start: LogStart): Promise<void> {
     const { buckets } = this.#parts;
     const { replica, logId } = this.#partition;
+    this.#checkLevel();
     // Days may have passed since the upload, or it went to a bucket that only another node has under this name.
     for (const object of this.#objects)
       if (object.nextOffset > replica.logStart.offset && object.firstOffset < start.offset)
@@ -298,6 +300,14 @@ export class PartitionTiering {
   async #commit(change: ManifestChange): Promise<void> {
     this.#checkTerm();
     granted(await this.#partition.changeManifest(change));
+  }
+
+  /** A sole voter replays over an entry that it has lost. Without marks, the eviction or the object behind that would read as a
+   *  deletion of all before it. Other replicas get the entry again. */
+  #checkLevel(): void {
+    if (this.#partition.replica.members.voters.length > 1) return;
+    const refusal = this.#parts.host.levels.refusal("the tier for a partition with one voter", 3);
+    if (refusal !== null) throw faultOf(refusal);
   }
 
   #checkTerm(): void {

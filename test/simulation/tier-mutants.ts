@@ -251,4 +251,18 @@ export const tierMutants: readonly Mutant[] = [
     replace: "false",
     test: lostWrites,
   },
+  {
+    id: "tier: a sole voter evicts in level 2",
+    file: "src/tier/partition-tiering.ts",
+    find: "this.#checkLevel();\n    // Days",
+    replace: "// Days",
+    test: lostWrites,
+  },
+  {
+    id: "tier: a sole voter uploads in level 2",
+    file: "src/tier/partition-tiering.ts",
+    find: "this.#checkLevel();\n    const upload",
+    replace: "const upload",
+    test: lostWrites,
+  },
 ];

@@ -160,8 +160,35 @@ test.each([
   expect(site.await(site.read(site.broker, site.offset("latest")! - 1))).toBeNumber();
 });
 
+const inLevel2 = () =>
+  spyOn(Levels.prototype, "writes").mockImplementation((_, since) => since <= 2);
+
+test("in level 2 a sole voter neither evicts nor uploads, says so, and goes on in level 3", () => {
+  using site = uploaded();
+  const keys = [...site.eu.objects.keys()];
+  {
+    using _ = inLevel2();
+    site.alter({ "local.retention.bytes": "0" });
+    site.run(5_000);
+    expect([site.offset("earliestLocal"), [...site.eu.objects.keys()]]).toEqual([0, keys]);
+    expect(site.faults.join()).toContain("rivulet cluster upgrade");
+  }
+  site.untilEvicted();
+  site.readAll();
+});
+
+test("in level 2 three voters upload and evict", () => {
+  using _ = inLevel2();
+  using site = new TieredSite(1, 3);
+  site.fill(3);
+  site.untilEvicted();
+  site.readAll();
+});
+
 test("in level 2 an earlier leader's object outlives the loss of the manifest's beginning", () => {
-  using _ = spyOn(Levels.prototype, "writes").mockImplementation((__, since) => since <= 2);
+  using _ = inLevel2();
+  // As a partition that had more voters then.
+  using _tiers = spyOn(Levels.prototype, "refusal").mockReturnValue(null);
   using site = uploaded();
   site.restartAll();
   evictedWithout(0, site);
