@@ -8,14 +8,14 @@
 // Where nothing was aborted it costs what a plain read costs. Left to others: finding batches
 // (reader.ts), leaving the aborted ones out (the broker, or Kafka's clients).
 
-import { int64At } from "../bytes/big-endian.ts";
+import { int32At, int64At } from "../bytes/big-endian.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { refusalOf, refuse, type Refusal } from "../errors.ts";
 import type { Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
-import { holds, isLossAt } from "../records/loss-batch.ts";
+import { endedAtLoss, holds, isLossAt } from "../records/loss-batch.ts";
 import { AbortedTransactions, endAtLoss, refuseDoubt } from "./aborted-transactions.ts";
 import type { AbortedAtLoss, AbortedTransaction } from "./aborted-transactions.ts";
 import type { LogFetch } from "./append.ts";
@@ -31,6 +31,16 @@ export interface CommittedReaderParts {
 }
 
 type Read = FetchedBatches | Refusal;
+
+/** The batches of one transaction in a part of the log. */
+interface Run {
+  /** Left out: there are none. */
+  readonly firstOffset?: number;
+  readonly isBeginning: boolean;
+}
+
+/** A new replica has its leader's state before the entries, and compaction may overtake a scan. */
+const notAtHand = refuse("not_leader_or_follower", "Cannot read yet: a marker is not at hand");
 
 /** Aborted transactions of one read: their list must fit into the head of a call between nodes. */
 const listedMax = 5_000;
@@ -68,8 +78,8 @@ export class CommittedReader {
     return isLoaded(this.#parts.replica) ? this.#fetch(from) : this.#loadAndFetch(from);
   }
 
-  /** The transaction in doubt that holds the producer's record at that offset; null: there is none. One that only the log knows of
-   *  is told from that record on. The state must be loaded. Refuses as fetch(). */
+  /** The transaction in doubt that holds the producer's record at that offset; null: there is none. The state must be loaded.
+   *  Refuses as fetch(). */
   async doubtAt(producerId: number, offset: number): Promise<AbortedTransaction | Refusal | null> {
     const { replica, state } = this.#parts;
     const known = state.doubts.all.find((one) => holds(one, producerId, offset));
@@ -77,7 +87,48 @@ export class CommittedReader {
     if (known !== undefined || offset >= end) return known ?? null;
     const found = await this.#scan(offset, offset + 1);
     if ("ok" in found) return found;
-    return found.find((one) => one.isInDoubt === true && one.producerId === producerId) ?? null;
+    const doubt = found.find((one) => one.isInDoubt === true && one.producerId === producerId);
+    return doubt === undefined ? null : await this.#fromItsBeginning(doubt);
+  }
+
+  /** A scan knows a transaction only from where it began to read. Cost: the log back to the beginning, twice at most. */
+  async #fromItsBeginning(part: AbortedTransaction): Promise<AbortedTransaction | Refusal> {
+    const { reader } = this.#parts;
+    let { firstOffset } = part;
+    for (let end = firstOffset + 1, span = 1; end > reader.logStart; end -= span, span *= 2) {
+      const from = Math.max(reader.logStart, end - span);
+      const found = await this.#lastRun(part.producerId, { from, end });
+      if ("ok" in found) return found;
+      firstOffset = found.firstOffset ?? firstOffset;
+      if (found.isBeginning) break;
+    }
+    return { ...part, firstOffset };
+  }
+
+  /** Of the producer's transaction that is open at `end`: its first batch in the range, and whether it has none before. */
+  async #lastRun(
+    producerId: number,
+    { from, end }: { readonly from: number; readonly end: number },
+  ): Promise<Run | Refusal> {
+    const { reader, replica } = this.#parts;
+    let run: Run = { isBeginning: false };
+    for (let offset = from; offset < end;) {
+      const read = await reader.fetch({ offset, maxBytes: limits.entryBytesMax });
+      if (!read.ok) {
+        // What a sole voter has lost does not come back, and no reader follows a transaction over it.
+        const behind = read.code === "storage_damaged" ? Number(read.members?.["nextOffset"]) : 0;
+        if (replica.members.voters.length > 1 || !(behind > offset)) return read;
+        [run, offset] = [{ isBeginning: true }, behind];
+        continue;
+      }
+      for (const batch of read.batches) {
+        if (baseOffsetAt(batch, 0) < end) run = runWith(run, batch, producerId);
+        offset = nextOffsetAt(batch, 0);
+      }
+      read.release();
+      if (read.batches.length === 0) return notAtHand;
+    }
+    return run;
   }
 
   async #loadAndFetch(from: LogFetch): Promise<Read> {
@@ -159,9 +210,7 @@ export class CommittedReader {
         offset = nextOffsetAt(batch, 0);
       }
       read.release();
-      // A new replica has its leader's state before the entries, and compaction may overtake a scan.
-      if (read.batches.length === 0)
-        return refuse("not_leader_or_follower", "Cannot read yet: a marker is not at hand");
+      if (read.batches.length === 0) return notAtHand;
     }
     return found;
   }
@@ -177,6 +226,19 @@ export class CommittedReader {
     }
     return aborted;
   }
+}
+
+/** The producer's last run, behind one more batch of the log. */
+function runWith(run: Run, batch: Uint8Array, producerId: number): Run {
+  const offset = baseOffsetAt(batch, 0);
+  if (isLossAt(batch, 0))
+    return endedAtLoss(batch, [[producerId, offset]]).length > 0 ? { isBeginning: true } : run;
+  if (int64At(batch, field.producerId) !== producerId) return run;
+  if (isControlAt(batch, 0)) return { isBeginning: true };
+  if (!isTransactionData(batch)) return run;
+  // No transaction outlasts its epoch. Without this, a producer's first one would be looked for back to the log's start.
+  const isFirstOfEpoch = int32At(batch, field.baseSequence) === 0;
+  return isFirstOfEpoch ? { firstOffset: offset, isBeginning: true } : { firstOffset: offset, ...run };
 }
 
 function listing(read: FetchedBatches, known: AbortedTransactions): FetchedBatches {

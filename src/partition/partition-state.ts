@@ -353,13 +353,27 @@ export class PartitionState {
   }
 
   #endAtLoss(ended: EndedAtLoss, nextOffset: number): void {
-    const { producerId, firstOffset, type } = ended;
+    const { producerId, type } = ended;
+    const firstOffset = ended.isInDoubt ? this.#joinEarlierPart(ended) : ended.firstOffset;
     const markerOffset = nextOffset - 1;
     this.producers.end(ended);
     if (type === "abort") this.#addAborted({ producerId, firstOffset, markerOffset });
     if (ended.isInDoubt) this.#doubts.add({ producerId, firstOffset, markerOffset });
     this.#markersEnd = Math.max(this.#markersEnd, nextOffset);
-    this.#onOutcome?.({ ...ended, markerOffset });
+    this.#onOutcome?.({ ...ended, firstOffset, markerOffset });
+  }
+
+  /** A transaction that goes on behind one loss and meets another is one doubt, or its parts could be settled differently. Takes
+   *  the earlier part out, and answers where the whole begins. */
+  #joinEarlierPart({ producerId, firstOffset }: EndedAtLoss): number {
+    const { serial, doubtedOffset } = this.producers.get(producerId)!.transaction!;
+    const earlier = this.doubtsOf(producerId).at(-1);
+    // Batches of level 2 name no transaction: they may be of two.
+    if (serial === undefined || earlier === undefined) return firstOffset;
+    if (earlier.firstOffset < (doubtedOffset ?? Infinity)) return firstOffset;
+    this.#doubts.remove(earlier);
+    this.#aborted.remove(earlier);
+    return earlier.firstOffset;
   }
 
   /** Other damage may have moved the bounds of a doubt, but within those that are named its producer had one transaction. */

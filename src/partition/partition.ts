@@ -454,8 +454,12 @@ export class Partition {
     const action = `Cannot settle the transaction of producer ${producerId} at offset ${offset}`;
     const doubt = await this.#committed.doubtAt(producerId, offset);
     if (!this.replica.ready) return termEnded;
-    const none = refuse("invalid_txn_state", `${action}: none is in doubt there, or not any more`);
-    if (doubt === null || "ok" in doubt) return doubt ?? none;
+    const none = (): Refusal => {
+      const ended = state.settledAt(producerId, offset)?.type;
+      const why = ended === undefined ? "" : `, for it has ended with ${ended}, which is final`;
+      return refuse("invalid_txn_state", `${action}: none is in doubt there${why}`);
+    };
+    if (doubt === null || "ok" in doubt) return doubt ?? none();
     const producer = state.producers.get(producerId);
     const isLast = doubt.firstOffset >= (producer?.transaction?.doubtedOffset ?? Infinity);
     if (isLast && (isUnderWay || hasOpen(producer))) {
@@ -465,7 +469,7 @@ export class Partition {
     const done = await this.#settle({ type, doubts: [doubt] });
     // Of two that are asked at once, the first counts.
     const isOverruled = (state.settledAt(producerId, offset)?.type ?? type) !== type;
-    return done.ok && isOverruled ? none : done;
+    return done.ok && isOverruled ? none() : done;
   }
 
   /** By a command, which takes no offset, and names what it ends: a later replay may have more doubts. */

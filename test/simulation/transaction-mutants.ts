@@ -479,4 +479,32 @@ export const transactionMutants: readonly Mutant[] = [
     replace: "settled : { ok: true };",
     test: "test/partition/stale-answers.test.ts",
   },
+  {
+    id: "transactions: a ruling holds from the offset that it names",
+    file: "src/partition/committed-reader.ts",
+    find: "await this.#fromItsBeginning(doubt)",
+    replace: "doubt",
+    test: "test/transactions/spanned-damage.test.ts",
+  },
+  {
+    id: "transactions: a ruling reaches back over a marker",
+    file: "src/partition/committed-reader.ts",
+    find: "if (isControlAt(batch, 0)) return { isBeginning: true };",
+    replace: "",
+    test: "test/transactions/lost-entries.test.ts",
+  },
+  {
+    id: "transactions: a ruling leaves out the part before an earlier loss",
+    file: "src/partition/partition-state.ts",
+    find: "ended.isInDoubt ? this.#joinEarlierPart(ended) :",
+    replace: "",
+    test: "test/transactions/damage-model.test.ts",
+  },
+  {
+    id: "transactions: a ruling joins batches that name no transaction",
+    file: "src/partition/partition-state.ts",
+    find: "serial === undefined || earlier",
+    replace: "earlier",
+    test: "test/transactions/damage-model.test.ts",
+  },
 ];

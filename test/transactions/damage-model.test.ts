@@ -239,3 +239,25 @@ test("a settlement does not end an earlier transaction when its damage has grown
   state.apply({ ...emptyEntry({ ...placeAt(4), offsetCount: 0 }), kind: entryKinds.command, meta });
   expect(fateIn(state, first)).toBe("in doubt");
 });
+
+test.each([
+  ["commit", "committed"],
+  ["abort", "aborted"],
+] as const)("a transaction with two losses is one doubt, and has one %s", (type, fate) => {
+  const [first, , second, , next] = logWith("write", "write", "write", "commit", "write", "commit");
+  const left = [first, null, second, null, next, null];
+  const { state: voter } = replayed(left);
+  const doubt = voter.doubts.of(second.entry.batch!.bytes)!;
+  const meta = encodeCommand({ kind: "settle", type, doubts: [doubt] });
+  const command = { ...emptyEntry({ ...placeAt(6), offsetCount: 0 }), kind: entryKinds.command, meta };
+  for (const state of [voter, added(left, voter)]) {
+    state.apply(command);
+    expect([first, second, next].map((one) => fateIn(state, one))).toEqual([fate, fate, "in doubt"]);
+  }
+});
+
+test("batches that name no transaction are two doubts around a loss", () => {
+  const history = ["write", "commit", "write"].map((action) => ({ producerId: 0, action }));
+  const [first, , second] = logOf(history, { versions: [1], length: 3, level: 2 });
+  expect(replayed([first, null, second, null]).state.doubts.all).toHaveLength(2);
+});

@@ -7,7 +7,7 @@ import type { CutTopic } from "../../src/backup/protocol.ts";
 import { visibleBatches } from "../../src/broker/fetch.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
-import { granted, refusalOf } from "../../src/errors.ts";
+import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { entriesOf, type Block } from "../../src/journal/block.ts";
 import { cleanPass, type CleanJob, type SealedLog } from "../../src/journal/cleaning/clean-pass.ts";
 import { neverCleaned } from "../../src/journal/cleaning/cleaned.ts";
@@ -179,6 +179,30 @@ test("nobody passes over or removes a transaction that a loss batch has in doubt
   expect(await failure(backedUp(log))).toMatch(told);
   // Nothing is rewritten.
   expect(compacted(log)).toEqual([]);
+});
+
+test.each<[string, LogEntry | "damage", number]>([
+  ["its own batch", dataAt(3, "x"), 1],
+  ["a loss that leaves it open", emptyAt(3, new Map([[7, staysOpen]])), 1],
+  ["a marker", markerAt(3, "commit"), 4],
+  ["a loss that ends one", emptyAt(3, new Map()), 4],
+  ["the only voter's damage", "damage", 4],
+])("a doubt that only the log knows has one beginning, behind %s", async (_, third, firstOffset) => {
+  const data = (...offsets: number[]) => offsets.map((at) => dataAt(at, "x"));
+  const loss = emptyAt(9, new Map([[otherProducers, inDoubt]]));
+  const log = [emptyAt(0), ...data(1, 2), third, ...data(4, 5, 6, 7, 8), loss];
+  const fetch = ({ offset: at }: { offset: number }) => {
+    const entry = log[at];
+    if (entry !== "damage") return { ok: true, batches: batchesOf([entry]), release() {} };
+    return refuse("storage_damaged", "", { members: { nextOffset: at + 1 } });
+  };
+  const replica = { highWatermark: 10, logStart: { offset: 0 }, members: { voters: [1] } };
+  const state = stateOf([...data(8), markerAt(9, "abort")]);
+  state.aborted.forgetBefore(Infinity);
+  const parts = { replica, state, reader: { fetch, logStart: 0 } };
+  const reader = new CommittedReader(parts as unknown as CommittedReaderParts);
+  for (const at of [4, 5, 6, 7, 8])
+    expect(await reader.doubtAt(7, at)).toMatchObject({ firstOffset, markerOffset: 9 });
 });
 
 test("whatever entries are lost, a state that has seen them passes on how each transaction ended", () => {

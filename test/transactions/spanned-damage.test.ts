@@ -274,6 +274,47 @@ test.each([
   60_000,
 );
 
+test.each([
+  ["commit", "abort", 1, ["before", "first", "middle", "last"]],
+  ["abort", "commit", 1, ["before"]],
+  ["commit", "abort", 2, ["before", "first", "middle", "last"]],
+] as const)(
+  "a %s at the last offset of a doubt that no state has met holds for all of it, against a later %s: version %d",
+  async (type, opposite, version, wanted) => {
+    const steps = await spanning(version);
+    const { cluster, broker, node, writer, done, flip, restart, move, read } = steps;
+    await done(writer.end("commit"));
+    await cluster.world.run(1_000);
+    for (const value of ["first", "middle", "last"]) await done(writer.send(value));
+    await done(writer.end(type));
+    await cluster.world.run(1_000);
+    const { index } = await steps.lastEntry();
+    await done(cluster.append(1, topic, ["later"]));
+    await flip(index);
+    using apply = spyOn(PartitionState.prototype, "apply");
+    await restart();
+    await move();
+    await steps.answerAt(0);
+    for (const state of new Set(apply.mock.contexts as PartitionState[])) {
+      state.aborted.forgetBefore(Infinity);
+      state.doubts.forgetBefore(Infinity);
+    }
+    const [{ producerId }] = node.abortedAtLoss;
+    const settle = (offset: number, outcome: typeof type) =>
+      cluster.until(
+        broker.transactions.settleDoubt({ topic, partition: 0 }, { type: outcome, producerId, offset }),
+      );
+    expect(await settle(6, type)).toMatchObject({ ok: true });
+    for (const offset of [4, 5, 6])
+      expect(await settle(offset, opposite)).toMatchObject({
+        code: "invalid_txn_state",
+        detail: expect.stringContaining(`it has ended with ${type}`),
+      });
+    expect([...(await read(0, 1)), ...(await read(4, 8))]).toEqual([...wanted]);
+  },
+  60_000,
+);
+
 test("an administrator's repeated abort of an open transaction leaves its producer's doubts", async () => {
   const { cluster, broker, node, writer, done, flip, restart, ...reads } = await spanning(2);
   await done(writer.end("commit"));
