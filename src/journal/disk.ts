@@ -50,7 +50,7 @@ export interface Disk {
   /** Deletes files; unknown names are ignored. Reads that are under way end as if they were there. Rejects with
    *  storage_failed where the device refuses. */
   remove(names: readonly string[]): Promise<void>;
-  /** Free bytes on the volume, and bytes of all that lies in the journal's folder, sealed data included: an
+  /** Free bytes on the volume, and bytes of all in the journal's folder but the ballast, sealed data included: an
    *  estimate where there are many files. */
   space(): Promise<{ readonly freeBytes: number; readonly usedBytes: number }>;
   /** Ends Workers and closes files, after what is under way. */

@@ -155,7 +155,7 @@ export class FileDisk implements Disk {
     const usedBytes = flat + sealed;
     const freeBytes = volume.bavail * volume.bsize;
     const steps = Math.min(usedBytes, limits.fileBytesMax) / ballast.worthwhile / ballast.stepBytes;
-    const ballastBytes = Math.floor(steps) * ballast.stepBytes;
+    const ballastBytes = Math.max(1, Math.floor(steps)) * ballast.stepBytes;
     if (ballastBytes > this.#ballastBytes && freeBytes > limits.fileBytesMax) {
       this.#ballastBytes = ballastBytes;
       void this.#changeBallast(() => this.#keepRoom(ballastBytes));
@@ -206,7 +206,7 @@ const sizeOf = async (path: string): Promise<number> =>
 const measuredFilesMax = 500;
 
 async function bytesIn(dir: string): Promise<number> {
-  const names = await readdir(dir).catch(() => []);
+  const names = (await readdir(dir).catch(() => [])).filter((name) => name !== ballast.name);
   // In one sample with thousands of small copies, a flat file would count many times, or not at all.
   const kinds = Map.groupBy(names, (name) => name.startsWith(stateCopyPrefix)).values();
   const sizes = await Promise.all([...kinds].map((alike) => sampledBytes(dir, alike)));

@@ -238,7 +238,9 @@ function runWith(run: Run, batch: Uint8Array, producerId: number): Run {
   if (!isTransactionData(batch)) return run;
   // No transaction outlasts its epoch. Without this, a producer's first one would be looked for back to the log's start.
   const isFirstOfEpoch = int32At(batch, field.baseSequence) === 0;
-  return isFirstOfEpoch ? { firstOffset: offset, isBeginning: true } : { firstOffset: offset, ...run };
+  return isFirstOfEpoch
+    ? { firstOffset: offset, isBeginning: true }
+    : { firstOffset: offset, ...run };
 }
 
 function listing(read: FetchedBatches, known: AbortedTransactions): FetchedBatches {

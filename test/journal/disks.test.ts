@@ -35,31 +35,34 @@ describe("a disk of real files", () => {
     });
 
   test.each([
-    [[3], 0],
+    [[0], 1],
     [[4], 1],
     [[4, 40], 10],
     [[40, 4], 10],
     [[400], 16],
-  ])("keeps a quarter as much ballast as it holds: of %j MiB, %d", async (sizes, wanted) => {
-    const dir = mkdtempSync(join(tmpdir(), "rivulet-ballast-"));
-    const disk = new FileDisk({ dir, slabs: createSlabPool() });
-    try {
-      writeFileSync(join(dir, "data"), "");
-      for (const size of sizes) {
-        truncateSync(join(dir, "data"), size * 2 ** 20);
-        await disk.space();
+  ])(
+    "keeps a quarter as much ballast as it holds, and some at least: of %j MiB, %d",
+    async (sizes, wanted) => {
+      const dir = mkdtempSync(join(tmpdir(), "rivulet-ballast-"));
+      const disk = new FileDisk({ dir, slabs: createSlabPool() });
+      try {
+        writeFileSync(join(dir, "data"), "");
+        for (const size of sizes) {
+          truncateSync(join(dir, "data"), size * 2 ** 20);
+          await disk.space();
+        }
+        const kept = () => statSync(join(dir, "ballast"), { throwIfNoEntry: false })?.size ?? 0;
+        // It is written behind the answer.
+        for (const end = Date.now() + 10_000; kept() < wanted * 2 ** 20 && Date.now() < end;)
+          await disk.list();
+        await disk.close();
+        expect(kept() / 2 ** 20).toBe(wanted);
+      } finally {
+        await disk.close();
+        rmSync(dir, { recursive: true });
       }
-      const kept = () => statSync(join(dir, "ballast"), { throwIfNoEntry: false })?.size ?? 0;
-      // It is written behind the answer.
-      for (const end = Date.now() + 10_000; kept() < wanted * 2 ** 20 && Date.now() < end;)
-        await disk.list();
-      await disk.close();
-      expect(kept() / 2 ** 20).toBe(wanted);
-    } finally {
-      await disk.close();
-      rmSync(dir, { recursive: true });
-    }
-  });
+    },
+  );
 
   test.each([1_200, 1_201])("counts a flat file once beside %d copies of states", async (count) => {
     const dir = mkdtempSync(join(tmpdir(), "rivulet-space-"));

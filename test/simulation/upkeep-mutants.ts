@@ -14,6 +14,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: "test/simulation/recovery.test.ts",
   },
   {
+    id: "upkeep: a small node keeps no ballast",
+    file: "src/journal/file-disk.ts",
+    find: "Math.max(1, Math.floor(steps))",
+    replace: "Math.floor(steps)",
+    test: "test/journal/disks.test.ts",
+  },
+  {
     id: "upkeep: a ballast does not grow",
     file: "src/journal/file-disk.ts",
     find: "ballastBytes > this.#ballastBytes &&",

@@ -249,10 +249,18 @@ test.each([
   const { state: voter } = replayed(left);
   const doubt = voter.doubts.of(second.entry.batch!.bytes)!;
   const meta = encodeCommand({ kind: "settle", type, doubts: [doubt] });
-  const command = { ...emptyEntry({ ...placeAt(6), offsetCount: 0 }), kind: entryKinds.command, meta };
+  const command = {
+    ...emptyEntry({ ...placeAt(6), offsetCount: 0 }),
+    kind: entryKinds.command,
+    meta,
+  };
   for (const state of [voter, added(left, voter)]) {
     state.apply(command);
-    expect([first, second, next].map((one) => fateIn(state, one))).toEqual([fate, fate, "in doubt"]);
+    expect([first, second, next].map((one) => fateIn(state, one))).toEqual([
+      fate,
+      fate,
+      "in doubt",
+    ]);
   }
 });
 

@@ -187,23 +187,26 @@ test.each<[string, LogEntry | "damage", number]>([
   ["a marker", markerAt(3, "commit"), 4],
   ["a loss that ends one", emptyAt(3, new Map()), 4],
   ["the only voter's damage", "damage", 4],
-])("a doubt that only the log knows has one beginning, behind %s", async (_, third, firstOffset) => {
-  const data = (...offsets: number[]) => offsets.map((at) => dataAt(at, "x"));
-  const loss = emptyAt(9, new Map([[otherProducers, inDoubt]]));
-  const log = [emptyAt(0), ...data(1, 2), third, ...data(4, 5, 6, 7, 8), loss];
-  const fetch = ({ offset: at }: { offset: number }) => {
-    const entry = log[at];
-    if (entry !== "damage") return { ok: true, batches: batchesOf([entry]), release() {} };
-    return refuse("storage_damaged", "", { members: { nextOffset: at + 1 } });
-  };
-  const replica = { highWatermark: 10, logStart: { offset: 0 }, members: { voters: [1] } };
-  const state = stateOf([...data(8), markerAt(9, "abort")]);
-  state.aborted.forgetBefore(Infinity);
-  const parts = { replica, state, reader: { fetch, logStart: 0 } };
-  const reader = new CommittedReader(parts as unknown as CommittedReaderParts);
-  for (const at of [4, 5, 6, 7, 8])
-    expect(await reader.doubtAt(7, at)).toMatchObject({ firstOffset, markerOffset: 9 });
-});
+])(
+  "a doubt that only the log knows has one beginning, behind %s",
+  async (_, third, firstOffset) => {
+    const data = (...offsets: number[]) => offsets.map((at) => dataAt(at, "x"));
+    const loss = emptyAt(9, new Map([[otherProducers, inDoubt]]));
+    const log = [emptyAt(0), ...data(1, 2), third, ...data(4, 5, 6, 7, 8), loss];
+    const fetch = ({ offset: at }: { offset: number }) => {
+      const entry = log[at];
+      if (entry !== "damage") return { ok: true, batches: batchesOf([entry]), release() {} };
+      return refuse("storage_damaged", "", { members: { nextOffset: at + 1 } });
+    };
+    const replica = { highWatermark: 10, logStart: { offset: 0 }, members: { voters: [1] } };
+    const state = stateOf([...data(8), markerAt(9, "abort")]);
+    state.aborted.forgetBefore(Infinity);
+    const parts = { replica, state, reader: { fetch, logStart: 0 } };
+    const reader = new CommittedReader(parts as unknown as CommittedReaderParts);
+    for (const at of [4, 5, 6, 7, 8])
+      expect(await reader.doubtAt(7, at)).toMatchObject({ firstOffset, markerOffset: 9 });
+  },
+);
 
 test("whatever entries are lost, a state that has seen them passes on how each transaction ended", () => {
   const steps = ["data", "commit", "abort"] as const;

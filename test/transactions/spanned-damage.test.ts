@@ -302,7 +302,10 @@ test.each([
     const [{ producerId }] = node.abortedAtLoss;
     const settle = (offset: number, outcome: typeof type) =>
       cluster.until(
-        broker.transactions.settleDoubt({ topic, partition: 0 }, { type: outcome, producerId, offset }),
+        broker.transactions.settleDoubt(
+          { topic, partition: 0 },
+          { type: outcome, producerId, offset },
+        ),
       );
     expect(await settle(6, type)).toMatchObject({ ok: true });
     for (const offset of [4, 5, 6])
