@@ -181,6 +181,8 @@ test("nobody passes over or removes a transaction that a loss batch has in doubt
   expect(compacted(log)).toEqual([]);
 });
 
+const data = (...offsets: number[]) => offsets.map((at) => dataAt(at, "x"));
+
 test.each<[string, LogEntry | "damage", number]>([
   ["its own batch", dataAt(3, "x"), 1],
   ["a loss that leaves it open", emptyAt(3, new Map([[7, staysOpen]])), 1],
@@ -190,7 +192,6 @@ test.each<[string, LogEntry | "damage", number]>([
 ])(
   "a doubt that only the log knows has one beginning, behind %s",
   async (_, third, firstOffset) => {
-    const data = (...offsets: number[]) => offsets.map((at) => dataAt(at, "x"));
     const loss = emptyAt(9, new Map([[otherProducers, inDoubt]]));
     const log = [emptyAt(0), ...data(1, 2), third, ...data(4, 5, 6, 7, 8), loss];
     const fetch = ({ offset: at }: { offset: number }) => {
