@@ -321,8 +321,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a read of forgotten aborts passes over a loss",
     file: "src/partition/committed-reader.ts",
-    find: "if (isLossAt(batch, 0))",
-    replace: "if (false)",
+    find: "if (isLossAt(batch, 0)) {",
+    replace: "if (false) {",
     test: "test/transactions/lost-entries.test.ts",
   },
   {
