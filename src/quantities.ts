@@ -9,6 +9,9 @@ export type Offset = number & { readonly __offset: never };
 export type LogIndex = number & { readonly __logIndex: never };
 /** Raft term, from 1; 0 stands before the first election. */
 export type Term = number & { readonly __term: never };
+/** By the first election after a start. A forgotten term is led again once in about this many times; Kafka's 31 bits of leader epoch
+ *  last for two million skips. */
+export const termsToSkipMax = 1_000;
 /** Node-local number given once to (log id, incarnation) and never reused; 0 is the controller. */
 export type LocalReplicaId = number & { readonly __replica: never };
 

@@ -34,7 +34,7 @@ export interface FoundManifest {
   readonly taken: readonly TierObject[];
   /** Why none was taken. */
   readonly doubt: string | null;
-  /** The oldest objects of the manifest, as far as no bucket lists them. They stay in it: a listing may be wrong. */
+  /** The oldest objects and placeholders of the manifest, as far as no bucket lists them. They stay in it: a listing may be wrong. */
   readonly missing: readonly TierObject[];
 }
 
@@ -67,13 +67,16 @@ async function findManifest(log: LogRemains, buckets: Buckets): Promise<FoundMan
     : null;
   const objects = isNew && doubt === null ? run : all;
   const real = objects.filter((one) => !isLost(one));
-  const firstThere = real.findIndex(({ name }) => there.has(name));
+  // What the bucket has at a placeholder's offsets may be a last copy: nobody is advised to delete it.
+  const firstThere = objects.findIndex((one) =>
+    isLost(one) ? found.some((other) => overlap(one, other)) : there.has(one.name),
+  );
   const isTiered = known.state.manifest !== null || objects.length > 0;
   return {
     copy: isTiered ? copyWith(objects, { ...known, log, term: unnamed.at(-1)?.term ?? 0 }) : null,
     taken: real.filter(({ name }) => !names.has(name)),
     doubt,
-    missing: firstThere < 0 ? real : real.slice(0, firstThere),
+    missing: firstThere < 0 ? objects : objects.slice(0, firstThere),
   };
 }
 
@@ -107,6 +110,9 @@ function replay(log: LogRemains) {
   if (startOffset > originOffset) deletedEnd = Math.max(deletedEnd, startOffset);
   return { state, start: laterOf(start, log.logStart), deletedEnd };
 }
+
+const overlap = (a: TierObject, b: TierObject): boolean =>
+  a.firstOffset < b.nextOffset && b.firstOffset < a.nextOffset;
 
 const laterOf = (a: LogStart | null, b: LogStart): LogStart =>
   a !== null && startsLater(a, b) ? a : b;

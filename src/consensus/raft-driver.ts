@@ -21,7 +21,8 @@ import type {
 import { Fault } from "../errors.ts";
 import { entryKinds, type Journal, type ReplicaWrite } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
-import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quantities.ts";
+import { logIndex, termsToSkipMax } from "../quantities.ts";
+import type { LocalReplicaId, LogIndex, Term } from "../quantities.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { CatchUpReads } from "./catch-up.ts";
 import type { DurableLog } from "./durable-log.ts";
@@ -36,8 +37,6 @@ import { StateSendings } from "./state-sending.ts";
 import { isSameAnswer, latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts";
 
 const seedRange = 2 ** 31;
-/** A forgotten term is led again once in about this many times; Kafka's 31 bits of leader epoch last for two million skips. */
-const termsToSkipMax = 1_000;
 /** Snapshots on their way from this node at a time: each is one replica's whole state in memory. */
 const snapshotsMax = 8;
 /** Appends under way to one follower: a flush each millisecond over the longest link, and a far lane's window. */

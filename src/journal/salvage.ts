@@ -8,7 +8,7 @@
 // gone. Left to others: whether it is wanted (node/accept-loss.ts), keeping such a log from its former peers (node/salvaged-member.ts).
 
 import { Fault } from "../errors.ts";
-import { localReplicaId, logIndex, term } from "../quantities.ts";
+import { localReplicaId, logIndex, term, termsToSkipMax } from "../quantities.ts";
 import type { World } from "../world.ts";
 import { entriesOf, seedOf } from "./block.ts";
 import { catalogueOf, type Catalogue, type PlacedSpan } from "./catalogue.ts";
@@ -40,8 +40,9 @@ import { StateFiles } from "./state-copies.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { Wal, walNumber } from "./wal.ts";
 
-/** Kafka's clients refuse a leader epoch below one that they have seen. */
-const termsSkipped = 1_000;
+/** Kafka's clients refuse a leader epoch below one that they have seen. The lost file may have held the elections of many restarts,
+ *  each of which skips terms. 31 bits of epoch last for 20,000 salvages. */
+const termsSkipped = 100 * termsToSkipMax;
 
 /** A state at `index`, with the log start that goes with it. */
 export interface StateCopy {

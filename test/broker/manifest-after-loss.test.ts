@@ -237,3 +237,18 @@ test("an object whose entry is lost before its eviction is taken, and those befo
   expect(found).toMatchObject({ doubt: null, taken: "4-8", missing: "" });
   expect(rangesOf(found.manifest!.objects)).toBe("0-4 4-8");
 });
+
+test.each([
+  ["is gone too", "", "0-4 4-8"],
+  ["may be in the bucket", "a 4-6 2.2", "0-4"],
+])("behind a missing object, one whose entry is lost %s", async (_, listed, missing) => {
+  const remains = new Remains();
+  remains.write(8);
+  await remains.name("a 0-4 2.1");
+  remains.evict({ keptFrom: 0 });
+  remains.lose(0);
+  if (listed !== "") await remains.upload(listed);
+  remains.write(4);
+  await remains.name("a 8-12 2.3");
+  expect(await remains.find()).toMatchObject({ taken: "", missing });
+});

@@ -33,7 +33,13 @@ import type { ReplicaLog } from "../../src/journal/replica-log.ts";
 import type { Store } from "../../src/journal/store.ts";
 import { scanWal, type Frame } from "../../src/journal/wal-scan.ts";
 import { walNumber } from "../../src/journal/wal.ts";
-import { logIndex, offset, term, type LocalReplicaId } from "../../src/quantities.ts";
+import {
+  logIndex,
+  offset,
+  term,
+  termsToSkipMax,
+  type LocalReplicaId,
+} from "../../src/quantities.ts";
 import { systemWorld as world } from "../../src/world.ts";
 import { contentOf, entryOf, releaseAll } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
@@ -448,6 +454,8 @@ for (const [kind, make] of Object.entries({ "real files": folder, "a simulated d
       const journal = await open(ground);
       expect(await served(journal, a)).toEqual(all.slice(0, 5));
       expect(journal.state(b)).toMatchObject({ nextOffset: 5 + offsetsSkipped, damage: [] });
+      // The lost file may have held the elections of many restarts, each with a skip of its own.
+      expect(journal.state(b).hardState.term).toBeGreaterThan(50 * (1 + termsToSkipMax));
       await journal.close();
       ground.end();
     });

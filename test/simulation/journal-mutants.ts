@@ -319,7 +319,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "after a loss: nobody is told of missing objects",
     file: "src/broker/manifest-after-loss.ts",
-    find: "firstThere < 0 ? real :",
+    find: "firstThere < 0 ? objects :",
     replace: "firstThere < 0 ? [] :",
     test: "test/broker/manifest-after-loss.test.ts",
   },
@@ -581,5 +581,19 @@ export const journalMutants: readonly Mutant[] = [
     find: "opening(path, () => fs.statSync(this.#dir));",
     replace: "",
     test: "test/journal/missing-files.test.ts",
+  },
+  {
+    id: "a salvage skips no more terms than one election",
+    file: "src/journal/salvage.ts",
+    find: "100 * termsToSkipMax",
+    replace: "termsToSkipMax",
+    test: "test/journal/recovery-table.test.ts",
+  },
+  {
+    id: "after a loss: the advice deletes what the bucket has of a placeholder",
+    file: "src/broker/manifest-after-loss.ts",
+    find: "found.some((other) => overlap(one, other))",
+    replace: "false",
+    test: "test/broker/manifest-after-loss.test.ts",
   },
 ];
