@@ -8,6 +8,7 @@
 // Promise: a search pauses between its rounds, however fast every answer comes; one search a partition at a time. A
 // wrong answer costs a refusal, never a wrong write: the node that is asked knows whether it leads.
 
+import type { Role } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
 import { sleep, type World } from "../world.ts";
@@ -47,8 +48,8 @@ export class LeaderFinder {
   readonly #nodeId: number;
   /** The replica here, when there is one and it is open. Set by the owner. */
   here: Partition | null = null;
-  /** What an answer said last. */
-  #leaderHint: number | null = null;
+  /** What an answer said last, and the role of the replica here at that time. */
+  #told: { readonly leader: number | null; readonly role: Role | undefined } | null = null;
   /** Node id -> until when it is passed over, monotonic ms. */
   readonly #passedOver = new Map<number, number>();
   #searching: Promise<Refusal | null> | null = null;
@@ -149,6 +150,16 @@ export class LeaderFinder {
     const leaderEpoch = role?.leaderId === leader ? role.term : 0;
     const detail = `Partition ${this.#parts.assignments.nameOf(this.logId)} is led by node ${leader}`;
     return refuse("not_leader_or_follower", detail, { members: { leader, leaderEpoch } });
+  }
+
+  /** Void once the replica here has learnt something newer, such as that its leader is gone. */
+  get #leaderHint(): number | null {
+    const told = this.#told;
+    return told !== null && told.role === this.here?.replica.role ? told.leader : null;
+  }
+
+  set #leaderHint(leader: number | null) {
+    this.#told = { leader, role: this.here?.replica.role };
   }
 
   /** One round. Ends early only when now() has an answer, or with why nobody can lead. */

@@ -135,6 +135,9 @@ export class ElectionTrigger {
       changed();
       return "offered";
     }
+    // A successor that needs this replica could not send it a record.
+    const { liveness } = this.#parts.context;
+    if (liveness?.isUnfitToReceive === true && !this.#othersCanElect(node)) return "waits";
     const to = this.#nextSuccessor(node, canLead);
     if (to === 0) return "waits";
     driver.guarded(() => node.transferLeader(to));

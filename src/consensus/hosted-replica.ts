@@ -258,7 +258,9 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** A message of a peer, decoded; its batches are held for this call's owner, which is the replica from now on. */
   receive(message: Message<Payload>): void {
-    if (this.#damage?.votes === false) this.#noteLeader(message);
+    const isAside = this.#damage?.votes === false && this.#ended === null;
+    if (isAside && this.#context.liveness?.followSender(this, message) === true)
+      this.#ledBy(nodeOf(message.from), message.term);
     const node = this.#admits(message) ? this.#driver.start() : null;
     if (node === null) {
       this.#context.counters.messagesIgnored += 1;
@@ -309,6 +311,7 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** The role follows at once: a late message of that leader would hide that it was gone. */
   leaderGone(): number | null {
+    if (!this.#takesPart) this.#ledBy(0, this.#role.term);
     const rank = this.#elections.leaderGone();
     if (this.#driver.node !== null) this.#followRole(this.#driver.node);
     return rank;
@@ -448,14 +451,12 @@ export class HostedReplica implements Replica, LivenessListener {
     return entries.length === 0 || this.#context.received.bytes < limits.receivedBytesMax;
   }
 
-  /** A damaged replica has no core, but others on this node want to know who leads. */
-  #noteLeader({ type, from, term: at }: Message<Payload>): void {
-    if (type !== "MsgApp" && type !== "MsgHeartbeat") return;
-    const leaderId = nodeOf(from);
-    if (at < this.#role.term || leaderId === this.#role.leaderId) return;
+  /** A damaged replica has no core, but others on this node want to know who leads; 0: nobody. */
+  #ledBy(leaderId: number, at: number): void {
+    if (leaderId === this.#role.leaderId && at === this.#role.term) return;
     this.#role = { leader: false, term: term(at), leaderId };
     this.#machine.onRole(this.#role);
-    this.#waiters.ledBy(leaderId);
+    if (leaderId !== 0) this.#waiters.ledBy(leaderId);
   }
 
   #onApplied(): void {
@@ -486,9 +487,8 @@ export class HostedReplica implements Replica, LivenessListener {
   #followRole(node: RawNode<Payload>): void {
     const { role, lead, term: at } = node.core;
     const before = this.#role;
-    const standsIn = this.#standsIn;
-    const leader = role === "leader" && !standsIn;
-    const leaderId = this.#alone ? this.identity.nodeId : nodeOf(standsIn ? 0 : lead);
+    const leader = role === "leader" && !this.#standsIn;
+    const leaderId = this.#alone ? this.identity.nodeId : nodeOf(this.#standsIn ? 0 : lead);
     if (before.leader === leader && before.term === at && before.leaderId === leaderId) return;
     this.#role = { leader, term: term(at), leaderId };
     // A candidate of the same term becomes the leader.

@@ -10,6 +10,7 @@ import { encodeState } from "../../src/cluster/cluster-snapshot.ts";
 import { ClusterState } from "../../src/cluster/cluster-state.ts";
 import { commandRows, encodeCommand, type Command } from "../../src/cluster/commands.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
+import { encodeProbe } from "../../src/consensus/liveness/blocked-links.ts";
 import { encodeHeartbeat } from "../../src/consensus/liveness/heartbeat.ts";
 import { encodeLists, encodeDigest } from "../../src/consensus/liveness/leader-lists.ts";
 import { encodeReach } from "../../src/consensus/liveness/reach.ts";
@@ -191,6 +192,9 @@ const packets: Readonly<Record<keyof typeof packetRows, () => readonly Uint8Arra
   stateWanted: () => [bytesOf(encodeStatePacket(statePart, null))],
   reach: () => [reachIn(2)],
   reachWithGenerations: () => [reachIn(3)],
+  briefQuestion: () => [encodeDigest({ asOf: 1, sums: null }).head],
+  probe: () => [encodeProbe("probe").head],
+  probeEcho: () => [encodeProbe("probeEcho").head],
 };
 
 function reachIn(at: number): Uint8Array {

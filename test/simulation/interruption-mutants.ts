@@ -217,4 +217,18 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "Math.min(commit, log.lastIndex())",
     test: "test/raft/former-terms.test.ts",
   },
+  {
+    id: "a replica that takes no part names its last leader for ever",
+    file: "src/consensus/hosted-replica.ts",
+    find: "if (!this.#takesPart) this.#ledBy(0, this.#role.term);",
+    replace: "",
+    test: "test/broker/former-leaders.test.ts",
+  },
+  {
+    id: "a hint outlives what the replica here has learnt",
+    file: "src/broker/leader-finder.ts",
+    find: " && told.role === this.here?.replica.role",
+    replace: "",
+    test: "test/broker/former-leaders.test.ts",
+  },
 ];

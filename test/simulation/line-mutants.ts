@@ -45,4 +45,25 @@ export const lineMutants: readonly Mutant[] = [
     replace: "",
     test: "test/consensus/bad-lines.test.ts",
   },
+  {
+    id: "a probe is not echoed",
+    file: "src/consensus/liveness/node-heartbeats.ts",
+    find: 'encodeProbe("probeEcho")',
+    replace: '{ ...encodeProbe("probeEcho"), body: [] }',
+    test: "test/broker/bad-lines.test.ts",
+  },
+  {
+    id: "a leader hands over to a voter that cannot send it anything",
+    file: "src/consensus/election-trigger.ts",
+    find: "liveness?.isUnfitToReceive === true",
+    replace: "false",
+    test: "test/broker/bad-lines.test.ts",
+  },
+  {
+    id: "a question that holds up the heartbeats is asked again and again",
+    file: "src/consensus/liveness/node-heartbeats.ts",
+    find: "if (isLost && ",
+    replace: "if (false && ",
+    test: "test/broker/bad-lines.test.ts",
+  },
 ];

@@ -1,6 +1,7 @@
 // The packets by which two nodes find out where their knowledge of leaders differs (leader-table.ts).
 //
 //   question   head | packet kind | as of |          body | 256 parts: sum a u32, sum b u32 |            2 KiB
+//   brief      head | packet kind | as of |          asks for all parts, over a line that loses large packets
 //   page       head | packet kind | as of |          body | parts: count, numbers | rows: count, rows |
 //              row  | log id: length, ASCII | leader | member | term |
 //
@@ -25,7 +26,8 @@ const questionBytes = ledParts * 8;
 export interface LeaderDigest {
   readonly ok: true;
   readonly asOf: number;
-  readonly sums: PartSums;
+  /** Null: every part is wanted. */
+  readonly sums: PartSums | null;
 }
 
 export interface LeaderList {
@@ -36,6 +38,7 @@ export interface LeaderList {
 }
 
 export function encodeDigest({ asOf, sums }: Omit<LeaderDigest, "ok">): OutPacket {
+  if (sums === null) return { head: headOf(packetKinds.briefQuestion, asOf), body: [] };
   const body = new Uint8Array(questionBytes);
   for (let i = 0; i < sums.length; i += 1) putInt32(body, 4 * i, sums[i]);
   return { head: headOf(packetKinds.question, asOf), body: [body] };
@@ -43,7 +46,9 @@ export function encodeDigest({ asOf, sums }: Omit<LeaderDigest, "ok">): OutPacke
 
 export function decodeDigest(head: Uint8Array, body: Uint8Array): LeaderDigest | PacketRefusal {
   const asOf = asOfIn(head);
-  if (asOf === null || body.length !== questionBytes) return malformed("question");
+  const isBrief = head[0] === packetKinds.briefQuestion;
+  if (asOf === null || body.length !== (isBrief ? 0 : questionBytes)) return malformed("question");
+  if (isBrief) return { ok: true, asOf, sums: null };
   const sums = Uint32Array.from({ length: 2 * ledParts }, (_, i) => uint32At(body, 4 * i));
   return { ok: true, asOf, sums };
 }

@@ -116,13 +116,13 @@ export class LeaderTable {
     return { sums, asOf: this.#changes };
   }
 
-  /** The parts in which the asker's belief differs from what this node leads there, each with all its rows. Cost:
-   *  O(logs led here), asked only after a difference lasted. */
-  answer(asker: number, asked: PartSums): Map<number, Leadership[]> {
+  /** The parts in which the asker's belief differs from what this node leads there, each with all its rows; every part
+   *  where it tells none. Cost: O(logs led here), asked only after a difference lasted. */
+  answer(asker: number, asked: PartSums | null): Map<number, Leadership[]> {
     const differing = new Map<number, Leadership[]>();
     const own = this.#toward.get(asker)?.parts;
     for (let part = 0; part < ledParts; part += 1) {
-      const equal = asked[2 * part] === (own?.[2 * part] ?? 0);
+      const equal = asked !== null && asked[2 * part] === (own?.[2 * part] ?? 0);
       if (equal && asked[2 * part + 1] === (own?.[2 * part + 1] ?? 0)) continue;
       differing.set(part, []);
     }

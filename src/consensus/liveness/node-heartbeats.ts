@@ -6,6 +6,7 @@
 //   question of a peer  --> the logs led here, where the sums differ: pages      (leader-table.ts, leader-lists.ts)
 //   page of a peer      --> leaders that replicas here do not know; leaders that are none
 //   peer is silent      --> every log that it led has no leader
+//   a link is stalled   --> probes on the others, which are echoed                      (blocked-links.ts)
 //
 // Promise: one timer a node, a second just before a peer counts as silent, and no message a log; nothing here waits for the disk; packets that cannot be read are
 // counted and dropped. Left to others: what a replica does without its leader, or with one that it hears of (host).
@@ -14,7 +15,7 @@ import type { JournalHealth } from "../../journal/journal.ts";
 import type { InPacket, LinkState, OutPacket } from "../../transport/transport.ts";
 import type { Timer, World } from "../../world.ts";
 import type { AgreedClock } from "./agreed-clock.ts";
-import { BlockedLinks } from "./blocked-links.ts";
+import { BlockedLinks, encodeProbe } from "./blocked-links.ts";
 import { FullDisks } from "./full-disks.ts";
 import { decodeHeartbeat, encodeHeartbeat } from "./heartbeat.ts";
 import { LeaderTable, type Leadership } from "./leader-table.ts";
@@ -70,6 +71,8 @@ export class NodeHeartbeats {
   readonly #health = new NodeHealth();
   readonly #blocked = new BlockedLinks();
   readonly #answeredAt = new Map<number, number>();
+  /** By node: the last question, until a page comes. Lost: the node heard no heartbeat behind it. */
+  readonly #questions = new Map<number, "open" | "lost">();
   readonly #reached = new Set<number>();
   #timer: Timer | null = null;
   #expiry: Timer | null = null;
@@ -103,6 +106,11 @@ export class NodeHeartbeats {
     return this.#health.reason;
   }
 
+  /** Unfit only for what it does not receive: its own appends arrive. */
+  get isUnfitToReceive(): boolean {
+    return this.unfit === "lanes" && this.#blocked.isOutboundClear;
+  }
+
   get boots(): Pick<FailureDetector, "bootId" | "bootIdOf"> {
     return this.#detector;
   }
@@ -130,17 +138,23 @@ export class NodeHeartbeats {
     return this.#detector.peers(this.#options.world.monotonic());
   }
 
-  /** True when the packet was a heartbeat, a question or a page. */
+  /** True when the packet was a heartbeat, a question, a page or a probe. */
   onPacket(packet: InPacket): boolean {
     switch (packet.head[0]) {
       case packetKinds.heartbeat:
         this.#onBeat(packet);
         return true;
       case packetKinds.question:
+      case packetKinds.briefQuestion:
         this.#onQuestion(packet);
         return true;
       case packetKinds.page:
         this.#onPage(packet);
+        return true;
+      case packetKinds.probe:
+        this.#options.transport.send(packet.from, "append", encodeProbe("probeEcho"));
+        return true;
+      case packetKinds.probeEcho:
         return true;
       default:
         return false;
@@ -215,11 +229,14 @@ export class NodeHeartbeats {
     const stalledMs = links.map((link) => (link.connected ? link.appendStalledMs : 0));
     const bothWays = links.map(({ nodeId, appendStalledMs }) => ({
       nodeId,
-      stalledMs: Math.max(appendStalledMs, this.#detector.stalledMsOf(nodeId)),
+      stalledMs: appendStalledMs,
+      inboundStalledMs: this.#detector.stalledMsOf(nodeId),
       isActive: this.active(nodeId),
       canLead: this.canLead(nodeId),
     }));
     const isBlocked = this.#blocked.observe(bothWays, nowMs);
+    for (const nodeId of this.#blocked.probes)
+      this.#options.transport.send(nodeId, "append", encodeProbe("probe"));
     this.#health.observe({ storageFailed, oldestFlushMs, stalledMs, isBlocked }, nowMs);
     const { reason } = this.#health;
     if (reason !== before) this.#options.events.onFitness(reason);
@@ -282,6 +299,7 @@ export class NodeHeartbeats {
       this.#counters.refused += 1;
       return;
     }
+    this.#questions.delete(from);
     const { news, gone } = this.leaders.learn(from, page);
     this.#lose(gone);
     for (const row of news) this.#options.events.onLeaderTold(row);
@@ -301,9 +319,21 @@ export class NodeHeartbeats {
     for (const node of ask) {
       // A deaf node answers nothing: replicas here would wait for it as long as it is heard.
       if (!this.active(node)) this.#lose(this.leaders.followedOf(node));
-      this.#counters.questions += 1;
-      this.#send(node, encodeDigest(this.leaders.question(node)));
+      this.#ask(node);
     }
+  }
+
+  /** On a line that loses large packets the sums hold up the heartbeats, and would again after each reconnection: the node would
+   *  take this one for dead, and never give way. */
+  #ask(node: number): void {
+    const last = this.#questions.get(node);
+    const isLost = last === "lost" || (last === "open" && !this.active(node));
+    this.#questions.set(node, isLost ? "lost" : "open");
+    this.#counters.questions += 1;
+    const { asOf, sums } = this.leaders.question(node);
+    // Level 2 has no brief question.
+    if (isLost && this.#send(node, encodeDigest({ asOf, sums: null }))) return;
+    this.#send(node, encodeDigest({ asOf, sums }));
   }
 
   #lose(logIds: readonly string[]): void {
@@ -312,8 +342,8 @@ export class NodeHeartbeats {
     this.#options.events.onLeaderGone(logIds);
   }
 
-  #send(nodeId: number, packet: OutPacket): void {
-    this.#options.transport.send(nodeId, "control", packet);
+  #send(nodeId: number, packet: OutPacket): boolean {
+    return this.#options.transport.send(nodeId, "control", packet);
   }
 
   #peerIds(): number[] {

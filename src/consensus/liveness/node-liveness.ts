@@ -12,8 +12,11 @@
 // Promise: nothing here costs anything for a replica at rest; one timer while campaigns wait. Left to others: what a
 // replica's core does when it is told (hosted-replica.ts).
 
+import type { Message } from "../../../raft/types.ts";
 import type { JournalHealth } from "../../journal/journal.ts";
 import type { InPacket } from "../../transport/transport.ts";
+import { nodeOf } from "../identity.ts";
+import type { Replica } from "../replica.ts";
 import type { PacketWay } from "../wire/packet-kinds.ts";
 import type { Timer, World } from "../../world.ts";
 import type { AgreedClock } from "./agreed-clock.ts";
@@ -110,6 +113,11 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     return this.#watch.unfit;
   }
 
+  /** Unfit only for what it does not receive: its own appends arrive. */
+  get isUnfitToReceive(): boolean {
+    return this.#watch.isUnfitToReceive;
+  }
+
   live(nodeId: number): boolean {
     return this.#watch.live(nodeId);
   }
@@ -163,6 +171,18 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
 
   onDown(nodeId: number): void {
     this.#watch.onDown(nodeId);
+  }
+
+  /** For a replica without a core. True: the message is its leader's, and leaderGone() will tell when that one is none. A late
+   *  message of a silent node does not count, for nothing would take it back. */
+  followSender(
+    { logId, role }: Pick<Replica, "logId" | "role">,
+    { type, from, to, term }: Message<unknown>,
+  ): boolean {
+    if (type !== "MsgApp" && type !== "MsgHeartbeat") return false;
+    if (term < role.term || !this.live(nodeOf(from))) return false;
+    this.leaders.follow({ logId, leader: from, member: to, term });
+    return true;
   }
 
   /** The replica is gone. */

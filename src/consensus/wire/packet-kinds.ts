@@ -35,6 +35,11 @@ export const packetRows = {
   relayed: { byte: 14, since: 3 },
   /** reach.ts: a reach, and the generations of both disks. */
   reachWithGenerations: { byte: 15, since: 3 },
+  /** blocked-links.ts: a large packet that says nothing, and the same in return. */
+  probe: { byte: 16, since: 3 },
+  probeEcho: { byte: 17, since: 3 },
+  /** leader-lists.ts: a question without sums: "tell me all that you lead". */
+  briefQuestion: { byte: 18, since: 3 },
 } as const;
 
 type Rows = typeof packetRows;
