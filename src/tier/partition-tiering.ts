@@ -174,9 +174,10 @@ export class PartitionTiering {
       const { name, term, firstOffset, writer, serial } = object;
       if (named.has(name)) return false;
       if (term > this.#term) return false;
-      const isExpired = firstOffset >= manifest.originOffset && firstOffset < start;
+      // A manifest that was lost has named it, perhaps with the same writer: the log starts behind it, but nobody has deleted it.
+      if (firstOffset < manifest.originOffset) return false;
       const isBegun = serial <= (begun.get(writer) ?? 0);
-      if (!isExpired && !isBegun) return false;
+      if (firstOffset >= start && !isBegun) return false;
       await permit();
       if (await this.#isSpare(object)) return true;
       kept.push(name);

@@ -6,6 +6,7 @@ import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { rowKinds } from "../../src/journal/control-rows.ts";
 import { storageFault } from "../../src/journal/disk.ts";
 import { MemoryDisk } from "../../src/journal/memory-disk.ts";
+import { Levels } from "../../src/levels.ts";
 import { keyedBatch } from "../mirror/sites.ts";
 import { place, TieredSite } from "../tier/tiered-site.ts";
 import type { Machine } from "./controller/machine.ts";
@@ -150,6 +151,38 @@ test.each([1, 2])(
     expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
   },
 );
+
+test.each([2, 3])("a recovery that gives up a state deletes no object, in level %d", (level) => {
+  using _ = spyOn(Levels.prototype, "writes").mockImplementation((__, since) => since <= level);
+  using site = new TieredSite(1, 2);
+  const [node] = site.machines;
+  site.fill(3);
+  site.untilEvicted();
+  // The log keeps the entries of this upload, whose writer made the first one too.
+  site.alter({ "local.retention.bytes": "-2" });
+  site.fill(12);
+  site.until("a second object is named", () => site.broker.metrics()["tier_objects"] === 2);
+  node.kill();
+  node.store.flipStates();
+  for (const copy of filesOf(node)) node.store.disk.files.delete(copy);
+  const keys = [...site.eu.objects.keys()].slice(0, 2);
+  restart(site, node);
+  site.fill(1);
+  const { cluster, controller } = site.broker;
+  expect(site.await(cluster.recover(controller.state.clusterId!))).toMatchObject({ ok: true });
+  site.run(10_000);
+  // The start that met damage holds cleanup.
+  restart(site, node);
+  site.fill(1);
+  site.run(60_000);
+  expect(site.offset("latest")).toBeGreaterThan(offsetsPassedOver);
+  expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
+  expect(site.offset("earliest")).toBe(level === 2 ? 6 : 0);
+  if (level === 2) return;
+  expect(site.await(site.read(site.broker, 0))).toMatchObject({ code: "storage_damaged" });
+  site.await(site.deleteBefore(site.broker, 6));
+  expect(site.await(site.read(site.broker, 6))).toBeGreaterThan(6);
+});
 
 test("a copy that a crash has torn is not relied on", () => {
   using site = tiered(1);

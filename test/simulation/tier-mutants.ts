@@ -245,6 +245,13 @@ export const tierMutants: readonly Mutant[] = [
     test: lostWrites,
   },
   {
+    id: "tier: a sweep takes the objects of a lost manifest",
+    file: "src/tier/partition-tiering.ts",
+    find: "firstOffset < manifest.originOffset",
+    replace: "false",
+    test: "test/simulation/lost-states.test.ts",
+  },
+  {
     id: "tier: a sweep believes a short download",
     file: "src/tier/partition-tiering.ts",
     find: "batches.length < found.bytes",
