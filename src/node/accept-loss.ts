@@ -57,6 +57,8 @@ const learnersGivenUp =
   "The other nodes take the metadata anew from this one. Changes that are damaged here are lost: check topics and configs, and leave --accept-loss out from now on";
 const onlyIfNeeded =
   "--accept-loss changes nothing unless this start needs damaged metadata and no other node gives it within a minute. If the node serves without that, leave it out";
+const soleReplicasAtStake =
+  "With --accept-loss and --replace this node gives up the partitions that it alone has, whenever its journal is of no use. Once it serves, leave --accept-loss out";
 const noFileLost =
   "No flat file is lost, so --accept-loss changes nothing unless changes of metadata are. If the node serves without that, leave it out";
 const commandsLost =
@@ -93,7 +95,8 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
   const { world, log, notGiven } = needs;
   const { dir, identity, store } = opened;
   // That loss is accepted when the others are asked (membership.ts).
-  if (notGiven === null && replacesItself(identity, needs.peer ?? null)) return;
+  if (notGiven === null && replacesItself(identity, needs.peer ?? null))
+    return log.write("warn", soleReplicasAtStake);
   const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => thrown);
   const isLost = dir !== null && found instanceof Fault && found.code === "storage_damaged";
   if (identity !== null && isMember(identity) && isLost)

@@ -338,7 +338,7 @@ test("a full flat file stays until the row that says where its entries went is d
   await write(one, a, [planAt(1), planAt(2), planAt(3)]);
   await one.journal.enqueue({ replica: a, hardState });
   await settle();
-  const [full] = [...store.disk.files.keys()].sort();
+  const [full] = [...store.disk.files.keys()].filter((name) => name.startsWith("wal-")).sort();
   const { promise, resolve: release } = Promise.withResolvers<void>();
   held = promise;
   world.advance(10_000);

@@ -19,6 +19,8 @@ export type SegmentVerb = "open" | "write" | "merge" | "read" | "drop";
 export interface SimulatedSegmentsOptions {
   /** The flat files of the same node. */
   readonly openFlat: (name: string) => FlatFile;
+  /** As KeeperParts.onSeal. */
+  readonly onSeal?: (name: string) => void;
   /** What lay in the folder. */
   readonly files?: MemoryFiles;
   /** Few make merges frequent, as long lives do. */

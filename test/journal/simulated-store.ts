@@ -9,6 +9,7 @@ import { entryKindOf, rowKinds } from "../../src/journal/control-rows.ts";
 import type { RowHead } from "../../src/journal/frame.ts";
 import { MemoryFile } from "../../src/journal/memory-disk.ts";
 import { flatFile } from "../../src/journal/memory-store.ts";
+import { lastSealed, markNumber } from "../../src/journal/seal-mark.ts";
 import type { MemoryFiles } from "./memory-files.ts";
 import { SimulatedSegments, type SegmentVerb } from "./simulated-segments.ts";
 import type { Store } from "../../src/journal/store.ts";
@@ -58,6 +59,7 @@ export class SimulatedStore implements Store {
     this.disk = disk;
     this.segments = new SimulatedSegments({
       openFlat,
+      onSeal: (name) => markSealed(disk, name),
       files,
       delay: options.delay,
       filesPerMerge: 3,
@@ -206,6 +208,14 @@ export class SimulatedStore implements Store {
       return copies;
     });
   }
+}
+
+/** As seal-mark.ts, and durable at once: the worst that a start can meet. */
+function markSealed({ files }: SimulatedDisk, name: string): void {
+  const marks = [...files.keys()].filter((one) => markNumber(one) !== null);
+  const last = Math.max(lastSealed(marks), walNumber(name)!);
+  for (const mark of marks) files.delete(mark);
+  files.set(`segments/sealed-${walName(last)}`, new MemoryFile());
 }
 
 const isEntry = ({ kind }: RowHead): boolean => entryKindOf(kind) !== null;

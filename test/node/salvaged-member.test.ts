@@ -241,6 +241,7 @@ test("one that has the only replica of a partition goes on by the commands that 
       `--accept-loss --replace ${nodeId} --join URL`,
     );
   await cluster.restart(holder, "--accept-loss", ...replace);
+  expect(holder.process.output()).toContain("leave --accept-loss out");
   const recover = `cluster recover --accept-loss --cluster-id ${clusterId} --url ${other.url}`;
   expect(await runLine(recover)).toMatchObject({ code: 0 });
   await until("it takes writes", async () => (await write(other, "after")) >= offsetsPassedOver);
