@@ -12,10 +12,14 @@ afterEach(() => mock.restore());
 const large = "x".repeat(5_000);
 const watchdogMs = 5_250;
 
-/** Topic "t" on these nodes of three, led by node 1. Then packets of over 1,200 bytes on the links that `isBad` names hold their
+/** Topic "t" on these nodes of three, or of one for each of `regions`, led by node 1. Then packets of over 1,200 bytes on the links that `isBad` names hold their
  *  lane, until it is ended as by the watchdog of a connection. */
-async function withBadLinks(replicas: number[], isBad: (from: number, to: number) => boolean) {
-  const cluster = await BrokerCluster.of(3);
+async function withBadLinks(
+  replicas: number[],
+  isBad: (from: number, to: number) => boolean,
+  regions: readonly string[] = [],
+) {
+  const cluster = await BrokerCluster.of(regions.length || 3, { regions, roundTripMs: 60 });
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [replicas] })));
   must(await cluster.until(cluster.append(2, "t", [large])));
   await cluster.world.run(2_000);
@@ -100,6 +104,21 @@ test("one bad link costs nobody his leadership", async () => {
   const cluster = await withBadLinks([1, 2, 3], (from, to) => from === 1 && to === 3);
   expect(await longestGap(cluster, 2, 60_000)).toBeLessThan(1_000);
   expect([unfitOf(cluster), cluster.leaderOf("t")?.nodeId]).toEqual([[], 1]);
+});
+
+test("a bad line between two regions costs nobody at home his leadership", async () => {
+  const regions = ["a", "a", "b", "b"];
+  const isBad = (from: number, to: number) => regions[from - 1] !== regions[to - 1];
+  const cluster = await withBadLinks([1, 2, 4], isBad, regions);
+  expect(await longestGap(cluster, 1, 15_000)).toBeLessThan(1_000);
+  expect([unfitOf(cluster), cluster.leaderOf("t")?.nodeId]).toEqual([[], 1]);
+});
+
+test("a leader whose own line is bad gives way, though most links carry nothing large", async () => {
+  const regions = ["a", "a", "a", "b", "b"];
+  const cluster = await withBadLinks([1, 2, 3], (from) => from === 1, regions);
+  expect(await longestGap(cluster, 2, 25_000)).toBeLessThan(20_000);
+  expect(unfitOf(cluster)).toEqual([1]);
 });
 
 test("of two voters, the one that large packets do not reach stays the leader: nobody could send it his appends", async () => {

@@ -53,6 +53,13 @@ export const lineMutants: readonly Mutant[] = [
     test: "test/broker/bad-lines.test.ts",
   },
   {
+    id: "far links are probed though a near one passes",
+    file: "src/consensus/liveness/blocked-links.ts",
+    find: " || link.tripMs > tripMsMax",
+    replace: "",
+    test: "test/broker/bad-lines.test.ts",
+  },
+  {
     id: "a leader hands over to a voter that cannot send it anything",
     file: "src/consensus/election-trigger.ts",
     find: "liveness?.isUnfitToReceive === true",

@@ -5,13 +5,16 @@
 //
 // One stalled link does not tell which of its ends is at fault, and the others may never carry anything large. So while one is
 // stalled, both ends probe their other links: a large packet goes there and back, and stalls like any other where it is lost.
+// The nearest come first, and one that passes clears the node's own line. Probing further would only show that the line between two
+// regions is bad, to every node in turn: each would give way, though its logs have their majority at home.
 //
 // Promise: pure, told the time. Only a stall during which heartbeats passed both ways counts, so a cut or a pause leaves no trace.
-// Never blocked unless a majority of the nodes can lead without this one: where all lines are bad, nobody is. Left to others: what
+// Never blocked unless a majority of the nodes can lead without this one, also where all lines are bad. Left to others: what
 // follows from it (node-health.ts).
 
 import type { OutPacket } from "../../transport/transport.ts";
 import { packetKinds } from "../wire/packet-kinds.ts";
+import { nearMs } from "./round-trips.ts";
 
 /** Below the 5 s after which the watchdog ends the connection, and with it the stall. */
 const stalledMsMax = 4_000;
@@ -34,11 +37,13 @@ export interface LinkVitals {
   /** Heartbeats pass both ways. */
   readonly isActive: boolean;
   readonly canLead: boolean;
+  readonly tripMs: number;
 }
 
 interface Link {
   readonly activeSince: number;
   readonly stalledAt: number;
+  readonly tripMs: number;
   probedAt: number;
 }
 
@@ -71,13 +76,13 @@ export class BlockedLinks {
     const known = this.#links;
     this.#links = new Map();
     let blocked = 0;
-    for (const { nodeId, stalledMs, inboundStalledMs, isActive } of links) {
+    for (const { nodeId, stalledMs, inboundStalledMs, isActive, tripMs } of links) {
       const link = known.get(nodeId) ?? { activeSince: nowMs, ...never };
       const activeSince = isActive && !hasPaused ? link.activeSince : nowMs;
       const worseMs = Math.max(stalledMs, inboundStalledMs);
       const isStalled = Math.min(worseMs, nowMs - activeSince) > stalledMsMax;
       const stalledAt = isStalled ? nowMs : link.stalledAt;
-      this.#links.set(nodeId, { ...link, activeSince, stalledAt });
+      this.#links.set(nodeId, { ...link, activeSince, stalledAt, tripMs });
       if (nowMs - stalledAt < rememberedMs) blocked += 1;
       if (stalledMs > stalledMsMax) this.#outboundStalledAt = nowMs;
     }
@@ -91,10 +96,13 @@ export class BlockedLinks {
 
   #takeProbes(nowMs: number): readonly number[] {
     if (!this.#links.values().some(({ stalledAt }) => stalledAt === nowMs)) return [];
+    const active = [...this.#links].filter(([, { activeSince }]) => activeSince < nowMs);
+    const clear = active.filter(([, { stalledAt }]) => nowMs - stalledAt >= rememberedMs);
+    const tripMsMax = Math.min(...clear.map(([, { tripMs }]) => tripMs)) + nearMs;
     const due: number[] = [];
-    for (const [nodeId, link] of this.#links) {
+    for (const [nodeId, link] of active) {
       const isFresh = nowMs - Math.max(link.stalledAt, link.probedAt) < probeAgainMs;
-      if (isFresh || link.activeSince === nowMs) continue;
+      if (isFresh || link.tripMs > tripMsMax) continue;
       link.probedAt = nowMs;
       due.push(nodeId);
     }

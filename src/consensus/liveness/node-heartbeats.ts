@@ -233,6 +233,7 @@ export class NodeHeartbeats {
       inboundStalledMs: this.#detector.stalledMsOf(nodeId),
       isActive: this.active(nodeId),
       canLead: this.canLead(nodeId),
+      tripMs: this.trips.own.get(nodeId) ?? 0,
     }));
     const isBlocked = this.#blocked.observe(bothWays, nowMs);
     for (const nodeId of this.#blocked.probes)

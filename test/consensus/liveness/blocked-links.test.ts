@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 
 import { BlockedLinks, type LinkVitals } from "../../../src/consensus/liveness/blocked-links.ts";
 
-const clear = { stalledMs: 0, inboundStalledMs: 0, isActive: true, canLead: true };
+const clear = { stalledMs: 0, inboundStalledMs: 0, isActive: true, canLead: true, tripMs: 1 };
 
 /** Links to nodes 2 and 3 stall for the first five seconds. The times at which this node is blocked, s. */
 function blockedAt(third: Partial<LinkVitals>, stepMs = 1_000): number[] {
@@ -41,4 +41,17 @@ test.each<[string, Partial<LinkVitals>, string[]]>([
     probes.push(...links.probes.map((nodeId) => `${nodeId} at ${now / 1_000} s`));
   }
   expect(probes).toEqual(expected);
+});
+
+test.each<[string, Partial<LinkVitals>, number[]]>([
+  ["passes, the far ones are not probed", {}, [3]],
+  ["stalls too, the far ones are probed", { stalledMs: 5_000 }, [4, 5]],
+  ["is down, the far ones are probed", { isActive: false, canLead: false }, [4, 5]],
+])("where the nearest other link %s", (_, third, expected) => {
+  const links = new BlockedLinks();
+  const second = { ...clear, nodeId: 2, stalledMs: 5_000 };
+  const far = [4, 5].map((nodeId) => ({ ...clear, nodeId, tripMs: 55 + nodeId }));
+  for (let now = 0; now <= 5_000; now += 1_000)
+    links.observe([second, { ...clear, nodeId: 3, ...third }, ...far], now);
+  expect(links.probes).toEqual(expected);
 });
