@@ -324,6 +324,7 @@ export interface TopicVerbs {
   /** Creates. Refuses: invalid_topic_exception, topic_already_exists, invalid_partitions, invalid_replication_factor,
    *  invalid_config, storage_full, topic_being_deleted. Resolves when committed and every partition can be written. */
   create(topic: NewTopic, options?: CheckOnly): Promise<TopicDescription | Refusal>;
+  /** Refuses storage_full where the disk has no byte left; the topic may still go, once there is room. */
   delete(name: string): Promise<Refusal | { readonly ok: true }>;
   /** null resets a config to its default. All or nothing. */
   alterConfigs(

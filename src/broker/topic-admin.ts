@@ -1,6 +1,6 @@
 // Changing topics: checks a wish against names, numbers and configs, then submits one command to the controller.
 //
-// Promise: what is refused changed nothing; what is answered is committed and, for a deletion, its bytes are dead.
+// Promise: what is refused changed nothing, unless it says so; what is answered is committed and, for a deletion, its bytes are dead.
 // Several writers to one unknown topic create it once. The check before the command gives good messages; the state
 // checks again, because two wishes may race. That a name is taken, or unknown, is said from current metadata only.
 // Left to others: the state (cluster-state.ts), the replicas (topics.ts).
@@ -8,6 +8,7 @@
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment, ByMirror, Command, NewCopy } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
+import { submitMsMax } from "../cluster/controller-route.ts";
 import { chosenFactor, defaultFactorMax, hasMajority, idsOf, Layout } from "../cluster/layout.ts";
 import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
@@ -25,7 +26,7 @@ import { uuidV4 } from "../cluster/uuid.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 import type { CheckOnly, NewTopic, ReplicaPlaces, TopicDescription, TopicView } from "./broker.ts";
 import { shapeOf } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
@@ -42,6 +43,9 @@ const electionsMs = 10_000;
 
 /** How long a new topic waits for the deletion of a former one of its name to be confirmed, ms. */
 const confirmationMs = 3_000;
+
+/** How long a change waits for a full disk, ms. Longer than a search for the controller's leader, which has its own refusal. */
+const roomMs = submitMsMax + 1_000;
 
 export interface TopicAdminParts {
   readonly world: World;
@@ -106,8 +110,7 @@ export class TopicAdmin {
     const applied = await this.#command({ kind: "deleteTopic", topicId });
     if (!applied.ok) return applied;
     try {
-      await topics.dropped(topicId);
-      return { ok: true };
+      return await this.#unlessFull(topics.dropped(topicId).then(() => ({ ok: true }) as const));
     } catch (thrown) {
       return { ...refusalOf(thrown), sideEffects: "unknown" };
     }
@@ -213,7 +216,18 @@ export class TopicAdmin {
 
   #command(command: Parameters<Controller["submit"]>[0]) {
     const { controller, logs } = this.#parts;
-    return logs.regions.withController(() => controller.submit(command), "unknown");
+    const submit = () => this.#unlessFull(controller.submit(command));
+    return logs.regions.withController(submit, "unknown");
+  }
+
+  /** Where not a byte is left, votes, commands and drops wait for room without end (journal/writer.ts). The work goes on. */
+  async #unlessFull<T extends object>(work: Promise<T>): Promise<T | Refusal> {
+    for (;;) {
+      const done = await within(this.#parts.world, roomMs, work);
+      if (done !== undefined) return done;
+      const full = this.#checkStorage();
+      if (full !== null) return { ...full, sideEffects: "unknown" };
+    }
   }
 
   async #makeInternal(name: string): Promise<Topic | Refusal> {

@@ -192,6 +192,24 @@ test("a deletion beside a replica that takes no part and a full one that lags sa
   must(await cluster.until(leader.broker.topics.delete("t")));
 });
 
+test.each(["its command", "the drop"])(
+  "a lone node without a byte for %s refuses to delete a topic, and does it when it has room",
+  async (lacking) => {
+    const { cluster, leader } = await written(1);
+    const { broker, store, host } = leader;
+    const fillUp = () => void (store.disk.capacityBytes = store.disk.usedBytes());
+    const remove = () => cluster.until(broker.topics.delete("t"), 15_000);
+    if (lacking === "the drop") broker.controller.onChange(fillUp);
+    else fillUp();
+    // This stops the writer.
+    expect(await remove()).toMatchObject({ code: "storage_full", sideEffects: "unknown" });
+    if (lacking === "its command")
+      expect(await remove()).toMatchObject({ code: "storage_full", sideEffects: "unknown" });
+    store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+    await cluster.eventually("the drop", () => host.logIds().length === 1);
+  },
+);
+
 test("a topic and records are deleted when all disks are full and one node is dead", async () => {
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, followers);

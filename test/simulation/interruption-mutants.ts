@@ -71,6 +71,13 @@ export const interruptionMutants: readonly Mutant[] = [
     test: "test/broker/full-disks.test.ts",
   },
   {
+    id: "a change of a topic waits for room without end",
+    file: "src/broker/topic-admin.ts",
+    find: "if (full !== null) return {",
+    replace: "if (full !== null && done) return {",
+    test: "test/broker/full-disks.test.ts",
+  },
+  {
     id: "a leadership is given to a node whose disk is full",
     file: "src/consensus/membership.ts",
     find: "this.#liveness?.fullDisks.has(nodeOf(id)) ?? false",
