@@ -177,6 +177,23 @@ test("in level 2 a sole voter neither evicts nor uploads, says so, and goes on i
   site.readAll();
 });
 
+test.each(["retention.ms", "retention.bytes"])(
+  "in level 2 a sole voter serves what is tiered, and %s deletes also what is not",
+  (config) => {
+    using site = new TieredSite(1, 1);
+    site.fill(11);
+    site.untilEvicted();
+    using _ = inLevel2();
+    site.fill(30);
+    site.run(5_000);
+    site.readAll();
+    const tieredEnd = site.offset("earliestLocal")!;
+    site.alter({ [config]: "1" });
+    site.run(700_000);
+    expect(site.offset("earliest")).toBeGreaterThan(tieredEnd);
+  },
+);
+
 test("in level 2 three voters upload and evict", () => {
   using _ = inLevel2();
   using site = new TieredSite(1, 3);
