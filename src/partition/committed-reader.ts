@@ -91,7 +91,8 @@ export class CommittedReader {
     return doubt === undefined ? null : await this.#fromItsBeginning(doubt);
   }
 
-  /** A scan knows a transaction only from where it began to read. Cost: the log back to the beginning, twice at most. */
+  /** A scan knows a transaction only from where it began to read. One that may have begun before the log's start counts from 0:
+   *  another replica may know its first offset. Cost: the log back to the beginning, twice at most. */
   async #fromItsBeginning(part: AbortedTransaction): Promise<AbortedTransaction | Refusal> {
     const { reader } = this.#parts;
     let { firstOffset } = part;
@@ -100,9 +101,9 @@ export class CommittedReader {
       const found = await this.#lastRun(part.producerId, { from, end });
       if ("ok" in found) return found;
       firstOffset = found.firstOffset ?? firstOffset;
-      if (found.isBeginning) break;
+      if (found.isBeginning) return { ...part, firstOffset };
     }
-    return { ...part, firstOffset };
+    return { ...part, firstOffset: 0 };
   }
 
   /** Of the producer's transaction that is open at `end`: its first batch in the range, and whether it has none before. */

@@ -116,7 +116,8 @@ export class PartitionState {
     return this.#doubts;
   }
 
-  /** For those who follow the log's markers: a loss batch may have these in doubt. Kept as long as their records. */
+  /** For those who follow the log's markers: a loss batch may have these in doubt. Kept as long as their records. Of two that hold
+   *  an offset, the first counts. */
   get settledDoubts(): readonly SettledDoubt[] {
     return this.#settledDoubts;
   }
@@ -383,12 +384,10 @@ export class PartitionState {
       for (const doubt of met) {
         this.#doubts.remove(doubt);
         if (type === "commit") this.#aborted.remove(doubt);
-        this.#settledDoubts = [...this.#settledDoubts, { ...doubt, type }];
         this.#onOutcome?.({ ...doubt, type: type === "commit" ? "withdrawn" : "upheld" });
       }
-      // A state that was sent ahead of a loss batch has not met its doubts, but those who read the log do.
-      if (met.length === 0 && this.settledAt(named.producerId, named.firstOffset) === undefined)
-        this.#settledDoubts = [...this.#settledDoubts, { ...named, type }];
+      // As named, so that it is the same on all replicas: a state that was sent ahead of a loss batch has not met its doubts.
+      this.#settledDoubts = [...this.#settledDoubts, { ...named, type }];
     }
   }
 

@@ -37,7 +37,7 @@ export interface EndedAtLoss {
 /** A transaction that was in doubt at the loss that ends at `markerOffset`, and how it has ended. */
 export interface SettledDoubt {
   readonly producerId: number;
-  /** Where no state has met the doubt, the offset that the administrator named. */
+  /** 0 where its beginning is deleted, and no state told it. */
   readonly firstOffset: number;
   readonly markerOffset: number;
   readonly type: MarkerType;

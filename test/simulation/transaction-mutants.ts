@@ -209,8 +209,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a doubt that no state has met stays",
     file: "src/partition/partition-state.ts",
-    find: "met.length === 0 &&",
-    replace: "met.length < 0 &&",
+    find: "[...this.#settledDoubts, { ...named, type }]",
+    replace: "[...this.#settledDoubts, ...met.map((one) => ({ ...one, type }))]",
     test: "test/transactions/spanned-damage.test.ts",
   },
   {
@@ -485,6 +485,20 @@ export const transactionMutants: readonly Mutant[] = [
     find: "await this.#fromItsBeginning(doubt)",
     replace: "doubt",
     test: "test/transactions/spanned-damage.test.ts",
+  },
+  {
+    id: "transactions: a ruling misses a doubt that began before the log's start",
+    file: "src/partition/committed-reader.ts",
+    find: "{ ...part, firstOffset: 0 }",
+    replace: "{ ...part, firstOffset }",
+    test: "test/transactions/lost-entries.test.ts",
+  },
+  {
+    id: "transactions: a replica notes a ruling with the bounds of its own doubt",
+    file: "src/partition/partition-state.ts",
+    find: "{ ...named, type }",
+    replace: "{ ...named, ...met[0], type }",
+    test: "test/transactions/damage-model.test.ts",
   },
   {
     id: "transactions: a ruling reaches back over a marker",

@@ -264,6 +264,21 @@ test.each([
   }
 });
 
+test("replicas agree on two rulings, though one of them has joined the two doubts", () => {
+  const [first, , second] = logWith("write", "write", "write", "commit");
+  const states = [replayed([first, null, second, null]).state, new PartitionState()];
+  const types = ["commit", "abort"] as const;
+  for (const [n, type] of types.entries()) {
+    const doubts = [{ producerId: 0, firstOffset: 2 * n, markerOffset: 2 * n + 1 }];
+    const meta = encodeCommand({ kind: "settle", type, doubts });
+    const place = { ...placeAt(4), offsetCount: 0 };
+    for (const state of states)
+      state.apply({ ...emptyEntry(place), kind: entryKinds.command, meta });
+  }
+  for (const state of states)
+    expect([0, 2].map((at) => state.settledAt(0, at)?.type)).toEqual([...types]);
+});
+
 test("batches that name no transaction are two doubts around a loss", () => {
   const history = ["write", "commit", "write"].map((action) => ({ producerId: 0, action }));
   const [first, , second] = logOf(history, { versions: [1], length: 3, level: 2 });

@@ -11,13 +11,14 @@ import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { entriesOf, type Block } from "../../src/journal/block.ts";
 import { cleanPass, type CleanJob, type SealedLog } from "../../src/journal/cleaning/clean-pass.ts";
 import { neverCleaned } from "../../src/journal/cleaning/cleaned.ts";
-import type { LogEntry } from "../../src/journal/journal.ts";
+import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
 import { emptyEntry } from "../../src/journal/lost-entries.ts";
 import { splitBatches } from "../../src/backup/batches.ts";
 import {
   CommittedReader,
   type CommittedReaderParts,
 } from "../../src/partition/committed-reader.ts";
+import { encodeCommand } from "../../src/partition/entry-meta.ts";
 import { markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { noSerial, type TransactionMarker } from "../../src/partition/transaction-rules.ts";
@@ -193,7 +194,7 @@ test.each<[string, LogEntry | "damage", number]>([
   "a doubt that only the log knows has one beginning, behind %s",
   async (_, third, firstOffset) => {
     const loss = emptyAt(9, new Map([[otherProducers, inDoubt]]));
-    const log = [emptyAt(0), ...data(1, 2), third, ...data(4, 5, 6, 7, 8), loss];
+    const log = [markerAt(0, "commit"), ...data(1, 2), third, ...data(4, 5, 6, 7, 8), loss];
     const fetch = ({ offset: at }: { offset: number }) => {
       const entry = log[at];
       if (entry !== "damage") return { ok: true, batches: batchesOf([entry]), release() {} };
@@ -208,6 +209,25 @@ test.each<[string, LogEntry | "damage", number]>([
       expect(await reader.doubtAt(7, at)).toMatchObject({ firstOffset, markerOffset: 9 });
   },
 );
+
+test("a ruling by the log ends a follower's doubt that began before the log's start", async () => {
+  const loss = emptyAt(3, new Map([[otherProducers, inDoubt]]));
+  const log = [dataAt(0, "deleted"), emptyAt(1), dataAt(2, "left"), loss];
+  const fetch = ({ offset: at }: { offset: number }) => ({
+    ok: true,
+    batches: batchesOf([log[at]]),
+    release() {},
+  });
+  const [leader, follower] = [stateOf([log[2], markerAt(3, "abort")]), stateOf(log)];
+  leader.aborted.forgetBefore(Infinity);
+  const replica = { highWatermark: 4, logStart: { offset: 1 } };
+  const parts = { replica, state: leader, reader: { fetch, logStart: 1 } };
+  const doubt = await new CommittedReader(parts as unknown as CommittedReaderParts).doubtAt(7, 2);
+  if (doubt === null || "ok" in doubt) throw new Error("No doubt was found");
+  const meta = encodeCommand({ kind: "settle", type: "commit", doubts: [doubt] });
+  follower.apply({ ...emptyAt(4), offsetCount: 0, kind: entryKinds.command, meta });
+  expect(fatesIn(follower, [log[2]])).toEqual(["committed"]);
+});
 
 test("whatever entries are lost, a state that has seen them passes on how each transaction ended", () => {
   const steps = ["data", "commit", "abort"] as const;
