@@ -3,6 +3,7 @@
 // Promise: a request without a credential is User:ANONYMOUS; one with a wrong credential is refused, never taken for
 // anonymous, unless auth is only observed. Left to others: what the caller may do (route-context.ts).
 
+import { Buffer } from "node:buffer";
 import { anonymous, callerOf, type Caller } from "../../src/authorize.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { certificateCredential } from "../../src/security/principals.ts";
@@ -21,6 +22,9 @@ export function authenticate(
   route: Route,
 ): Refusal | null | Promise<Refusal | null> {
   const request = { id: context.requestId, traceparent: traceparentOf(context) };
+  // Amazon SNS and Twilio give their password only when asked. Asked by GET, a browser would open a dialog.
+  if (route.takesBasic === true && route.method === "POST")
+    context.ownHeaders["www-authenticate"] = 'Basic realm="rivulet"';
   const admit = (found: Authenticated): Refusal | null => {
     if ("ok" in found && services.security.mode === "on") return found;
     context.caller = callerOf("ok" in found ? anonymous : found, context.request.address, request);
@@ -47,9 +51,18 @@ function credentialOf(
     const session = check(cookie, "session");
     return session instanceof Promise ? session.then(orLoggedOut) : orLoggedOut(session);
   }
+  const password = route.takesBasic === true ? passwordOf(authorization) : null;
+  if (password !== null) return check(password, "bearer");
   if (!/^bearer /i.test(authorization)) return notBearer;
   const text = authorization.slice("bearer ".length).trimStart();
   return check(text, "bearer");
+}
+
+/** Of Basic credentials, whose user name does not matter; null for another scheme. */
+export function passwordOf(authorization = ""): string | null {
+  if (!/^basic /i.test(authorization)) return null;
+  const pair = Buffer.from(authorization.slice("basic ".length), "base64").toString();
+  return pair.slice(pair.lastIndexOf(":") + 1);
 }
 
 /** A browser shows its certificate whichever page makes the request, so it does not count for other sites' pages. */

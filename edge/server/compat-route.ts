@@ -1,9 +1,8 @@
 // The way into an operation of somebody else's API below /compat: its row, the caller, its right, its quota.
 
-import { Buffer } from "node:buffer";
 import { Fault, granted } from "../../src/errors.ts";
 import type { HttpAnswer } from "../http/message.ts";
-import { authenticate } from "./authenticate.ts";
+import { authenticate, passwordOf } from "./authenticate.ts";
 import { answerOptions } from "./gate.ts";
 import type { RequestContext } from "./request-context.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
@@ -54,10 +53,8 @@ async function open(
 /** The password of Basic credentials is an API key or a token; the user name does not matter. */
 async function logIn(services: Services, context: RequestContext, route: Route): Promise<void> {
   const headers = { ...context.headers };
-  if (/^basic /i.test(headers.authorization ?? "")) {
-    const pair = Buffer.from(headers.authorization.slice("basic ".length), "base64").toString();
-    headers.authorization = `Bearer ${pair.slice(pair.lastIndexOf(":") + 1)}`;
-  }
+  const password = passwordOf(headers.authorization);
+  if (password !== null) headers.authorization = `Bearer ${password}`;
   const asBearer = { ...context, headers };
   granted((await authenticate(services, asBearer, route)) ?? {});
   context.caller = asBearer.caller;

@@ -59,9 +59,12 @@ export async function writeLines(call: RouteContext, plan: LinePlan): Promise<Ht
   const intake = new LineIntake(call.services, call.context.request, encoding);
   const writer = new LineWriter(call, plan, intake);
   const first = await writer.begin();
-  if (plan.atEnd === true) {
+  // nginx passes on no more of a body once its answer has begun, and a summary has nothing to say before the end.
+  // A sender that names no length may be waiting for the head before it goes on.
+  const isWaitedFor = plan.receipts === "summary" && "content-length" in call.context.headers;
+  if (plan.atEnd === true || (isWaitedFor && first.refused === null)) {
     const { text, failed } = await writer.finish(first);
-    if (failed !== null) return call.refuse(failed);
+    if (failed !== null && plan.atEnd === true) return call.refuse(failed);
     return respond(call.context, { status: 200, type: mediaTypes.lines }, text);
   }
   if (first.refused === null) return streamed(call, mediaTypes.lines, writer.stream(first));

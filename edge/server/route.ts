@@ -74,6 +74,8 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   readonly quota?: RateName | "exempt";
   /** Under --cors-origin '*' any page may call it without a credential, for a topic that User:ANONYMOUS may read. */
   readonly anyOrigin?: true;
+  /** A key may also come as the password of Basic credentials, and a 401 asks for those: for senders that take only a URL. */
+  readonly takesBasic?: true;
   /** It describes, but heeds Rivulet-Consistency as a read does. */
   readonly readsOffsets?: true;
   /** It has no twin under /v1/topic-ids. */

@@ -1,13 +1,43 @@
 // /v1/webhooks: URLs for senders that have no API key and sign instead. The routes; what they do is loaded at the first call.
+// And the GET by which senders verify the URL of a topic's webhook.
 
 import { mediaTypes } from "../contract/names.ts";
+import { respond } from "./response-headers.ts";
 import { route, type Route } from "./route.ts";
+import { webhookQuery } from "./write.ts";
 
 const settings = () => import("./webhook-settings.ts");
 
 const one = { path: "/v1/webhooks/{name}", resource: "cluster", query: {}, headers: {} } as const;
 
+const ignored = { schema: { type: "string", description: "Ignored" } } as const;
+
+/** How Meta and Strava verify a URL. */
+const hubQuery = {
+  "hub.challenge": { schema: { type: "string", description: "Echoed" } },
+  "hub.mode": ignored,
+  "hub.verify_token": ignored,
+} as const;
+
 export const webhookRoutes: readonly Route[] = [
+  route({
+    id: "verifyWebhook",
+    method: "GET",
+    path: "/v1/topics/{topic}/webhook",
+    summary: "Tell a sender that the webhook's URL is right; nothing is written",
+    action: "write",
+    resource: "topic",
+    byNameOnly: true,
+    takesBasic: true,
+    // Not any query: a device that sends its data by GET must not be told 200.
+    query: { ...webhookQuery, ...hubQuery },
+    headers: {},
+    answers: {
+      200: { description: "hub.challenge, or nothing", shape: null, mediaType: mediaTypes.text },
+    },
+    handle: ({ context, query }) =>
+      respond(context, { status: 200, type: mediaTypes.text }, query["hub.challenge"] ?? ""),
+  }),
   route({
     ...one,
     id: "listWebhooks",
@@ -51,7 +81,7 @@ export const webhookRoutes: readonly Route[] = [
     auditsItself: true,
     takesAnyQuery: true,
     // Some senders set it; their event's own id is what counts.
-    headers: { "idempotency-key": { schema: { type: "string", description: "Ignored" } } },
+    headers: { "idempotency-key": ignored },
     bodies: { "*/*": null },
     answers: {
       200: {

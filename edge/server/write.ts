@@ -121,7 +121,7 @@ type WriteCall = RouteContext<typeof writeQuery, typeof conditionHeaders>;
 
 const { receipts: _ofLines, ...ofOne } = writeQuery;
 
-const webhookQuery = {
+export const webhookQuery = {
   ...ofOne,
   each: {
     schema: {
@@ -205,6 +205,7 @@ export const writeRoutes: readonly Route[] = [
     byKey: true,
     query: webhookQuery,
     takesAnyQuery: true,
+    takesBasic: true,
     headers: {
       [headerNames.idempotencyKey]: writeHeaders[headerNames.idempotencyKey],
       [headerNames.trace]: traceField,

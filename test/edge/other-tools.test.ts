@@ -96,6 +96,36 @@ test("a webhook answers the challenges of Slack and Microsoft Graph, and writes 
   expect([slack.text, graph.text, await stored()]).toEqual(["3eZ", "Validation: Testing", []]);
 });
 
+test("a webhook's URL can be verified by GET or HEAD, but data in a GET gets no 200", async () => {
+  const path = "/v1/topics/t/webhook?key=k";
+  const meta = await node.ask(`GET ${path}&hub.mode=subscribe&hub.challenge=12&hub.verify_token=v`);
+  expect([meta.status, meta.text]).toEqual([200, "12"]);
+  const asked = [`GET ${path}`, `HEAD ${path}`, `GET ${path}&celsius=21`];
+  const answers = await Promise.all(asked.map((one) => node.send(one)));
+  expect([answers.map(({ status }) => status), await stored()]).toEqual([[200, 200, 400], []]);
+});
+
+test("a summary of lines of known length begins only when all have come: nginx passes on no body after that", async () => {
+  let left = 5;
+  const body = new ReadableStream<Uint8Array>(
+    {
+      // Each line comes only when those before it are written, as a batch of its own.
+      async pull(controller) {
+        while ((await stored()).length < 5 - left) await new Promise(setImmediate);
+        controller.enqueue(Buffer.from(line));
+        left -= 1;
+        if (left === 0) controller.close();
+      },
+    },
+    { highWaterMark: 0 },
+  );
+  const length = String(5 * Buffer.byteLength(line));
+  const headers = { "content-type": "application/x-ndjson", "content-length": length };
+  const answer = await node.send(`${write}?receipts=summary`, { headers, body });
+  expect(left).toBe(0);
+  expect(await answer.json()).toMatchObject({ done: true, count: 5 });
+});
+
 test("a webhook keeps the sender's query, without credentials", async () => {
   await node.ask(`${webhook}?key=k&data.id=7&timestamp=17&token=s`, "{}", {
     "x-gitlab-token": "s",

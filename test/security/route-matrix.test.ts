@@ -28,7 +28,8 @@ const decisions: Readonly<Record<string, string>> = {
   "describe topic": "runSql exportSql describeTopic listPartitions listOffsets getHistogram",
   "read topic":
     "readRecords readPartitionRecords readBlock tailTopic createTicket readView tailView",
-  "write topic": "writeRecords writePartitionRecords writeWebhook commitTransaction initProducer",
+  "write topic":
+    "writeRecords writePartitionRecords writeWebhook verifyWebhook commitTransaction initProducer",
   "create topic": "createTopic ensureTopic",
   "alter topic": "addPartitions setFence clearFence",
   "delete topic": "deleteTopic deleteRecords",

@@ -117,3 +117,20 @@ test("secrets are neither shown nor stored, and the rights are the owner's", asy
   await node.ask(ops, "DELETE /v1/webhooks/chat");
   expect((await send("{}")).status).toBe(404);
 });
+
+test("a sender that has only a URL for its credentials gives its key as a password, when it is asked for one", async () => {
+  const post = (path: string, key?: string) =>
+    fetch(`${node.url}/v1/topics/basic/${path}`, {
+      method: "POST",
+      body: "event",
+      headers: key === undefined ? {} : { authorization: `Basic ${btoa(`any:${key}`)}` },
+    });
+  expect((await post("webhook")).headers.get("www-authenticate")).toStartWith("Basic ");
+  expect((await post("webhook", `${node.admin}x`)).status).toBe(401);
+  expect((await post("webhook", await node.keyOf("nobody"))).status).toBe(403);
+  expect((await post("webhook", node.admin)).status).toBe(200);
+  // A browser would remember the password, and send it unasked.
+  const elsewhere = await post("records", node.admin);
+  expect(elsewhere.status).toBe(401);
+  expect(elsewhere.headers.get("www-authenticate")).toStartWith("Bearer ");
+});
