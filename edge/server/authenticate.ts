@@ -23,7 +23,7 @@ export function authenticate(
 ): Refusal | null | Promise<Refusal | null> {
   const request = { id: context.requestId, traceparent: traceparentOf(context) };
   // Amazon SNS and Twilio give their password only when asked. Asked by GET, a browser would open a dialog.
-  if (route.takesBasic === true && route.method === "POST")
+  if (takesBasic(context, route) && route.method === "POST")
     context.ownHeaders["www-authenticate"] = 'Basic realm="rivulet"';
   const admit = (found: Authenticated): Refusal | null => {
     if ("ok" in found && services.security.mode === "on") return found;
@@ -51,12 +51,16 @@ function credentialOf(
     const session = check(cookie, "session");
     return session instanceof Promise ? session.then(orLoggedOut) : orLoggedOut(session);
   }
-  const password = route.takesBasic === true ? passwordOf(authorization) : null;
+  const password = takesBasic(context, route) ? passwordOf(authorization) : null;
   if (password !== null) return check(password, "bearer");
   if (!/^bearer /i.test(authorization)) return notBearer;
   const text = authorization.slice("bearer ".length).trimStart();
   return check(text, "bearer");
 }
+
+/** Not from a page: a browser would ask its user for the key, remember it, and add it to the forms of every listed origin. */
+const takesBasic = ({ headers }: RequestContext, route: Route): boolean =>
+  route.takesBasic === true && headers["origin"] === undefined;
 
 /** Of Basic credentials, whose user name does not matter; null for another scheme. */
 export function passwordOf(authorization = ""): string | null {

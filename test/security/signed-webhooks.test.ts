@@ -130,6 +130,13 @@ test("a sender that has only a URL for its credentials gives its key as a passwo
   expect((await post("webhook", await node.keyOf("nobody"))).status).toBe(403);
   expect((await post("webhook", node.admin)).status).toBe(200);
   // A browser would remember the password, and send it unasked.
+  const ofPage = await fetch(`${node.url}/v1/topics/basic/webhook`, {
+    method: "POST",
+    body: "event",
+    headers: { origin: node.url, authorization: `Basic ${btoa(`any:${node.admin}`)}` },
+  });
+  expect(ofPage.status).toBe(401);
+  expect(ofPage.headers.get("www-authenticate")).toStartWith("Bearer ");
   const elsewhere = await post("records", node.admin);
   expect(elsewhere.status).toBe(401);
   expect(elsewhere.headers.get("www-authenticate")).toStartWith("Bearer ");
