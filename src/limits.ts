@@ -81,6 +81,8 @@ export const limits = {
   unreadReceiptBytesMax: 1 * MiB,
   /** ... and how long they may lie. */
   receiptsWaitMsMax: 30_000,
+  /** Deflated receipts that wait for the end of a body of known length; with more the answer begins. */
+  receiptBacklogBytesMax: 4 * MiB,
   /** Long polls and tails waiting at once on a node. */
   waitersMax: 10_000,
   waitMsMax: 30_000,

@@ -4,6 +4,9 @@
 //             ^                                                              |
 //             +--- not read on while 1 MB of receipts lies unread <----------+
 //
+// A body with a Content-Length is no conversation: nginx passes on no more of it once the answer has begun, and Python's
+// `requests` reads nothing before it has sent all. Its receipts wait in a backlog until it is over, or that is full.
+//
 // Promise: one batch is under way at a time, of all lines that came meanwhile, so that lines are appended in order and
 // a failure leaves nothing behind it in its partition; each line appended has its receipt, in order, unless ranges were
 // asked for; the last line says how it ended. A first line that is refused is an ordinary problem.
@@ -31,6 +34,7 @@ import { LineIntake } from "./ndjson-intake.ts";
 import { LineRecords, type LineBatch, type ParseLine } from "./ndjson-records.ts";
 import { checkRecords, placeRecords, type Placed } from "./placement.ts";
 import { problemOf } from "./problem.ts";
+import { ReceiptBacklog } from "./receipt-backlog.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
 import { carryingTrace, produce } from "./traces.ts";
 import { invalidRecords, parseRecord } from "./record-json.ts";
@@ -56,20 +60,24 @@ export interface LinePlan {
 export async function writeLines(call: RouteContext, plan: LinePlan): Promise<HttpAnswer> {
   const encoding = bodyEncoding(call.context.headers["content-encoding"]);
   if (encoding !== null && typeof encoding === "object") return call.refuse(encoding);
-  const intake = new LineIntake(call.services, call.context.request, encoding);
-  const writer = new LineWriter(call, plan, intake);
+  const { request, headers } = call.context;
+  const backlog = new ReceiptBacklog(request.body);
+  const source = { address: request.address, body: backlog.body };
+  const intake = new LineIntake(call.services, source, encoding);
+  const writer = new LineWriter(call, plan, { intake, backlog });
   const first = await writer.begin();
-  // nginx passes on no more of a body once its answer has begun, and a summary has nothing to say before the end.
-  // A sender that names no length may be waiting for the head before it goes on.
-  const isWaitedFor = plan.receipts === "summary" && "content-length" in call.context.headers;
-  if (plan.atEnd === true || (isWaitedFor && first.refused === null)) {
-    const { text, failed } = await writer.finish(first);
-    if (failed !== null && plan.atEnd === true) return call.refuse(failed);
-    return respond(call.context, { status: 200, type: mediaTypes.lines }, text);
+  if (first.refused !== null) {
+    writer.end(first.refused);
+    return call.refuse(first.refused);
   }
-  if (first.refused === null) return streamed(call, mediaTypes.lines, writer.stream(first));
-  writer.end(first.refused);
-  return call.refuse(first.refused);
+  // A sender that names no length may be waiting for receipts before it goes on.
+  if (plan.atEnd !== true && !("content-length" in headers))
+    return streamed(call, mediaTypes.lines, writer.stream(first));
+  const last = await writer.gather(first);
+  if (plan.atEnd === true && last.failed !== null) return call.refuse(last.failed);
+  if (!last.over || backlog.text === null)
+    return streamed(call, mediaTypes.lines, writer.stream(last));
+  return respond(call.context, { status: 200, type: mediaTypes.lines }, backlog.text + last.text);
 }
 
 interface Step {
@@ -89,6 +97,7 @@ class LineWriter {
   readonly #call: RouteContext;
   readonly #plan: LinePlan;
   readonly #intake: LineIntake;
+  readonly #backlog: ReceiptBacklog;
   readonly #lines: LineRecords;
   readonly #ranges = new ReceiptRanges();
   #view: TopicView | null = null;
@@ -104,10 +113,15 @@ class LineWriter {
   #unwatch: () => void = () => undefined;
   #pulled: (isRead: boolean) => void = () => undefined;
 
-  constructor(call: RouteContext, plan: LinePlan, intake: LineIntake) {
+  constructor(
+    call: RouteContext,
+    plan: LinePlan,
+    { intake, backlog }: { readonly intake: LineIntake; readonly backlog: ReceiptBacklog },
+  ) {
     this.#call = call;
     this.#plan = plan;
     this.#intake = intake;
+    this.#backlog = backlog;
     const { broker } = call.services;
     this.#lines = new LineRecords(intake, call, {
       recordBytesMax: () => broker.topics.messageBytesMax(call.topic),
@@ -135,7 +149,7 @@ class LineWriter {
     return step;
   }
 
-  /** The answer from the first step on. */
+  /** The answer: the backlog, then from this step on. */
   stream(first: Step): ReadableStream<Uint8Array> {
     return new ReadableStream<Uint8Array>(
       {
@@ -152,6 +166,7 @@ class LineWriter {
   }
 
   async #pump(controller: ReadableStreamDefaultController<Uint8Array>, first: Step): Promise<void> {
+    await this.#catchUp(controller);
     let step = first;
     for (;;) {
       if (this.#cancelled) return this.#left();
@@ -164,6 +179,16 @@ class LineWriter {
     }
     controller.close();
     this.#left();
+  }
+
+  /** Hands out the backlog, no faster than it is read. */
+  async #catchUp(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    while (this.#backlog.bytes > 0 && !this.#cancelled) {
+      controller.enqueue(this.#backlog.shift());
+      await this.#call.step();
+      // One that is still sending comes to read only when the rest of its body is thrown away.
+      while (!this.#cancelled && !(await this.#room(controller))) this.#intake.stop(notRead);
+    }
   }
 
   /** Waits until the caller has read on; false when it did not in time, or left. */
@@ -180,19 +205,20 @@ class LineWriter {
     return isRead;
   }
 
-  /** All steps, and the last one. */
-  async finish(first: Step): Promise<Step> {
+  /** Steps until it is over or the backlog is full. Returns the last one, whose text is not in the backlog. */
+  async gather(first: Step): Promise<Step> {
     let step = first;
-    while (!step.over) {
+    while (!step.over && this.#backlog.bytes < limits.receiptBacklogBytesMax) {
+      this.#backlog.add(step.text);
       await this.#throttle();
       step = await this.#step();
     }
-    if (step.failed === null) this.#left();
-    else this.end(step.failed);
+    if (step.failed !== null) this.end(step.failed);
+    else if (step.over) this.#left();
     return step;
   }
 
-  /** For one that is not streamed. */
+  /** The rest of the body is thrown away. */
   end(reason: Refusal): void {
     this.#intake.stop(reason);
     this.#left();
