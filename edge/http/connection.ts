@@ -418,20 +418,25 @@ export class Connection implements Member {
     return (this.#body?.left ?? 0) <= drainBytesMax;
   }
 
-  /** Events end with their connection: a frame around each would cost every reader a copy. */
+  /** In chunks where they are understood: without, Python's `requests` shows nothing until its buffer is full. */
   #follow(exchange: Exchange, answer: HttpAnswer, body: LiveBody): void {
-    this.#outbox.write(
-      headOf(answer, { framing: "close", keep: false, date: this.#parts.date.text }),
-    );
-    if (exchange.method === "HEAD") return this.#answered(false);
+    const isHead = exchange.method === "HEAD";
+    const isChunked = exchange.head.takesChunks && !isHead && answer.status !== 101;
+    const framing: Framing = isChunked ? "chunked" : "close";
+    this.#outbox.write(headOf(answer, { framing, keep: false, date: this.#parts.date.text }));
+    if (isHead) return this.#answered(false);
     this.#isEndless = true;
     this.#drained = () => this.#live?.drained();
     this.#live = body({
       write: (bytes) => {
-        this.#outbox.write(bytes);
+        if (isChunked) this.#outbox.writeSharedChunk(bytes);
+        else this.#outbox.write(bytes);
         return this.#outbox.unsentBytes === 0;
       },
-      end: () => this.#answered(false),
+      end: () => {
+        if (isChunked) this.#outbox.writeChunk(null);
+        this.#answered(false);
+      },
     });
     // Its first write may have taken more memory than there is for callers.
     if (this.#state === "closed") this.#live.left();

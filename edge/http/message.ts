@@ -50,7 +50,8 @@ export interface HttpAnswer {
 export type LiveBody = (line: LiveLine) => LiveSource;
 
 export interface LiveLine {
-  /** Whether all of it has gone out; else drained() follows. The bytes are borrowed until then. */
+  /** Whether all of it has gone out; else drained() follows. The bytes must never change afterwards: the same array, written
+   *  to many lines, is framed once. */
   write(bytes: Uint8Array): boolean;
   /** Once; what was written still goes out. */
   end(): void;

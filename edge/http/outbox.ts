@@ -9,6 +9,8 @@ import type { Wire } from "../../src/sockets/listen.ts";
 /** Bytes up to which a chunk is sent in one piece with its frame, and a text with its head; beyond, the copy costs more than two writes. */
 const joinedMax = { chunk: 16_384, text: 262_144 } as const;
 const crlf = Buffer.from("\r\n");
+/** Shared bytes with their frame, for as long as somebody has the bytes. Never freed by hand: many outboxes may hold them. */
+const sharedChunks = new WeakMap<Uint8Array, Uint8Array>();
 
 interface Owner {
   /** `unsentBytes` has grown. */
@@ -55,12 +57,19 @@ export class Outbox {
   writeChunk(data: Uint8Array | null): void {
     if (data === null) return this.write("0\r\n\r\n");
     if (data.length === 0) return;
-    const size = `${data.length.toString(16)}\r\n`;
-    if (data.length <= joinedMax.chunk)
-      return this.write(Buffer.concat([Buffer.from(size), data, crlf]));
-    this.write(size);
+    if (data.length <= joinedMax.chunk) return this.write(chunkOf(data));
+    this.write(sizeLineOf(data));
     this.write(data);
     this.write("\r\n");
+  }
+
+  /** For bytes that never change and may go to thousands of connections. Cost: one copy for all of them, one write for each. */
+  writeSharedChunk(data: Uint8Array): void {
+    // An empty chunk would be the last one.
+    if (data.length === 0) return;
+    let chunk = sharedChunks.get(data);
+    if (chunk === undefined) sharedChunks.set(data, (chunk = chunkOf(data)));
+    this.write(chunk);
   }
 
   /** For owned bytes that were written. Where their rest was copied, only the copy is counted. */
@@ -80,4 +89,12 @@ export class Outbox {
     this.#isClosed = true;
     this.#unsent = [];
   }
+}
+
+function chunkOf(data: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.from(sizeLineOf(data)), data, crlf]);
+}
+
+function sizeLineOf({ length }: Uint8Array): string {
+  return `${length.toString(16)}\r\n`;
 }

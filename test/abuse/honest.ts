@@ -89,11 +89,14 @@ function work({ url, seen }: Work): void {
 /** From the moment of writing to the event; null for a tail that ended. */
 async function follow(url: string, tell: (ms: number | null) => void): Promise<void> {
   for (;;) {
-    const answer = await fetch(url).catch(() => null);
     const decoder = new TextDecoder();
-    for await (const chunk of answer?.body ?? []) {
-      for (const [, at] of decoder.decode(chunk, { stream: true }).matchAll(/"at ([\d.]+)"/g))
-        tell(performance.now() - Number(at));
+    try {
+      for await (const chunk of (await fetch(url)).body ?? []) {
+        for (const [, at] of decoder.decode(chunk, { stream: true }).matchAll(/"at ([\d.]+)"/g))
+          tell(performance.now() - Number(at));
+      }
+    } catch {
+      // A tail that is refused or broken off has ended too.
     }
     tell(null);
     await Bun.sleep(100);

@@ -50,6 +50,14 @@ async function echo({ method, target, body }: HttpRequest) {
 const post = (target: string, body: string): string =>
   `POST ${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 const said = ({ text }: Line): string[] => text.match(/(?:GET|POST) [^;]*;/g) ?? [];
+const bodyOf = ({ text }: Line): string => text.slice(text.indexOf("\r\n\r\n") + 4);
+
+/** A live body with an empty write in its middle. */
+function oneTwo(live: LiveLine) {
+  for (const text of ["one", "", "two"]) live.write(new TextEncoder().encode(text));
+  live.end();
+  return { drained: () => undefined, left: () => undefined };
+}
 
 const runtimes: readonly [string, (place: Place) => Listen | Promise<Listen>][] = [
   ["Bun.listen", onBun],
@@ -380,6 +388,20 @@ describe.each(runtimes)("on %s", (_, bind) => {
     expect(await response.catch(() => "failed")).toBe("failed");
   });
 
+  test.each([
+    ["GET / HTTP/1.1", 200, "3\r\none\r\n3\r\ntwo\r\n0\r\n\r\n"],
+    ["GET / HTTP/1.0", 200, "onetwo"],
+    ["GET / HTTP/1.1", 101, "onetwo"],
+    ["HEAD / HTTP/1.1", 200, ""],
+  ])("a live body for %s with status %d is sent as %j", async (request, status, sent) => {
+    listen(() => ({ status, headers: {}, body: oneTwo }));
+    const client = line();
+    client.send(`${request}\r\nHost: x\r\n\r\n`);
+    await client.until(() => client.closed);
+    expect(bodyOf(client)).toBe(sent);
+    expect(client.text.includes("transfer-encoding: chunked")).toBe(sent.endsWith("0\r\n\r\n"));
+  });
+
   test("a live body is told when its caller has taken all; silence behind that ends nothing", async () => {
     const opened = Promise.withResolvers<LiveLine>();
     const events: string[] = [];
@@ -401,12 +423,14 @@ describe.each(runtimes)("on %s", (_, bind) => {
     while (live.write(piece)) count++;
     expect(events).toEqual([]);
     client.socket.resume();
-    await client.until(() => client.text.endsWith("a".repeat(10)) && events.length > 0);
+    await client.until(() => client.text.endsWith("a\r\n") && events.length > 0);
     world.advance(200_000);
     expect(live.write(new TextEncoder().encode("more"))).toBe(true);
     live.end();
     await client.until(() => client.closed);
-    expect(client.text.length - client.text.indexOf("\r\n\r\n") - 4).toBe(count * piece.length + 4);
+    const sent =
+      `f4240\r\n${"a".repeat(piece.length)}\r\n`.repeat(count) + "4\r\nmore\r\n0\r\n\r\n";
+    expect(bodyOf(client) === sent).toBe(true);
     expect(events).toEqual(["drained", "left"]);
   });
 });

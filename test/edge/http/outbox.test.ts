@@ -1,0 +1,16 @@
+// What a fan-out costs each reader.
+
+import { expect, test } from "bun:test";
+import { Outbox } from "../../../edge/http/outbox.ts";
+import type { Wire } from "../../../src/sockets/listen.ts";
+
+test.each([10, 100_000])("a shared chunk of %d bytes is framed once, and is one write", (size) => {
+  const written: Uint8Array[] = [];
+  const wire = { write: (bytes: Uint8Array) => (written.push(bytes), bytes.length) } as Wire;
+  const events = [new Uint8Array(size), new Uint8Array(size)];
+  for (let reader = 0; reader < 3; reader++) {
+    const outbox = new Outbox(wire, { stalled: () => undefined });
+    for (const event of events) outbox.writeSharedChunk(event);
+  }
+  expect([written.length, new Set(written).size]).toEqual([6, 2]);
+});
