@@ -9,10 +9,9 @@ export class Rounds<T> {
     return this.#waiting.size === 0;
   }
 
-  /** Whose turn it is; undefined: nobody waits. */
-  get next(): T | undefined {
-    for (const [, [first]] of this.#waiting) return first;
-    return undefined;
+  /** Each address in its turn, with whoever is first there. */
+  firsts(): IteratorObject<readonly [string, T]> {
+    return this.#waiting.entries().map(([address, [first]]) => [address, first]);
   }
 
   countOf(address: string): number {
@@ -45,6 +44,19 @@ export class Rounds<T> {
   /** Those that wait, in their turn. */
   addresses(): IteratorObject<string> {
     return this.#waiting.keys();
+  }
+
+  /** The round begins anew, with the addresses whose first has the highest rank. Cost: O(addresses x log addresses). */
+  rank(rankOf: (first: T) => number): void {
+    const ranks = Array.from(this.firsts(), ([address, first]) => ({
+      address,
+      rank: rankOf(first),
+    }));
+    for (const { address } of ranks.sort((a, b) => b.rank - a.rank)) {
+      const own = this.#waiting.get(address)!;
+      this.#waiting.delete(address);
+      this.#waiting.set(address, own);
+    }
   }
 
   /** Idempotent. */

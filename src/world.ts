@@ -24,6 +24,8 @@ export interface World {
   /** Above 0 while callers make memory short (node/memory-watch.ts): long work rests so many times as long as it has run.
    *  At 4, the most, large requests wait before they begin. */
   readonly memoryShortage?: () => number;
+  /** Memory is short, and callers of this address were cut off in numbers (node/offenders.ts). */
+  readonly isOffender?: (address: string) => boolean;
   /** A number in [0, 1). Not for secrets. */
   random(): number;
   /** Fresh random bytes, owned by the caller; cryptographic in the real world. */
@@ -93,6 +95,9 @@ export function keepProcessAlive(): () => void {
 
 export const shortageOf = (world: World): number => world.memoryShortage?.() ?? 0;
 
+export const isOffender = (world: World, address: string): boolean =>
+  world.isOffender?.(address) ?? false;
+
 /** What a cache may hold just now: a quarter of its bytes while memory is short. */
 export const cacheLimit = (world: World, bytesMax: number) => (): number =>
   bytesMax / (shortageOf(world) > 0 ? 4 : 1);
@@ -105,6 +110,7 @@ export function withWallClock(world: World, now: () => number): World {
     uptime: world.uptime.bind(world),
     ...(world.cpuMs && { cpuMs: world.cpuMs }),
     ...(world.memoryShortage && { memoryShortage: world.memoryShortage }),
+    ...(world.isOffender && { isOffender: world.isOffender }),
     random: world.random.bind(world),
     randomBytes: world.randomBytes.bind(world),
     setTimer: world.setTimer.bind(world),

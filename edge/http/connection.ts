@@ -134,7 +134,7 @@ export class Connection implements Member {
   /** For the request that is next, or under way. */
   get #budget(): TurnBudget {
     const isSmall = (this.#input?.length ?? 0) + this.#headBytes < smallBytesMax;
-    return isSmall && this.#knownHead !== null ? this.#parts.budget : this.#parts.dearBudget;
+    return isSmall && this.#knownHead !== null ? this.#parts.budget : this.#pacing.dearBudget;
   }
 
   /** Reports the bytes held for this caller, and stops reading the socket while enough of them wait. */
@@ -403,7 +403,7 @@ export class Connection implements Member {
     if (typeof body === "function") return this.#follow(exchange, answer, body);
     const isText = typeof body === "string";
     const length = body === null ? 0 : isText ? Buffer.byteLength(body) : body.length;
-    (length < smallBytesMax ? this.#budget : this.#parts.dearBudget).spend(length * costs.byte);
+    (length < smallBytesMax ? this.#budget : this.#pacing.dearBudget).spend(length * costs.byte);
     const head = headOf(answer, { framing: length, keep, date: this.#parts.date.text });
     if (exchange.method === "HEAD" || body === null) this.#outbox.write(head);
     else this.#outbox.writeAnswer(head, body, length);

@@ -4,6 +4,7 @@
 // answers cost, and pausing the socket (connection.ts).
 
 import type { Crowd } from "../../src/sockets/crowd.ts";
+import type { OffendersBudget } from "../../src/sockets/duty-cycle.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
 import type { RefusedSenders } from "./refused-senders.ts";
@@ -17,6 +18,8 @@ export interface PacingParts {
   readonly dearBudget: TurnBudget;
   /** For first and large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
   readonly crowdingBudget: TurnBudget;
+  /** In place of the last two. */
+  readonly offendersBudget: OffendersBudget;
   readonly refused: RefusedSenders;
 }
 
@@ -43,6 +46,11 @@ export class Pacing {
   constructor(parts: PacingParts, paced: Paced) {
     this.#parts = parts;
     this.#paced = paced;
+  }
+
+  /** For a first request, and one that is not small. */
+  get dearBudget(): TurnBudget {
+    return this.#parts.offendersBudget(this.#paced.address) ?? this.#parts.dearBudget;
   }
 
   open(): void {
@@ -99,8 +107,9 @@ export class Pacing {
 
   /** For the socket's first read, and its large ones. */
   get #readBudget(): TurnBudget {
-    const { held, refused, crowdingBudget, dearBudget } = this.#parts;
+    const { held, refused, crowdingBudget, dearBudget, offendersBudget } = this.#parts;
     const { address } = this.#paced;
-    return held.isCrowding(address) || refused.has(address) ? crowdingBudget : dearBudget;
+    const crowds = held.isCrowding(address) || refused.has(address);
+    return offendersBudget(address) ?? (crowds ? crowdingBudget : dearBudget);
   }
 }

@@ -11,12 +11,13 @@
 import type { World } from "../../src/world.ts";
 import { DateText } from "./answer-head.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
-import { Crowd } from "../../src/sockets/crowd.ts";
+import { Crowd, isVeryShort } from "../../src/sockets/crowd.ts";
 import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
 import { RefusedSenders } from "./refused-senders.ts";
 import { costsMax, crowdingMs } from "../../src/sockets/turn-costs.ts";
+import { offendersBudget } from "../../src/sockets/duty-cycle.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 
 export interface HttpServerOptions {
@@ -56,7 +57,11 @@ export class HttpServer {
       defer,
       budget: new TurnBudget(defer, costsMax.steady),
       dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
-      crowdingBudget: new TurnBudget((work) => world.setTimer(crowdingMs, work), costsMax.crowding),
+      crowdingBudget: new TurnBudget(
+        (work) => world.setTimer(crowdingMs * (isVeryShort(world) ? 2 : 1), work),
+        costsMax.crowding,
+      ),
+      offendersBudget: offendersBudget(world),
       refused: new RefusedSenders(() => world.monotonic()),
       date: new DateText(() => world.now()),
       isStopping: () => this.#stopping,

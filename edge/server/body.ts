@@ -52,7 +52,7 @@ function inTurn(
 }
 
 const stepOf = (services: Services, context: RequestContext) => () =>
-  services.steps.next(context.stepsOf);
+  services.steps.next(context.request.address, { kind: context.stepKind });
 
 /** For a request that has none. null: it has its turn, and a step. */
 export async function takeTurn(
@@ -65,11 +65,10 @@ export async function takeTurn(
   const gone = new AbortController();
   body?.onGone(() => gone.abort());
   context.turn = await services.turns.take(address, size, { gone: gone.signal });
-  // An ordinary batch does not pay for the large bodies and reads of others behind its proxy.
-  context.stepsOf = size.bytes < largeBytesMin ? `${address} small` : address;
+  context.stepKind = size.bytes < largeBytesMin ? "body" : "large";
   // Without a step: nobody counts its body any more.
   if (context.turn === null) return crowded;
-  await services.steps.next(context.stepsOf);
+  await stepOf(services, context)();
   return null;
 }
 

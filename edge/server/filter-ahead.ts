@@ -7,6 +7,7 @@ import type { FetchResponse } from "../../src/broker/broker.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { RecordReader } from "./record-reader.ts";
 import type { Services } from "./services.ts";
+import type { StepOptions } from "./steps.ts";
 
 /** Stored bytes, times the filter's passes, that are looked through in one go: 15 ms where all are short headers. */
 export const scanBytes = 262_144;
@@ -18,6 +19,7 @@ interface Scan {
   readonly filter: RecordFilter | null;
   /** Whose steps they are. */
   readonly address: string;
+  readonly stepOptions?: StepOptions | undefined;
   /** Where reading begins in each fetched partition, and before which offset it ends. */
   readonly ranges: readonly { readonly offset: number; readonly end?: number }[];
   /** Of record texts that the caller takes: what lies behind them is not looked at. */
@@ -28,7 +30,7 @@ interface Scan {
 export async function filterAhead(
   { steps, world }: Services,
   fetched: Pick<FetchResponse, "partitions">,
-  { filter, address, ranges, maxBytes }: Scan,
+  { filter, address, ranges, maxBytes, stepOptions }: Scan,
 ): Promise<RecordFilter | null> {
   if (filter === null) return null;
   const isDecoded = fetched.partitions.some((part) => "decoded" in part);
@@ -45,7 +47,7 @@ export async function filterAhead(
       for (const check of filter.checks(one, part.partition)) {
         holds &&= check();
         if (world.monotonic() - began < stepMs) continue;
-        await steps.next(address);
+        await steps.next(address, stepOptions);
         began = world.monotonic();
       }
       if (!holds) continue;

@@ -42,6 +42,8 @@ const sentBytesMax = 2 * 1_048_576;
 /** Bytes of chunks kept for subscribers that are a little behind, of all feeds. */
 const chunkBytesKept = 4 * 1_048_576;
 
+const ofFeed = { kind: "feed" } as const;
+
 /** The feeds of a door, by what they show. */
 export class LiveFeeds {
   readonly #feeds = new Map<string, LiveFeed>();
@@ -57,7 +59,7 @@ export class LiveFeeds {
   /** Resolves at the end of this turn for the first feeds, for others when it is their step. */
   async awake({ steps, world }: Services, address: string): Promise<void> {
     this.#woken += 1;
-    if (this.#woken > feedsPerTurn) await steps.next(address);
+    if (this.#woken > feedsPerTurn) await steps.next(address, ofFeed);
     else await new Promise<void>((resolve) => world.defer(resolve));
     this.#woken -= 1;
   }
@@ -220,6 +222,8 @@ export class LiveFeed {
     return "";
   }
 
+  readonly #nextStep = (): Promise<void> => this.#services.steps.next(this.#address, ofFeed);
+
   /** Takes what there is. One at a time. Never throws. */
   async #run(): Promise<void> {
     if (this.#isRunning) return;
@@ -245,7 +249,9 @@ export class LiveFeed {
     if (ended !== null) return this.#finish(ended);
     const moved = this.#moved(reader);
     const taken =
-      moved.length === 0 ? "nothing" : reader.take(await reader.look(moved, this.#address), null);
+      moved.length === 0
+        ? "nothing"
+        : reader.take(await reader.look(moved, this.#address, ofFeed), null);
     // At once: on a busy topic the watch would be ahead again after an await.
     if (typeof taken === "string" && this.#sleep(reader)) {
       this.#hasPassed ||= taken === "passed";
@@ -255,7 +261,7 @@ export class LiveFeed {
     if (taken === "passed") {
       if (!this.#hasPassed) this.#awaitSign(tailTimes.checkpointMs);
       this.#hasPassed = true;
-      await this.#services.steps.next(this.#address);
+      await this.#nextStep();
       return !this.#isOver;
     }
     if ("over" in taken) return this.#finish(taken);
@@ -263,7 +269,7 @@ export class LiveFeed {
     if (this.#sentBytes <= sentBytesMax) this.#publish(taken);
     else await this.#publishInSteps(taken);
     // Few bytes of events may have been much work.
-    if (typeof this.#subject.as !== "string") await this.#services.steps.next(this.#address);
+    if (typeof this.#subject.as !== "string") await this.#nextStep();
     return true;
   }
 
@@ -303,9 +309,9 @@ export class LiveFeed {
   async #publishInSteps(events: Events): Promise<void> {
     const { steps, feeds } = this.#services;
     const chunk = this.#append(events);
-    await steps.map(this.#address, this.#subscribers, (subscriber) => subscriber.flow());
+    await steps.map(this.#nextStep, this.#subscribers, (subscriber) => subscriber.flow());
     feeds.keep(chunk);
-    await steps.next(this.#address);
+    await this.#nextStep();
     this.#sentBytes = 0;
   }
 

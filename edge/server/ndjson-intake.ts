@@ -55,7 +55,8 @@ export class LineIntake {
   /** The memory of the newest chunk. Unless it could be freed, #run() keeps it until the next one comes. */
   #newest: ArrayBufferLike | null = null;
   #over: "no" | "end" | Refusal = "no";
-  #isGone = false;
+  /** Aborts when the caller is gone. */
+  readonly #leaving = new AbortController();
   #arrived: () => void = () => undefined;
   #taken: () => void = () => undefined;
   #gone: () => void = () => undefined;
@@ -78,7 +79,7 @@ export class LineIntake {
   async next(): Promise<Lines> {
     for (;;) {
       const isMuch = this.#aheadBytes + this.#restBytes > stepBytesMin;
-      if (isMuch && this.#ahead.some(hasLineEnd)) await this.#services.steps.next(this.#address);
+      if (isMuch && this.#ahead.some(hasLineEnd)) await this.#nextStep();
       const block = this.#take();
       if (block !== null) return block;
       if (this.#restBytes > limits.requestBodyBytesMax) return this.#dropRest(lineTooLong());
@@ -109,7 +110,7 @@ export class LineIntake {
   }
 
   #forget(): void {
-    this.#isGone = true;
+    this.#leaving.abort();
     this.#ahead.splice(0).forEach(freeBytes);
     this.#aheadBytes = 0;
     this.#newest = null;
@@ -123,15 +124,15 @@ export class LineIntake {
   }
 
   async #run(encoding: BodyEncoding | null): Promise<void> {
-    const { deadlines, steps } = this.#services;
+    const { deadlines } = this.#services;
     let inStep = 0;
     try {
       this.#listen();
       // A hundred callers who come at once would all have their first lines decoded and parsed in one turn.
-      if (encoding !== null) await steps.next(this.#address);
+      if (encoding !== null) await this.#nextStep();
       if (this.#over !== "no") return;
       for await (const chunk of this.#chunks) {
-        if (this.#isGone) return;
+        if (this.#leaving.signal.aborted) return;
         deadlines.remove(this.#silence);
         appendPiece(this.#ahead, chunk);
         this.#aheadBytes += chunk.length;
@@ -147,7 +148,7 @@ export class LineIntake {
         // Few bytes become many at once: 300 callers had a gigabyte a second decoded.
         if (inStep >= chunkSize) {
           inStep = 0;
-          await steps.next(this.#address);
+          await this.#nextStep();
         }
         if (this.#over !== "no") return;
         this.#listen();
@@ -156,6 +157,10 @@ export class LineIntake {
     } catch (thrown) {
       this.#end(whyBroken(thrown, encoding));
     }
+  }
+
+  #nextStep(): Promise<void> {
+    return this.#services.steps.next(this.#address, { signal: this.#leaving.signal });
   }
 
   #listen(): void {

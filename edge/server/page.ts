@@ -35,7 +35,7 @@ import {
 import { endTurn, type RequestContext } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
-import { stepBytesMin } from "./steps.ts";
+import { stepBytesMin, type StepOptions } from "./steps.ts";
 import { largeBytesMin } from "./turns.ts";
 import { decodeAhead } from "./decode-ahead.ts";
 
@@ -260,8 +260,7 @@ async function keepInTurn(
   endTurn(context);
   context.turn = pageTurns.now(address, bytes);
   if (context.turn !== null) {
-    // As for an ordinary batch (body.ts).
-    await steps.next(bytes < largeBytesMin ? `${address} page` : address);
+    await steps.next(address, ofPage(bytes));
     return fetched;
   }
   // Hundreds of callers who ask for large records had 400 MB waiting.
@@ -298,9 +297,11 @@ async function fetchAfterWait(
   context.turn = await largeReads.wait(readOf(context), bytes, request.signal);
   if (context.turn === null) return left;
   const fetched = await fetch(true);
-  await steps.next(request.address);
+  await steps.next(request.address, ofPage(bytes));
   return fetched;
 }
+
+const ofPage = (bytes: number): StepOptions => ({ kind: bytes < largeBytesMin ? "page" : "large" });
 
 const readOf = ({ request: { address }, path }: PageRequest["context"]): Read => ({
   address,

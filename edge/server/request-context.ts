@@ -6,6 +6,7 @@ import { headerNames } from "../contract/names.ts";
 import type { HeaderTable, HttpRequest } from "../http/message.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import type { Services } from "./services.ts";
+import type { StepKind } from "./steps.ts";
 import type { TargetTurn } from "./turns-by-target.ts";
 import type { Turn } from "./turns.ts";
 
@@ -29,8 +30,8 @@ export interface RequestContext {
   turn: Turn | null;
   /** Its turn and weight as a heavy request (heavy-requests.ts); ends with the answer. */
   heavy: { readonly turn: TargetTurn; readonly bytes: number; readonly ended?: () => void } | null;
-  /** Under which name its steps wait and are counted (steps.ts). */
-  stepsOf: string;
+  /** Of its steps (steps.ts). */
+  stepKind: StepKind | undefined;
   /** null: it is not traced. */
   span: Span | null;
 }
@@ -91,7 +92,7 @@ export function openRequest(services: Services, request: HttpRequest): RequestCo
     caller: anonymous,
     turn: null,
     heavy: null,
-    stepsOf: request.address,
+    stepKind: undefined,
     span: null,
   };
 }

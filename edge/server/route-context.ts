@@ -268,7 +268,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
 
   /** Long work goes on when others have had their turn (steps.ts). */
   step(): Promise<void> {
-    return this.services.steps.next(this.context.stepsOf);
+    return this.services.steps.next(this.context.request.address, { kind: this.context.stepKind });
   }
 
   /** As items.map(), in steps where it takes long. */
@@ -276,7 +276,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     items: Iterable<Item>,
     make: (item: Item, index: number) => Made,
   ): Promise<Made[]> {
-    return this.services.steps.map(this.context.stepsOf, items, make);
+    return this.services.steps.map(() => this.step(), items, make);
   }
 
   /** The body within the limits of size and time. */

@@ -6,13 +6,16 @@
 // Why a step waits until nobody else had anything to do: a short write takes five turns (its body, its way to the disk and
 // back, its answer), and with a step in each of them it took 25 ms where it takes 5. After a long step there is a pause
 // too: the loop is idle while a write is at the disk, and its answer would wait for the next long step. While memory is
-// short all steps are followed by rests: they make 300 MB of garbage a second, and the collector never ended.
+// short all steps are followed by rests: they make 300 MB of garbage a second, and the collector never ended. The steps of offenders
+// then wait in a slow line (src/sockets/duty-cycle.ts); when it is very short, large work and whoever has had much wait in another.
 //
-// Promise: at most one step a turn of the event loop, and behind `patienceTurns` busy ones it is done all the same; addresses
-// take turns, those that have had little first, and at one of them steps are done in the order in which they were asked for. Cost: some 10 us a step; whoever
-// asks for one has work for a multiple of that.
+// Promise: at most one step of each line a turn of the event loop, and behind `patienceTurns` busy ones it is done all the same;
+// addresses take turns, those that have had little first; one address's steps of one kind keep their order within a line.
+// Cost: some 10 us a step; whoever asks for one has work for a multiple of that.
 
-import { shortageOf, type World } from "../../src/world.ts";
+import { isVeryShort } from "../../src/sockets/crowd.ts";
+import { DutyCycle } from "../../src/sockets/duty-cycle.ts";
+import { isOffender, shortageOf, type World } from "../../src/world.ts";
 import { Rounds } from "../../src/rounds.ts";
 
 /** A turn in which nothing was done takes a few microseconds. */
@@ -25,7 +28,7 @@ const pauseMsMin = 5;
 const pauseMsMax = 25;
 /** Shorter rests are put together; nobody waits for a longer one. */
 const [restMsMin, restMsMax] = [2, 50];
-/** An address whose steps took less than `littleMs` of the last `rememberedMs` of all steps goes before the others: half a
+/** An address whose steps took less than `littleMs` of the current `rememberedMs` goes before the others: half a
  *  megabyte takes six steps, and waited for each of them behind every crowd. */
 const [littleMs, rememberedMs] = [50, 1_000];
 const lookAheadMax = 32;
@@ -35,19 +38,39 @@ const passedMax = 6;
 /** One that must be woken first takes a tenth of a millisecond. */
 export const partitionsPerStep = 64;
 
+/** Work that waits and is counted apart from the rest of its address, so that it does not pay for others behind its proxy: on an
+ *  ordinary body or page, of less than 2 MiB; on a large one, for whose turn (turns.ts) others wait; or of a feed, which tails
+ *  of many addresses may share. */
+export type StepKind = "body" | "page" | "large" | "feed";
+
+export interface StepOptions {
+  readonly kind?: StepKind | undefined;
+  /** When it aborts, the wait ends at once and no work may follow: 795 closed tails kept 48 MB in the line. */
+  readonly signal?: AbortSignal;
+}
+
+interface Line {
+  readonly waiting: Rounds<() => void>;
+  /** One more waits under this name. */
+  readonly added: (name: string) => void;
+}
+
 export class Steps {
   readonly #world: World;
   readonly #defer: (work: () => void) => void;
   readonly #waiting = new Rounds<() => void>();
+  readonly #usual: Line = { waiting: this.#waiting, added: (name) => this.#run(name) };
+  readonly #ofOffenders: Line;
+  readonly #ofLongWork: Line;
   /** world.monotonic() of the last turn. */
   #lookedAt = 0;
   #patience = patienceTurns;
   #isRunning = false;
-  /** Whose the last step was. */
+  /** Whose the last step was: an address, and perhaps a kind. */
   #address = "";
-  /** What steps have taken of late, by address and in all. */
+  /** What steps have taken of late, by address, and world.monotonic() at which that is forgotten. */
   readonly #usedMs = new Map<string, number>();
-  #allUsedMs = 0;
+  #forgetAt = -Infinity;
   /** Steps in a row that went before the first of the round. */
   #passed = 0;
   /** Of rests that were too short to be taken. */
@@ -57,20 +80,30 @@ export class Steps {
   constructor(world: World, defer = (work: () => void): void => world.defer(work)) {
     this.#world = world;
     this.#defer = defer;
+    this.#ofOffenders = slowLine(new DutyCycle(world, defer));
+    this.#ofLongWork = slowLine(new DutyCycle(world, defer));
   }
 
   /** Resolves when the next step for this address may be done: at once, and without an await behind it. */
-  next(address: string): Promise<void> {
+  next(address: string, { kind, signal }: StepOptions = {}): Promise<void> {
+    if (signal?.aborted === true) return Promise.resolve();
+    const name = kind === undefined ? address : `${address} ${kind}`;
+    const { waiting, added } = this.#lineOf(address, kind);
     return new Promise((resolve) => {
-      if (!this.#isRunning) this.#deferFor(address);
-      this.#isRunning = true;
-      this.#waiting.add(address, resolve);
+      const go = (): void => {
+        signal?.removeEventListener("abort", go);
+        if (signal?.aborted === true) waiting.remove(name, go);
+        resolve();
+      };
+      signal?.addEventListener("abort", go);
+      waiting.add(name, go);
+      added(name);
     });
   }
 
   /** As items.map(), with a step whenever that has taken `workMs`. */
   async map<Item, Made>(
-    address: string,
+    step: () => Promise<void>,
     items: Iterable<Item>,
     make: (item: Item, index: number) => Made,
   ): Promise<Made[]> {
@@ -79,7 +112,7 @@ export class Steps {
     for (const item of items) {
       made.push(make(item, made.length));
       if (this.#world.monotonic() - beganAt < workMs) continue;
-      await this.next(address);
+      await step();
       beganAt = this.#world.monotonic();
     }
     return made;
@@ -99,7 +132,22 @@ export class Steps {
     return Promise.allSettled(answers).then(async () => (await Promise.all(answers)).flat());
   }
 
+  #lineOf(address: string, kind: StepKind | undefined): Line {
+    if (kind === "feed") return this.#usual;
+    if (isOffender(this.#world, address)) return this.#ofOffenders;
+    if (!isVeryShort(this.#world)) return this.#usual;
+    const isLong = kind === undefined ? !this.#hadLittle(address) : kind === "large";
+    return isLong ? this.#ofLongWork : this.#usual;
+  }
+
+  #run(name: string): void {
+    if (!this.#isRunning) this.#deferFor(name);
+    this.#isRunning = true;
+  }
+
   readonly #go = (): void => {
+    this.#isRunning = !this.#waiting.isEmpty;
+    if (!this.#isRunning) return;
     const now = this.#world.monotonic();
     const isBusy = now - this.#lookedAt > idleMs;
     this.#lookedAt = now;
@@ -125,7 +173,7 @@ export class Steps {
   }
 
   #usedMsOf(address: string): number {
-    return this.#usedMs.get(address) ?? 0;
+    return this.#world.monotonic() < this.#forgetAt ? (this.#usedMs.get(address) ?? 0) : 0;
   }
 
   #hadLittle(address: string): boolean {
@@ -139,11 +187,12 @@ export class Steps {
   }
 
   #count(tookMs: number): void {
+    const now = this.#world.monotonic();
+    if (now >= this.#forgetAt) {
+      this.#usedMs.clear();
+      this.#forgetAt = now + rememberedMs;
+    }
     this.#usedMs.set(this.#address, this.#usedMsOf(this.#address) + tookMs);
-    this.#allUsedMs += tookMs;
-    if (this.#allUsedMs < rememberedMs) return;
-    this.#usedMs.clear();
-    this.#allUsedMs = 0;
   }
 
   readonly #afterStep = (): void => {
@@ -161,6 +210,15 @@ export class Steps {
     if (restMs >= restMsMin) return Math.min(restMs, restMsMax);
     return tookMs < longStepMs ? 0 : Math.min(Math.max(tookMs / 4, pauseMsMin), pauseMsMax);
   }
+}
+
+function slowLine(cycle: DutyCycle): Line {
+  const waiting = new Rounds<() => void>();
+  const go = (): void => {
+    waiting.take()?.();
+    if (!waiting.isEmpty) cycle.defer(go);
+  };
+  return { waiting, added: () => cycle.defer(go) };
 }
 
 /** Work on fewer bytes is no long work. */

@@ -54,7 +54,7 @@ export class TailConnection implements Subscriber, Member {
   #isWoken = false;
   /** While it reads by itself: monotonic ms at which it was told its position last. */
   #toldAt: number;
-  #isOver = false;
+  readonly #leaving = new AbortController();
 
   constructor(
     services: Services,
@@ -74,6 +74,10 @@ export class TailConnection implements Subscriber, Member {
     // The position at once, so that a reader who leaves before the first record can come back.
     line.send(this.#reader.checkpoint());
     this.flow();
+  }
+
+  get #isOver(): boolean {
+    return this.#leaving.signal.aborted;
   }
 
   /** flow() of one that has its turn on a line. Settles when it has read once, if it reads by itself; never rejects. */
@@ -113,7 +117,7 @@ export class TailConnection implements Subscriber, Member {
 
   /** Idempotent. */
   left(): void {
-    this.#isOver = true;
+    this.#leaving.abort();
     this.#feed.remove(this);
     this.#services.waiters.leave(this);
   }
@@ -172,7 +176,7 @@ export class TailConnection implements Subscriber, Member {
     if (!this.#hasBegun) {
       // The first read is a step too: hundreds of tails may begin at large records in one turn.
       this.#hasBegun = this.#isWoken = true;
-      return await this.#services.steps.next(this.address);
+      return await this.#nextStep();
     }
     // A step only begins the read: 3,000 tails that had fallen behind had 3 GB waiting at the disk, also after they had left.
     const read = { address: this.address, source: this.#subject.topicId };
@@ -200,7 +204,11 @@ export class TailConnection implements Subscriber, Member {
     this.#tell(reader, taken);
     if (taken === "nothing") return;
     this.#isWoken = true;
-    await this.#services.steps.next(this.address);
+    await this.#nextStep();
+  }
+
+  #nextStep(): Promise<void> {
+    return this.#services.steps.next(this.address, { signal: this.#leaving.signal });
   }
 
   /** What follows for the feed follows for this one. */

@@ -17,6 +17,7 @@ import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { CursorWriter, type Position } from "../../src/records/cursor.ts";
+import type { StepOptions } from "./steps.ts";
 import { filterAhead } from "./filter-ahead.ts";
 import { outOfRange, tooManyToTail } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
@@ -153,7 +154,11 @@ export class TailReader {
   }
 
   /** Reads on at some places, another one first each time. */
-  async look(places: readonly number[], address: string): Promise<Found> {
+  async look(
+    places: readonly number[],
+    address: string,
+    stepOptions?: StepOptions,
+  ): Promise<Found> {
     const first = this.#turn++ % places.length;
     const indexes = [...places.slice(first), ...places.slice(0, first)];
     const { topic, filter, decodeFor: caller } = this.#subject;
@@ -162,7 +167,7 @@ export class TailReader {
       : this.#fetch(indexes, "local"));
     if ((filter === null && !caller) || "ok" in fetched) return { indexes, fetched, filter };
     const ranges = indexes.map((i) => ({ topic, ...this.#places[i] }));
-    const scan = { filter, address, ranges, maxBytes: 3 * eventCharsMax };
+    const scan = { filter, address, stepOptions, ranges, maxBytes: 3 * eventCharsMax };
     try {
       const partitions = caller
         ? await decodeAhead(

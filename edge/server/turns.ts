@@ -5,7 +5,8 @@
 // nobody who has half a megabyte. An address of which nobody waits has a little spare room beside them: one reader of a large
 // record waited for a second behind the crowds of five others.
 //
-// Promise: addresses take turns, and each has its own in the order in which they came; together they have at most `bytesMax` and the
+// Promise: addresses take turns, offenders (src/node/offenders.ts) behind the others and never in the spare room; each has its own
+// in the order in which they came; together they have at most `bytesMax` and the
 // spare room. As much again may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
 
 import {
@@ -16,7 +17,7 @@ import {
   type Member,
 } from "../../src/sockets/crowd.ts";
 import { Rounds } from "../../src/rounds.ts";
-import type { World } from "../../src/world.ts";
+import { isOffender, type World } from "../../src/world.ts";
 
 interface Waiter extends Member {
   readonly bytes: number;
@@ -31,6 +32,9 @@ const shortRoomBytes = 4 * 1_048_576;
 /** While memory is critical: a body of 16 MB every five seconds. */
 const pacedBytesPerMs = 3_200;
 const lookMs = 20;
+/** An offender lets so many go before it: it may keep its target's room meanwhile (turns-by-target.ts). */
+const passedMax = 6;
+const lookAheadMax = 32;
 
 export interface Size {
   readonly bytes: number;
@@ -75,7 +79,8 @@ export class Turns {
   /** A turn without waiting; null: there is no room, or others wait for it. */
   now(address: string, bytes: number): Turn | null {
     const lane = this.#laneOf(bytes);
-    const maySpare = bytes < this.#spareBytes && !lane.isAwaitedBy(address);
+    const maySpare =
+      bytes < this.#spareBytes && !lane.isAwaitedBy(address) && !lane.isOffender(address);
     return lane.now(bytes) ?? (maySpare ? this.#spare.now(bytes) : null);
   }
 
@@ -116,6 +121,8 @@ class Lane {
   /** world.monotonic() until which the last large turn keeps the next one waiting, if memory is critical. */
   #pacedUntil = 0;
   #willLook = false;
+  /** Turns in a row that went before the first of the round. */
+  #passed = 0;
 
   constructor(bytesMax: number, waiting: Crowd, world?: World) {
     this.#world = world;
@@ -130,6 +137,10 @@ class Lane {
 
   isAwaitedBy(address: string): boolean {
     return this.#queue.countOf(address) > 0;
+  }
+
+  isOffender(address: string): boolean {
+    return this.#world !== undefined && isOffender(this.#world, address);
   }
 
   now(wanted: number): Turn | null {
@@ -215,9 +226,15 @@ class Lane {
     this.#free += bytes;
     for (;;) {
       // One that is large is not passed over for ever by those that would fit.
-      const { next } = this.#queue;
-      if (next === undefined || !this.#fits(next.bytes)) return;
-      this.#queue.take();
+      const firsts = this.#queue
+        .firsts()
+        .take(this.#passed < passedMax ? lookAheadMax : 1)
+        .toArray();
+      if (firsts.length === 0) return;
+      const [place, next] = firsts.find(([, one]) => !this.isOffender(one.address)) ?? firsts[0];
+      if (!this.#fits(next.bytes)) return;
+      this.#passed = place === firsts[0][0] ? 0 : this.#passed + 1;
+      this.#queue.takeOf(place);
       this.#crowd.leave(next);
       next.go();
     }

@@ -63,7 +63,7 @@ export async function start(call: Invocation): Promise<number> {
   warnOfOpenPorts(protection, secured.peer, log);
   const wish = stopWish(systemWorld, log, reload);
   using memory = watchMemory(systemWorld);
-  const world = { ...systemWorld, memoryShortage: memory.shortage };
+  const world = { ...systemWorld, memoryShortage: memory.shortage, isOffender: memory.isOffender };
   const context = { world, address, kafka, settings, log, auth, monitoring, ...secured };
   let lost: Fault | null = null;
   for (;;) {

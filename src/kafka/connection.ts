@@ -18,6 +18,7 @@ import { limits } from "../limits.ts";
 import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Crowd } from "../sockets/crowd.ts";
 import type { Wire } from "../sockets/listen.ts";
+import type { OffendersBudget } from "../sockets/duty-cycle.ts";
 import { costs } from "../sockets/turn-costs.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { WireFault } from "../schema/wire-reader.ts";
@@ -62,6 +63,8 @@ export interface ConnectionParts {
   readonly newcomers: TurnBudget;
   /** Of reads within a large request. */
   readonly largeReads: TurnBudget;
+  /** In place of both. */
+  readonly offendersBudget: OffendersBudget;
   /** Writes under way. */
   readonly pressure: Pressure;
   /** Monotonic ms. */
@@ -192,7 +195,7 @@ export class Connection implements ListedConnection {
   /** The socket brings bytes, which are its own from now on. */
   data(bytes: Uint8Array): void {
     const cost = bytes.length * costs.byte;
-    if (this.#isFirst) this.#parts.newcomers.spend(cost);
+    if (this.#isFirst) this.#orOffenders(this.#parts.newcomers).spend(cost);
     let at = 0;
     while (at < bytes.length && !this.#isClosed && this.#claim === null) {
       if (this.#frame === null) at += this.#readStart(bytes.subarray(at));
@@ -277,8 +280,14 @@ export class Connection implements ListedConnection {
     this.#pace();
   }
 
+  #orOffenders(budget: TurnBudget): TurnBudget {
+    return this.#parts.offendersBudget(this.address) ?? budget;
+  }
+
   #readInTurn(budget: TurnBudget, cost: number): void {
-    const turn = this.#isHeldBack ? null : budget.take(this.address, cost);
+    const turn = this.#isHeldBack
+      ? null
+      : this.#orOffenders(budget).take(this.address, cost, this.#leaving.signal);
     if (turn === null) return;
     this.#isHeldBack = true;
     this.#pace();

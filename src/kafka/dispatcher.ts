@@ -10,6 +10,7 @@
 import { putInt32 } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { partOf } from "../bytes/slab.ts";
+import { isOffender } from "../world.ts";
 import { limits } from "../limits.ts";
 import {
   compilePausingDecoder,
@@ -72,6 +73,8 @@ export class UnknownRequest extends Error {
 /** Wide fetches of an address that crowds begin by the clock, 50,000 to 100,000 partitions a second. At full speed their garbage
  *  was two collections a second, and most of them are answered with nothing. */
 const crowdingMs = 20;
+/** Those of offenders (../node/offenders.ts) more slowly still. A duty cycle would not see their work, which comes in later turns. */
+const offendersMs = 300;
 
 const byKey = new Map(apis.map((api) => [api.key, api]));
 const decoders = new Map<number, PausingDecode<Fields>>();
@@ -113,6 +116,7 @@ export class Dispatcher {
   /** A slow disk holds up no other request. */
   readonly #fetchQueues: Queues;
   readonly #crowdingQueues: Queues;
+  readonly #offendersQueues: Queues;
   readonly #waitingFetches: WaitingFetches;
 
   /** `defer` calls back in a later turn in which long requests may begin. */
@@ -126,8 +130,12 @@ export class Dispatcher {
     });
     this.#queues = queuesOf();
     this.#fetchQueues = queuesOf();
-    const long = new LongRequests({ defer: (work) => void world.setTimer(crowdingMs, work) });
-    this.#crowdingQueues = { ...this.#fetchQueues, long };
+    const byClock = (ms: number): Queues => ({
+      ...this.#fetchQueues,
+      long: new LongRequests({ defer: (work) => void world.setTimer(ms, work) }),
+    });
+    this.#crowdingQueues = byClock(crowdingMs);
+    this.#offendersQueues = byClock(offendersMs);
     this.#waitingFetches = new WaitingFetches(world);
   }
 
@@ -224,6 +232,7 @@ export class Dispatcher {
   }
 
   #fetchQueuesOf(address: string): Queues {
+    if (isOffender(this.#services.world, address)) return this.#offendersQueues;
     return this.#waitingFetches.isCrowding(address) ? this.#crowdingQueues : this.#fetchQueues;
   }
 }

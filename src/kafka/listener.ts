@@ -10,6 +10,7 @@ import { Crowd } from "../sockets/crowd.ts";
 import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
 import type { ServerTls } from "../sockets/tls.ts";
 import { costsMax } from "../sockets/turn-costs.ts";
+import { offendersBudget } from "../sockets/duty-cycle.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import { AnswerRoom } from "./answer-room.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
@@ -61,6 +62,7 @@ export class Listener {
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
       newcomers: new TurnBudget(deferDear, costsMax.dear),
       largeReads: new TurnBudget((work) => world.defer(work), costsMax.steady),
+      offendersBudget: offendersBudget(world),
       pressure: new Pressure(limits.journalQueueBytesMax / 2),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),

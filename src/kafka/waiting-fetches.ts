@@ -45,7 +45,10 @@ export class WaitingFetches {
     const isWide = bytes > limits.shortElementsMax * bytesPerPartition;
     const free = this.#bytesMax() - crowd.taken;
     // Below 0 the limit has sunk, and room is made only as one gets in.
-    if (isWide && crowd.isCrowding(address) && 0 <= free && free < bytes) return null;
+    if (isWide && crowd.isCrowding(address) && 0 <= free && free < bytes) {
+      crowd.noteDropped(address);
+      return null;
+    }
     const stop = new AbortController();
     const member = { address, drop: (): void => stop.abort() };
     if (signal.aborted) member.drop();

@@ -11,8 +11,9 @@
 
 import { collectInWorkers } from "../journal/worker-port.ts";
 import { residentBytes } from "../resident-bytes.ts";
-import { countDropped } from "../sockets/crowd.ts";
+import { takeDropped, type Dropped } from "../sockets/crowd.ts";
 import type { Timer, World } from "../world.ts";
+import { Offenders } from "./offenders.ts";
 
 const busyBytes = 250e6;
 /** The dearest request takes 80 MB, and must still fit below 500. */
@@ -52,11 +53,11 @@ const stages: readonly Stage[] = [
 /** Within `sinceMs` after a caller was cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and
  *  emptied again and again is garbage too.
  *
- *  At 3 less is held for callers, and whoever is cut off by that does not count (../sockets/crowd.ts). So after half a minute it
- *  falls to 2, which shows whether the crowd is still there; long work rests meanwhile. */
+ *  At 3 less is held for callers, and whoever is cut off by that does not count (../sockets/crowd.ts). So after half a minute or a whole one it
+ *  falls to 2, which shows whether the crowd is still there; long work rests meanwhile. A fall to 0 at 430 MB was followed by 552. */
 const shortages = [
   { shortage: 1, aboveBytes: 300e6, sinceMs: 30_000, forMs: 30_000 },
-  { shortage: 2, aboveBytes: 345e6, sinceMs: 60_000, forMs: 3_000 },
+  { shortage: 2, aboveBytes: 345e6, sinceMs: 120_000, forMs: 3_000 },
   { shortage: 3, aboveBytes: 345e6, sinceMs: 30_000, forMs: 3_000 },
   { shortage: 3, aboveBytes: 400e6, sinceMs: 60_000, forMs: 3_000 },
   { shortage: 4, aboveBytes: criticalBytes, sinceMs: 60_000, forMs: 50 },
@@ -72,14 +73,14 @@ const lookMs = (bytes: number): number =>
 export interface Memory {
   /** Resident bytes of the process. */
   bytes(): number;
-  /** Callers that were cut off so far. */
-  dropped(): number;
+  /** Callers that were cut off since the last call. */
+  dropped(): Dropped;
   collect(part: Stage["part"]): void;
 }
 
 const ownMemory: Memory = {
   bytes: residentBytes,
-  dropped: countDropped,
+  dropped: takeDropped,
   collect(part) {
     collectInWorkers();
     Bun.gc(part === "all");
@@ -89,18 +90,22 @@ const ownMemory: Memory = {
 export interface MemoryWatch extends Disposable {
   /** For World. */
   readonly shortage: () => number;
+  readonly isOffender: (address: string) => boolean;
 }
 
 /** Watches until it is disposed of. */
 export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWatch {
   const shortage = new Shortage();
+  const offenders = new Offenders();
   let timer: Timer | null = null;
   /** For each stage: the bytes after it last ran, or what they have fallen to since. */
   const floors = stages.map(() => 0);
   const ranAt = stages.map(() => world.monotonic());
   const look = (): void => {
     let bytes = memory.bytes();
-    shortage.note({ bytes, dropped: memory.dropped(), now: world.monotonic() });
+    const [{ isRoomFull, callers }, now] = [memory.dropped(), world.monotonic()];
+    shortage.note({ bytes, isRoomFull, now });
+    for (const [address, count] of callers) offenders.note(address, count, now);
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
     const due = stages.findLastIndex(
       ({ aboveBytes, growthBytes, restMs, leastShortage = 0, mostShortage = Infinity }, i) =>
@@ -119,21 +124,23 @@ export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWat
     timer = world.setTimer(lookMs(bytes), look);
   };
   if ("Bun" in globalThis) look();
-  return { shortage: () => shortage.level, [Symbol.dispose]: () => timer?.cancel() };
+  return {
+    shortage: () => shortage.level,
+    isOffender: (address) => shortage.level > 0 && offenders.has(address, world.monotonic()),
+    [Symbol.dispose]: () => timer?.cancel(),
+  };
 }
 
 class Shortage {
   level = 0;
-  #dropped = 0;
   /** Monotonic ms. */
   #droppedAt = -Infinity;
   /** When memory was last not short. */
   #calmBytes = 0;
   readonly #until = shortages.map(() => -Infinity);
 
-  note({ bytes, dropped, now }: { bytes: number; dropped: number; now: number }): void {
-    if (dropped > this.#dropped) this.#droppedAt = now;
-    this.#dropped = dropped;
+  note({ bytes, isRoomFull, now }: { bytes: number; isRoomFull: boolean; now: number }): void {
+    if (isRoomFull) this.#droppedAt = now;
     for (const [i, { aboveBytes, sinceMs, forMs }] of shortages.entries())
       if (bytes > aboveBytes && now < this.#droppedAt + sinceMs) this.#until[i] = now + forMs;
     const level = shortages.findLast((_, i) => now <= this.#until[i])?.shortage ?? 0;

@@ -76,7 +76,7 @@ export class PeerServer {
   constructor(options: PeerServerOptions) {
     this.#options = options;
     this.#strangerMsMax = options.strangerMsMax ?? defaultStrangerMsMax;
-    this.#strangers = new Crowd(options.strangersMax);
+    this.#strangers = new Crowd(options.strangersMax, { isOfCallers: false });
     const speak = this.#protocols();
     const { tls, world } = options;
     this.#server =

@@ -1,6 +1,7 @@
 // Subscribers of one live feed fall behind and come back: whatever each reads and when, it gets every record once.
 
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
+import { Steps } from "../../edge/server/steps.ts";
 import { EventReader } from "./events.ts";
 import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
 
@@ -287,6 +288,17 @@ test("of many that are behind only a few read at once, and none that has left", 
   disk.resolve();
   expect((await record).json["value"]).toBe("v");
   expect(fetches - before).toBeLessThan(15);
+});
+
+test("a tail that has left waits for its step no longer", async () => {
+  await write(0, "v");
+  using next = spyOn(Steps.prototype, "next").mockReturnValue(new Promise(() => undefined));
+  const one = await tail("?from=earliest");
+  await one.next();
+  const [[, options]] = next.mock.calls;
+  expect(options?.signal?.aborted).toBe(false);
+  await one.cancel();
+  expect(options?.signal?.aborted).toBe(true);
 });
 
 test("reads that wait for a lost leader do not hold up the other tails of their address", async () => {

@@ -1,6 +1,7 @@
-import { expect, test } from "bun:test";
-import { Steps } from "../../edge/server/steps.ts";
-import { systemWorld } from "../../src/world.ts";
+import { expect, spyOn, test } from "bun:test";
+import { Steps, type StepOptions } from "../../edge/server/steps.ts";
+import { Rounds } from "../../src/rounds.ts";
+import { nextTurn, systemWorld } from "../../src/world.ts";
 
 /** What is done in which turn of the loop, while others work for `othersMs` in each. */
 async function doneIn(othersMs: number, addresses: readonly string[]): Promise<string> {
@@ -92,4 +93,77 @@ test("a step that throws is reported after the other steps, which still use the 
     return some;
   });
   expect(await answers.catch(() => asked)).toBe(150);
+});
+
+/** Memory is short, and no rest ever ends. */
+function restingSteps() {
+  let now = 0;
+  const steps = new Steps({
+    ...systemWorld,
+    monotonic: () => now,
+    memoryShortage: () => 2,
+    isOffender: (address) => address === "offender",
+    setTimer: (ms, fn) => (ms > 50 ? { cancel() {} } : systemWorld.setTimer(0, fn)),
+  });
+  return {
+    forget: () => void (now += 1_000),
+    /** Whether a step of so many ms is done. */
+    async does(address: string, ms: number, options?: StepOptions): Promise<boolean> {
+      let isDone = false;
+      void steps.next(address, options).then(() => ([now, isDone] = [now + ms, true]));
+      for (let turn = 0; turn < 30; turn += 1) await nextTurn(systemWorld);
+      return isDone;
+    },
+  };
+}
+
+test("an offender's steps rest, and nobody else waits for that, nor a feed that it shares", async () => {
+  const { does } = restingSteps();
+  expect(await does("offender", 10)).toBe(true);
+  expect(await does("offender", 10, { kind: "body" })).toBe(false);
+  expect([await does("other", 1), await does("offender", 1, { kind: "feed" })]).toEqual([
+    true,
+    true,
+  ]);
+});
+
+test("so do those of an address that has had much this second, but not its ordinary bodies", async () => {
+  const { does, forget } = restingSteps();
+  expect([await does("a", 60), await does("a", 10), await does("a", 10)]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+  expect([await does("a", 60, { kind: "body" }), await does("a", 1, { kind: "body" })]).toEqual([
+    true,
+    true,
+  ]);
+  forget();
+  expect(await does("a", 1)).toBe(true);
+});
+
+test("who leaves waits no longer, and costs no step", async () => {
+  const steps = new Steps(systemWorld);
+  const leaving = new AbortController();
+  const done: string[] = [];
+  const all = [
+    steps.next("a").then(() => done.push("stays")),
+    steps.next("b", { signal: leaving.signal }).then(() => done.push("left")),
+  ];
+  using taken = spyOn(Rounds.prototype, "takeOf");
+  leaving.abort();
+  await Promise.all(all);
+  await steps.next("a");
+  expect([done, taken.mock.calls]).toEqual([
+    ["left", "stays"],
+    [["a"], ["a"]],
+  ]);
+});
+
+test("large work has no such allowance", async () => {
+  const { does } = restingSteps();
+  expect([await does("a", 10, { kind: "large" }), await does("b", 1, { kind: "large" })]).toEqual([
+    true,
+    false,
+  ]);
 });

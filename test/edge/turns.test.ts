@@ -117,3 +117,20 @@ test("while memory is critical large turns are paced, and small ones are not", a
   await third;
   expect(begun.map((at) => at - startedAt)).toEqual([0, 0, 0, 5_000, 6_020]);
 });
+
+test("offenders get no spare room, and their turn behind six others", async () => {
+  const world = { ...systemWorld, isOffender: (address: string) => address === "offender" };
+  const turns = new Turns(200, { world, spareBytes: 101 });
+  const first = turns.now("a", 100)!;
+  expect(turns.now("offender", 100)).toBeNull();
+  expect(turns.now("b", 100)).not.toBeNull();
+  const begun: string[] = [];
+  const all = ["offender", ..."ccccccc"].map(async (address) => {
+    const turn = await turns.take(address, { bytes: 100, heldBytes: 0 });
+    begun.push(address);
+    turn!.end();
+  });
+  first.end();
+  await Promise.all(all);
+  expect(begun).toEqual([..."cccccc", "offender", "c"]);
+});

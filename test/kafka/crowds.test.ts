@@ -18,7 +18,8 @@ import { limits } from "../../src/limits.ts";
 import { startNode } from "../../src/node/node.ts";
 import { Reader } from "../../src/partition/reader.ts";
 import { Security } from "../../src/security/security.ts";
-import { Crowd } from "../../src/sockets/crowd.ts";
+import { Crowd, takeDropped } from "../../src/sockets/crowd.ts";
+import { offendersBudget } from "../../src/sockets/duty-cycle.ts";
 import { costsMax } from "../../src/sockets/turn-costs.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
@@ -42,9 +43,11 @@ for (const name of ["quiet", "written"])
 const ignore = (): void => undefined;
 const met = (what: string, isMet: () => boolean) => until(what, () => Promise.resolve(isMet()));
 
+const isOffender = (address: string): boolean => address === "offender";
+
 /** Memory is very short there. The timers of its connections run when the test says so. */
 function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = false } = {}) {
-  const world = { ...systemWorld, memoryShortage: () => 3 };
+  const world = { ...systemWorld, memoryShortage: () => 3, isOffender };
   const security = new Security({ world, auth: { mode: "off" } });
   const addresses = new Addresses(broker, { advertise: null });
   const services = new Services({ broker, addresses, security, world, settings: {}, logDir: "" });
@@ -65,6 +68,7 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = 
     roomFor: () => room,
     newcomers: new TurnBudget(defer, turnCost),
     largeReads: new TurnBudget(defer, turnCost),
+    offendersBudget: offendersBudget(Object.assign(clock, { isOffender })),
     pressure: new Pressure(Infinity),
     now: () => world.monotonic(),
     defer,
@@ -329,6 +333,46 @@ test("wide fetches of an address that crowds begin by the clock", async () => {
   port.clock.advance(20);
   await met("all are", () => port.answers.length === 8);
 }, 30_000);
+
+test("an offender's connections are read by the clock, and hold up nobody else", async () => {
+  using port = openPort();
+  for (let n = 0; n < 10; n += 1) port.call("offender", new Uint8Array(0));
+  port.call("other", new Uint8Array(0));
+  await nextTurn(systemWorld);
+  expect([...port.paused]).toEqual([8, 9]);
+  port.clock.advance(11);
+  await met("all are read", () => port.paused.size === 0);
+});
+
+test("one that has gone leaves their line", () => {
+  using port = openPort();
+  for (let n = 0; n < 8; n += 1) port.call("offender", new Uint8Array(0));
+  using withdrawn = spyOn(TurnBudget.prototype, "withdraw");
+  port.call("offender", new Uint8Array(0)).closed();
+  expect(withdrawn).toHaveBeenCalledTimes(1);
+});
+
+test("an offender's wide fetches begin three times a second", async () => {
+  using port = openPort();
+  port.world.setTimer = (ms, work) => port.clock.setTimer(ms, work);
+  for (const address of ["offender", "other"])
+    for (let n = 0; n < 4; n += 1) port.call(address, requestBytes(fetch(0)));
+  port.clock.advance(299);
+  await met("six are answered", () => port.answers.length >= 6);
+  expect(port.answers.filter(({ address }) => address === "offender")).toHaveLength(2);
+  port.clock.advance(1);
+  await met("all are", () => port.answers.length === 8);
+});
+
+test("a wide fetch that finds no room to wait counts towards an offence", () => {
+  const fetches = new WaitingFetches({ ...systemWorld, memoryShortage: () => 3 });
+  const caller = { remoteAddress: "crowd", signal: new AbortController().signal };
+  const enter = () => fetches.enter(caller, { partitions: 1_000, recordBytes: 0 });
+  while (enter() !== null) continue;
+  takeDropped();
+  enter();
+  expect(takeDropped().callers.get("crowd")).toBe(1);
+});
 
 test("when memory gets short, waits end even if only those come who have crowded", () => {
   let shortage = 0;

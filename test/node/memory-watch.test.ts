@@ -1,6 +1,17 @@
 import { expect, test } from "bun:test";
 import { watchMemory } from "../../src/node/memory-watch.ts";
+import type { Dropped } from "../../src/sockets/crowd.ts";
 import { StillWorld } from "../world/virtual-world.ts";
+
+/** `count`: callers of the address "a" that were cut off so far. */
+function dropsOf(count: () => number): () => Dropped {
+  let told = 0;
+  return () => {
+    const more = count() - told;
+    told += more;
+    return { isRoomFull: more > 0, callers: new Map(more > 0 ? [["a", more]] : []) };
+  };
+}
 
 test("the thread waits for a collection only when the process has grown too far", () => {
   const world = new StillWorld();
@@ -9,7 +20,7 @@ test("the thread waits for a collection only when the process has grown too far"
   const times = new Set<number>();
   const watch = watchMemory(world, {
     bytes: () => bytes,
-    dropped: () => 0,
+    dropped: dropsOf(() => 0),
     collect(part) {
       collected.push(`${part} at ${bytes / 1e6}`);
       times.add(world.monotonic());
@@ -41,7 +52,7 @@ test("what grows slowly is collected whole, once a minute at the most", () => {
   let second = 0;
   using _ = watchMemory(world, {
     bytes: () => bytes,
-    dropped: () => 0,
+    dropped: dropsOf(() => 0),
     collect: (part) => void (part === "all" && seconds.push(second)),
   });
   for (second = 1; second <= 300; second += 1) {
@@ -54,7 +65,11 @@ test("what grows slowly is collected whole, once a minute at the most", () => {
 test("memory is short only while callers are cut off, and stays so for a while", () => {
   const world = new StillWorld();
   let [bytes, dropped] = [900e6, 0];
-  using watch = watchMemory(world, { bytes: () => bytes, dropped: () => dropped, collect() {} });
+  using watch = watchMemory(world, {
+    bytes: () => bytes,
+    dropped: dropsOf(() => dropped),
+    collect() {},
+  });
   const after = (ms: number): number => (world.advance(ms), watch.shortage());
   expect(after(1_000)).toBe(0);
   [bytes, dropped] = [300e6, 1];
@@ -63,7 +78,7 @@ test("memory is short only while callers are cut off, and stays so for a while",
   expect(after(1_000)).toBe(4);
   bytes = 300e6;
   expect([after(1_000), after(5_000), after(30_000)]).toEqual([3, 1, 0]);
-  world.advance(25_000);
+  world.advance(85_000);
   bytes = 900e6;
   expect(after(1_000)).toBe(0);
 });
@@ -71,11 +86,11 @@ test("memory is short only while callers are cut off, and stays so for a while",
 test("half a minute after the last caller was cut off, they get their room back, and long work still rests", () => {
   const world = new StillWorld();
   let bytes = 380e6;
-  using watch = watchMemory(world, { bytes: () => bytes, dropped: () => 1, collect() {} });
+  using watch = watchMemory(world, { bytes: () => bytes, dropped: dropsOf(() => 1), collect() {} });
   const after = (ms: number): number => (world.advance(ms), watch.shortage());
   expect([after(29_000), after(5_000)]).toEqual([3, 2]);
   bytes = 402e6;
-  expect([after(100), after(30_000)]).toEqual([3, 0]);
+  expect([after(100), after(30_000), after(60_000)]).toEqual([3, 2, 0]);
 });
 
 test.each([
@@ -86,7 +101,7 @@ test.each([
   let [bytes, dropped, count] = [one.calmMb * 1e6, 0, 0];
   using watch = watchMemory(world, {
     bytes: () => bytes,
-    dropped: () => dropped,
+    dropped: dropsOf(() => dropped),
     collect: () => void (count += 1),
   });
   [bytes, dropped] = [420e6, 1];
@@ -104,7 +119,7 @@ test.each([
   let [bytes, count] = [480e6, 0];
   using _ = watchMemory(world, {
     bytes: () => (bytes += 1e6),
-    dropped: () => dropped,
+    dropped: dropsOf(() => dropped),
     collect: (part) => void (part === "all" && (count += 1)),
   });
   for (let ms = 0; ms < 1_000; ms += 10) world.advance(10);
@@ -116,9 +131,36 @@ test("full collections that free little leave the thread time between them", () 
   let [bytes, count] = [600e6, 0];
   using _ = watchMemory(world, {
     bytes: () => (bytes += 50e6),
-    dropped: () => 0,
+    dropped: dropsOf(() => 0),
     collect: (part) => void (part === "all" && (count += 1)),
   });
   for (let ms = 0; ms < 2_000; ms += 10) world.advance(10);
   expect(count).toBe(5);
+});
+
+test("an address is an offender for a minute after many of its callers were cut off, and only while memory is short", () => {
+  const world = new StillWorld();
+  let [bytes, count] = [350e6, 0];
+  using watch = watchMemory(world, {
+    bytes: () => bytes,
+    dropped: dropsOf(() => count),
+    collect() {},
+  });
+  const after = (ms: number, more: number): boolean => {
+    count += more;
+    world.advance(ms);
+    return watch.isOffender("a");
+  };
+  expect([after(11_000, 19), after(1_000, 19), after(1_000, 1)]).toEqual([false, false, true]);
+  expect(watch.isOffender("b")).toBe(false);
+  expect([after(30_000, 0), after(28_000, 99), after(2_000, 1)]).toEqual([true, true, false]);
+  expect([after(1_000, 20), after(60_000, 1), after(58_000, 1), after(2_000, 1)]).toEqual([
+    true,
+    true,
+    true,
+    false,
+  ]);
+  bytes = 200e6;
+  world.advance(60_000);
+  expect(after(1_000, 100)).toBe(false);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { countDropped, Crowd, type Member } from "../../src/sockets/crowd.ts";
+import { Crowd, takeDropped, type Member } from "../../src/sockets/crowd.ts";
 
 function setup(max: number) {
   const dropped: string[] = [];
@@ -57,15 +57,26 @@ test("who takes next to nothing stays, whatever its neighbours at the same addre
   expect([dropped, crowd.taken]).toEqual([["h1", "h2", "h3", "o1"], 96]);
 });
 
-test("those that a lowered maximum cuts off are no sign of a crowd", () => {
+test("those that a lowered maximum cuts off are counted, but are no sign of a full room", () => {
   let max = 2;
   const crowd = new Crowd(() => max);
-  const countedOf = (members: number): number => {
-    const before = countDropped();
-    for (let i = 0; i < members; i += 1) crowd.take({ address: "a", drop: () => undefined });
-    return countDropped() - before;
+  const droppedOf = (members: number, of = crowd) => {
+    takeDropped();
+    for (let i = 0; i < members; i += 1) of.take({ address: "a", drop: () => undefined });
+    return takeDropped();
   };
-  expect(countedOf(3)).toBe(1);
+  expect(droppedOf(3)).toEqual({ isRoomFull: true, callers: new Map([["a", 1]]) });
   max = 1;
-  expect([countedOf(3), crowd.taken]).toEqual([0, 1]);
+  expect(droppedOf(3)).toEqual({ isRoomFull: false, callers: new Map([["a", 4]]) });
+  expect(droppedOf(3, new Crowd(1, { isOfCallers: false })).callers.size).toBe(0);
+});
+
+test("one upload does not make room for many addresses that each keep less, unless it stays as long", () => {
+  const { dropped, crowd, member } = setup(1_000);
+  for (let i = 0; i < 100; i += 1) crowd.take(member(`s${i}`, "stranger"), 10);
+  crowd.take(member("honest", "upload"), 200);
+  for (let i = 100; i < 130; i += 1) crowd.take(member(`s${i}`, "stranger"), 10);
+  expect(dropped).not.toContain("upload");
+  crowd.take(member("last", "stranger"), 10);
+  expect(dropped.at(-1)).toBe("upload");
 });

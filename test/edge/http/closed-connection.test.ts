@@ -28,6 +28,7 @@ test("a closed connection keeps neither its request nor the reader of its body",
     budget,
     dearBudget: budget,
     crowdingBudget: budget,
+    offendersBudget: () => null,
     refused: new RefusedSenders(() => 0),
   } as unknown as ConnectionParts;
   const wire = { remoteAddress: "a", terminate: ignore } as unknown as Wire;
@@ -52,6 +53,7 @@ test("a closed connection leaves the queues of the budgets", () => {
     budget,
     dearBudget: budget,
     crowdingBudget: budget,
+    offendersBudget: () => null,
     refused: new RefusedSenders(() => 0),
   } as unknown as ConnectionParts;
   const wire = { remoteAddress: "a", pause: ignore, terminate: ignore } as unknown as Wire;
@@ -62,4 +64,26 @@ test("a closed connection leaves the queues of the budgets", () => {
   expect(queued).toHaveBeenCalledTimes(3);
   connection.drop();
   expect((queued.mock.contexts[0] as Rounds<unknown>).isEmpty).toBe(true);
+});
+
+test("an offender's new connections wait for a budget of their own", () => {
+  const [budget, slowBudget] = [new TurnBudget(ignore, Infinity), new TurnBudget(ignore, 1)];
+  slowBudget.spend(1);
+  const asked: string[] = [];
+  const parts = {
+    answer: ({ address }: HttpRequest) => (asked.push(address), new Promise(ignore)),
+    crowd: new Crowd(Infinity),
+    held: new Crowd(Infinity),
+    now: () => 0,
+    budget,
+    dearBudget: budget,
+    offendersBudget: (address: string) => (address === "offender" ? slowBudget : null),
+    refused: new RefusedSenders(() => 0),
+  } as unknown as ConnectionParts;
+  const paused: string[] = [];
+  for (const remoteAddress of ["offender", "other"]) {
+    const wire = { remoteAddress, pause: () => void paused.push(remoteAddress) } as unknown as Wire;
+    new Connection(parts, wire).data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  }
+  expect([paused, asked]).toEqual([["offender"], ["other"]]);
 });
