@@ -1,6 +1,7 @@
 // Room for large requests, from their first byte until they are answered: Kafka's queued.max.request.bytes.
 //
-// Promise: who finds no room waits with its socket unread, and addresses take turns. A request is let in while any room is
+// Promise: who finds no room waits with its socket unread, and addresses take turns; while requests stand still in the
+// room, those go first of which the largest part has come. A request is let in while any room is
 // left, so each size passes. Nobody is cut off unless others wait and requests that stand still take half of the room, or memory
 // is very short. Cost of
 // a request that need not wait: one entry of a map. Left to others: pausing a socket (connection.ts).
@@ -162,6 +163,8 @@ export class RequestRoom {
         this.#stalled.leave(holder);
       } else if (holder.idleChecks >= idleChecksMax) idle.push([claim, holder]);
     }
+    // Six bytes claim a megabyte for two seconds: 600 addresses kept a producer waiting for 17 s.
+    if (idle.length > 0) this.#line.rank((claim) => claim.unreadBytes() / claim.bytes);
     for (const [claim, holder] of idle)
       if (this.#holders.has(claim)) this.#stalled.take(holder, claim.bytes);
     // A crowd spares its newest member, which may be too large by itself.

@@ -22,3 +22,15 @@ test("while memory is shortest a quarter of the room is given out, and the rest 
   world.advance(500);
   expect(room.bytes).toBe(1_600);
 });
+
+test("a request that has come in part does not wait for hundreds that have only told their length", () => {
+  const world = new StillWorld();
+  const room = new RequestRoom(world, 800);
+  for (let n = 0; n < 600; n += 1) room.enter({ ...claimOf(`stranger ${n}`), progress: () => 0 });
+  let admittedAt = Infinity;
+  const admitted = (): void => void (admittedAt = world.monotonic());
+  const startedAt = world.monotonic();
+  expect(room.enter({ ...claimOf("honest"), unreadBytes: () => 10, admitted })).toBe(false);
+  world.advance(10_000);
+  expect(admittedAt - startedAt).toBe(1_500);
+});
