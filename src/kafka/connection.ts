@@ -10,7 +10,7 @@
 // is unsent is counted, and who reads nothing for longest makes room. Left to others: what a request means (dispatcher.ts),
 // when a silent connection ends (src/sockets/connection-table.ts).
 
-import type { Slice, SlabPool } from "../bytes/slab.ts";
+import type { SlabPool } from "../bytes/slab.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { int16At, int32At } from "../bytes/big-endian.ts";
 import { freeBytes } from "../bytes/free.ts";
@@ -36,6 +36,7 @@ import {
   type Outgoing,
   type RequestHead,
 } from "./dispatcher.ts";
+import { isInSlab, move, type Frame } from "./frame.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pressure } from "./pressure.ts";
 import type { Claim, RequestRoom } from "./request-room.ts";
@@ -97,19 +98,6 @@ const inSlabMsMax = 50;
 const movedBytesMax = 512 * 1024;
 /** Length and API: what is written lies in memory that the disk's thread sees. */
 const startBytes = 6;
-
-interface Frame {
-  slice: Slice;
-  readonly isWrite: boolean;
-  /** null: it takes no room. */
-  claim: Claim | null;
-  /** Monotonic ms at which the debt is paid that its client had when its turn came. */
-  mutedUntil: number;
-  /** It was whole before its session ended. */
-  cameInTime: boolean;
-  /** It has waited for a quota, or behind a request that did. */
-  wasMuted: boolean;
-}
 
 /** The place of one answer. */
 interface Slot {
@@ -598,12 +586,4 @@ export class Connection implements ListedConnection {
   #say(level: "warn" | "error", message: string, facts: object): void {
     this.#parts.say(level, message, { from: this.address, ...facts });
   }
-}
-
-const isInSlab = ({ slice }: Frame): boolean => slice.slab >= 0;
-
-function move(frame: Frame, to: Slice): void {
-  to.bytes.set(frame.slice.bytes);
-  frame.slice.release();
-  frame.slice = to;
 }
