@@ -108,7 +108,7 @@ function restingSteps() {
   return {
     forget: () => void (now += 1_000),
     /** Whether a step of so many ms is done. */
-    async does(address: string, ms: number, options?: StepOptions): Promise<boolean> {
+    does: async (address: string, ms: number, options?: StepOptions): Promise<boolean> => {
       let isDone = false;
       void steps.next(address, options).then(() => ([now, isDone] = [now + ms, true]));
       for (let turn = 0; turn < 30; turn += 1) await nextTurn(systemWorld);

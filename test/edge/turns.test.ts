@@ -125,12 +125,12 @@ test("offenders get no spare room, and their turn behind six others", async () =
   expect(turns.now("offender", 100)).toBeNull();
   expect(turns.now("b", 100)).not.toBeNull();
   const begun: string[] = [];
-  const all = ["offender", ..."ccccccc"].map(async (address) => {
+  const all = ["offender", ...Array.from({ length: 7 }, () => "c")].map(async (address) => {
     const turn = await turns.take(address, { bytes: 100, heldBytes: 0 });
     begun.push(address);
     turn!.end();
   });
   first.end();
   await Promise.all(all);
-  expect(begun).toEqual([..."cccccc", "offender", "c"]);
+  expect(begun.join(" ")).toBe("c c c c c c offender c");
 });
