@@ -154,6 +154,8 @@ test.each([1, 2])(
 
 test.each([2, 3])("a recovery that gives up a state deletes no object, in level %d", (level) => {
   using _ = spyOn(Levels.prototype, "writes").mockImplementation((__, since) => since <= level);
+  // As in the release whose sole voters tiered in level 2.
+  using _tiers = spyOn(Levels.prototype, "refusal").mockReturnValue(null);
   using site = new TieredSite(1, 2);
   const [node] = site.machines;
   site.fill(3);
