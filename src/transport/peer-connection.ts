@@ -92,6 +92,8 @@ export class PeerConnection {
   #failures = 0;
   /** Why it is not open; null: it is, or was never tried. */
   #trouble: Fault | null = null;
+  /** What end() was told last: no word of the peer's. */
+  #ownEnd: Fault | null = null;
   /** When the peer first said that another process runs as this node, monotonic ms; null: not since it was last open. */
   #occupiedAt: number | null = null;
   /** When this attempt asked for its lanes, monotonic ms; null: the peer has not proven who it is. */
@@ -153,6 +155,7 @@ export class PeerConnection {
 
   /** Ends it as a fault does. */
   end(why: Fault): void {
+    this.#ownEnd = why;
     if (this.#state === "open") this.#broken(why);
   }
 
@@ -341,7 +344,8 @@ export class PeerConnection {
     const doubled = Math.min(timings.backOffMsMin * 2 ** this.#failures, timings.backOffMsMax);
     const longest = isLasting(why) ? timings.refusedMs : doubled;
     this.#failures += 1;
-    if (lasting.has(why.code) || this.#staysOccupied(why)) this.#self.onRefused(this.#peerId, why);
+    const isRefusal = lasting.has(why.code) && why !== this.#ownEnd;
+    if (isRefusal || this.#staysOccupied(why)) this.#self.onRefused(this.#peerId, why);
     this.#trouble = why;
     const waitMs = longest * (0.5 + world.random() / 2);
     this.#timer = world.setTimer(waitMs, () => this.start());

@@ -68,7 +68,9 @@ describe("lanes through a network that", () => {
   });
 
   test("keeps the end of a process from its peer are broken when the next process shows itself", async () => {
-    const { a, b, proxy } = await throughProxy({}, { back: false });
+    const refusals: unknown[] = [];
+    const onRefused = (_: number, why: unknown): void => void refusals.push(why);
+    const { a, b, proxy } = await throughProxy({ onRefused }, { back: false });
     proxy.pause();
     const next = await startNode(2);
     ends.push(() => next.transport.close());
@@ -79,6 +81,8 @@ describe("lanes through a network that", () => {
     );
     // Not by the watchdog, which would take seconds.
     expect(a.lines.map(({ fields }) => fields["code"])).toContain("replaced_process");
+    // It has ended them itself.
+    expect(refusals).toEqual([]);
     await b.transport.close();
   });
 
