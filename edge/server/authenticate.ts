@@ -23,7 +23,7 @@ export function authenticate(
 ): Refusal | null | Promise<Refusal | null> {
   const request = { id: context.requestId, traceparent: traceparentOf(context) };
   // Amazon SNS and Twilio give their password only when asked. Asked by GET, a browser would open a dialog.
-  if (takesBasic(context, route) && route.method === "POST")
+  if (takesBasic(context, route) && route.method !== "GET")
     context.ownHeaders["www-authenticate"] = 'Basic realm="rivulet"';
   const admit = (found: Authenticated): Refusal | null => {
     if ("ok" in found && services.security.mode === "on") return found;

@@ -18,7 +18,7 @@ const parameters: ReadonlySet<string> = new Set(
   [
     "from last timestamp cursor before lastEventId Last-Event-ID ticket",
     "key keyPrefix header where as decode fields isolation maxRecords maxBytes minBytes waitMs",
-    "acks keyBase64 receipts each",
+    "acks keyBase64 receipts each hub.challenge hub.mode hub.verify_token",
   ].flatMap((names) => names.split(" ")),
 );
 

@@ -14,9 +14,7 @@ import { throttle } from "./throttling.ts";
 import { claimOf, eventOf, isSigned, keyOf } from "./webhook-schemes.ts";
 import { webhookOf, type Webhook } from "./webhook-settings.ts";
 import { webhookMechanism } from "./webhook.ts";
-import { writeRoutes, writeWebhookBody } from "./write.ts";
-
-const writeRoute = writeRoutes.find(({ id }) => id === "writeWebhook")!;
+import { writeWebhook, writeWebhookBody } from "./write.ts";
 
 /** Unsealing reads a file. */
 const keysByWebhook = new WeakMap<Webhook, readonly Uint8Array[]>();
@@ -43,7 +41,7 @@ export async function takeDelivery(call: RouteContext): Promise<HttpAnswer> {
   if (!keysOf(call, webhook).some((key) => isSigned(scheme, delivery, key)))
     throw forged(call, "has a signature that none of the webhook's secrets makes");
   const written = asWrite(call, webhook, eventOf(scheme, delivery));
-  const write = granted(openRoute(services, written, writeRoute));
+  const write = granted(openRoute(services, written, writeWebhook));
   const throttled = await throttle(write, "producer_byte_rate");
   if (throttled !== null) return call.refuse(throttled);
   write.charge("producer_byte_rate", body.length);

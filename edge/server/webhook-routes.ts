@@ -1,10 +1,10 @@
 // /v1/webhooks: URLs for senders that have no API key and sign instead. The routes; what they do is loaded at the first call.
-// And the GET by which senders verify the URL of a topic's webhook.
+// And the other methods of a topic's webhook: PUT, PATCH, and the GET by which senders verify its URL.
 
 import { mediaTypes } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
 import { route, type Route } from "./route.ts";
-import { webhookQuery } from "./write.ts";
+import { webhookQuery, writeWebhook } from "./write.ts";
 
 const settings = () => import("./webhook-settings.ts");
 
@@ -19,7 +19,11 @@ const hubQuery = {
   "hub.verify_token": ignored,
 } as const;
 
+const asPost = { ...writeWebhook, summary: "The same as POST, for senders that use this method" };
+
 export const webhookRoutes: readonly Route[] = [
+  { ...asPost, id: "putWebhook", method: "PUT" },
+  { ...asPost, id: "patchWebhook", method: "PATCH" },
   route({
     id: "verifyWebhook",
     method: "GET",
@@ -27,6 +31,7 @@ export const webhookRoutes: readonly Route[] = [
     summary: "Tell a sender that the webhook's URL is right; nothing is written",
     action: "write",
     resource: "topic",
+    byKey: true,
     byNameOnly: true,
     takesBasic: true,
     // Not any query: a device that sends its data by GET must not be told 200.

@@ -165,6 +165,30 @@ const answers: Readonly<Record<number, Answer>> = {
   },
 };
 
+export const writeWebhook = route({
+  id: "writeWebhook",
+  method: "POST",
+  path: "/v1/topics/{topic}/webhook",
+  summary: "Write any body as one record, or each of its lines, with the sender's headers",
+  action: "write",
+  resource: "topic",
+  byKey: true,
+  query: webhookQuery,
+  takesAnyQuery: true,
+  takesBasic: true,
+  headers: {
+    [headerNames.idempotencyKey]: writeHeaders[headerNames.idempotencyKey],
+    [headerNames.trace]: traceField,
+  },
+  redirects: true,
+  bodies: { "*/*": null },
+  answers: {
+    ...answers,
+    200: { ...answers[200], also: { ...answers[200].also, [mediaTypes.text]: null } },
+  },
+  handle: (call) => handleWebhook(call as unknown as WriteCall, call.query.each === "line"),
+});
+
 export const writeRoutes: readonly Route[] = [
   route({
     id: "writeRecords",
@@ -195,29 +219,7 @@ export const writeRoutes: readonly Route[] = [
     answers,
     handle: handleWrite,
   }),
-  route({
-    id: "writeWebhook",
-    method: "POST",
-    path: "/v1/topics/{topic}/webhook",
-    summary: "Write any body as one record, or each of its lines, with the sender's headers",
-    action: "write",
-    resource: "topic",
-    byKey: true,
-    query: webhookQuery,
-    takesAnyQuery: true,
-    takesBasic: true,
-    headers: {
-      [headerNames.idempotencyKey]: writeHeaders[headerNames.idempotencyKey],
-      [headerNames.trace]: traceField,
-    },
-    redirects: true,
-    bodies: { "*/*": null },
-    answers: {
-      ...answers,
-      200: { ...answers[200], also: { ...answers[200].also, [mediaTypes.text]: null } },
-    },
-    handle: (call) => handleWebhook(call as unknown as WriteCall, call.query.each === "line"),
-  }),
+  writeWebhook,
 ];
 
 function handleWrite(call: WriteCall): Answering {

@@ -96,6 +96,11 @@ test("a webhook answers the challenges of Slack and Microsoft Graph, and writes 
   expect([slack.text, graph.text, await stored()]).toEqual(["3eZ", "Validation: Testing", []]);
 });
 
+test.each(["PUT", "PATCH"])("a webhook takes a sender that uses %s", async (method) => {
+  const { status } = await node.ask(`${method} /v1/topics/t/webhook?key=k`, "[1]");
+  expect([status, await stored()]).toMatchObject([200, [{ key: "k", value: "[1]" }]]);
+});
+
 test("a webhook's URL can be verified by GET or HEAD, but data in a GET gets no 200", async () => {
   const path = "/v1/topics/t/webhook?key=k";
   const meta = await node.ask(`GET ${path}&hub.mode=subscribe&hub.challenge=12&hub.verify_token=v`);

@@ -28,7 +28,16 @@ async function keysRead(token: string, path: string, headers = {}): Promise<stri
 test("these routes, and no others, take a token for some keys", () => {
   expect(
     routes.filter(({ byKey, id }) => byKey && !id.endsWith("ById")).map(({ id }) => id),
-  ).toEqual(["tailTopics", "writeRecords", "writeWebhook", "readRecords", "tailTopic"]);
+  ).toEqual([
+    "putWebhook",
+    "patchWebhook",
+    "verifyWebhook",
+    "tailTopics",
+    "writeRecords",
+    "writeWebhook",
+    "readRecords",
+    "tailTopic",
+  ]);
 });
 
 test.each([
@@ -131,6 +140,12 @@ test.each([
   expect([await statusOf("cy"), await statusOf("cyril"), await statusOf("")]).toEqual([
     200, 403, 403,
   ]);
+});
+
+test("a sender that may write some keys can verify its webhook's URL", async () => {
+  const path = `${orders}/webhook?key=ann&hub.mode=subscribe&hub.challenge=12&hub.verify_token=v`;
+  const answer = await shop.send(ann, `GET ${path}`);
+  expect([answer.status, await answer.text()]).toEqual([200, "12"]);
 });
 
 test("lines end at the first foreign key; no partition, condition or sequence can be named", async () => {

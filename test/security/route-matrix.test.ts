@@ -29,7 +29,7 @@ const decisions: Readonly<Record<string, string>> = {
   "read topic":
     "readRecords readPartitionRecords readBlock tailTopic createTicket readView tailView",
   "write topic":
-    "writeRecords writePartitionRecords writeWebhook verifyWebhook commitTransaction initProducer",
+    "writeRecords writePartitionRecords writeWebhook putWebhook patchWebhook verifyWebhook commitTransaction initProducer",
   "create topic": "createTopic ensureTopic",
   "alter topic": "addPartitions setFence clearFence",
   "delete topic": "deleteTopic deleteRecords",
@@ -65,7 +65,7 @@ const may = ["read", "write"].map((action) => ({ do: action, topic: "t", keyPref
 /** Of a super user, so that only its rows hold it back. */
 const narrowed = await node.tokenOf("k", { iss: "admin", may });
 // The matrix's webhook has no key; key-scope.test.ts has the rest.
-const takeNarrowed = ["readRecords", "tailTopic", "writeRecords", "createTicket"];
+const takeNarrowed = ["readRecords", "tailTopic", "writeRecords", "verifyWebhook", "createTicket"];
 // All these failures come from one address.
 security.failures.count = () => undefined;
 

@@ -126,6 +126,8 @@ test("a sender that has only a URL for its credentials gives its key as a passwo
       headers: key === undefined ? {} : { authorization: `Basic ${btoa(`any:${key}`)}` },
     });
   expect((await post("webhook")).headers.get("www-authenticate")).toStartWith("Basic ");
+  const put = await fetch(`${node.url}/v1/topics/basic/webhook`, { method: "PUT", body: "event" });
+  expect(put.headers.get("www-authenticate")).toStartWith("Basic ");
   expect((await post("webhook", `${node.admin}x`)).status).toBe(401);
   expect((await post("webhook", await node.keyOf("nobody"))).status).toBe(403);
   expect((await post("webhook", node.admin)).status).toBe(200);
