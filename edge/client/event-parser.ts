@@ -1,7 +1,8 @@
 // Server-sent events out of bytes as they arrive (WHATWG HTML, 9.2.6): pure, fed piece by piece.
 //
 // Promise: pieces may be cut anywhere, inside a character too; an event whose empty line has not come is not told, so
-// that a connection that breaks in the middle of a record loses nothing: the resume brings it whole.
+// that a connection that breaks in the middle of a record loses nothing: the resume brings it whole. Nor is an unnamed
+// event with blank data told: proxies keep connections alive with those.
 
 export interface ServerEvent {
   /** "message" for unnamed events. */
@@ -33,9 +34,9 @@ export class EventParser {
     const events: ServerEvent[] = [];
     for (const line of lines) {
       if (line !== "") this.#field(line);
-      else if (this.#type !== "" || this.#data.length > 0) events.push(this.#take());
+      else events.push(this.#take());
     }
-    return events;
+    return events.filter(({ type, data }) => type !== "message" || data.trim() !== "");
   }
 
   #field(line: string): void {

@@ -79,6 +79,12 @@ describe("coming back", () => {
     expect(await consumer.next()).toEqual({ done: true, value: undefined });
   });
 
+  test("comments and blank events, as proxies send them, are passed over", async () => {
+    const blanks = ": ping\n\n\n\ndata:\n\ndata\ndata: \n\nevent: message\n\nevent: ping\n\n";
+    const node = scripted([events(recordEvent(0), blanks, recordEvent(1))]);
+    expect(await take(node.client.consume("t"), 2)).toEqual(["v0", "v1"]);
+  });
+
   test("a silent connection is given up", async () => {
     const node = scripted([speechless, events(recordEvent(1))]);
     expect(await take(node.client.consume("t"), 2)).toEqual(["v0", "v1"]);
