@@ -30,7 +30,13 @@ import type {
 } from "./message.ts";
 import { Outbox } from "./outbox.ts";
 import { Pacing, smallBytesMax, type PacingParts } from "./pacing.ts";
-import { headEndOf, parseHead, type HeadFault, type RequestHead } from "./request-head.ts";
+import {
+  faultOfLineEnds,
+  headEndOf,
+  parseHead,
+  type HeadFault,
+  type RequestHead,
+} from "./request-head.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
 
@@ -55,7 +61,7 @@ export const waits = {
   idleMs: 1_000 * idleSeconds,
   /** From a head's first byte to its end. */
   headMs: 10_000,
-  /** A caller that takes nothing of its answer. */
+  /** A caller that takes nothing of its answer, and sends no more of its body. */
   unreadMs: 75_000,
   /** Behind the last answer, for a caller that is still sending: closing at once would destroy the answer on its way. */
   lingerMs: 2_000,
@@ -125,6 +131,9 @@ export class Connection implements Member {
     this.#input = this.#input === null ? bytes : Buffer.concat([this.#input, bytes]);
     const { length } = bytes;
     this.#pacing.received(length);
+    // Python's `requests` reads nothing before it has sent all, however long that takes.
+    if (this.#outbox.unsentBytes > 0 && this.#body?.isWhole === false)
+      this.dueAt = this.#parts.now() + waits.unreadMs;
     this.#advance();
     if (length < smallBytesMax) return;
     const sendsMore = this.#input !== null || this.#body?.isWhole === false;
@@ -340,7 +349,7 @@ export class Connection implements Member {
     // TLS and what else knocks: nothing that follows would make it HTTP/1.1.
     if (!/^[A-Z]/i.test(start)) return { status: 400, detail: onlyHttp11 };
     this.dueAt = Math.min(this.dueAt, this.#parts.now() + waits.headMs);
-    return null;
+    return faultOfLineEnds(input);
   }
 
   /** null: as for any head that is not whole. */

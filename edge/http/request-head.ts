@@ -41,6 +41,13 @@ export function headEndOf(input: Buffer): Buffer {
   return input[input.indexOf(0x0a) - 1] === 0x0d ? headEnds.crlf : headEnds.lf;
 }
 
+/** For a head in which headEndOf() was not found: an empty line of another kind has come, so its sender waits. */
+export function faultOfLineEnds(input: Buffer): HeadFault | null {
+  return input.includes("\n\n") || input.includes("\n\r\n") ? mixedLineEnds : null;
+}
+
+const mixedLineEnds = bad("Lines must end in CR LF, the empty one behind the head too");
+
 /** `text`: one character a byte. Cost: about 150 ns a line. */
 export function parseHead(text: string): RequestHead | HeadFault {
   if (control.test(text)) return bad("A head may hold no control characters");
@@ -50,6 +57,7 @@ export function parseHead(text: string): RequestHead | HeadFault {
     return "status" in head ? head : { ...head, keepAlive: false };
   }
   const first = requestLine.exec(end < 0 ? text : text.slice(0, end));
+  if (first === null && text.indexOf("\n") < end) return mixedLineEnds;
   if (first === null) return bad("The first line must be METHOD TARGET HTTP/1.1");
   const [, method, target, major, minor] = first;
   if (major !== "1") return { status: 505, detail: "This port speaks HTTP/1.1" };
@@ -81,7 +89,7 @@ function takeField(headers: Record<string, string>, line: string): HeadFault | n
   const name = line.slice(0, colon).toLowerCase();
   if (colon < 1 || !token.test(name)) return bad("A header line must be NAME: VALUE");
   const value = trimmed(line, colon + 1);
-  if (value.includes("\r") || value.includes("\n")) return bad("Lines must end in CR LF");
+  if (value.includes("\r") || value.includes("\n")) return mixedLineEnds;
   const before = Object.hasOwn(headers, name) ? headers[name] : undefined;
   if (before === undefined) headers[name] = value;
   else if (!single.has(name)) headers[name] = `${before}${name === "cookie" ? "; " : ", "}${value}`;

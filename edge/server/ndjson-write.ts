@@ -110,6 +110,8 @@ class LineWriter {
   #conditions: Conditions | null;
   #producer: BatchProducer | undefined;
   #cancelled = false;
+  /** The backlog was full before the end of the body. */
+  #answersEarly = false;
   #unwatch: () => void = () => undefined;
   #pulled: (isRead: boolean) => void = () => undefined;
 
@@ -215,6 +217,7 @@ class LineWriter {
     }
     if (step.failed !== null) this.end(step.failed);
     else if (step.over) this.#left();
+    else this.#answersEarly = true;
     return step;
   }
 
@@ -391,7 +394,10 @@ class LineWriter {
         failed: null,
       };
     }
-    const problem = JSON.stringify(problemOf(why, this.#call.context.requestId));
+    const isHeldUp = this.#answersEarly && why.code === "request_body_timeout";
+    const problem = JSON.stringify(
+      problemOf(isHeldUp ? heldUp : why, this.#call.context.requestId),
+    );
     const text = `${at.receipts}{"error":${problem},"line":${at.line}${counted}}\n`;
     const refused = { ...why, members: { ...why.members, line: at.line } };
     if (this.#count === 0) return { text, over: true, refused, failed: refused };
@@ -409,6 +415,11 @@ const stopping = refuse("shutting_down", "The node is stopping; what was receipt
 const notRead = refuse(
   "receipts_not_read",
   `More than ${limits.unreadReceiptBytesMax} bytes of receipts lay unread for ${limits.receiptsWaitMsMax} ms; read them while you write, or ask for receipts=summary`,
+);
+
+const heldUp = refuse(
+  "request_body_timeout",
+  `Nothing came for ${limits.bodyMsMax} ms. Too many receipts had to wait, so the answer began before the end of the body, and some proxies pass on no more then: ask for receipts=summary`,
 );
 
 /** What became of one record: its batch's outcome, and its place in it. */

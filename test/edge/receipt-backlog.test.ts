@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import type { HttpBody } from "../../edge/http/message.ts";
 import { sendable } from "../../edge/http/web.ts";
 import { limits } from "../../src/limits.ts";
+import { until } from "../world/real-time.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 
 let node: DoorUnderTest;
@@ -25,6 +26,8 @@ class Upload implements HttpBody {
   readonly unsent: string[];
   keptBytes = 0;
   isCancelled = false;
+  /** Nothing more comes, although some is unsent. */
+  isStuck = false;
 
   constructor(unsent: string[]) {
     this.unsent = unsent;
@@ -34,6 +37,7 @@ class Upload implements HttpBody {
   onGone(): void {}
 
   read(): Promise<Uint8Array | null> {
+    if (this.isStuck) return new Promise(() => undefined);
     const next = this.isCancelled ? undefined : this.unsent.shift();
     return Promise.resolve(next === undefined ? null : new TextEncoder().encode(next));
   }
@@ -106,4 +110,17 @@ test("beyond the bound one who does not read is freed, and told how far it came"
     await new Promise(setImmediate);
   }
   expect(await lastLineOf(answer)).toMatchObject({ error: { code: "receipts_not_read" } });
+});
+
+test("beyond the bound one whose proxy passes on no more of the body is told what to ask for", async () => {
+  Object.assign(limits, { receiptBacklogBytesMax: 20_000 });
+  const upload = new Upload(pieces(40));
+  const answer = await upload.send();
+  upload.isStuck = true;
+  let last: unknown;
+  void lastLineOf(answer).then((line) => (last = line));
+  await until(() => (node.world.advance(limits.bodyMsMax / 10), last !== undefined), "the end");
+  expect(last).toMatchObject({
+    error: { code: "request_body_timeout", detail: expect.stringContaining("receipts=summary") },
+  });
 });

@@ -233,6 +233,43 @@ describe.each(runtimes)("on %s", (_, bind) => {
       expect(said(client)).toEqual(["POST /a 1;", "POST /b 2;"]);
     });
 
+    test.each([
+      "GET / HTTP/1.1\r\nHost: x\n\n",
+      "GET / HTTP/1.1\r\nHost: x\r\n\n",
+      "GET / HTTP/1.1\r\nHost: x\n\r\n",
+      "GET / HTTP/1.1\nHost: x\r\n\r\n",
+      "GET / HTTP/1.1\nHost: x\r\nX: y\n\n",
+    ])("refuses mixed line ends at once: %j", async (head) => {
+      listen(echo);
+      const client = line();
+      client.send(head);
+      await until(() => client.closed, "the refusal");
+      expect(client.text).toMatch(/^HTTP.1.1 400 .*Lines must end in CR LF/s);
+    });
+
+    test("keeps an unread answer for as long as its caller sends the body, and no longer", async () => {
+      let [received, hasLeft] = [0, false];
+      listen(({ body, signal }) => {
+        signal.addEventListener("abort", () => (hasLeft = true));
+        const count = async () => {
+          while (await body!.read()) received += 1;
+        };
+        count().catch(() => undefined);
+        const endless = new ReadableStream({ pull: (to) => to.enqueue(new Uint8Array(8e6)) });
+        return { status: 200, headers: {}, body: endless };
+      });
+      const client = line();
+      client.socket.pause();
+      client.send("POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 99\r\n\r\n");
+      for (let sent = 1; sent <= 10; sent++) {
+        client.send("x");
+        await until(() => received === sent || hasLeft, "the byte");
+        world.advance(30_000);
+      }
+      expect(hasLeft).toBe(false);
+      await until(() => (world.advance(30_000), hasLeft), "the silent caller to be given up");
+    });
+
     test("tells a handler that its caller left", async () => {
       const left = Promise.withResolvers<void>();
       listen(({ signal }) => {
