@@ -95,6 +95,7 @@ spec:
             - --kafka-advertise=$(OWN_NAME):9092
             - --advertise-peer=$(OWN_NAME):7490
             - --host=rivulet
+            - --host=rivulet.$(NAMESPACE)
             - --host=rivulet.$(NAMESPACE).svc
           ports:
             - { name: https, containerPort: 7480 }

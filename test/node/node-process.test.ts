@@ -49,6 +49,17 @@ describe("rivulet start", () => {
     expect(JSON.parse(line ?? "")).toMatchObject({ url: node.url, data, pid: node.pid, nodeId: 1 });
   }, 20_000);
 
+  test("answers for the names of --host, and tells another name that flag", async () => {
+    const args = ["--host", "Log.example.com", "--host", "rivulet.shop"];
+    await using node = await startNodeProcess({ data, args });
+    const ask = (host: string) => fetch(`${node.url}/v1/topics`, { headers: { host } });
+    for (const host of ["log.example.com", "rivulet.shop:7480"])
+      expect((await ask(host)).status).toBe(200);
+    const refused = await ask("rivulet.default:7480");
+    expect(refused.status).toBe(421);
+    expect(await refused.text()).toMatch(/--host \W*rivulet\.default[^:]/);
+  }, 20_000);
+
   test("keeps what was acknowledged over kill -9", async () => {
     {
       await using node = await startNodeProcess({ data });
