@@ -114,6 +114,10 @@ describe("NDJSON in", () => {
     expect(await post("\n\n")).toEqual([{ done: true, count: 0 }]);
   });
 
+  test("passes over a byte order mark before the first line", async () => {
+    expect((await post('\ufeff{"value":"a"}\n')).at(-1)).toEqual({ done: true, count: 1 });
+  });
+
   test("records that are older than the topic keeps any are counted at the end", async () => {
     const told = await post('{"value":"a","timestamp":5}\n{"value":"b"}\n');
     expect(told.at(-1)).toEqual({ done: true, count: 2, expired: 1 });

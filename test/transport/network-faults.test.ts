@@ -184,6 +184,10 @@ describe("a peer port", () => {
     const ended: string[] = [];
     const silent = connectSocket(own, "127.0.0.1");
     silent.on("close", () => ended.push("silent"));
+    const halfOpen = new Line(own);
+    halfOpen.socket.on("close", () => ended.push("half open"));
+    halfOpen.send("POST /stranger HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n");
+    await halfOpen.until(() => halfOpen.text !== "");
     for (const path of ["/member", "/stranger"]) {
       const session = connect(`http://127.0.0.1:${own}`);
       session.on("close", () => ended.push(path));
@@ -195,9 +199,9 @@ describe("a peer port", () => {
       await new Promise((resolve) => stream.once("response", resolve));
     }
     world.advance(2_000);
-    await until(() => ended.length >= 2, "the strangers' connections to be closed");
+    await until(() => ended.length >= 3, "the strangers' connections to be closed");
     await settle();
-    expect(ended.sort()).toEqual(["/stranger", "silent"]);
+    expect(ended.sort()).toEqual(["/stranger", "half open", "silent"]);
   });
 
   test("has room for a member, however many strangers come", async () => {
