@@ -14,11 +14,13 @@ export interface PacingParts {
   readonly held: Crowd;
   /** For small requests of those who have asked before. */
   readonly budget: TurnBudget;
-  /** For all else, so that the first kind never waits behind it. */
+  /** For all else, so that the first kind never waits behind it ... */
   readonly dearBudget: TurnBudget;
+  /** ... but for large reads behind a socket's first. Else an upload waits a round of all who connect for each of its reads. */
+  readonly uploadBudget: TurnBudget;
   /** For first and large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
   readonly crowdingBudget: TurnBudget;
-  /** In place of the last two. */
+  /** In place of the last three. */
   readonly offendersBudget: OffendersBudget;
   readonly refused: RefusedSenders;
 }
@@ -39,6 +41,7 @@ export class Pacing {
   #queued: Map<() => void, TurnBudget> | null = null;
   /** Its first read is still to come, and is charged to the crowding budget as a large one. */
   #isPrepaid = false;
+  #reads = 0;
   #isClosed = false;
   /** The socket is not to be read before the budget allows. */
   isHeldBack = false;
@@ -66,6 +69,7 @@ export class Pacing {
     if (this.#isPrepaid && bytes < smallBytesMax && !this.isHeldBack)
       this.#parts.crowdingBudget.refund(costs.crowdingOpen);
     this.#isPrepaid = false;
+    this.#reads += 1;
   }
 
   /** After a read of `smallBytesMax` or more. */
@@ -107,9 +111,11 @@ export class Pacing {
 
   /** For the socket's first read, and its large ones. */
   get #readBudget(): TurnBudget {
-    const { held, refused, crowdingBudget, dearBudget, offendersBudget } = this.#parts;
+    const { held, refused, crowdingBudget, dearBudget, uploadBudget, offendersBudget } =
+      this.#parts;
     const { address } = this.#paced;
     const crowds = held.isCrowding(address) || refused.has(address);
-    return offendersBudget(address) ?? (crowds ? crowdingBudget : dearBudget);
+    const usual = this.#reads > 1 ? uploadBudget : dearBudget;
+    return offendersBudget(address) ?? (crowds ? crowdingBudget : usual);
   }
 }

@@ -52,11 +52,12 @@ export class HttpServer {
       onKafkaClient: options.onKafkaClient,
       speakHttp2: options.speakHttp2,
       crowd: table.crowd,
-      held: new Crowd(heldBytesMax),
+      held: new Crowd(heldBytesMax, { world }),
       now: () => world.monotonic(),
       defer,
       budget: new TurnBudget(defer, costsMax.steady),
       dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
+      uploadBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
       crowdingBudget: new TurnBudget(
         (work) => world.setTimer(crowdingMs * (isVeryShort(world) ? 2 : 1), work),
         costsMax.crowding,

@@ -8,6 +8,7 @@ import { freeBytes } from "../../src/bytes/free.ts";
 import { appendPiece, joinBytes, joinInSteps, lengthOf } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { isOffender } from "../../src/world.ts";
 import { mediaTypes } from "../contract/names.ts";
 import type { HttpBody } from "../http/message.ts";
 import { acceptedEncodings, bodyEncoding, decode } from "./content-encoding.ts";
@@ -61,10 +62,11 @@ export async function takeTurn(
   size: { readonly bytes: number; readonly heldBytes?: number },
 ): Promise<Refusal | null> {
   const { address, body } = context.request;
-  // Not the request's signal: who has only closed its sending side keeps its place.
+  // Who has only closed its sending side keeps its place, unless it is an offender.
+  const left = isOffender(services.world, address) ? context.request.signal : undefined;
   const gone = new AbortController();
   body?.onGone(() => gone.abort());
-  context.turn = await services.turns.take(address, size, { gone: gone.signal });
+  context.turn = await services.turns.take(address, size, { left, gone: gone.signal });
   context.stepKind = size.bytes < largeBytesMin ? "body" : "large";
   // Without a step: nobody counts its body any more.
   if (context.turn === null) return crowded;

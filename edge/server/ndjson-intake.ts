@@ -16,7 +16,7 @@ import type { HttpBody, HttpRequest } from "../http/message.ts";
 import type { Deadline } from "./deadlines.ts";
 import { zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
-import { stepBytesMin } from "./steps.ts";
+import { stepBytesMin, type StepKind } from "./steps.ts";
 import { ZstdPieces } from "./zstd-pieces.ts";
 
 /** What zlib and the stream around it take beside the window. */
@@ -129,7 +129,7 @@ export class LineIntake {
     try {
       this.#listen();
       // A hundred callers who come at once would all have their first lines decoded and parsed in one turn.
-      if (encoding !== null) await this.#nextStep();
+      if (encoding !== null) await this.#nextStep("decoding");
       if (this.#over !== "no") return;
       for await (const chunk of this.#chunks) {
         if (this.#leaving.signal.aborted) return;
@@ -148,7 +148,7 @@ export class LineIntake {
         // Few bytes become many at once: 300 callers had a gigabyte a second decoded.
         if (inStep >= chunkSize) {
           inStep = 0;
-          await this.#nextStep();
+          await this.#nextStep("decoding");
         }
         if (this.#over !== "no") return;
         this.#listen();
@@ -159,8 +159,8 @@ export class LineIntake {
     }
   }
 
-  #nextStep(): Promise<void> {
-    return this.#services.steps.next(this.#address, { signal: this.#leaving.signal });
+  #nextStep(kind?: StepKind): Promise<void> {
+    return this.#services.steps.next(this.#address, { kind, signal: this.#leaving.signal });
   }
 
   #listen(): void {

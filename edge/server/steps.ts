@@ -10,7 +10,8 @@
 // then wait in a slow line (src/sockets/duty-cycle.ts); when it is very short, large work and whoever has had much wait in another.
 //
 // Promise: at most one step of each line a turn of the event loop, and behind `patienceTurns` busy ones it is done all the same;
-// addresses take turns, those that have had little first; one address's steps of one kind keep their order within a line.
+// kinds take turns, so that hundreds of addresses hold up only their own kind; within one, addresses do, those that have had little
+// first; one address's steps of one kind keep their order within a line.
 // Cost: some 10 us a step; whoever asks for one has work for a multiple of that.
 
 import { isVeryShort } from "../../src/sockets/crowd.ts";
@@ -39,9 +40,9 @@ const passedMax = 6;
 export const partitionsPerStep = 64;
 
 /** Work that waits and is counted apart from the rest of its address, so that it does not pay for others behind its proxy: on an
- *  ordinary body or page, of less than 2 MiB; on a large one, for whose turn (turns.ts) others wait; or of a feed, which tails
- *  of many addresses may share. */
-export type StepKind = "body" | "page" | "large" | "feed";
+ *  ordinary body or page, of less than 2 MiB; on a large one, for whose turn (turns.ts) others wait; of a feed, which tails
+ *  of many addresses may share; or the decoding of compressed lines, of which a few bytes ask for hundreds of steps. */
+export type StepKind = "body" | "page" | "large" | "feed" | "decoding";
 
 export interface StepOptions {
   readonly kind?: StepKind | undefined;
@@ -55,11 +56,18 @@ interface Line {
   readonly added: (name: string) => void;
 }
 
+interface UsualLine extends Line {
+  /** Steps that went before the first of its round while it was this line's turn. */
+  passed: number;
+}
+
 export class Steps {
   readonly #world: World;
   readonly #defer: (work: () => void) => void;
-  readonly #waiting = new Rounds<() => void>();
-  readonly #usual: Line = { waiting: this.#waiting, added: (name) => this.#run(name) };
+  /** The usual line of each kind. */
+  readonly #usual = new Map<StepKind | undefined, UsualLine>();
+  /** The same; the one whose turn is next stands first. */
+  readonly #kinds = new Set<UsualLine>();
   readonly #ofOffenders: Line;
   readonly #ofLongWork: Line;
   /** world.monotonic() of the last turn. */
@@ -67,12 +75,10 @@ export class Steps {
   #patience = patienceTurns;
   #isRunning = false;
   /** Whose the last step was: an address, and perhaps a kind. */
-  #address = "";
+  #name = "";
   /** What steps have taken of late, by address, and world.monotonic() at which that is forgotten. */
   readonly #usedMs = new Map<string, number>();
   #forgetAt = -Infinity;
-  /** Steps in a row that went before the first of the round. */
-  #passed = 0;
   /** Of rests that were too short to be taken. */
   #owedMs = 0;
 
@@ -88,7 +94,7 @@ export class Steps {
   next(address: string, { kind, signal }: StepOptions = {}): Promise<void> {
     if (signal?.aborted === true) return Promise.resolve();
     const name = kind === undefined ? address : `${address} ${kind}`;
-    const { waiting, added } = this.#lineOf(address, kind);
+    const { waiting, added } = this.#lineOf(address, kind, name);
     return new Promise((resolve) => {
       const go = (): void => {
         signal?.removeEventListener("abort", go);
@@ -132,74 +138,84 @@ export class Steps {
     return Promise.allSettled(answers).then(async () => (await Promise.all(answers)).flat());
   }
 
-  #lineOf(address: string, kind: StepKind | undefined): Line {
-    if (kind === "feed") return this.#usual;
-    if (isOffender(this.#world, address)) return this.#ofOffenders;
-    if (!isVeryShort(this.#world)) return this.#usual;
-    const isLong = kind === undefined ? !this.#hadLittle(address) : kind === "large";
-    return isLong ? this.#ofLongWork : this.#usual;
+  #lineOf(address: string, kind: StepKind | undefined, name: string): Line {
+    if (kind !== "feed" && isOffender(this.#world, address)) return this.#ofOffenders;
+    const isLong =
+      kind === undefined || kind === "decoding" ? !this.#hadLittle(name) : kind === "large";
+    if (isLong && isVeryShort(this.#world)) return this.#ofLongWork;
+    const line = this.#usual.get(kind) ?? { waiting: new Rounds(), added: this.#run, passed: 0 };
+    this.#usual.set(kind, line);
+    this.#kinds.add(line);
+    return line;
   }
 
-  #run(name: string): void {
+  get #isAwaited(): boolean {
+    return this.#kinds.values().some(({ waiting }) => !waiting.isEmpty);
+  }
+
+  readonly #run = (name: string): void => {
     if (!this.#isRunning) this.#deferFor(name);
     this.#isRunning = true;
-  }
+  };
 
   readonly #go = (): void => {
-    this.#isRunning = !this.#waiting.isEmpty;
+    this.#isRunning = this.#isAwaited;
     if (!this.#isRunning) return;
     const now = this.#world.monotonic();
     const isBusy = now - this.#lookedAt > idleMs;
     this.#lookedAt = now;
+    const lines = [...this.#kinds].filter(({ waiting }) => !waiting.isEmpty);
+    const [first] = lines[0].waiting.addresses();
+    const [line, name] = (lines[0].passed < passedMax && this.#leastOf(lines)) || [lines[0], first];
     if (isBusy && this.#patience > 0) {
       this.#patience -= 1;
-      this.#deferFor(this.#nextAddress());
-    } else {
-      this.#patience = patienceTurns;
-      this.#world.defer(this.#afterStep);
-      const [first] = this.#waiting.addresses();
-      this.#address = this.#nextAddress();
-      this.#passed = this.#address === first ? 0 : this.#passed + 1;
-      this.#waiting.takeOf(this.#address)?.();
+      return this.#deferFor(name);
     }
+    this.#patience = patienceTurns;
+    this.#world.defer(this.#afterStep);
+    this.#name = name;
+    lines[0].passed = name === first ? 0 : lines[0].passed + 1;
+    this.#kinds.delete(line);
+    this.#kinds.add(line);
+    line.waiting.takeOf(name)?.();
   };
 
-  /** Of those that have had little the one with least, else the first. */
-  #nextAddress(): string {
-    const count = this.#passed < passedMax ? lookAheadMax : 1;
-    const some = this.#waiting.addresses().take(count).toArray();
-    const least = some.reduce((a, b) => (this.#usedMsOf(b) < this.#usedMsOf(a) ? b : a), some[0]);
-    return this.#hadLittle(least) ? least : some[0];
+  /** In the first line where some have had little, the one with least. */
+  #leastOf(lines: readonly UsualLine[]): readonly [UsualLine, string] | null {
+    const used = this.#usedOfLate;
+    for (const line of lines) {
+      const some = line.waiting.addresses().take(lookAheadMax);
+      const name = some.reduce((a, b) => ((used.get(b) ?? 0) < (used.get(a) ?? 0) ? b : a));
+      if (this.#hadLittle(name)) return [line, name];
+    }
+    return null;
   }
 
-  #usedMsOf(address: string): number {
-    return this.#world.monotonic() < this.#forgetAt ? (this.#usedMs.get(address) ?? 0) : 0;
+  get #usedOfLate(): ReadonlyMap<string, number> {
+    if (this.#world.monotonic() >= this.#forgetAt) this.#usedMs.clear();
+    return this.#usedMs;
   }
 
-  #hadLittle(address: string): boolean {
-    return this.#usedMsOf(address) < littleMs;
+  #hadLittle(name: string): boolean {
+    return (this.#usedOfLate.get(name) ?? 0) < littleMs;
   }
 
   /** Only who has had much waits for small writes: a new tail would run behind their records, and never join its feed. */
-  #deferFor(address: string): void {
-    if (this.#hadLittle(address)) this.#world.defer(this.#go);
+  #deferFor(name: string): void {
+    if (this.#hadLittle(name)) this.#world.defer(this.#go);
     else this.#defer(this.#go);
   }
 
   #count(tookMs: number): void {
-    const now = this.#world.monotonic();
-    if (now >= this.#forgetAt) {
-      this.#usedMs.clear();
-      this.#forgetAt = now + rememberedMs;
-    }
-    this.#usedMs.set(this.#address, this.#usedMsOf(this.#address) + tookMs);
+    if (this.#usedOfLate.size === 0) this.#forgetAt = this.#world.monotonic() + rememberedMs;
+    this.#usedMs.set(this.#name, (this.#usedMs.get(this.#name) ?? 0) + tookMs);
   }
 
   readonly #afterStep = (): void => {
     const tookMs = this.#world.monotonic() - this.#lookedAt;
     this.#count(tookMs);
     const pauseMs = this.#pauseMsAfter(tookMs);
-    if (this.#waiting.isEmpty) this.#isRunning = false;
+    if (!this.#isAwaited) this.#isRunning = false;
     else if (pauseMs === 0) this.#go();
     else this.#world.setTimer(pauseMs, this.#go);
   };

@@ -30,7 +30,7 @@ export class TurnsByTarget {
   readonly #targets = new Map<string, { readonly turns: Turns; users: number }>();
 
   constructor(bytesMax: number, world: World) {
-    const waiting = new Crowd(lessWhenShort(world, bytesMax));
+    const waiting = new Crowd(lessWhenShort(world, bytesMax), { world });
     this.#bytesMax = bytesMax;
     this.#waiting = waiting;
     this.#all = new Turns(bytesMax, { world, waiting, spareBytes: 2 * largeBytesMin });

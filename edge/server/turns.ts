@@ -34,7 +34,6 @@ const pacedBytesPerMs = 3_200;
 const lookMs = 20;
 /** An offender lets so many go before it: it may keep its target's room meanwhile (turns-by-target.ts). */
 const passedMax = 6;
-const lookAheadMax = 32;
 
 export interface Size {
   readonly bytes: number;
@@ -45,9 +44,9 @@ export interface Size {
 /** How one that waits hears of its caller. */
 export interface Leaving {
   /** The caller has left, or has only closed its sending side and still wants its answer. All of those share one place in the
-   *  round, so that they do not hold up their address; beyond `leftMax` they are refused, for nearly all of a crowd that does
-   *  this are gone. */
-  readonly left?: AbortSignal;
+   *  round, so that they do not hold up their address; an offender's, and those beyond `leftMax`, are refused, for
+   *  nearly all of a crowd that does this are gone. */
+  readonly left?: AbortSignal | undefined;
   /** Aborts when it is gone for good: it is refused at once. */
   readonly gone?: AbortSignal;
 }
@@ -69,7 +68,8 @@ export class Turns {
 
   constructor(bytesMax: number, options: TurnsOptions = {}) {
     const { world, spareBytes = 0 } = options;
-    const waiting = options.waiting ?? new Crowd(world ? lessWhenShort(world, bytesMax) : bytesMax);
+    const waiting =
+      options.waiting ?? new Crowd(world ? lessWhenShort(world, bytesMax) : bytesMax, { world });
     this.#spareBytes = spareBytes;
     this.#spare = new Lane(spareBytes, waiting);
     this.#small = new Lane(bytesMax / 2, waiting, world);
@@ -162,7 +162,7 @@ class Lane {
       };
       const move = (): void => {
         this.#queue.remove(place, waiter);
-        if (this.#queue.countOf(placeOfLeft) >= leftMax) return leave();
+        if (this.isOffender(address) || this.#queue.countOf(placeOfLeft) >= leftMax) return leave();
         place = placeOfLeft;
         this.#queue.add(place, waiter);
       };
@@ -225,15 +225,13 @@ class Lane {
   #give(bytes: number): void {
     this.#free += bytes;
     for (;;) {
+      const [first] = this.#queue.firsts();
+      if (first === undefined) return;
+      const ahead = this.#queue.firsts().take(this.#passed < passedMax ? Infinity : 0);
+      const [place, next] = ahead.find(([, one]) => !this.isOffender(one.address)) ?? first;
       // One that is large is not passed over for ever by those that would fit.
-      const firsts = this.#queue
-        .firsts()
-        .take(this.#passed < passedMax ? lookAheadMax : 1)
-        .toArray();
-      if (firsts.length === 0) return;
-      const [place, next] = firsts.find(([, one]) => !this.isOffender(one.address)) ?? firsts[0];
       if (!this.#fits(next.bytes)) return;
-      this.#passed = place === firsts[0][0] ? 0 : this.#passed + 1;
+      this.#passed = place === first[0] ? 0 : this.#passed + 1;
       this.#queue.takeOf(place);
       this.#crowd.leave(next);
       next.go();

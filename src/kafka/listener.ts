@@ -46,7 +46,7 @@ export class Listener {
     const { world } = services;
     const table = new ConnectionTable<Connection>(world, connectionsMax);
     this.#table = table;
-    const unsent = new Crowd(limits.kafkaUnsentBytesMax);
+    const unsent = new Crowd(limits.kafkaUnsentBytesMax, { world });
     const room = new RequestRoom(world, limits.kafkaQueuedBytesMax);
     const hugeRoom = new RequestRoom(world, limits.kafkaHugeRequestBytes * 2);
     const rooms = [room, hugeRoom];
@@ -58,7 +58,7 @@ export class Listener {
       strangers: new Crowd(Math.ceil(connectionsMax / 2)),
       unsent,
       answerRoom: new AnswerRoom(unsent),
-      incoming: new Crowd(() => incomingBytesMax(world, rooms)),
+      incoming: new Crowd(() => incomingBytesMax(world, rooms), { world }),
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
       newcomers: new TurnBudget(deferDear, costsMax.dear),
       largeReads: new TurnBudget((work) => world.defer(work), costsMax.steady),

@@ -54,7 +54,7 @@ export class RequestRoom {
   #isChecking = false;
 
   constructor(world: World, bytesMax: number) {
-    this.#unread = new Crowd(lessWhenShort(world, Infinity));
+    this.#unread = new Crowd(lessWhenShort(world, Infinity), { world });
     this.#world = world;
     this.#bytesMax = bytesMax;
     this.#stalled = new Crowd(() => this.#givenMax / 2);

@@ -25,7 +25,7 @@ export class WaitingFetches {
 
   constructor(world: World) {
     this.#bytesMax = lessWhenShort(world, limits.kafkaWaitingBytesMax);
-    this.#crowd = new Crowd(this.#bytesMax);
+    this.#crowd = new Crowd(this.#bytesMax, { world });
   }
 
   /** Its fetches wait for more than there is room for. */

@@ -43,7 +43,7 @@ const stages: readonly Stage[] = [
   },
   // 60 to 300 ms in which this thread does nothing else. Without a rest they took half of its time, and freed little.
   // One step of a dear body may add 40 MB before the next look.
-  { part: "all", aboveBytes: 450e6, growthBytes: 25e6, restMs: 400 },
+  { part: "all", aboveBytes: 458e6, growthBytes: 25e6, restMs: 400 },
   // A dear body beside a crowd: 45 MB came during one rest.
   { part: "all", aboveBytes: 475e6, growthBytes: 8e6, restMs: 100, leastShortage: 1 },
   // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes. Not so under a crowd.
@@ -103,9 +103,10 @@ export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWat
   const ranAt = stages.map(() => world.monotonic());
   const look = (): void => {
     let bytes = memory.bytes();
-    const [{ isRoomFull, callers }, now] = [memory.dropped(), world.monotonic()];
+    const [{ isRoomFull, callers, holders }, now] = [memory.dropped(), world.monotonic()];
     shortage.note({ bytes, isRoomFull, now });
-    for (const [address, count] of callers) offenders.note(address, count, now);
+    for (const [address, count] of callers)
+      offenders.note(address, { callers: count, heldBytes: holders.has(address) }, now);
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
     const due = stages.findLastIndex(
       ({ aboveBytes, growthBytes, restMs, leastShortage = 0, mostShortage = Infinity }, i) =>

@@ -1,20 +1,30 @@
 // The addresses whose callers are cut off in numbers for want of room. While memory is short their long work is slowed
 // (../sockets/duty-cycle.ts), and they stand behind everybody else where turns are given out.
 //
-// Promise: an address that loses a caller now and then, as one large upload beside a crowd does, is none of them; a first offence
+// Promise: an address that loses a caller now and then, as one large upload beside a crowd from a few addresses does, is none of them; a first offence
 // ends after a minute, whatever happens meanwhile. Memory for at most `addressesMax`.
 
 /** So many callers within `windowMs` are an offence. */
 const [callersMin, windowMs] = [20, 10_000];
 /** An offence lasts twice as long as one that ended less than `firstMs` before: each end lets a crowd run free for a moment. */
 const [firstMs, longestMs] = [60_000, 480_000];
+/** So many addresses that lose a caller with bytes within `windowMs` are one crowd. While it lasts, it is an offence to lose a second one within `firstMs`. */
+const spreadMin = 20;
 const addressesMax = 4_096;
+
+interface CutOff {
+  readonly callers: number;
+  /** Some held memory, and not merely a place: a fleet with more polls than there are places is no crowd. */
+  readonly heldBytes: boolean;
+}
 
 interface History {
   /** Monotonic ms. */
   windowEndsAt: number;
   /** Cut off in this window. */
   callers: number;
+  /** Monotonic ms. */
+  cutOffAt: number;
   offendsUntil: number;
   offenceMs: number;
 }
@@ -22,20 +32,25 @@ interface History {
 export class Offenders {
   /** The one that was cut off last stands last. */
   readonly #byAddress = new Map<string, History>();
+  /** The last `spreadMin` of them, with the time. */
+  readonly #latest = new Map<string, number>();
 
-  /** So many callers of the address were cut off. `now`: monotonic ms. */
-  note(address: string, callers: number, now: number): void {
+  /** `now`: monotonic ms. */
+  note(address: string, { callers, heldBytes }: CutOff, now: number): void {
     // Else it would stay one for ever, by its callers who are refused because they are slowed.
     if (this.has(address, now)) return;
     const history = this.#byAddress.get(address) ?? {
       windowEndsAt: -Infinity,
       callers: 0,
+      cutOffAt: -Infinity,
       offendsUntil: -Infinity,
       offenceMs: 0,
     };
     if (now >= history.windowEndsAt) [history.windowEndsAt, history.callers] = [now + windowMs, 0];
     history.callers += callers;
-    if (history.callers >= callersMin) {
+    const isAgain = callers > 1 || now < history.cutOffAt + firstMs;
+    if (heldBytes) history.cutOffAt = now;
+    if ((heldBytes && this.#isSpread(address, now) && isAgain) || history.callers >= callersMin) {
       const isRepeated = now < history.offendsUntil + firstMs;
       history.offenceMs = isRepeated ? Math.min(2 * history.offenceMs, longestMs) : firstMs;
       history.offendsUntil = now + history.offenceMs;
@@ -48,5 +63,14 @@ export class Offenders {
 
   has(address: string, now: number): boolean {
     return now < (this.#byAddress.get(address)?.offendsUntil ?? -Infinity);
+  }
+
+  #isSpread(address: string, now: number): boolean {
+    this.#latest.delete(address);
+    this.#latest.set(address, now);
+    if (this.#latest.size < spreadMin) return false;
+    const [[earliest, at]] = this.#latest;
+    this.#latest.delete(earliest);
+    return now < at + windowMs;
   }
 }

@@ -7,12 +7,12 @@
 //
 // Promise: together they take at most `max`, and nobody who comes with something to do is turned away: room is made at the
 // address that takes most, by the one that did nothing for the longest time there. Whoever takes far less than its neighbours
-// does not suffer for them, for a proxy's callers have one address. A modest address's newcomers do not count, so
-// that one upload does not make room for hundreds of addresses that each keep less. Cost: O(1); O(addresses and members of one)
-// when there is too much.
+// does not suffer for them, for a proxy's callers have one address. So that one upload does not make room for
+// hundreds of addresses that each keep less, a modest address's members do not count while they are new or get on, and all
+// offenders (../node/offenders.ts) count as one address. Cost: O(1); O(addresses and members of one) for each that makes room.
 
 import { limits } from "../limits.ts";
-import { shortageOf, type World } from "../world.ts";
+import { isOffender, shortageOf, type World } from "../world.ts";
 
 /** One that takes something. */
 export interface Member {
@@ -24,8 +24,10 @@ export interface Member {
 
 interface Place {
   amount: number;
-  /** The crowd's `#flow` when it came. */
-  readonly cameAt: number;
+  /** The crowd's `#flow` when it came, or last got on: took half as much as it has, whatever it gave back. */
+  newAt: number;
+  /** Since then. */
+  taken: number;
 }
 
 interface Group {
@@ -48,14 +50,17 @@ export interface Dropped {
   isRoomFull: boolean;
   /** How many, by address; of `crowdingMax` addresses at most. */
   readonly callers: Map<string, number>;
+  /** Those of the addresses that had to give up bytes, and not merely a place. */
+  readonly holders: Set<string>;
 }
 
-let dropped: Dropped = { isRoomFull: false, callers: new Map() };
+const noneDropped = (): Dropped => ({ isRoomFull: false, callers: new Map(), holders: new Set() });
+let dropped = noneDropped();
 
 /** Since the last call. */
 export function takeDropped(): Dropped {
   const taken = dropped;
-  dropped = { isRoomFull: false, callers: new Map() };
+  dropped = noneDropped();
   return taken;
 }
 
@@ -68,7 +73,15 @@ export const isCritical = (world: World): boolean => shortageOf(world) > 3;
 export const lessWhenShort = (world: World, bytesMax: number) => (): number =>
   shortageOf(world) > 2 ? Math.min(bytesMax, limits.shortBytesMax) : bytesMax;
 
+interface CrowdOptions {
+  /** false: to be cut off here is no offence at the doors. */
+  readonly isOfCallers?: boolean;
+  /** For a crowd that holds bytes: it tells who the offenders are. */
+  readonly world?: World | undefined;
+}
+
 export class Crowd {
+  readonly #world: World | undefined;
   readonly #max: () => number;
   readonly #usualMax: number;
   readonly #isOfCallers: boolean;
@@ -79,9 +92,9 @@ export class Crowd {
   /** All that was ever taken: the clock by which members are new. */
   #flow = 0;
 
-  /** A `max` that sinks has room made when the next one takes something. `isOfCallers` false: to be cut off here is no offence
-   *  at the doors. */
-  constructor(max: number | (() => number), { isOfCallers = true } = {}) {
+  /** A `max` that sinks has room made when the next one takes something. */
+  constructor(max: number | (() => number), { isOfCallers = true, world }: CrowdOptions = {}) {
+    this.#world = world;
     this.#isOfCallers = isOfCallers;
     this.#max = typeof max === "number" ? () => max : max;
     this.#usualMax = this.#max();
@@ -104,16 +117,18 @@ export class Crowd {
   /** The member does something, and takes `amount` from now on. */
   take(member: Member, amount = 1): void {
     const group = this.#byAddress.get(member.address) ?? { amount: 0, members: new Map() };
-    const place = group.members.get(member) ?? { amount: 0, cameAt: this.#flow };
+    const place = group.members.get(member) ?? { amount: 0, newAt: 0, taken: 0 };
     const more = amount - place.amount;
     place.amount = amount;
+    place.taken += Math.max(more, 0);
+    if (place.taken >= amount / 2) [place.newAt, place.taken] = [this.#flow, 0];
     this.#flow += Math.max(more, 0);
     this.#byAddress.set(member.address, group);
     group.members.delete(member);
     group.members.set(member, place);
     group.amount += more;
     this.#taken += more;
-    while (this.#taken > this.#max()) if (!this.#makeRoom(member)) return;
+    if (this.#taken > this.#max()) this.#makeRoom(member);
   }
 
   /** It takes nothing any more. Idempotent. */
@@ -132,45 +147,77 @@ export class Crowd {
   noteDropped(address: string): void {
     if (this.#crowding.size >= crowdingMax) this.#crowding.clear();
     this.#crowding.add(address);
-    const { callers } = dropped;
-    if (this.#isOfCallers && (callers.size < crowdingMax || callers.has(address)))
-      callers.set(address, (callers.get(address) ?? 0) + 1);
+    const { callers, holders } = dropped;
+    if (!this.#isOfCallers || (callers.size >= crowdingMax && !callers.has(address))) return;
+    callers.set(address, (callers.get(address) ?? 0) + 1);
+    if (this.#world !== undefined) holders.add(address);
   }
 
-  /** false: there is nobody else. */
-  #makeRoom(newest: Member): boolean {
-    const newFrom = this.#flow - this.#max() * newPartMax;
-    const chosen = this.#choose(newest, newFrom) ?? this.#choose(newest, Infinity);
-    if (chosen === null) return false;
-    this.leave(chosen);
-    this.noteDropped(chosen.address);
-    dropped.isRoomFull ||= this.#max() >= this.#usualMax;
-    chosen.drop();
-    return true;
+  /** Until there is enough, or nobody else. */
+  #makeRoom(newest: Member): void {
+    const world = this.#world;
+    const offenders: Group[] = [];
+    if (world !== undefined && shortageOf(world) > 0)
+      for (const [address, group] of this.#byAddress)
+        if (isOffender(world, address)) offenders.push(group);
+    while (this.#taken > this.#max()) {
+      const newFrom = this.#flow - this.#max() * newPartMax;
+      const most = this.#most(newest, newFrom) ?? this.#most(newest, Infinity);
+      if (most === null) return;
+      const chosen = quietestOf(mostOfAll(offenders, newest, most) ?? most, newest);
+      if (chosen === null) return;
+      this.leave(chosen);
+      this.noteDropped(chosen.address);
+      dropped.isRoomFull ||= this.#max() >= this.#usualMax;
+      chosen.drop();
+    }
   }
 
-  /** Never the newest, nor one of a modest address that came at `newFrom` or later. */
-  #choose(newest: Member, newFrom: number): Member | null {
+  /** The address that takes most: without the newest, and at a modest one without those that were new at `newFrom` or later. */
+  #most(newest: Member, newFrom: number): Group | null {
     const modestMax = this.#max() * modestPartMax;
     let most: Group | null = null;
     let mostAmount = 0;
     for (const all of this.#byAddress.values()) {
       if (all.amount <= mostAmount) continue;
       const isModest = all.members.size <= modestMembersMax && all.amount <= modestMax;
-      const group = isModest ? olderOf(all, newFrom) : all;
-      const amount = group.amount - (group.members.get(newest)?.amount ?? 0);
-      if (amount > mostAmount) [most, mostAmount] = [group, amount];
+      let amount = isModest ? 0 : amountBeside(newest, all);
+      if (isModest)
+        for (const [member, place] of all.members)
+          if (member !== newest && place.newAt < newFrom) amount += place.amount;
+      if (amount > mostAmount)
+        [most, mostAmount] = [isModest ? olderOf(all, newFrom) : all, amount];
     }
-    if (most === null) return null;
-    const others = most.members.size - (most.members.has(newest) ? 1 : 0);
-    for (const [quietest, { amount }] of most.members)
-      if (quietest !== newest && amount >= mostAmount / others / 2) return quietest;
-    return null;
+    return most;
   }
 }
 
+const amountBeside = (member: Member, { amount, members }: Group): number =>
+  amount - (members.get(member)?.amount ?? 0);
+
+/** The one of them that takes most, if together they take as much as `rival`. */
+function mostOfAll(groups: readonly Group[], newest: Member, rival: Group): Group | null {
+  let most: Group | null = null;
+  let [mostAmount, sum] = [0, 0];
+  for (const group of groups) {
+    const amount = amountBeside(newest, group);
+    sum += amount;
+    if (amount > mostAmount) [most, mostAmount] = [group, amount];
+  }
+  return sum >= amountBeside(newest, rival) ? most : null;
+}
+
+/** Of those that take at least half as much as the average. */
+function quietestOf(group: Group, newest: Member): Member | null {
+  const others = group.members.size - (group.members.has(newest) ? 1 : 0);
+  const amountMin = amountBeside(newest, group) / others / 2;
+  for (const [member, { amount }] of group.members)
+    if (member !== newest && amount >= amountMin) return member;
+  return null;
+}
+
 function olderOf({ members }: Group, newFrom: number): Group {
-  const older = [...members].filter(([, { cameAt }]) => cameAt < newFrom);
+  const older = [...members].filter(([, { newAt }]) => newAt < newFrom);
   return {
     amount: older.reduce((sum, [, { amount }]) => sum + amount, 0),
     members: new Map(older),

@@ -167,3 +167,38 @@ test("large work has no such allowance", async () => {
     false,
   ]);
 });
+
+test("hundreds of addresses hold up only their own kind of work", async () => {
+  let done = "";
+  const steps = new Steps({ ...systemWorld, monotonic: () => 0 });
+  const crowd = Array.from({ length: 200 }, async (_, i) => {
+    await steps.next(`s${i}`, { kind: "decoding" });
+    done += ".";
+  });
+  for (let i = 0; i < 3; i += 1) {
+    await steps.next("honest", { kind: "body" });
+    done += "h";
+  }
+  expect(done).toBe(".h.h.h");
+  await Promise.all(crowd);
+});
+
+test("a proxy that has had much gets its steps beside other kinds of work", async () => {
+  let [now, ofProxy] = [0, 0];
+  const steps = new Steps({ ...systemWorld, monotonic: () => now });
+  await steps.next("proxy");
+  now += 100;
+  await nextTurn(systemWorld);
+  const over = new AbortController();
+  const work = async (address: string, options: StepOptions, count = Infinity): Promise<void> => {
+    for (let i = 0; i < count && !over.signal.aborted; i += 1) {
+      await steps.next(address, options);
+      if (address === "proxy") ofProxy += 1;
+    }
+  };
+  const others = [work("proxy", {}), work("a", {}), work("b", { kind: "page" })];
+  await work("c", { kind: "body" }, 100);
+  expect(ofProxy).toBeGreaterThan(10);
+  over.abort();
+  await Promise.all(others);
+});

@@ -1,7 +1,10 @@
 import { expect, test } from "bun:test";
+import { takeTurn } from "../../edge/server/body.ts";
+import type { RequestContext } from "../../edge/server/request-context.ts";
+import type { Services } from "../../edge/server/services.ts";
 import { Turns } from "../../edge/server/turns.ts";
 import { limits } from "../../src/limits.ts";
-import { systemWorld } from "../../src/world.ts";
+import { nextTurn, systemWorld } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
 /** What has settled by now. */
@@ -133,4 +136,35 @@ test("offenders get no spare room, and their turn behind six others", async () =
   first.end();
   await Promise.all(all);
   expect(begun.join(" ")).toBe("c c c c c c offender c");
+});
+
+test("an offender's body that waits is refused when its caller closes its side; another's keeps its place", async () => {
+  const world = { ...systemWorld, isOffender: (address: string) => address === "offender" };
+  const turns = new Turns(200, { world });
+  turns.now("a", 100);
+  const leaving = new AbortController();
+  const settled: unknown[] = [];
+  for (const address of ["offender", "other"]) {
+    const context = { request: { address, signal: leaving.signal } } as RequestContext;
+    void takeTurn({ world, turns } as unknown as Services, context, { bytes: 100 }).then(
+      (refused) => settled.push([address, refused?.code]),
+    );
+  }
+  leaving.abort();
+  await nextTurn(world);
+  expect(settled).toEqual([["offender", "overloaded"]]);
+});
+
+test("a turn goes to whoever is no offender, however many offenders wait before it", async () => {
+  const world = { ...systemWorld, isOffender: (address: string) => address !== "honest" };
+  const turns = new Turns(200, { world });
+  const first = turns.now("honest", 100)!;
+  const addresses = [...Array.from({ length: 100 }, (_, i) => `s${i}`), "honest"];
+  const next = Promise.race(
+    addresses.map((address) =>
+      turns.take(address, { bytes: 100, heldBytes: 0 }).then(() => address),
+    ),
+  );
+  first.end();
+  expect(await next).toBe("honest");
 });

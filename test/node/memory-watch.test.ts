@@ -9,7 +9,8 @@ function dropsOf(count: () => number): () => Dropped {
   return () => {
     const more = count() - told;
     told += more;
-    return { isRoomFull: more > 0, callers: new Map(more > 0 ? [["a", more]] : []) };
+    const callers = new Map(more > 0 ? [["a", more]] : []);
+    return { isRoomFull: more > 0, callers, holders: new Set(callers.keys()) };
   };
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { Crowd, takeDropped, type Member } from "../../src/sockets/crowd.ts";
+import { systemWorld } from "../../src/world.ts";
 
 function setup(max: number) {
   const dropped: string[] = [];
@@ -65,9 +66,17 @@ test("those that a lowered maximum cuts off are counted, but are no sign of a fu
     for (let i = 0; i < members; i += 1) of.take({ address: "a", drop: () => undefined });
     return takeDropped();
   };
-  expect(droppedOf(3)).toEqual({ isRoomFull: true, callers: new Map([["a", 1]]) });
+  expect(droppedOf(3)).toEqual({
+    isRoomFull: true,
+    callers: new Map([["a", 1]]),
+    holders: new Set(),
+  });
   max = 1;
-  expect(droppedOf(3)).toEqual({ isRoomFull: false, callers: new Map([["a", 4]]) });
+  expect(droppedOf(3)).toEqual({
+    isRoomFull: false,
+    callers: new Map([["a", 4]]),
+    holders: new Set(),
+  });
   expect(droppedOf(3, new Crowd(1, { isOfCallers: false })).callers.size).toBe(0);
 });
 
@@ -79,4 +88,39 @@ test("one upload does not make room for many addresses that each keep less, unle
   expect(dropped).not.toContain("upload");
   crowd.take(member("last", "stranger"), 10);
   expect(dropped.at(-1)).toBe("upload");
+});
+
+test("an upload that gets on stays new, and a trickle does not", () => {
+  const { dropped, crowd, member } = setup(1_000);
+  const upload = member("honest", "upload");
+  let strangers = 0;
+  const round = (...amounts: number[]): void => {
+    for (const amount of amounts) crowd.take(upload, amount);
+    for (let i = 0; i < 20; i += 1) crowd.take(member(`s${strangers++}`, "stranger"), 10);
+  };
+  for (let i = 0; i < 10; i += 1) round(100, 200);
+  expect(dropped).not.toContain("upload");
+  round(201);
+  round(202);
+  expect(dropped).toContain("upload");
+});
+
+test("an address that takes much makes room for modest ones, though these take more together", () => {
+  const { dropped, crowd, member } = setup(100);
+  for (let i = 0; i < 90; i += 1) crowd.take(member(`h${i}`, "honest"));
+  for (let i = 0; i < 50; i += 1) crowd.take(member("one", "crowd"));
+  expect(new Set(dropped)).toEqual(new Set(["crowd"]));
+});
+
+const isOffender = (address: string): boolean => address.startsWith("s");
+
+test("all offenders count as one address", () => {
+  const { dropped, member } = setup(0);
+  const crowd = new Crowd(100, { world: { ...systemWorld, memoryShortage: () => 1, isOffender } });
+  takeDropped();
+  crowd.take(member("honest", "upload"), 40);
+  for (let i = 0; i < 7; i += 1) crowd.take(member(`s${i}`, `s${i}`), 10);
+  expect([dropped, takeDropped().holders]).toEqual([["s0"], new Set(["s0"])]);
+  crowd.take(member("other", "other"), 40);
+  expect(dropped).toEqual(["s0", "s1", "s2", "s3", "upload"]);
 });

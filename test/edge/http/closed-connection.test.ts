@@ -87,3 +87,29 @@ test("an offender's new connections wait for a budget of their own", () => {
   }
   expect([paused, asked]).toEqual([["offender"], ["other"]]);
 });
+
+test("an upload that has begun does not wait behind those who connect", () => {
+  const [budget, dearBudget] = [new TurnBudget(ignore, Infinity), new TurnBudget(ignore, 100)];
+  const parts = {
+    answer: () => new Promise(ignore),
+    crowd: new Crowd(Infinity),
+    held: new Crowd(Infinity),
+    now: () => 0,
+    budget,
+    dearBudget,
+    uploadBudget: new TurnBudget(ignore, Infinity),
+    offendersBudget: () => null,
+    refused: new RefusedSenders(() => 0),
+  } as unknown as ConnectionParts;
+  const paused: string[] = [];
+  const connect = (remoteAddress: string): Connection => {
+    const wire = { remoteAddress, pause: () => void paused.push(remoteAddress) };
+    return new Connection(parts, wire as unknown as Wire);
+  };
+  const upload = connect("upload");
+  upload.data(Buffer.from("POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 900000\r\n\r\n"));
+  dearBudget.spend(100);
+  connect("newcomer");
+  upload.data(Buffer.alloc(100_000));
+  expect(paused).toEqual(["newcomer"]);
+});

@@ -1,0 +1,31 @@
+import { expect, test } from "bun:test";
+import { Offenders } from "../../src/node/offenders.ts";
+
+/** Whether the first of so many addresses offends, when each loses a caller at each of these seconds. */
+function offends(addresses: number, seconds: readonly number[], heldBytes = true): boolean {
+  const offenders = new Offenders();
+  for (const second of seconds)
+    for (let i = addresses; i > 0; i -= 1)
+      offenders.note(`a${i}`, { callers: 1, heldBytes }, second * 1_000);
+  return offenders.has("a1", seconds.at(-1)! * 1_000);
+}
+
+test("in a crowd from many addresses, it is an offence to lose a second caller within a minute", () => {
+  expect(offends(20, [0, 59])).toBe(true);
+  expect([offends(20, [0]), offends(20, [0, 61]), offends(19, [0, 1, 2])]).toEqual([
+    false,
+    false,
+    false,
+  ]);
+});
+
+test("addresses that lose their callers at different times are no crowd", () => {
+  const offenders = new Offenders();
+  for (let i = 0; i < 50; i += 1)
+    offenders.note(`a${i}`, { callers: 2, heldBytes: true }, i * 1_000);
+  expect(offenders.has("a49", 49_000)).toBe(false);
+});
+
+test("a fleet that only loses places is no crowd", () => {
+  expect(offends(200, [0, 1, 2], false)).toBe(false);
+});
