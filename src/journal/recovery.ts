@@ -21,7 +21,7 @@ import { LogTable, nowhere } from "./log-table.ts";
 import { damagedEntry, noEntry } from "./replica-log.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { RowPlace } from "./row-table.ts";
-import { markNumber } from "./seal-mark.ts";
+import { lastSealed } from "./seal-mark.ts";
 import { firstFrameNumber, scanWal } from "./wal-scan.ts";
 import type { Frame, LostFrames, ScanEnd, ScanOptions } from "./wal-scan.ts";
 import { walName, walNumber, type FoundWal, type WalFile } from "./wal.ts";
@@ -69,8 +69,6 @@ class Recovery {
   #relaxed = false;
   /** The folder of segments is there, which is made after the first frame. */
   #wasUsed = false;
-  /** The latest flat file of which segments were made. */
-  #lastSealed = 0;
 
   constructor(disk: Disk, now: number) {
     this.#disk = disk;
@@ -78,14 +76,16 @@ class Recovery {
   }
 
   async run(): Promise<Recovered> {
-    const files = await this.#list();
+    const found = await this.#disk.list();
+    const files = await this.#flatFiles(found);
+    const sealed = lastSealed(found.map(({ name }) => name));
     const spare = files.pop();
     if (spare !== undefined && spare.bytes > 0) throw newestLost(walName(spare.number + 1));
     const newest = files.at(-1);
     if (spare !== undefined && newest !== undefined && newest.number + 1 !== spare.number)
       throw newestLost(walName(spare.number - 1));
-    if (newest !== undefined && newest.number <= this.#lastSealed)
-      throw olderThanSegments(newest.name, this.#lastSealed);
+    if (newest !== undefined && newest.number <= sealed)
+      throw olderThanSegments(newest.name, sealed);
     const nextFrame = newest === undefined ? null : await this.#followNewest(newest);
     if (spare === undefined || newest === undefined || nextFrame === null)
       return await this.#withoutNewest(files, spare);
@@ -111,12 +111,11 @@ class Recovery {
 
   /** Flat files by number. Empty ones go but for the first behind those that hold something, whose number tells that none is
    *  missing: a crash came between their making and their use. */
-  async #list(): Promise<FlatFile[]> {
+  async #flatFiles(found: readonly FoundFile[]): Promise<FlatFile[]> {
     const files: FlatFile[] = [];
-    for (const { name, bytes } of await this.#disk.list()) {
+    for (const { name, bytes } of found) {
       if (/^(?:journal|sealed)-.*\.db$/.test(name)) throw formerFormat(name);
       this.#wasUsed ||= name === "segments";
-      this.#lastSealed = Math.max(this.#lastSealed, markNumber(name) ?? 0);
       const number = walNumber(name);
       if (number !== null) files.push({ name, bytes, number });
     }
@@ -311,8 +310,8 @@ function otherFormat(name: string): Fault {
   return new Fault("storage_failed", detail, { members: { file: name } });
 }
 
-function olderThanSegments(newest: string, lastSealed: number): Fault {
-  const name = walName(lastSealed + 1);
+function olderThanSegments(newest: string, sealed: number): Fault {
+  const name = walName(sealed + 1);
   const found = `its wal files are older than its segments, as after a restore of a part of the folder: the newest must be ${name} or a later one, got ${newest}`;
   return newestLost(name, found);
 }

@@ -111,25 +111,38 @@ export class CommittedReader {
     producerId: number,
     { from, end }: { readonly from: number; readonly end: number },
   ): Promise<Run | Refusal> {
-    const { reader, replica } = this.#parts;
     let run: Run = { isBeginning: false };
-    for (let offset = from; offset < end;) {
-      const read = await reader.fetch({ offset, maxBytes: limits.entryBytesMax });
-      if (!read.ok) {
-        // What a sole voter has lost does not come back, and no reader follows a transaction over it.
-        const behind = read.code === "storage_damaged" ? Number(read.members?.["nextOffset"]) : 0;
-        if (replica.members.voters.length > 1 || !(behind > offset)) return read;
-        [run, offset] = [{ isBeginning: true }, behind];
-        continue;
-      }
+    const take = (batch: Uint8Array): void => {
+      if (baseOffsetAt(batch, 0) < end) run = runWith(run, batch, producerId);
+    };
+    for (let start = from; ;) {
+      const stop = await this.#walk(start, (offset) => offset < end, take);
+      if (stop === null) return run;
+      // What a sole voter has lost does not come back, and no reader follows a transaction over it.
+      const { refusal, offset } = stop;
+      start = refusal.code === "storage_damaged" ? Number(refusal.members?.["nextOffset"]) : 0;
+      if (this.#parts.replica.members.voters.length > 1 || !(start > offset)) return refusal;
+      run = { isBeginning: true };
+    }
+  }
+
+  /** Lends each batch to `take`, page by page, while the next page's offset is wanted. Null: nothing has stopped it before. */
+  async #walk(
+    from: number,
+    isWanted: (offset: number) => boolean,
+    take: (batch: Uint8Array) => void,
+  ): Promise<{ readonly refusal: Refusal; readonly offset: number } | null> {
+    for (let offset = from; isWanted(offset);) {
+      const read = await this.#parts.reader.fetch({ offset, maxBytes: limits.entryBytesMax });
+      if (!read.ok) return { refusal: read, offset };
       for (const batch of read.batches) {
-        if (baseOffsetAt(batch, 0) < end) run = runWith(run, batch, producerId);
+        take(batch);
         offset = nextOffsetAt(batch, 0);
       }
       read.release();
-      if (read.batches.length === 0) return notAtHand;
+      if (read.batches.length === 0) return { refusal: notAtHand, offset };
     }
-    return run;
+    return null;
   }
 
   async #loadAndFetch(from: LogFetch): Promise<Read> {
@@ -189,31 +202,24 @@ export class CommittedReader {
   async #scan(from: number, end: number): Promise<readonly AbortedAtLoss[] | Refusal> {
     const found: AbortedAtLoss[] = [];
     const open = new Map<number, number>();
-    for (let offset = from; offset < end || open.size > 0;) {
-      const read = await this.#parts.reader.fetch({ offset, maxBytes: limits.entryBytesMax });
-      if (!read.ok) {
-        const isBehind = read.code === "storage_damaged" && offset >= end;
-        const aborted = isBehind ? this.#settledAborts(open) : null;
-        return aborted === null ? read : [...found, ...aborted];
+    const take = (batch: Uint8Array): void => {
+      const [producerId, at] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
+      const firstOffset = open.get(producerId);
+      if (isLossAt(batch, 0)) {
+        found.push(...endAtLoss(batch, open, this.#parts.state.settledDoubts));
+      } else if (firstOffset === undefined) {
+        if (at < end && isTransactionData(batch)) open.set(producerId, at);
+      } else if (isControlAt(batch, 0)) {
+        open.delete(producerId);
+        if (markerAt(batch, 0).type === "abort")
+          found.push({ producerId, firstOffset, markerOffset: at });
       }
-      for (const batch of read.batches) {
-        const [producerId, at] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
-        const firstOffset = open.get(producerId);
-        if (isLossAt(batch, 0)) {
-          found.push(...endAtLoss(batch, open, this.#parts.state.settledDoubts));
-        } else if (firstOffset === undefined) {
-          if (at < end && isTransactionData(batch)) open.set(producerId, at);
-        } else if (isControlAt(batch, 0)) {
-          open.delete(producerId);
-          if (markerAt(batch, 0).type === "abort")
-            found.push({ producerId, firstOffset, markerOffset: at });
-        }
-        offset = nextOffsetAt(batch, 0);
-      }
-      read.release();
-      if (read.batches.length === 0) return notAtHand;
-    }
-    return found;
+    };
+    const stop = await this.#walk(from, (offset) => offset < end || open.size > 0, take);
+    if (stop === null) return found;
+    const isBehind = stop.refusal.code === "storage_damaged" && stop.offset >= end;
+    const aborted = isBehind ? this.#settledAborts(open) : null;
+    return aborted === null ? stop.refusal : [...found, ...aborted];
   }
 
   /** Of the transactions that are open at damage, by first offsets; null: not all of them were settled. */

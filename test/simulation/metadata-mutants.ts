@@ -25,7 +25,7 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "a node starts with flat files that are older than its segments",
     file: "src/journal/recovery.ts",
-    find: "newest.number <= this.#lastSealed",
+    find: "newest.number <= sealed",
     replace: "false",
     test: "test/node/accept-loss.test.ts",
   },
