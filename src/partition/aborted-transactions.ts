@@ -69,6 +69,10 @@ export class AbortedTransactions {
     else own.push(aborted);
   }
 
+  lastOf(producerId: number): AbortedTransaction | undefined {
+    return this.#byProducer.get(producerId)?.at(-1);
+  }
+
   /** Takes out the producer's that begins there, unless it is forgotten. */
   remove({ producerId, firstOffset }: AbortedTransaction): void {
     const own = this.#byProducer.get(producerId) ?? [];

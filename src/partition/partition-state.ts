@@ -372,6 +372,9 @@ export class PartitionState {
     // Batches of level 2 name no transaction: they may be of two.
     if (serial === undefined || earlier === undefined) return firstOffset;
     if (earlier.firstOffset < (doubtedOffset ?? Infinity)) return firstOffset;
+    // An abort between the parts has ended the first. And a producer's aborts must not overlap, or a search misses some.
+    if ((this.#aborted.lastOf(producerId)?.firstOffset ?? 0) > earlier.firstOffset)
+      return firstOffset;
     this.#doubts.remove(earlier);
     this.#aborted.remove(earlier);
     return earlier.firstOffset;

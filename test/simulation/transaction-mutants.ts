@@ -515,6 +515,13 @@ export const transactionMutants: readonly Mutant[] = [
     test: "test/transactions/damage-model.test.ts",
   },
   {
+    id: "transactions: two doubts are joined around an abort",
+    file: "src/partition/partition-state.ts",
+    find: "this.#aborted.lastOf(producerId)?.firstOffset ?? 0",
+    replace: "0",
+    test: "test/transactions/damage-model.test.ts",
+  },
+  {
     id: "transactions: a ruling joins batches that name no transaction",
     file: "src/partition/partition-state.ts",
     find: "serial === undefined || earlier",

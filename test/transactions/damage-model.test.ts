@@ -284,3 +284,43 @@ test("batches that name no transaction are two doubts around a loss", () => {
   const [first, , second] = logOf(history, { versions: [1], length: 3, level: 2 });
   expect(replayed([first, null, second, null]).state.doubts.all).toHaveLength(2);
 });
+
+/** What an added replica gets in place of the lost entry at that offset, from a voter that has replayed `left`. */
+function lossAt(at: number, left: Left): LogEntry {
+  return emptyEntry(placeAt(at), replayed(left).state.outcomesAt(at));
+}
+
+test.each(["commit", "abort"] as const)(
+  "two doubts around a part that is known as aborted stay two, and the first has its own %s",
+  (type) => {
+    const [first, , second, lost, third] = logWith("write", "write", "write", "write", "write");
+    const producer = { producerId: 0, producerEpoch: 0, coordinatorEpoch: 0 };
+    const [abort] = markerEntries([{ ...producer, type: "abort", serial: noSerial }], placeAt(3));
+    // An administrator's abort was lost after the voter had seen it.
+    const left = [first, null, second, { ...lost, entry: abort }, third, null];
+    const { state: voter } = replayed(left);
+    const replica = added(left.with(3, null), voter);
+    const doubts = [voter.doubts.of(first.entry.batch!.bytes)!];
+    const command = {
+      ...emptyEntry({ ...placeAt(6), offsetCount: 0 }),
+      kind: entryKinds.command,
+      meta: encodeCommand({ kind: "settle", type, doubts }),
+    };
+    for (const state of [voter, replica]) {
+      state.apply(command);
+      expect([first, second, third].map((one) => fateIn(state, one))).toEqual([
+        type === "commit" ? "committed" : "aborted",
+        "aborted",
+        "in doubt",
+      ]);
+    }
+  },
+);
+
+test("a marker ends a doubt also behind a loss that was sent when the voter knew that marker", () => {
+  const [first, , second, , commit] = logWith("write", "write", "write", "write", "commit");
+  const [early, late] = [lossAt(1, [first, null]), lossAt(3, [first, null, second, null, commit])];
+  const replica = new PartitionState();
+  for (const entry of [first.entry, early, second.entry, late, commit.entry]) replica.apply(entry);
+  expect([first, second].map((one) => fateIn(replica, one))).toEqual(["committed", "committed"]);
+});
