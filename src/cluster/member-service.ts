@@ -18,11 +18,13 @@ import type { World } from "../world.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
-import type { JoinAnswer, JoinRequest, Removing } from "./membership.ts";
+import { logIdOf } from "./initial-members.ts";
+import type { JoinAnswer, Joined, JoinRequest, Removing, SoleReplica } from "./membership.ts";
 import { admissionOf, malformedNode, registrationOf } from "./node-registry.ts";
 import { soleHoldings } from "./placement.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
 import { regionOf } from "./regions.ts";
+import { isInternalTopic } from "./topic-names.ts";
 import { replicasOf } from "./topic-state.ts";
 import type { Journal } from "../journal/journal.ts";
 import { cutDamagedMetadata } from "./damaged-metadata.ts";
@@ -106,7 +108,7 @@ export class MemberService {
       );
     const sole = request.holds === true ? this.#soleNames(nodeId) : null;
     if (sole !== null) {
-      const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else, so delete nothing. Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and let those partitions go on empty: rivulet cluster recover --accept-loss. rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss then prints the records that are left`;
+      const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else, so delete nothing. Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and go on with what is left: rivulet cluster recover shows it. Records that it does not show are printed by rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
     if (!isCurrent)
@@ -121,6 +123,7 @@ export class MemberService {
     const before = controller.state.nodes.get(nodeId) ?? former;
     // After a lost answer, replacing would leave partitions of one or two voters without a majority, though nothing is lost.
     const quarantined = isRepeated(former, request);
+    const replicas = quarantined ? [] : soleReplicas(controller.state, nodeId);
     const commands = quarantined ? [] : replacements(controller.state, nodeId);
     for (let at = 0; at < commands.length; at += replacedAtOnce) {
       const page = commands.slice(at, at + replacedAtOnce);
@@ -140,10 +143,10 @@ export class MemberService {
     // The old machine came back, or a second new one asked: it may have voted under the new names. The next try gives others.
     if (node.registeredAt !== before.registeredAt || !isOn(node, request))
       return refuse("not_leader_or_follower", `${what}: another machine has claimed it meanwhile`);
-    return this.#welcome(node);
+    return { ...this.#welcome(node), sole: replicas };
   }
 
-  #welcome({ nodeId, controllerIncarnation: incarnation }: NodeState): JoinAnswer {
+  #welcome({ nodeId, controllerIncarnation: incarnation }: NodeState): Joined {
     const { controller, recovery } = this.#parts;
     const { state } = controller;
     const peers = peersOf(state).filter((peer) => peer.nodeId !== nodeId);
@@ -290,6 +293,22 @@ const fitsRegion = (node: NodeState, region: string | null): boolean =>
 
 export const isAt = (node: NodeState, { host, port }: JoinRequest["peer"]): boolean =>
   node.peer?.host === host && node.peer.port === port;
+
+/** Not beside any other replica: a salvaged copy skips terms, and would pass for the better one. Not of coordinators, which would act
+ *  on an old state. And not in level 2, which cannot put the transactions in doubt whose markers may be lost. */
+function soleReplicas(state: ClusterState, nodeId: number): readonly SoleReplica[] {
+  if (state.level.level < 3) return [];
+  return soleHoldings(state, nodeId).flatMap(({ topic: name, partition }) => {
+    const topic = state.topic(name)!;
+    const all = [...replicasOf(topic, partition), ...(topic.moves.get(partition)?.removing ?? [])];
+    const left = all.filter((one) => state.nodes.has(one.nodeId));
+    if (isInternalTopic(name) || left.some((one) => one.nodeId !== nodeId)) return [];
+    const logId = logIdOf({ topicId: topic.topicId, partition });
+    return left
+      .slice(0, 1)
+      .map(({ incarnation }) => ({ logId, topic: name, partition, incarnation }));
+  });
+}
 
 /** One for each replica of a partition that the node is to have, or that is leaving it. */
 export function replacements(

@@ -34,6 +34,16 @@ export interface Joined {
   readonly recovery?: number;
   /** The other members. */
   readonly peers: readonly Peer[];
+  /** Of a member that begins anew; left out by older programs. */
+  readonly sole?: readonly SoleReplica[];
+}
+
+/** A replica that has just been replaced, of a partition of which no other member has one. Its data may stay, for a recovery to take back. */
+export interface SoleReplica {
+  readonly logId: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly incarnation: number;
 }
 
 export type JoinAnswer = Joined | Refusal;

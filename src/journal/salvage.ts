@@ -8,7 +8,8 @@
 // gone. Left to others: whether it is wanted (node/accept-loss.ts), keeping such a log from its former peers (node/salvaged-member.ts).
 
 import { Fault } from "../errors.ts";
-import { localReplicaId, logIndex, term, termsToSkipMax } from "../quantities.ts";
+import { localReplicaId, logIndex, term, termsToSkipMax, type LogIndex } from "../quantities.ts";
+import type { Outcomes } from "../records/loss-batch.ts";
 import type { World } from "../world.ts";
 import { entriesOf, seedOf } from "./block.ts";
 import { catalogueOf, type Catalogue, type PlacedSpan } from "./catalogue.ts";
@@ -28,7 +29,7 @@ import {
   type StatePart,
 } from "./journal.ts";
 import { LogTable } from "./log-table.ts";
-import { emptyEntry } from "./lost-entries.ts";
+import { allInDoubt, emptyEntry } from "./lost-entries.ts";
 import { ReplicaLog, type StoredState } from "./replica-log.ts";
 import { lastSealed } from "./seal-mark.ts";
 import { partSum, wholeHead } from "./segment-file.ts";
@@ -75,6 +76,12 @@ export interface SalvageParts {
   readonly metadataLogId: string;
   /** Logs that are known from elsewhere: their offsets jump too, also where nothing is left of them. */
   readonly logIds: Iterable<string>;
+  /** The cluster has all else, the metadata too: only these logs stay, with these incarnations, and what is open at their ends is in
+   *  doubt. Left out: all stay. */
+  readonly only?: {
+    readonly incarnations: ReadonlyMap<string, number>;
+    readonly configurationAt: (lastIndex: LogIndex) => Uint8Array;
+  };
   /** A state of the metadata that leads up to `start`, kept elsewhere. It is used unless the journal has one as new. */
   readonly metadataCopy?: StateCopy | null;
   /** The catalogue of the last run, which knows what had been deleted. It is closed here. */
@@ -104,14 +111,16 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   const left = new FlatRemains(headsOf(files), lastSealed(names));
   left.seal(flat, parts);
   const table = await tableOf(parts, left.dropped);
-  if (!hasMetadata(table, metadataLogId)) {
+  if (!isUsable(table, parts)) {
     const detail =
       "Cannot go on with what is left: the list of topics is lost too. Restore the folder from a copy, or move it aside and start with an empty one";
     throw new Fault("storage_damaged", detail);
   }
   const logs = [...table.logs.values()];
-  for (const log of logs)
+  for (const log of logs) {
     log.hardState = { term: term(log.lastTerm + termsSkipped), vote: 0, commit: log.lastIndex };
+    log.configuration = parts.only?.configurationAt(log.lastIndex) ?? null;
+  }
   const partitions = logs.filter((log) => log.logId !== metadataLogId);
   // It has forgotten what died by rows that are lost now, and is made again from the segments.
   await disk.remove(["catalogue.db", "catalogue.db-wal", "catalogue.db-shm"]);
@@ -121,7 +130,8 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
     { world, disk, durability: "full" },
     { files: [], nextFrame: 1, nextFile, spareReady: false },
   );
-  await wal.begin([...checkpointRows(table), ...partitions.map(jumpOf)]);
+  const outcomes = parts.only === undefined ? null : allInDoubt;
+  await wal.begin([...checkpointRows(table), ...partitions.map((log) => jumpOf(log, outcomes))]);
   // A start carries the last frame and all that is not committed to its own file. A second loss would take the jumps with it.
   await wal.write([commitOfJumps(partitions)], { sync: true });
   await disk.remove(flat);
@@ -233,6 +243,11 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
   const numbers = [...catalogue.logs()].sort((a, b) => a - b);
   for (const number of new Map(numbers.map((one) => [catalogue.logId(one), one])).values()) {
     const log = addLog(table, number, catalogue.logId(number));
+    if (parts.only?.incarnations.has(log.logId) === false) {
+      // Its number stays used: the segments have it.
+      table.logs.delete(number);
+      continue;
+    }
     let lastMissingIndex = 0;
     const firstIndex =
       lastCatalogue !== undefined && holdsRecords(log.logId)
@@ -258,7 +273,7 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
     restoreState(addLog(table, table.nextLog, metadataLogId), metadataCopy, files);
   for (const logId of parts.logIds) if (!known.has(logId)) addLog(table, table.nextLog, logId);
   try {
-    if (!hasMetadata(table, metadataLogId)) return table;
+    if (!isUsable(table, parts)) return table;
     nameReplicas(table, parts, { files, catalogue });
     for (const log of table.logs.values().filter(({ logId }) => holdsRecords(logId))) {
       const found =
@@ -275,8 +290,12 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
 }
 
 function nameReplicas(table: LogTable, parts: SalvageParts, sealed: SealedRemains): void {
-  const { metadataLogId, metadataCopy: copy } = parts;
+  const { metadataLogId, metadataCopy: copy, only } = parts;
   const logs = new Map(table.logs.values().map((log) => [log.logId, log]));
+  if (only !== undefined) {
+    for (const [logId, log] of logs) log.incarnation = only.incarnations.get(logId)!;
+    return;
+  }
   const metadata = logs.get(metadataLogId)!;
   const remains = remainsOf(metadata, sealed);
   // The catalogue is older than the segment into which the copy was written.
@@ -322,7 +341,9 @@ function remainsOf(log: ReplicaLog, sealed: SealedRemains, last?: Catalogue): Lo
   };
 }
 
-function hasMetadata({ logs }: LogTable, metadataLogId: string): boolean {
+/** It has the metadata, or needs none. */
+function isUsable({ logs }: LogTable, { metadataLogId, only }: SalvageParts): boolean {
+  if (only !== undefined) return true;
   const log = logs.values().find(({ logId }) => logId === metadataLogId);
   return log !== undefined && (log.state !== null || log.logStart.index === 1);
 }
@@ -398,11 +419,12 @@ function wholeParts(
   return count > 0 && parts.every((part) => part !== undefined) ? parts : null;
 }
 
-function jumpOf({ replica, lastIndex, nextOffset, lastTime, hardState }: ReplicaLog): LogRow {
+function jumpOf(log: ReplicaLog, outcomes: Outcomes | null): LogRow {
+  const { replica, lastIndex, nextOffset, lastTime, hardState } = log;
   const place = { index: logIndex(lastIndex + 1), term: hardState.term, baseOffset: nextOffset };
   return {
     log: replica,
-    row: emptyEntry({ ...place, offsetCount: offsetsSkipped, time: lastTime }),
+    row: emptyEntry({ ...place, offsetCount: offsetsSkipped, time: lastTime }, outcomes),
   };
 }
 

@@ -1,6 +1,6 @@
 // `rivulet start --accept-loss`: a node with nobody to copy from goes on without its newest flat file (journal/salvage.ts,
 // salvaged-member.ts). The controller's only voter goes on without the metadata of its learners, and without lost last changes
-// (cluster/recovery-order.ts).
+// (cluster/recovery-order.ts). A member that joins anew keeps what is left of the partitions that it alone has.
 //
 // Promise: a single node's journal that can be opened is left as it is, unless a run has found a state lost in it
 // (journal/state-copies.ts), and so are the learners of a voter that can start with them; where each partition's records end is written to the log.
@@ -18,10 +18,12 @@ import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import { logIdOf, placeOf } from "../cluster/initial-members.ts";
 import { peersOf } from "../cluster/member-service.ts";
+import type { SoleReplica } from "../cluster/membership.ts";
 import { isForMetadataAlone, orderWithoutLearners } from "../cluster/recovery-order.ts";
 import { offsetsPassedOver } from "../cluster/sole-survivor.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { committedIn, endsBeforeCommit } from "../consensus/committed-index.ts";
+import { encodeConfiguration, nobody } from "../consensus/configuration.ts";
 import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault } from "../errors.ts";
 import { openCatalogue } from "../journal/catalogue.ts";
@@ -34,6 +36,7 @@ import { hasLostState } from "../journal/state-copies.ts";
 import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
 import { isMember, journalFolder, lossFile, writeWhole, type Identity } from "./data-folder.ts";
+import { linkFormerBack } from "./former-data.ts";
 import { writePeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { replacesItself } from "./membership.ts";
@@ -58,7 +61,9 @@ const learnersGivenUp =
 const onlyIfNeeded =
   "--accept-loss changes nothing unless this start needs damaged metadata and no other node gives it within a minute. If the node serves without that, leave it out";
 const soleReplicasAtStake =
-  "With --accept-loss and --replace this node gives up the partitions that it alone has, whenever its journal is of no use. Once it serves, leave --accept-loss out";
+  "With --accept-loss and --replace this node gives up the last records of the partitions that it alone has, whenever its journal is of no use. Once it serves, leave --accept-loss out";
+const soleReplicasKept =
+  "What is left of the partitions that only this node has is kept. They have no leader until: rivulet cluster recover --accept-loss";
 const noFileLost =
   "No flat file is lost, so --accept-loss changes nothing unless changes of metadata are. If the node serves without that, leave it out";
 const commandsLost =
@@ -140,6 +145,25 @@ async function salvageMember(
   if (isAsked) log.write("warn", othersGivenUp);
 }
 
+/** After the others have replaced all its replicas, and its journal was moved to `kept`. The node's new journal begins with what is left
+ *  of its sole replicas. They take no part until a recovery chooses them. Rejects as salvage() does: it can then be done again. */
+export async function salvageSoleReplicas(
+  folder: Folder & { readonly kept: string },
+  sole: readonly SoleReplica[],
+  needs: Pick<LossNeeds, "world" | "log" | "tier">,
+): Promise<void> {
+  linkFormerBack(folder.dir, folder.kept);
+  const only = {
+    incarnations: new Map(sole.map(({ logId, incarnation }) => [logId, incarnation])),
+    configurationAt: (index: number) => encodeConfiguration({ state: nobody, index, changes: [] }),
+  };
+  const places = new Map(sole.map(({ logId, topic, partition }) => [logId, { topic, partition }]));
+  const known = { places, clusterId: folder.identity?.clusterId ?? null };
+  const skipped = offsetsSkipped + offsetsPassedOver;
+  await salvageLogs(folder, { ...needs, ...known, skipped }, { only });
+  needs.log.write("warn", soleReplicasKept);
+}
+
 /** Before the order is taken. That of a salvage is written first, and must not outlive one that broke off: the node could never join
  *  the others again, and with a journal that was put back it would give them up unasked. */
 export async function forgetBrokenSalvage(
@@ -174,23 +198,43 @@ interface SalvageNeeds
   readonly skipped: number;
 }
 
-async function salvageFolder(
-  { dir, identity, store: { disk } }: Folder,
-  { world, log, tier, nameReplicas, skipped }: SalvageNeeds,
-): Promise<void> {
+async function salvageFolder(folder: Folder, needs: SalvageNeeds): Promise<void> {
+  const { dir, identity } = folder;
   const metadataCopy = copyOf(dir, identity?.clusterId ?? null);
   const places = new Map<string, TopicPartition>();
-  const withRecords = new Set<string>();
   for (const { topicId, name, partitions } of [
     ...storedTopics(dir),
     ...(metadataCopy?.topics ?? []),
   ])
-    for (let partition = 0; partition < partitions; partition++) {
-      const logId = logIdOf({ topicId, partition });
-      places.set(logId, { topic: name, partition });
-      if (!isInternalTopic(name)) withRecords.add(logId);
-    }
+    for (let partition = 0; partition < partitions; partition++)
+      places.set(logIdOf({ topicId, partition }), { topic: name, partition });
   const clusterId = identity?.clusterId ?? metadataCopy?.clusterId ?? null;
+  await salvageLogs(
+    folder,
+    { ...needs, places, clusterId },
+    {
+      metadataCopy,
+      nameReplicas: needs.nameReplicas,
+      onRead: (logs) => writeWhole(dir, lossFile(dir), JSON.stringify(outcomesOf(logs))),
+      onHole: (logId) => {
+        if (logId === controllerLogId) needs.log.write("error", olderMetadataLost);
+      },
+    },
+  );
+}
+
+interface KnownLogs {
+  /** By log id. */
+  readonly places: ReadonlyMap<string, TopicPartition>;
+  readonly clusterId: string | null;
+}
+
+/** Finds their tiered records again, and tells where each ends. */
+async function salvageLogs(
+  { dir, store: { disk } }: Folder,
+  { world, log, tier, skipped, places, clusterId }: SalvageNeeds & KnownLogs,
+  parts: Partial<SalvageParts>,
+): Promise<void> {
   const findManifest =
     tier === undefined || clusterId === null ? null : manifestFinder(tier, world, clusterId);
   const folder = journalFolder(dir);
@@ -201,20 +245,15 @@ async function salvageFolder(
     openFlat: (name) => openFlatFile(join(folder, name)),
     metadataLogId: controllerLogId,
     logIds: places.keys(),
-    metadataCopy,
-    nameReplicas,
     lastCatalogue: openCatalogue(join(folder, "catalogue.db")),
-    holdsRecords: (logId) => withRecords.has(logId),
+    holdsRecords: (logId) => places.has(logId) && !isInternalTopic(places.get(logId)!.topic),
     findState: async (remains) => {
       if (findManifest === null) return null;
       const found = await findManifest(remains);
       tellOf(found, places.get(remains.logId)!, log);
       return found.copy;
     },
-    onRead: (logs) => writeWhole(dir, lossFile(dir), JSON.stringify(outcomesOf(logs))),
-    onHole: (logId) => {
-      if (logId === controllerLogId) log.write("error", olderMetadataLost);
-    },
+    ...parts,
   });
   for (const [logId, fromOffset] of ends) {
     const place = places.get(logId);

@@ -6,10 +6,13 @@
 // `rivulet verify` reads such a folder like any other. Left to others: when a node begins anew (membership.ts), deleting
 // it (a person).
 
-import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
-import { join } from "node:path";
+import { closeSync, copyFileSync, existsSync, linkSync, mkdirSync } from "node:fs";
+import { openSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { join, relative } from "node:path";
 import { Fault } from "../errors.ts";
-import { syncFolder } from "../journal/file-sync.ts";
+import { ballastName } from "../journal/disk.ts";
+import { syncFile, syncFolder } from "../journal/file-sync.ts";
+import { walNumber } from "../journal/wal.ts";
 import { identityFile, journalFolder, metadataCopyFile, readModelFile } from "./data-folder.ts";
 
 /** Whether the folder has a journal that may hold something. */
@@ -36,5 +39,47 @@ export function setFormerAside(dir: string, now: number): string | null {
   } catch (cause) {
     const detail = `Cannot move what ${dir} holds to ${kept}: ${String(cause)}`;
     throw new Fault("storage_failed", detail, { cause });
+  }
+}
+
+/** Gives the node a twin of the journal that was set aside, whole or not at all. Files that are never written again are linked where the
+ *  file system can, and take no room. Throws Fault storage_failed. */
+export function linkFormerBack(dir: string, kept: string): void {
+  const [from, twin] = [journalFolder(kept), `${journalFolder(dir)}.tmp`];
+  try {
+    rmSync(twin, { recursive: true, force: true });
+    mkdirSync(join(twin, "segments"), { recursive: true });
+    for (const found of readdirSync(from, { recursive: true, withFileTypes: true })) {
+      if (found.isDirectory() || found.name === ballastName) continue;
+      const name = relative(from, join(found.parentPath, found.name));
+      const isFinal = name !== found.name || walNumber(name) !== null;
+      if (!isFinal || !link(join(from, name), join(twin, name)))
+        copyDurably(join(from, name), join(twin, name));
+    }
+    for (const folder of [join(twin, "segments"), twin]) syncFolder(folder);
+    renameSync(twin, journalFolder(dir));
+    syncFolder(dir);
+  } catch (cause) {
+    const detail = `Cannot take the journal of ${kept} back to ${dir}: ${String(cause)}`;
+    throw new Fault("storage_failed", detail, { cause });
+  }
+}
+
+function link(from: string, to: string): boolean {
+  try {
+    linkSync(from, to);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function copyDurably(from: string, to: string): void {
+  copyFileSync(from, to);
+  const fd = openSync(to, "r+");
+  try {
+    syncFile(fd);
+  } finally {
+    closeSync(fd);
   }
 }

@@ -12,7 +12,7 @@
 //                   yes     any     itself with new replicas, which take everything from the others; asked are those that
 //                                   it knew, and --join if that names its cluster or it knew nobody. What the folder held
 //                                   is set aside (former-data.ts). Refused while it has a partition's only replica,
-//                                   but with --accept-loss --replace
+//                                   but with --accept-loss --replace: then it keeps what is left of those
 //   member          no              itself while it is the only one; else refused, for nobody could reach it
 //
 // With durability "os" only who is alone and never was a member: after a power cut a voter would have forgotten what it
@@ -25,6 +25,7 @@
 // is set aside before the others have agreed.
 
 import { addressText } from "../address.ts";
+import type { BrokerTier } from "../broker/tiering.ts";
 import { Fault } from "../errors.ts";
 import type { LevelRange } from "../levels.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
@@ -84,6 +85,7 @@ export interface MembershipNeeds {
   readonly lost: Fault | null;
   readonly durability: "full" | "os";
   readonly acceptLoss?: boolean | undefined;
+  readonly tier?: BrokerTier | undefined;
   /** Left out or null: it has none. */
   readonly key?: NodeKey | null;
 }
@@ -180,7 +182,7 @@ export function isRenewable(
   return membership.peers.length > 0 || (peer !== null && peer.join.length > 0);
 }
 
-/** With --accept-loss: should its journal be of no use, the member gives up the partitions that it alone has. */
+/** With --accept-loss: should its journal be of no use, the member gives up the last records of the partitions that it alone has. */
 export const replacesItself = (identity: Identity | null, peer: PeerOptions | null): boolean =>
   identity !== null && isMember(identity) && peer?.replaces === identity.nodeId;
 
@@ -212,7 +214,7 @@ async function join(
   const joining: Joining = { world, log, urls: peer.join };
   try {
     const answer = await askMembers(joining, places, (place) => network.join(place, request, key));
-    const { nodeId, clusterId, incarnation, recovery = 0, peers } = answer;
+    const { nodeId, clusterId, incarnation, recovery = 0, peers, sole = [] } = answer;
     const kept = dir === null ? null : setFormerAside(dir, world.now());
     if (dir !== null) {
       // Without their keys the next start would let none of them in.
@@ -220,6 +222,13 @@ async function join(
       forgetRefusal(dir);
       // It names replicas that were just set aside.
       forgetOrder(dir);
+    }
+    // What a node that was left behind holds is of a history that the cluster has given up.
+    const isLeftBehind =
+      needs.lost?.members.recovery !== undefined || recovery !== (opened.identity?.recovery ?? 0);
+    if (dir !== null && kept !== null && sole.length > 0 && !isLeftBehind) {
+      const { salvageSoleReplicas } = await import("./accept-loss.ts");
+      await salvageSoleReplicas({ ...opened, dir, kept }, sole, needs);
     }
     const of = { nodeId, clusterId, controllerIncarnation: incarnation, unborn: true } as const;
     const identity = remember(dir, recovery === 0 ? of : { ...of, recovery });

@@ -298,8 +298,9 @@ async function finishLoss({ opened: { dir }, log }: Parts, broker: LocalBroker):
 }
 
 function placeIn(options: NodeOptions) {
-  const { peer = null, durability = "full", acceptLoss } = options;
-  return { peer, http: peer === null ? null : httpOf(peer, options), durability, acceptLoss };
+  const { peer = null, durability = "full", acceptLoss, tier } = options;
+  const http = peer === null ? null : httpOf(peer, options);
+  return { peer, http, durability, acceptLoss, tier };
 }
 
 /** A member tells the others its URL before its door is open. */
@@ -524,8 +525,7 @@ function seatOf(
 
 /** A member that has been one before and holds nothing would vote anew where it has voted, or form a second cluster. */
 async function refuseEmpty(journal: Journal, { unborn, nodeId }: Identity): Promise<void> {
-  if (unborn === true) return;
-  for (const { logId } of journal.replicas()) if (logId === "controller") return;
+  if (unborn === true || hasMetadata(journal)) return;
   await journal.close();
   const detail =
     `Cannot start node ${nodeId}: its journal is gone. If it was the only node, restore the folder from a copy, or move it aside and ` +
@@ -536,10 +536,13 @@ async function refuseEmpty(journal: Journal, { unborn, nodeId }: Identity): Prom
 /** A join that broke off looks like a copy that was made during it, whose replica has voted since. Peers can tell them apart,
  *  but their warning concerns only what the host finds on the disk (consensus/recollection.ts). */
 async function resumeJoin(journal: Journal, { identity, joined }: Membership): Promise<void> {
-  if (joined || isFounder(identity) || [...journal.replicas()].length > 0) return;
+  if (joined || isFounder(identity) || hasMetadata(journal)) return;
   const incarnation = identity.controllerIncarnation;
   await createSuccessor(journal, { logId: "controller", incarnation });
 }
+
+const hasMetadata = (journal: Journal): boolean =>
+  [...journal.replicas()].some(({ logId }) => logId === "controller");
 
 function tellClock(fault: string | null, log: Log): void {
   if (fault === null) log.write("info", "The clock is right again");

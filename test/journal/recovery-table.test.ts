@@ -40,6 +40,8 @@ import {
   termsToSkipMax,
   type LocalReplicaId,
 } from "../../src/quantities.ts";
+import { batchBytesAt } from "../../src/records/batch-layout.ts";
+import { endedAtLoss } from "../../src/records/loss-batch.ts";
 import { systemWorld as world } from "../../src/world.ts";
 import { contentOf, entryOf, releaseAll } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
@@ -456,6 +458,30 @@ for (const [kind, make] of Object.entries({ "real files": folder, "a simulated d
       expect(journal.state(b)).toMatchObject({ nextOffset: 5 + offsetsSkipped, damage: [] });
       // The lost file may have held the elections of many restarts, each with a skip of its own.
       expect(journal.state(b).hardState.term).toBeGreaterThan(50 * (1 + termsToSkipMax));
+      await journal.close();
+      ground.end();
+    });
+
+    test("the cluster has the other logs: it alone stays, and its open transactions are in doubt", async () => {
+      const ground = make();
+      await written(ground);
+      ground.remove(ground.names().at(-1)!);
+      const { disk } = ground.store();
+      const only = { incarnations: new Map([["a/0", 7]]), configurationAt: () => Uint8Array.of(1) };
+      await salvage({ world, disk, ...ground.readers(), metadataLogId: "none", logIds: [], only });
+      await disk.close();
+      const journal = await open(ground);
+      expect([...journal.replicas()]).toMatchObject([
+        { logId: "a/0", incarnation: 7, nextOffset: 5 + offsetsSkipped, damage: [] },
+      ]);
+      expect([...journal.state(a).configuration!]).toEqual([1]);
+      const bounds = { from: { index: logIndex(6) }, endIndex: logIndex(7), maxBytes: Infinity };
+      const page = await journal.read({ replica: a, ...bounds, dataOnly: false });
+      const jump = page.entries[0].batch!.bytes;
+      const loss = jump.subarray(batchBytesAt(jump, 0));
+      expect(endedAtLoss(loss, [[3, 0]])).toMatchObject([{ producerId: 3, isInDoubt: true }]);
+      page.release();
+      expect(journal.createReplica({ logId: "c/0", incarnation: 1 })).toBeGreaterThan(b);
       await journal.close();
       ground.end();
     });

@@ -222,7 +222,7 @@ test("a member whose flat files are older than its segments begins anew", async 
   expect(await read(third)).toEqual(["first", "second"]);
 });
 
-test("one that has the only replica of a partition goes on by the commands that its refusal names", async () => {
+test("one that has the only replica of a partition keeps it by the commands that its refusal names", async () => {
   await using cluster = await threeNodes();
   const { url } = cluster.members[0];
   await connect(url).admin.createTopic("t", { replicationFactor: 1 });
@@ -232,22 +232,38 @@ test("one that has the only replica of a partition goes on by the commands that 
   const holder = cluster.members.find(({ data }) => readIdentity(data)!.nodeId === nodeId)!;
   const other = cluster.members.find((member) => member !== holder)!;
   const { clusterId } = readIdentity(holder.data)!;
-  await sealAndLose(cluster, [holder]);
-
   const replace = ["--replace", String(nodeId), "--join", other.url];
+  const skipped = offsetsSkipped + offsetsPassedOver;
+  const goOn = async (fromOffset: number): Promise<void> => {
+    await cluster.restart(holder, "--accept-loss", ...replace);
+    expect(holder.process.output()).toContain("leave --accept-loss out");
+    const told = JSON.stringify({ partition: "t-0", fromOffset, nextOffset: fromOffset + skipped });
+    expect(holder.process.output()).toContain(told.slice(1, -1));
+    // What was salvaged waits for the command, also over a restart.
+    await holder.process.killHard();
+    await cluster.restart(holder);
+    const recover = `cluster recover --accept-loss --cluster-id ${clusterId} --url ${other.url}`;
+    await until("it is recovered", async () => (await runLine(recover)).code === 0);
+    await until("it has a leader", async () => (await read(other)).length > 0);
+  };
+
+  await sealAndLose(cluster, [holder]);
   // Neither option gives anything up by itself: --replace may have stayed in a unit file.
   for (const args of [["--accept-loss"], replace])
-    expect(await cluster.lastWords(holder, ...args)).toContain(
+    await expect(cluster.restart(holder, ...args)).rejects.toThrow(
       `--accept-loss --replace ${nodeId} --join URL`,
     );
-  await cluster.restart(holder, "--accept-loss", ...replace);
-  expect(holder.process.output()).toContain("leave --accept-loss out");
-  const recover = `cluster recover --accept-loss --cluster-id ${clusterId} --url ${other.url}`;
-  expect(await runLine(recover)).toMatchObject({ code: 0 });
-  await until("it takes writes", async () => (await write(other, "after")) >= offsetsPassedOver);
+  await goOn(1);
+  expect(await write(other, "after")).toBe(1 + skipped);
+  expect(await read(other)).toEqual(["sealed", "after"]);
   const [kept] = readdirSync(join(holder.data, "set-aside"));
   const printed = await runLine(
     `consume t --file ${join(holder.data, "set-aside", kept)} --accept-loss`,
   );
   expect(printed).toMatchObject({ out: "sealed\n", code: 0 });
+
+  await sealAndLose(cluster, [holder]);
+  await goOn(2 + skipped);
+  expect(await write(other, "again")).toBe(2 + 2 * skipped);
+  expect(await read(other)).toEqual(["sealed", "after", "again"]);
 });

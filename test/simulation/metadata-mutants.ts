@@ -51,6 +51,20 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: salvaged,
   },
   {
+    id: "a member's only replica goes on empty",
+    file: "src/node/membership.ts",
+    find: "sole.length > 0",
+    replace: "false",
+    test: salvaged,
+  },
+  {
+    id: "a member's only replica leaves its transactions open",
+    file: "src/journal/salvage.ts",
+    find: "? null : allInDoubt",
+    replace: "? null : null",
+    test: "test/journal/recovery-table.test.ts",
+  },
+  {
     id: "flat files of an older copy go unnoticed beside newer segments",
     file: "src/journal/compactor.ts",
     find: "this.#compareEnds(lastIndexes);",
