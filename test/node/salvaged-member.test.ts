@@ -250,7 +250,7 @@ test("one that has the only replica of a partition keeps it by the commands that
   await sealAndLose(cluster, [holder]);
   // Neither option gives anything up by itself: --replace may have stayed in a unit file.
   for (const args of [["--accept-loss"], replace])
-    await expect(cluster.restart(holder, ...args)).rejects.toThrow(
+    expect(await cluster.restart(holder, ...args).then(() => "it starts", String)).toContain(
       `--accept-loss --replace ${nodeId} --join URL`,
     );
   await goOn(1);
