@@ -11,6 +11,7 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
+import { offsetsPassedOver } from "../cluster/sole-survivor.ts";
 import { faultOf } from "../errors.ts";
 import { committedBatches } from "../mirror/committed-batches.ts";
 import {
@@ -51,6 +52,9 @@ interface Range {
   readonly end: number;
 }
 
+/** What is left of a recovery's jump behind the offsets that were lost. */
+const jumpMin = offsetsPassedOver / 2;
+
 export class PartitionCopy {
   /** Compaction has been at what was read, perhaps for the sake of a record beyond the cut, which this copy lacks. */
   wasCompacted = false;
@@ -79,7 +83,8 @@ export class PartitionCopy {
       sample: before?.sample ?? null,
       end: stable,
     });
-    const base = before !== undefined && !differs && this.#continues(before) ? before : null;
+    const isSameLog = before !== undefined && !differs && !(await this.#endsInJump(before));
+    const base = isSameLog && this.#continues(before) ? before : null;
     const from = Math.max(base?.stable ?? 0, this.#start);
     const older = base?.objects.filter(({ nextOffset }) => nextOffset > this.#start) ?? [];
     const objects = [
@@ -99,6 +104,17 @@ export class PartitionCopy {
       objects: objects.filter(isKept),
       tail: tail.filter(isKept),
     };
+  }
+
+  /** A recovery has passed over the last offset that was saved: the log has lost it, and has no other record there to compare. */
+  async #endsInJump({ stable }: SavedPartition): Promise<boolean> {
+    if (stable <= this.#start || this.#cut.stable - stable < jumpMin) return false;
+    const last = { ...this.#place, offset: stable - 1, isolation: "uncommitted" } as const;
+    const { batches } = await this.#parts.cluster.ask("read", last);
+    if (batches.length === 0) return false;
+    // Compaction may have removed the jump's empty batch.
+    const holeEnd = (recordCountAt(batches, 0) === 0 ? nextOffsetAt : baseOffsetAt)(batches, 0);
+    return holeEnd - stable >= jumpMin;
   }
 
   /** Not a log that has lost its end, nor one that compaction has made much smaller than its objects. */

@@ -3,7 +3,9 @@
 import { afterAll, expect, spyOn, setDefaultTimeout, test } from "bun:test";
 import type { Cluster } from "../../src/backup/cluster-client.ts";
 import { FolderStore } from "../../src/backup/folder-store.ts";
+import type { Manifest } from "../../src/backup/manifest.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
+import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { granted } from "../../src/errors.ts";
 import { committedOf } from "../../src/mirror/groups.ts";
 import { newFolder, startSite, watched, type Folder } from "./site.ts";
@@ -233,6 +235,29 @@ test("a log that has lost its end and grown again is copied anew", async () => {
   const [next] = (await a.backUp(folder, { topics: ["lost"] })).topics[0].partitions;
   expect(next.objects.map(({ name }) => name.split(".")[1][0])).toEqual(["3"]);
 });
+
+test("a log that a recovery has cut short is copied anew, and one that has only jumped is not", async () => {
+  using source = newFolder();
+  await a.create("jumps");
+  await a.write("jumps", ["a=1", "b=2"]);
+  const first = await a.backUp(source, { topics: ["jumps"] });
+  await source.archive.addManifest(endingAt(first, 2 + offsetsPassedOver));
+  const topics = [await restored(source, "jumps")];
+  const writersAfter = async (end: number) => {
+    using folder = newFolder();
+    await folder.archive.addManifest(endingAt(await b.backUp(folder, { topics }), end));
+    const [next] = (await b.backUp(folder, { topics })).topics[0].partitions;
+    return next.objects.map(({ name }) => name.split(".")[1][0]);
+  };
+  expect([await writersAfter(2), await writersAfter(3)]).toEqual([["1"], ["3"]]);
+});
+
+/** The backup after that one, of its only partition, as if the log had ended there. */
+function endingAt(manifest: Manifest, end: number): Manifest {
+  const [topic] = manifest.topics;
+  const partitions = [{ ...topic.partitions[0], stable: end, end }];
+  return { ...manifest, number: manifest.number + 1, topics: [{ ...topic, partitions }] };
+}
 
 test("retention does not eat what was restored, unless that is wanted", async () => {
   using folder = newFolder();
