@@ -139,7 +139,8 @@ export class TierRounds {
           () => this.#evict(topic, tiering),
         ]
       : [() => this.#clear(topic, partition, tiering)];
-    for (const step of [...steps, () => tiering.sweep(() => this.#catchUp())])
+    const sweep = () => tiering.sweep(() => this.#catchUp(), topic.settings.retentionMs);
+    for (const step of [...steps, sweep])
       if (tiering.isCurrent) await this.#attempt(step);
   }
 

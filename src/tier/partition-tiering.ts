@@ -6,9 +6,9 @@
 // Promise: a crash or a new leader between any two steps leaves at most an object that nobody names, which a later sweep
 // deletes. Only a leader of the term in an object's name can commit it, and its steps run one at a time: so what a sweep finds
 // unnamed, of this term or an earlier one, will never be named. An upload that this log never began is left until the log start
-// passes it: it is from a state that was lost, and may be the last copy of its records. So may one that it did begin, if the disk
-// has lost the "add": no object is deleted with a record that is neither deleted itself nor read from the log, byte for byte.
-// Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
+// passes it and it has expired: it is from a state that was lost, and may be the last copy of its records. So may one that it did
+// begin, if the disk has lost the "add": no object is deleted with a record that is neither deleted itself nor read from the log,
+// byte for byte. Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
 import { joinBytes } from "../bytes/join.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
@@ -160,7 +160,7 @@ export class PartitionTiering {
 
   /** Deletes the objects that the manifest does not name, each after `permit` has resolved, but none that may be a last copy.
    *  No request where nothing has died. */
-  async sweep(permit: () => Promise<void>): Promise<void> {
+  async sweep(permit: () => Promise<void>, retentionMs: number | null): Promise<void> {
     const { buckets, world, onFault } = this.#parts;
     const { manifest, logId } = this.#partition;
     this.#checkTerm();
@@ -179,7 +179,7 @@ export class PartitionTiering {
       const isBegun = serial <= (begun.get(writer) ?? 0);
       if (firstOffset >= start && !isBegun) return false;
       await permit();
-      if (await this.#isSpare(object)) return true;
+      if (await this.#isSpare(object)) return isBegun || !(await this.#isYoung(object, retentionMs));
       kept.push(name);
       return false;
     });
@@ -204,6 +204,14 @@ export class PartitionTiering {
     // The log may have the part that came, and lack the rest.
     if (found !== null && batches.length < found.bytes) return false;
     return await this.#logHas(batches);
+  }
+
+  /** Retention passes a recovery's jump at once, and with it the offsets of lost records of any age. What cannot be read counts as young. */
+  async #isYoung(object: SweptObject, retentionMs: number | null): Promise<boolean> {
+    const { buckets, host } = this.#parts;
+    if (retentionMs === null || !object.isWhole) return false;
+    const found = await buckets.describe(this.logId, object).catch(() => null);
+    return found === null || found.maxTimestamp >= host.clock.now() - retentionMs;
   }
 
   /** Those of the batches that are not deleted. Offsets do not tell: something may stand in the place of lost records. */

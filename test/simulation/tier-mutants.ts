@@ -203,6 +203,13 @@ export const tierMutants: readonly Mutant[] = [
     test: lostWrites,
   },
   {
+    id: "tier: objects that a recovery has lost go before they expire",
+    file: "src/tier/partition-tiering.ts",
+    find: "isBegun || !(await this.#isYoung(object, retentionMs))",
+    replace: "true",
+    test,
+  },
+  {
     id: "tier: a sweep does not obey the cleanup hold",
     file: "src/tier/partition-tiering.ts",
     find: "await permit();",
