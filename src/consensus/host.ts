@@ -189,7 +189,7 @@ export class Host implements ReplicaHost {
   readonly ignoreCandidates = (hasLeft: HasLeft): void => void (this.#hasLeft = hasLeft);
 
   create(logId: string, machine: StateMachine, initialMembers?: InitialMembers): Replica {
-    this.#assertOpen();
+    this.#checkOpen();
     assert(!this.#numbers.has(logId), () => `Log ${logId} is there already`);
     const incarnation = initialMembers?.incarnation ?? this.#incarnation;
     const number = this.#journal.createReplica({ logId, incarnation });
@@ -198,7 +198,7 @@ export class Host implements ReplicaHost {
   }
 
   async open(logId: string, machine: StateMachine): Promise<Replica> {
-    this.#assertOpen();
+    this.#checkOpen();
     const number = this.#numbers.get(logId);
     assert(number !== undefined, () => `Log ${logId} is not in the journal`);
     assert(!this.#replicas.has(number), () => `Log ${logId} is open already`);
@@ -333,7 +333,7 @@ export class Host implements ReplicaHost {
   async replace(logId: string, machine: StateMachine, incarnation: number): Promise<Replica> {
     const number = await createSuccessor(this.#journal, { logId, incarnation });
     await this.remove(logId);
-    this.#assertOpen();
+    this.#checkOpen();
     this.#numbers.set(logId, number);
     return this.#opened(this.#host(this.#journal.state(number), machine));
   }
@@ -592,7 +592,8 @@ export class Host implements ReplicaHost {
     await Promise.allSettled(unsaved.map(({ states }) => states.save()));
   }
 
-  #assertOpen(): void {
-    assert(this.#closing === null, "The host is closed");
+  /** Peers are still heard, and may ask for a log that was never opened. */
+  #checkOpen(): void {
+    if (this.#closing !== null) throw new Fault("shutting_down", "The node is stopping");
   }
 }

@@ -158,6 +158,14 @@ describe("open()", () => {
     expect(again.metrics()).toMatchObject({ consensus_replicas: 1_000 });
   });
 
+  test("refuses a replica once it is closed, and does not take that for a bug", async () => {
+    const w = world();
+    const host = hostOf(w, new ArrayJournal(w));
+    await w.until(host.close());
+    const refused = await host.open("t/0", new Recorder()).catch((thrown: unknown) => thrown);
+    expect(refused).toMatchObject({ code: "shutting_down" });
+  });
+
   test("commits recovered tails of many replicas in one flush, and replays on first use", async () => {
     const w = world();
     let journal = new ArrayJournal(w);
