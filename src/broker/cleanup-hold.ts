@@ -1,20 +1,25 @@
 // After a loss of metadata nothing is deleted by configs: the lost change may have raised retention.ms, or turned compaction off.
 //
-// Promise: the hold of the controller's only voter binds its learner too, which gets the same configs. It lasts for that run of
-// the voter. Left to others: whether there was a loss (node/metadata-loss.ts).
+// Promise: a node's hold lasts until its next start, and binds all others, which get the same configs. They find it in its row of
+// the metadata. Before level 3 there is no such column, and it binds them only while that node is the controller's only voter.
+// Left to others: whether there was a loss (node/metadata-loss.ts).
 
 import type { Controller } from "../cluster/controller.ts";
 import { refusalOf, refuse } from "../errors.ts";
 import type { Calls } from "../transport/calls.ts";
+import { sleep, type World } from "../world.ts";
 import type { Sessions } from "./sessions.ts";
 
 const verb = "cleanup-hold";
 const askMsMax = 3_000;
+const againMs = 1_000;
 
-export const cleanupHeld =
-  "changes of metadata may be lost, so retention, compaction and tiering delete nothing. Check the topics' configs, then restart this node";
+const whyHeld =
+  "changes of metadata may be lost, so retention, compaction and tiering delete nothing. Check the topics' configs";
+export const cleanupHeld = `${whyHeld}, then restart this node`;
 
 interface CleanupHoldParts {
+  readonly world: World;
   readonly controller: Controller;
   readonly calls: Calls;
   readonly sessions: Pick<Sessions, "catchUp">;
@@ -31,13 +36,16 @@ export function serveHold(calls: Calls): (isHeld: boolean) => void {
   return resolve;
 }
 
-/** For those who catch up with the metadata before they delete by it: refused while this node or its only voter holds cleanup. */
+/** For those who catch up with the metadata before they delete by it: refused while a node holds cleanup. */
 export function unlessHeld(parts: CleanupHoldParts): Pick<Sessions, "catchUp"> {
   const { controller, calls, sessions, isHeld, tellHold } = parts;
   tellHold(isHeld);
+  publishHold(parts);
   const catchUp: Sessions["catchUp"] = async () => {
     if (isHeld) return heldBy(controller.replica.identity.nodeId);
     const caught = await sessions.catchUp();
+    const [holder] = otherHolders(controller);
+    if (holder !== undefined) return heldBy(holder);
     const { voters } = controller.replica.members;
     if (!caught.ok || controller.alone || voters.length !== 1) return caught;
     const to = voters[0].nodeId;
@@ -54,5 +62,44 @@ export function unlessHeld(parts: CleanupHoldParts): Pick<Sessions, "catchUp"> {
   return { catchUp };
 }
 
+/** For /readyz. */
+export function holdWarnings(parts: Pick<CleanupHoldParts, "controller" | "isHeld">): string[] {
+  return [...(parts.isHeld ? [cleanupHeld] : []), ...otherHolders(parts.controller).map(heldOn)];
+}
+
+/** Keeps this node's row true. Not only at the start: the metadata here may be behind, the level may rise, and others may join. */
+function publishHold({ world, controller, isHeld }: CleanupHoldParts): void {
+  const { nodeId } = controller.replica.identity;
+  const isDue = (): boolean => {
+    const { nodes } = controller.state;
+    if (nodes.get(nodeId)?.holdsCleanup !== !isHeld) return false;
+    return controller.levels.writes("markNode.holdsCleanup", 3) && (nodes.size > 1 || !isHeld);
+  };
+  let isBusy = false;
+  const publish = async (): Promise<void> => {
+    while (isDue()) {
+      const outcome = await controller.submit({ kind: "markNode", nodeId, holdsCleanup: isHeld });
+      if (!outcome.ok && outcome.code === "shutting_down") return;
+      await sleep(world, againMs);
+    }
+    isBusy = false;
+  };
+  const look = (): void => {
+    if (isBusy || !isDue()) return;
+    isBusy = true;
+    world.defer(() => void publish());
+  };
+  controller.onApplied(look);
+  look();
+}
+
+function otherHolders({ state, replica }: Controller): number[] {
+  return [...state.nodes.values()]
+    .filter(({ nodeId, holdsCleanup }) => holdsCleanup && nodeId !== replica.identity.nodeId)
+    .map(({ nodeId }) => nodeId);
+}
+
+const heldOn = (nodeId: number): string => `${whyHeld}, then restart node ${nodeId}`;
+
 const heldBy = (nodeId: number) =>
-  refuse("precondition_failed", `Cannot delete by configs. On node ${nodeId} ${cleanupHeld}`);
+  refuse("precondition_failed", `Cannot delete by configs: ${heldOn(nodeId)}`);

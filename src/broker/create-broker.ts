@@ -64,7 +64,7 @@ import { Offsets } from "./offsets.ts";
 import { PartitionLogs } from "./partition-logs.ts";
 import { PartitionServer } from "./partition-server.ts";
 import { Producing } from "./produce.ts";
-import { serveHold, unlessHeld } from "./cleanup-hold.ts";
+import { holdWarnings, serveHold, unlessHeld } from "./cleanup-hold.ts";
 import { Compaction, type CompactionParts } from "./compaction.ts";
 import type { RegistryParts } from "./registry/lazy-registry.ts";
 import { DeletionConfirmer } from "./deletion-confirmer.ts";
@@ -347,7 +347,7 @@ async function build(needs: BuildNeeds): Promise<{
     shutdown,
     topics,
     ...startCleanup({ ...cleaning, purged: tier?.purged }),
-    isCleanupHeld: isHeld,
+    cleanupWarnings: () => holdWarnings({ controller, isHeld }),
     cluster,
     stats,
     calls,

@@ -42,7 +42,6 @@ import type { PartitionServer } from "./partition-server.ts";
 import { LazyShares } from "./shares/lazy-shares.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Stats, StatsVerbs } from "./stats.ts";
-import { cleanupHeld } from "./cleanup-hold.ts";
 import type { Compaction } from "./compaction.ts";
 import { LazyRegistry, type RegistryParts } from "./registry/lazy-registry.ts";
 import type { Retention } from "./retention.ts";
@@ -74,7 +73,8 @@ export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"
   readonly idempotentPlacement: IdempotentPlacement;
   readonly retention: Retention;
   readonly compaction: Compaction;
-  readonly isCleanupHeld: boolean;
+  /** Why records are not deleted by configs. */
+  readonly cleanupWarnings: () => readonly string[];
   readonly cluster: ClusterView;
   readonly stats: Stats;
   readonly members: MemberService;
@@ -282,7 +282,7 @@ export class LocalBroker implements Broker {
       ...damageWarning(journal, this.#parts.nodeId),
       ...(journal.outdated === null ? [] : [journal.outdated]),
       ...lostStateWarning(journal, logs),
-      ...(this.#parts.isCleanupHeld ? [cleanupHeld] : []),
+      ...this.#parts.cleanupWarnings(),
       ...awaitedWarning(host.awaitedLearners(), logs),
       ...leaderlessWarning(logs.leaderless()),
       ...votersWarnings(controller.state),

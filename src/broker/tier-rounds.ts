@@ -140,8 +140,7 @@ export class TierRounds {
         ]
       : [() => this.#clear(topic, partition, tiering)];
     const sweep = () => tiering.sweep(() => this.#catchUp(), topic.settings.retentionMs);
-    for (const step of [...steps, sweep])
-      if (tiering.isCurrent) await this.#attempt(step);
+    for (const step of [...steps, sweep]) if (tiering.isCurrent) await this.#attempt(step);
   }
 
   /** This node's metadata may be from before retention was made longer. */

@@ -72,12 +72,18 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
       "The cluster goes on. Nodes that come back join anew and keep what they had in set-aside/ (rivulet consume --file);\n" +
         "add others: rivulet cluster add; give up those that are gone: rivulet cluster remove NODE",
     );
+  if (plan.controller !== null) terminal.say(holdAdvice(plan.controller));
   if (plan.controller !== null && options.url.startsWith("https:"))
     terminal.say(
       "With --secure, check that a node that is left has tls/ca.key. Without it none can join or renew its certificate: docs/tls.md",
     );
   return 0;
 }
+
+/** The holder of the metadata holds cleanup (broker/cleanup-hold.ts). */
+const holdAdvice = ({ node }: BestCopy): string =>
+  `Changes of topics, configs, keys and ACLs may be lost: check them. Then restart node ${node}, before the disks fill up:\n` +
+  "until then retention, compaction and tiering delete nothing.";
 
 async function carryOut(
   client: Client,

@@ -52,6 +52,7 @@ interface PackedNode {
   readonly kernel?: string | null;
   readonly maintenance?: NodeState["maintenance"];
   readonly absent?: boolean;
+  readonly holdsCleanup?: boolean;
 }
 interface PackedTopic {
   readonly name: string;
@@ -111,6 +112,7 @@ const columns: {
     kernel: 2,
     maintenance: 2,
     absent: 2,
+    holdsCleanup: 3,
   },
   topic: {
     name: 2,
@@ -259,6 +261,7 @@ function unpackNode(packed: Packed): NodeState {
     kernel = null,
     maintenance = "none",
     absent = false,
+    holdsCleanup = false,
     ...node
   } = unpack("node", packed);
   const peer = host === null ? null : { host, port };
@@ -274,6 +277,7 @@ function unpackNode(packed: Packed): NodeState {
     kernel,
     maintenance,
     absent,
+    holdsCleanup,
   };
 }
 

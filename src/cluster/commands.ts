@@ -102,6 +102,7 @@ export type Command =
       readonly nodeId: number;
       readonly maintenance?: Maintenance;
       readonly absent?: boolean;
+      readonly holdsCleanup?: boolean;
     }
   /** While it is paused nothing moves for the balance alone. */
   | { readonly kind: "pauseRebalance"; readonly paused: boolean }
@@ -234,7 +235,7 @@ export const commandRows: {
   registerNode: { since: 2, repeatable: true, later: { expected: 3, incarnation: 3 } },
   joinNode: { since: 2, repeatable: true },
   drainNode: { since: 2, repeatable: true },
-  markNode: { since: 2, repeatable: true },
+  markNode: { since: 2, repeatable: true, later: { holdsCleanup: 3 } },
   pauseRebalance: { since: 2, repeatable: true },
   removeNode: { since: 2, repeatable: true },
   setControllerVoters: { since: 2, repeatable: false },

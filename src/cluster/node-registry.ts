@@ -49,6 +49,8 @@ export interface NodeState {
   readonly maintenance: Maintenance;
   /** It has been silent for so long that its replicas are made anew elsewhere (absences.ts). */
   readonly absent: boolean;
+  /** No node deletes by configs until it has started again (broker/cleanup-hold.ts). */
+  readonly holdsCleanup: boolean;
   /** Entry time of its removal, ms; null: it is a member. */
   readonly removedAt: number | null;
 }
@@ -108,6 +110,7 @@ export class NodeRegistry {
       draining: before?.draining ?? false,
       maintenance: before?.maintenance ?? "none",
       absent: before?.absent ?? false,
+      holdsCleanup: before?.holdsCleanup ?? false,
     };
     const node = { ...told(command), nodeId, registeredAt: time, removedAt: null, ...kept };
     return this.#put(node, before);
@@ -134,6 +137,7 @@ export class NodeRegistry {
         draining: false,
         maintenance: "none",
         absent: false,
+        holdsCleanup: false,
         removedAt: null,
       },
       null,
@@ -153,7 +157,8 @@ export class NodeRegistry {
     const before = this.#members.get(command.nodeId);
     if (before === undefined) return unknownNode(command.nodeId, "change");
     const { maintenance = before.maintenance, absent = before.absent } = command;
-    return this.#put({ ...before, maintenance, absent }, before);
+    const { holdsCleanup = before.holdsCleanup } = command;
+    return this.#put({ ...before, maintenance, absent, holdsCleanup }, before);
   }
 
   remove(nodeId: number, time: number): NodeOutcome {

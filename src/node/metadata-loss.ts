@@ -7,7 +7,7 @@ import { rmSync } from "node:fs";
 import { cleanupHeld } from "../broker/cleanup-hold.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { metadataIn } from "../cluster/older-metadata.ts";
-import { isForMetadataAlone, type RecoveryOrder } from "../cluster/recovery-order.ts";
+import type { RecoveryOrder } from "../cluster/recovery-order.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { Fault } from "../errors.ts";
 import { storageFault } from "../journal/disk.ts";
@@ -31,7 +31,7 @@ export class MetadataLoss {
   readonly #start: Start;
   /** An earlier start found a loss, and never served. */
   readonly #wasFound: boolean;
-  /** A person has given up a flat file, or the last changes. */
+  /** A person has given up a flat file, the last changes, or the nodes that may have had later ones. */
   readonly #isGivenUp: boolean;
   #hasLostFlushes = false;
   hasPassedOver = false;
@@ -43,7 +43,7 @@ export class MetadataLoss {
     const has = (file: typeof holdFile) =>
       opened.dir !== null && readOrNull(file(opened.dir)) !== null;
     this.#wasFound = has(holdFile);
-    this.#isGivenUp = has(lossFile) || (order !== null && isForMetadataAlone(order));
+    this.#isGivenUp = has(lossFile) || keepsMetadata(order);
     if (this.#isGivenUp) this.#remember();
   }
 
@@ -67,8 +67,7 @@ export class MetadataLoss {
   /** Every order comes of an --accept-loss. */
   get #isAccepted(): boolean {
     const { options, order } = this.#start;
-    const isOrdered = order?.alone.some(([logId]) => logId === controllerLogId) === true;
-    return options.acceptLoss === true || isOrdered;
+    return options.acceptLoss === true || keepsMetadata(order);
   }
 
   /** See HostOptions. */
@@ -111,3 +110,7 @@ export class MetadataLoss {
     }
   }
 }
+
+/** The cluster goes on with the copy here. */
+const keepsMetadata = (order: RecoveryOrder | null): boolean =>
+  order?.alone.some(([logId]) => logId === controllerLogId) === true;

@@ -179,7 +179,8 @@ export class PartitionTiering {
       const isBegun = serial <= (begun.get(writer) ?? 0);
       if (firstOffset >= start && !isBegun) return false;
       await permit();
-      if (await this.#isSpare(object)) return isBegun || !(await this.#isYoung(object, retentionMs));
+      if (await this.#isSpare(object))
+        return isBegun || !(await this.#isYoung(object, retentionMs));
       kept.push(name);
       return false;
     });

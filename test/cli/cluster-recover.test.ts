@@ -21,7 +21,8 @@ test.each([
     },
   });
   const line = `cluster recover --accept-loss --url ${door.url.origin}`;
-  const { code } = await runLine(line, { typed: true, input: "c\n" });
+  const { code, err } = await runLine(line, { typed: true, input: "c\n" });
+  expect(/restart node 1.*delete nothing/s.test(err)).toBe(recoveries === 1);
   expect({ posts, code }).toEqual({ posts: recoveries, code: 1 - recoveries });
 });
 

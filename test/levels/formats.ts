@@ -105,7 +105,7 @@ const commands: Samples = {
   setControllerVoters: { voters: [1], expected: [1] },
   replaceControllerReplica: { nodeId: 2, incarnation: 2, quarantined: true },
   endQuarantine: { nodeId: 2, incarnation: 2 },
-  markNode: { nodeId: 2, maintenance: "restart", absent: true },
+  markNode: { nodeId: 2, maintenance: "restart", absent: true, holdsCleanup: true },
   pauseRebalance: { paused: true },
   drainNode: { nodeId: 2 },
   holdLevel: {},

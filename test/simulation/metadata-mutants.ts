@@ -5,6 +5,7 @@ import type { Mutant } from "./mutant-list.ts";
 const test = "test/broker/damaged-metadata.test.ts";
 const singleNode = "test/simulation/damaged-single-node.test.ts";
 const wholeNodes = "test/simulation/damaged-voter.test.ts";
+const recovered = "test/simulation/topics-after-recovery.test.ts";
 const salvaged = "test/node/salvaged-member.test.ts";
 
 export const metadataMutants: readonly (Mutant & { readonly test: string })[] = [
@@ -144,7 +145,7 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "a start passes over a damaged command unasked",
     file: "src/node/metadata-loss.ts",
-    find: "options.acceptLoss === true || isOrdered",
+    find: "options.acceptLoss === true || keepsMetadata(order)",
     replace: "true",
     test: singleNode,
   },
@@ -217,6 +218,20 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     find: "head === true",
     replace: "false",
     test: wholeNodes,
+  },
+  {
+    id: "a recovered cluster deletes by configs that may be outdated",
+    file: "src/node/metadata-loss.ts",
+    find: "has(lossFile) || keepsMetadata(order)",
+    replace: "has(lossFile)",
+    test: recovered,
+  },
+  {
+    id: "nodes that return after a recovery delete while another holds cleanup",
+    file: "src/broker/cleanup-hold.ts",
+    find: "if (holder !== undefined) return",
+    replace: "if (false) return",
+    test: recovered,
   },
   {
     id: "a voter that is starting passes for an older program, which holds no cleanup",

@@ -1,10 +1,12 @@
-// Partitions that are made after `cluster recover` do not count on the nodes that it gave up.
+// Partitions that are made after `cluster recover` do not count on the nodes that it gave up, and configs that may be outdated delete nothing.
 
 import { expect, spyOn, test } from "bun:test";
 
+import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { SurvivingNode } from "../../src/node/survivor.ts";
 import { placesAt } from "./controller/clients.ts";
 import { formed } from "./controller/formed.ts";
+import { logStartOf, retainFor } from "./controller/retention.ts";
 import { Site } from "./controller/site.ts";
 import { demand } from "./controller/upkeep.ts";
 
@@ -66,4 +68,40 @@ test("a chosen factor or assignment that needs the lost nodes is refused until o
   expect(factorOf("fresh")).toBe(3);
   expect(writeTo("fresh")).toMatchObject({ offset: 0 });
   check();
+}, 60_000);
+
+test("no node deletes by the recovered configs until the one that had them has started again", () => {
+  using site = new Site(1);
+  const settings = { "log.retention.check.interval.ms": "1000" };
+  site.configure = (options) => ({ ...options, settings });
+  const { node, write, lose, recover } = formed(site, 3, [1, 2, 3]);
+  site.await(write(1));
+  retainFor(site, node(1), { topic: "t", ms: 8_000 });
+  site.run(100);
+  lose([1]);
+  retainFor(site, node(2), { topic: "t", ms: -1 });
+  node(2).kill();
+  node(3).kill();
+  node(1).start();
+  demand(site, "the survivor runs", () => node(1).broker !== null);
+  site.run(6_000);
+  expect(site.await(recover(1))).toMatchObject({ ok: true });
+  site.run(10_000);
+  const warnings = (nodeId: number) => node(nodeId).broker!.status().warnings.join();
+  expect(logStartOf(node(1), "t")).toBe(0);
+  expect(warnings(1)).toMatch(/delete nothing.*restart this node/);
+
+  node(2).start();
+  node(3).start();
+  site.run(30_000);
+  // The others lead now, and cannot ask it.
+  lose([1]);
+  expect(site.await(write(2))).toMatchObject({ offset: offsetsPassedOver + 1 });
+  site.run(5_000);
+  expect(logStartOf(node(2), "t")).toBe(0);
+  expect(warnings(2)).toMatch(/delete nothing.*restart node 1/);
+
+  node(1).start();
+  demand(site, "retention goes on", () => logStartOf(node(2), "t") > 0);
+  expect(warnings(2)).not.toContain("delete nothing");
 }, 60_000);
