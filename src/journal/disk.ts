@@ -38,7 +38,8 @@ export interface FoundFile {
 }
 
 export interface Disk {
-  /** Files and folders, by name; then the marks that lie among the segments, as "segments/NAME" (seal-mark.ts). */
+  /** Files and folders, by name; then the marks that lie among the segments, as "segments/NAME" (seal-mark.ts).
+   *  Rejects with storage_failed where the device does not tell the size of a flat file. */
   list(): Promise<readonly FoundFile[]>;
   /** Makes the file, or cuts it to nothing; durable when settled. */
   create(name: string): Promise<void>;

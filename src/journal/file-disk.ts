@@ -16,6 +16,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { markNumber } from "./seal-mark.ts";
+import { walNumber } from "./wal.ts";
 import { WorkerPort } from "./worker-port.ts";
 import {
   ballastName,
@@ -62,7 +63,9 @@ export class FileDisk implements Disk {
     const names = (await readdir(dir)).sort();
     const sealed = names.includes("segments") ? await readdir(join(dir, "segments")) : [];
     for (const name of sealed) if (markNumber(name) !== null) names.push(`segments/${name}`);
-    const sizes = await Promise.all(names.map((name) => sizeOf(join(dir, name))));
+    const sizes = await Promise.all(
+      names.map((name) => (walNumber(name) === null ? sizeOrZero : sizeOf)(join(dir, name))),
+    );
     return names.map((name, i) => ({ name, bytes: sizes[i] }));
   }
 
@@ -198,9 +201,18 @@ function openIfThere(path: string): number | null {
   }
 }
 
-/** Bytes of a file; 0 for one that went between the listing and the question. */
-const sizeOf = async (path: string): Promise<number> =>
-  (await stat(path).catch(() => null))?.size ?? 0;
+/** Bytes of a file; 0 for one that is not there. Any other error is passed on: a start deletes flat files that are empty. */
+async function sizeOf(path: string): Promise<number> {
+  try {
+    return (await stat(path)).size;
+  } catch (error) {
+    if (errnoOf(error) === "ENOENT") return 0;
+    throw storageFault(`get the size of ${path}`, error);
+  }
+}
+
+/** For estimates, which one bad file must not hold up. */
+const sizeOrZero = (path: string): Promise<number> => sizeOf(path).catch(() => 0);
 
 /** Of more files of a kind a sample is measured: this is asked at each start, and every few seconds. */
 const measuredFilesMax = 500;
@@ -216,6 +228,6 @@ async function bytesIn(dir: string): Promise<number> {
 async function sampledBytes(dir: string, names: readonly string[]): Promise<number> {
   const step = Math.ceil(names.length / measuredFilesMax);
   const sample = names.filter((_, i) => i % step === 0);
-  const sizes = await Promise.all(sample.map((name) => sizeOf(join(dir, name))));
+  const sizes = await Promise.all(sample.map((name) => sizeOrZero(join(dir, name))));
   return step * sizes.reduce((sum, bytes) => sum + bytes, 0);
 }

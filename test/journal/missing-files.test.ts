@@ -1,13 +1,15 @@
 // Files and folders that are taken away under a running journal.
 
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { FileDisk } from "../../src/journal/file-disk.ts";
+import { recover } from "../../src/journal/recovery.ts";
 import { Unreadable } from "../../src/journal/segment-file.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
+import { walName } from "../../src/journal/wal.ts";
 
 const root = mkdtempSync(join(tmpdir(), "rivulet-missing-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -39,3 +41,23 @@ test("a file is not gone while its folder is out of sight", async () => {
   expect(() => segments.open("a")).toThrow(Unreadable);
   expect(await read()).toMatchObject({ code: "storage_failed" });
 }, 30_000);
+
+test.each([
+  ["one that waits to be sealed", 1],
+  ["the newest", 2],
+])("a start deletes nothing where it is not told the size of a file: %s", async (_, number) => {
+  await using own = await diskIn(`unmeasured-${number}`);
+  const names = [1, 2, 3].map(walName);
+  for (const name of names) {
+    const path = join(own.dir, name);
+    // A link to itself fails as a bad inode does, with ELOOP for EIO.
+    if (name === walName(number)) symlinkSync(name, path);
+    else writeFileSync(path, name === names[2] ? "" : "frames");
+  }
+  const fault = await recover(own.disk, 0).catch((thrown: unknown) => thrown);
+  expect(readdirSync(own.dir).sort()).toEqual(names);
+  expect(fault).toMatchObject({
+    code: "storage_failed",
+    message: expect.stringContaining(walName(number)),
+  });
+});

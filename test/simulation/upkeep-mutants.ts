@@ -21,6 +21,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: "test/journal/disks.test.ts",
   },
   {
+    id: "upkeep: a flat file whose size is not told counts as empty",
+    file: "src/journal/file-disk.ts",
+    find: "walNumber(name) === null ? sizeOrZero : sizeOf",
+    replace: "sizeOrZero",
+    test: "test/journal/missing-files.test.ts",
+  },
+  {
     id: "upkeep: a ballast does not grow",
     file: "src/journal/file-disk.ts",
     find: "ballastBytes > this.#ballastBytes &&",
