@@ -57,7 +57,7 @@ export class AbortedTransactions {
     return this.#all;
   }
 
-  /** Offset behind the marker of the last one that was forgotten. */
+  /** From this offset on none is missing: it lies behind the marker of the last one that was forgotten. */
   get completeFrom(): number {
     return this.#completeFrom;
   }
@@ -88,8 +88,13 @@ export class AbortedTransactions {
       const own = this.#byProducer.get(producerId)!;
       own.shift();
       if (own.length === 0) this.#byProducer.delete(producerId);
-      this.#completeFrom = markerOffset + 1;
+      this.mayLackBefore(markerOffset + 1);
     }
+  }
+
+  /** Records before the offset may belong to one that is not here. */
+  mayLackBefore(offset: number): void {
+    this.#completeFrom = Math.max(this.#completeFrom, offset);
   }
 
   /** The one to which the batch's records belong; null: they were not aborted. Cost: a binary search. */

@@ -36,7 +36,7 @@ import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
 import { changeManifest, followLocalStart, logStartWith, type Manifest } from "./tier-manifest.ts";
-import { followEviction, tieredEnd } from "./tier-manifest.ts";
+import { followEviction, tieredEnd, type ManifestChange } from "./tier-manifest.ts";
 import { isOwnMarker, type TransactionMarker } from "./transaction-rules.ts";
 import { neverSealed, rankOf, type Seal } from "./seal.ts";
 
@@ -90,6 +90,9 @@ export class PartitionState {
   #settledDoubts: readonly SettledDoubt[] = [];
   #appliedEnd = 0;
   #markersEnd = 0;
+  /** Behind the last records that this replay has missed, by damage or because it began without a state; null: it has not begun.
+   *  In no snapshot: an object that has them was uploaded before they were lost, so its entry lies behind them in the same replay. */
+  #missedEnd: number | null = null;
   #manifest: Manifest | null = null;
   #seal = firstSeal;
   readonly #onOutcome: ((outcome: OutcomeAtLoss) => void) | undefined;
@@ -151,6 +154,7 @@ export class PartitionState {
   /** Entries are lost that held the offsets before this one, and perhaps markers, and this state has never seen them. Every
    *  open transaction is in doubt, until its own marker comes: else it would end as its producer's next one does. */
   passOver(nextOffset: number): void {
+    this.#missedEnd = nextOffset;
     for (const [producerId, firstOffset] of this.producers.open)
       this.#endAtLoss({ producerId, firstOffset, type: "abort", isInDoubt: true }, nextOffset);
   }
@@ -193,6 +197,7 @@ export class PartitionState {
     assert(entry.time >= this.#time, () => `Entry time ran back: ${this.#time} to ${entry.time}`);
     this.#time = entry.time;
     if (this.#appliedEnd === 0) this.#forgetFrom(entry.baseOffset);
+    this.#missedEnd ??= entry.baseOffset;
     this.#markersEnd = Math.min(this.#markersEnd, entry.baseOffset);
     this.keys.expire(entry.time);
     this.producers.expire(entry.time);
@@ -262,8 +267,7 @@ export class PartitionState {
     if (end === null) return;
     this.#aborted.forgetBefore(end);
     this.#doubts.forgetBefore(end);
-    const { all, completeFrom } = this.#aborted;
-    this.#aborted = new AbortedTransactions(all, Math.max(completeFrom, end));
+    this.#aborted.mayLackBefore(end);
   }
 
   #savedTransactions(): PartitionSnapshot["transactions"] {
@@ -285,6 +289,7 @@ export class PartitionState {
 
   #restoreTransactions({ transactions }: PartitionSnapshot): void {
     this.#appliedEnd = 0;
+    this.#missedEnd = 0;
     this.#markersEnd = transactions === undefined ? 0 : Infinity;
     this.#aborted = new AbortedTransactions(
       listIn(transactions?.aborted),
@@ -319,12 +324,18 @@ export class PartitionState {
   #applyCommand(entry: LogEntry): void {
     const command = decodeCommand(entry);
     if (command.kind === "fence") this.#fence = command.token;
-    else if (command.kind === "tier")
-      this.#manifest = changeManifest(this.#manifest, command.change);
+    else if (command.kind === "tier") this.#changeManifest(command.change);
     else if (command.kind === "knownCount") this.#knownCount = command.count;
     else if (command.kind === "settle") this.#settle(command);
     else if (rankOf(command.seal) > rankOf(this.#seal))
       this.#seal = { ...command.seal, offset: entry.baseOffset };
+  }
+
+  /** The tier may serve records that this state has never seen. Whether they were aborted is then read from their markers. */
+  #changeManifest(change: ManifestChange): void {
+    this.#manifest = changeManifest(this.#manifest, change);
+    const end = this.#missedEnd ?? 0;
+    if (change.kind === "add" && change.object.firstOffset < end) this.#aborted.mayLackBefore(end);
   }
 
   #applyData(entry: LogEntry): void {
@@ -349,6 +360,7 @@ export class PartitionState {
   }
 
   #applyLoss(batch: Uint8Array): void {
+    this.#missedEnd = nextOffsetAt(batch, 0);
     for (const ended of endedAtLoss(batch, this.producers.open))
       this.#endAtLoss(ended, nextOffsetAt(batch, 0));
   }

@@ -15,6 +15,7 @@ import { PartitionState } from "../../src/partition/partition-state.ts";
 import type { TierObject } from "../../src/partition/tier-manifest.ts";
 import { batchOf } from "../broker/batches.ts";
 import { until } from "../journal/folder-journal.ts";
+import { beginTransaction } from "../mirror/sites.ts";
 import { SimulatedBucket } from "../tier/simulated-bucket.ts";
 import { Stream } from "../world/random.ts";
 
@@ -348,4 +349,24 @@ test("a state that is lost with its copy is rebuilt, with the tier, when the los
       },
       { acceptLoss: true },
     );
+});
+
+test("aborted records stay hidden in a tier whose state is rebuilt", async () => {
+  const site = new Site();
+  await site.live(async (node) => {
+    await node.broker.topics.create({ name: "t", partitions: 1, configs: {} });
+    await (await beginTransaction(node.broker, "abort")).end("abort");
+    await write(node, 10, 900_000);
+  });
+  await site.live(async (node) => {
+    await write(node, 2);
+    await node.broker.topics.alterConfigs("t", { ...tiered, "local.retention.bytes": "100" });
+    await until(() => site.ownSegments().length === 0);
+  });
+  site.flipStates();
+  for (const name of site.stateFiles()) rmSync(join(site.journal, name));
+  await site.live(async (node) => expect(await read(node)).toEqual(["storage_damaged"]));
+  await site.live(async (node) => expect(await read(node)).toEqual(upTo(14, 2)), {
+    acceptLoss: true,
+  });
 });

@@ -2,12 +2,16 @@
 
 import { describe, expect, spyOn, test } from "bun:test";
 
+import { visibleBatches } from "../../src/broker/fetch.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { granted } from "../../src/errors.ts";
 import { rowKinds } from "../../src/journal/control-rows.ts";
 import { storageFault } from "../../src/journal/disk.ts";
 import { MemoryDisk } from "../../src/journal/memory-disk.ts";
 import { Levels } from "../../src/levels.ts";
-import { keyedBatch } from "../mirror/sites.ts";
+import { valuesIn } from "../broker/batches.ts";
+import { at, fetchOf } from "../broker/requests.ts";
+import { beginTransaction, keyedBatch } from "../mirror/sites.ts";
 import { place, TieredSite } from "../tier/tiered-site.ts";
 import type { Machine } from "./controller/machine.ts";
 import { Site } from "./controller/site.ts";
@@ -185,6 +189,39 @@ test.each([2, 3])("a recovery that gives up a state deletes no object, in level 
   site.await(site.deleteBefore(site.broker, 6));
   expect(site.await(site.read(site.broker, 6))).toBeGreaterThan(6);
 });
+
+test("aborted records stay hidden in the tier when a recovery has given up the state", () => {
+  using site = new TieredSite(1, 2, {
+    "remote.log.copy.disable": "true",
+    "local.retention.bytes": "-2",
+  });
+  const [node] = site.machines;
+  for (const outcome of ["abort", "commit"] as const)
+    site.await(site.await(beginTransaction(site.broker, outcome))!.end(outcome));
+  site.fill(3);
+  site.alter({ "remote.log.copy.disable": "false", "local.retention.bytes": "100" });
+  site.until("both have left the disk", () => site.offset("earliestLocal")! >= 4);
+  site.run(1_000);
+  node.kill();
+  node.store.flipStates();
+  for (const copy of filesOf(node)) node.store.disk.files.delete(copy);
+  restart(site, node);
+  site.fill(1);
+  const { cluster, controller } = site.broker;
+  expect(site.await(cluster.recover(controller.state.clusterId!))).toMatchObject({ ok: true });
+  site.run(10_000);
+  const firstValues = () =>
+    [0, 2].map((offset) => {
+      const read = granted(site.await(site.broker.records.fetch(fetchOf("t", at(0, offset, 1))))!);
+      return visibleBatches(granted(read.partitions[0])).flatMap((batch) => valuesIn(batch));
+    });
+  // The log has kept the entry that names their object.
+  expect(firstValues()).toEqual([[], ["commit"]]);
+  site.alter({ "local.retention.bytes": "0" });
+  site.run(5_000);
+  restart(site, node);
+  expect(firstValues()).toEqual([[], ["commit"]]);
+}, 60_000);
 
 test("a copy that a crash has torn is not relied on", () => {
   using site = tiered(1);

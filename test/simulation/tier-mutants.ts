@@ -259,6 +259,27 @@ export const tierMutants: readonly Mutant[] = [
     test: "test/simulation/lost-states.test.ts",
   },
   {
+    id: "tier: a replay claims to know the aborts among damaged records",
+    file: "src/partition/partition-state.ts",
+    find: "this.#missedEnd = nextOffset;",
+    replace: "",
+    test: lostWrites,
+  },
+  {
+    id: "tier: a new replica claims to know the aborts behind a loss batch",
+    file: "src/partition/partition-state.ts",
+    find: "this.#missedEnd = nextOffsetAt(batch, 0);",
+    replace: "",
+    test: lostWrites,
+  },
+  {
+    id: "tier: a state that was given up claims to know the aborts before it",
+    file: "src/partition/partition-state.ts",
+    find: "this.#missedEnd ??= entry.baseOffset;",
+    replace: "this.#missedEnd ??= 0;",
+    test: "test/simulation/lost-states.test.ts",
+  },
+  {
     id: "tier: a sweep believes a short download",
     file: "src/tier/partition-tiering.ts",
     find: "batches.length < found.bytes",

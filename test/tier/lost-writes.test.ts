@@ -1,10 +1,15 @@
 // A single node's disk loses the entry that named an object, when it has let go of that object's records already.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { visibleBatches } from "../../src/broker/fetch.ts";
+import { granted } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { Levels } from "../../src/levels.ts";
 import { healthSamples } from "../../src/monitoring/node-samples.ts";
-import { TieredSite } from "./tiered-site.ts";
+import { valuesIn } from "../broker/batches.ts";
+import { at, fetchOf } from "../broker/requests.ts";
+import { beginTransaction } from "../mirror/sites.ts";
+import { place, TieredSite } from "./tiered-site.ts";
 
 setDefaultTimeout(120_000);
 
@@ -229,4 +234,36 @@ test("an object is not judged by the part of it that a store gives", () => {
   site.restartAll();
   site.until("it is named", () => site.faults.join().includes("may hold the last copy"));
   expect(site.eu.objects.has(key)).toBe(true);
+});
+
+test.each([
+  ["a replay", 1],
+  ["a new replica", 2],
+])("an aborted batch stays hidden in the tier though %s has missed it for damage", (_, nodes) => {
+  using site = new TieredSite(1, nodes, { "local.retention.bytes": "-2" });
+  const [machine] = site.machines;
+  for (const outcome of ["abort", "commit"] as const)
+    site.await(site.await(beginTransaction(site.broker, outcome))!.end(outcome));
+  site.fill(11);
+  site.until("an object is named", () => site.broker.metrics()["tier_objects"] === 1);
+  site.fill(2);
+  const { topicId } = site.broker.controller.state.topic("t")!;
+  machine.kill();
+  const { replica: log } = machine.replicas().find(({ logId }) => logId === `${topicId}/0`)!;
+  const heads = machine.store.flushes().flatMap((flush) => flush.heads);
+  machine.store.flip(heads.find((head) => head.log === log && head.kind === entryKinds.data)!);
+  site.restartAll();
+  site.run(3_000);
+  site.await(site.broker.cluster.reassign([{ ...place, nodes: [nodes] }]));
+  site.until("it has moved", () => site.broker.controller.state.unsettled === 0);
+  site.alter({ "local.retention.bytes": "0" });
+  site.untilEvicted();
+  const firstValues = () =>
+    [0, 2].map((offset) => {
+      const read = granted(site.await(site.broker.records.fetch(fetchOf("t", at(0, offset, 1))))!);
+      return visibleBatches(granted(read.partitions[0])).flatMap((batch) => valuesIn(batch));
+    });
+  expect(firstValues()).toEqual([[], ["commit"]]);
+  site.restartAll();
+  expect(firstValues()).toEqual([[], ["commit"]]);
 });
