@@ -59,6 +59,8 @@ interface PartitionSnapshot {
   readonly fence: string | null;
   /** Left out: 0. */
   readonly knownCount?: number;
+  /** Left out: 0. */
+  readonly missedEnd?: number | null;
   readonly keyHashes: Uint8Array;
   readonly keyNumbers: Uint8Array;
   readonly producers: Uint8Array;
@@ -90,8 +92,8 @@ export class PartitionState {
   #settledDoubts: readonly SettledDoubt[] = [];
   #appliedEnd = 0;
   #markersEnd = 0;
-  /** Behind the last records that this replay has missed, by damage or because it began without a state; null: it has not begun.
-   *  In no snapshot: an object that has them was uploaded before they were lost, so its entry lies behind them in the same replay. */
+  /** Behind the last records that this state has missed, by damage or because it began without a state; null: it has not begun.
+   *  An object may have them, if it was uploaded before they were lost. Its entry lies behind them, perhaps behind a snapshot too. */
   #missedEnd: number | null = null;
   #manifest: Manifest | null = null;
   #seal = firstSeal;
@@ -216,6 +218,7 @@ export class PartitionState {
       time: this.#time,
       fence: this.#fence,
       ...(this.#knownCount === 0 ? {} : { knownCount: this.#knownCount }),
+      ...(this.#missedEnd === 0 ? {} : { missedEnd: this.#missedEnd }),
       keyHashes: keys.hashes,
       keyNumbers: bytesOf(keys.numbers),
       producers: bytesOf(producers.producers),
@@ -287,9 +290,9 @@ export class PartitionState {
     };
   }
 
-  #restoreTransactions({ transactions }: PartitionSnapshot): void {
+  #restoreTransactions({ transactions, missedEnd = 0 }: PartitionSnapshot): void {
     this.#appliedEnd = 0;
-    this.#missedEnd = 0;
+    this.#missedEnd = missedEnd;
     this.#markersEnd = transactions === undefined ? 0 : Infinity;
     this.#aborted = new AbortedTransactions(
       listIn(transactions?.aborted),

@@ -280,6 +280,13 @@ export const tierMutants: readonly Mutant[] = [
     test: "test/simulation/lost-states.test.ts",
   },
   {
+    id: "tier: a saved state forgets which records it has missed",
+    file: "src/partition/partition-state.ts",
+    find: "this.#missedEnd = missedEnd;",
+    replace: "this.#missedEnd = 0;",
+    test: "test/partition/missed-records.test.ts",
+  },
+  {
     id: "tier: a sweep believes a short download",
     file: "src/tier/partition-tiering.ts",
     find: "batches.length < found.bytes",
