@@ -5,8 +5,9 @@
 
 import { Buffer } from "node:buffer";
 import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isThere } from "./file-presence.ts";
 
 export const keyFile = "seal.key";
 const sealedForm = /^\$\{sealed:([\w-]+)\}$/;
@@ -42,7 +43,7 @@ export function unseal(value: string, folder: string | null): string {
 }
 
 function sealKey(folder: string | null) {
-  if (folder === null || !existsSync(join(folder, keyFile))) return null;
+  if (folder === null || !isThere(join(folder, keyFile))) return null;
   const text = readFileSync(join(folder, keyFile), "latin1").trim();
   if (text.length < 32) throw new Error(`${keyFile} must have at least 32 random characters`);
   const derive = (use: string) => createHmac("sha256", text).update(use).digest();

@@ -5,10 +5,11 @@
 //   DIR/cluster-secret    by which they join each other, where keys are on and nothing else lets them
 
 import { Buffer } from "node:buffer";
-import { existsSync, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { addressText, parseAddress } from "../address.ts";
+import { isThere } from "../file-presence.ts";
 import { authorityFile, identityFile, readOrNull, writeSecret } from "../node/data-folder.ts";
 import type { Options } from "../options.ts";
 import { systemWorld } from "../world.ts";
@@ -62,7 +63,7 @@ export class MachineNodes {
   }
 
   isMember(n: number): boolean {
-    return existsSync(identityFile(this.folder(n)));
+    return isThere(identityFile(this.folder(n)));
   }
 
   /** Of the node's HTTP door. */
@@ -123,7 +124,7 @@ export class MachineNodes {
       throw new WrongUsage(
         "--replace names one node. With --nodes, join as a new machine, then remove the lost nodes: rivulet cluster remove",
       );
-    if (existsSync(identityFile(data)))
+    if (isThere(identityFile(data)))
       throw new WrongUsage(
         `${data} holds a single node. For --nodes, move all that is in it to ${this.folder(1)}`,
       );

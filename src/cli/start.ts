@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { assert } from "../assert.ts";
 import { parseAddress, type Address } from "../address.ts";
 import { labelWarnings } from "../cluster/placement-faults.ts";
+import { isThere } from "../file-presence.ts";
 import { identityFile } from "../node/data-folder.ts";
 import { createLog, type Log } from "../node/logs.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
@@ -46,7 +47,7 @@ export async function start(call: Invocation): Promise<number> {
   reportUnexpected((cause) => log.write("error", "Unexpected error", { cause }));
   if (options.nodes > 1)
     return await (await import("./start-machine.ts")).startMachine({ ...call, log, format });
-  if (existsSync(identityFile(join(options.data, "1"))) && !existsSync(identityFile(options.data)))
+  if (isThere(identityFile(join(options.data, "1"))) && !isThere(identityFile(options.data)))
     throw new WrongUsage(
       `${options.data} holds the folders of several nodes: start them with --nodes N`,
     );

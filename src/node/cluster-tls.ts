@@ -7,10 +7,11 @@
 // A node that has ca.key signs for itself; the others ask over the peer port and prove who they are by their node key, so
 // an expired certificate locks nobody out. Promise: renewed with 30 of 90 days left, and when the node has a new name.
 
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
+import { isThere } from "../file-presence.ts";
 import { fingerprintOf, hasNames, nodeSubject, pairFault, validityOf } from "../tls/certificate.ts";
 import { invitationRefusal } from "../tls/invitation.ts";
 import type { CertificateRequest } from "../tls/x509.ts";
@@ -140,7 +141,7 @@ export class ClusterTls implements PeerTls {
   #authorityFault(member: Member): string | null {
     const file = authorityFile(this.#needs.dir);
     // A new one would overwrite ca.key, perhaps the only copy.
-    if (existsSync(join(this.#folder, "node.pem")))
+    if (isThere(join(this.#folder, "node.pem")))
       return `${file} is missing. Copy it from another node or a client; or, for a new authority, delete ${this.#folder}`;
     const keyless = member.peers().find(({ key }) => key === undefined);
     if (keyless !== undefined)

@@ -6,19 +6,20 @@
 // `rivulet verify` reads such a folder like any other. Left to others: when a node begins anew (membership.ts), deleting
 // it (a person).
 
-import { closeSync, copyFileSync, existsSync, linkSync, mkdirSync } from "node:fs";
+import { closeSync, copyFileSync, linkSync, mkdirSync } from "node:fs";
 import { openSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { Fault } from "../errors.ts";
+import { isThere } from "../file-presence.ts";
 import { ballastName } from "../journal/disk.ts";
 import { syncFile, syncFolder } from "../journal/file-sync.ts";
 import { walNumber } from "../journal/wal.ts";
 import { identityFile, journalFolder, metadataCopyFile, readModelFile } from "./data-folder.ts";
 
-/** Whether the folder has a journal that may hold something. */
+/** Whether the folder has a journal that may hold something. Throws where the disk does not tell. */
 export function hasJournal(dir: string): boolean {
   const folder = journalFolder(dir);
-  return existsSync(folder) && readdirSync(folder).length > 0;
+  return isThere(folder) && readdirSync(folder).length > 0;
 }
 
 /** Moves what is there aside. Returns where to; null: there was nothing. Throws Fault storage_failed. */
@@ -27,11 +28,11 @@ export function setFormerAside(dir: string, now: number): string | null {
   const kept = join(dir, "set-aside", new Date(now).toISOString().replaceAll(/[:.]/g, "-"));
   try {
     mkdirSync(kept, { recursive: true });
-    if (existsSync(identityFile(dir))) copyFileSync(identityFile(dir), identityFile(kept));
+    if (isThere(identityFile(dir))) copyFileSync(identityFile(dir), identityFile(kept));
     for (const suffix of ["", "-wal", "-shm"])
-      if (existsSync(readModelFile(dir) + suffix))
+      if (isThere(readModelFile(dir) + suffix))
         renameSync(readModelFile(dir) + suffix, readModelFile(kept) + suffix);
-    if (existsSync(metadataCopyFile(dir)))
+    if (isThere(metadataCopyFile(dir)))
       renameSync(metadataCopyFile(dir), metadataCopyFile(kept));
     renameSync(journalFolder(dir), journalFolder(kept));
     syncFolder(dir);

@@ -13,6 +13,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import type { MetadataCopy } from "../cluster/damaged-metadata.ts";
 import type { CopiedState } from "../consensus/replica.ts";
+import { errnoOf, storageFault } from "../journal/disk.ts";
 import type { LogStart } from "../journal/journal.ts";
 import { metadataCopyFile, writeWhole } from "./data-folder.ts";
 
@@ -28,7 +29,8 @@ function write(dir: string, { start, state }: CopiedState): void {
   writeWhole(dir, metadataCopyFile(dir), bytes);
 }
 
-/** Null: missing, unreadable, damaged, or another cluster's. */
+/** Null: missing, damaged, or another cluster's. Throws Fault storage_failed where it cannot be read: the device may come back, and
+ *  what a start gives up without the copy does not. */
 function read(dir: string, clusterId: string | null): CopiedState | null {
   try {
     const bytes = readFileSync(metadataCopyFile(dir));
@@ -36,7 +38,8 @@ function read(dir: string, clusterId: string | null): CopiedState | null {
     const [start, state] = unpack(bytes.subarray(4)) as [LogStart, Uint8Array];
     const isOwn = decodeState(state).clusterId === clusterId;
     return isOwn || clusterId === null ? { start, state } : null;
-  } catch {
-    return null;
+  } catch (error) {
+    if ((errnoOf(error) ?? "ENOENT") === "ENOENT") return null;
+    throw storageFault(`read ${metadataCopyFile(dir)}`, error);
   }
 }

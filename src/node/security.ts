@@ -4,10 +4,10 @@
 // Nor does one start unchecked whose metadata may have lost the mode.
 
 import { Buffer } from "node:buffer";
-import { existsSync } from "node:fs";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { metadataIn } from "../cluster/older-metadata.ts";
 import { Fault } from "../errors.ts";
+import { isThere } from "../file-presence.ts";
 import type { Journal } from "../journal/journal.ts";
 import { newNodeKey, type NodeKey } from "../node-key.ts";
 import { AuditQueue } from "../security/audit-queue.ts";
@@ -77,7 +77,7 @@ export async function openSecurity(
 
 /** local.key shows that callers were checked once. The secret came with the mode, and stays when a person turns that off. */
 function mayHaveLostMode(security: Security, journal: Journal, dir: string): boolean {
-  if (security.mode !== "off" || !existsSync(localKeyFile(dir))) return false;
+  if (security.mode !== "off" || !isThere(localKeyFile(dir))) return false;
   return !security.rows(facts).has("secret") || metadataIn(journal)!.damage.length > 0;
 }
 

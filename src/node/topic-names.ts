@@ -1,10 +1,12 @@
 // Names of a stopped node's topics by their ids, from its read model: for messages about damage.
 //
-// Promise: nothing in the folder is changed (a copy is opened); an unreadable or missing read model gives no names.
+// Promise: nothing in the folder is changed (a copy is opened); a damaged or missing read model gives no names.
 
-import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { isThere } from "../file-presence.ts";
+import { errnoOf, storageFault } from "../journal/disk.ts";
 import { asBytes, asNumbers, textOf } from "../journal/segment-file.ts";
 import { openSqlite } from "../journal/sqlite.ts";
 import { readModelFile } from "./data-folder.ts";
@@ -16,19 +18,25 @@ export interface StoredTopic {
 }
 
 export function topicNames(dir: string): ReadonlyMap<string, string> {
-  return new Map(storedTopics(dir).map(({ topicId, name }) => [topicId, name]));
+  try {
+    return new Map(storedTopics(dir).map(({ topicId, name }) => [topicId, name]));
+  } catch {
+    return new Map();
+  }
 }
 
+/** Throws a Fault where the file system fails: a salvage must not take that for a node without topics. */
 export function storedTopics(dir: string): readonly StoredTopic[] {
   const copy = mkdtempSync(join(tmpdir(), "rivulet-names-"));
   try {
     const file = join(copy, "state.db");
     for (const suffix of ["", "-wal"])
-      if (existsSync(readModelFile(dir) + suffix))
+      if (isThere(readModelFile(dir) + suffix))
         copyFileSync(readModelFile(dir) + suffix, file + suffix);
-    return existsSync(file) ? read(file) : [];
-  } catch {
-    return [];
+    return isThere(file) ? read(file) : [];
+  } catch (error) {
+    if ((errnoOf(error) ?? "ENOENT") === "ENOENT") return [];
+    throw storageFault(`copy ${readModelFile(dir)}`, error);
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }

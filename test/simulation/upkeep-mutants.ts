@@ -28,6 +28,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: "test/journal/missing-files.test.ts",
   },
   {
+    id: "upkeep: a file of which the disk tells nothing counts as absent",
+    file: "src/file-presence.ts",
+    find: 'code === "ENOENT" || code === "ENOTDIR"',
+    replace: "true",
+    test: "test/node/unreadable-files.test.ts",
+  },
+  {
     id: "upkeep: a ballast does not grow",
     file: "src/journal/file-disk.ts",
     find: "ballastBytes > this.#ballastBytes &&",
