@@ -457,7 +457,7 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   reaches(nodeId: number): boolean;
   /** It reaches no majority of the controller's voters: the nodes that seem down may be the cluster. */
   isInMinority(): boolean;
-  /** Where to send a client while no leader is known among these voters. From a minority: to the other side. */
+  /** Where to send a client while no leader is known among these voters: to one that can lead. From a minority: to the other side. */
   likelyLeader(voters: readonly number[]): number;
   /** Who leads a partition as far as this node knows; null: it does not know, or there is no such partition. Cost: two
    *  map look-ups. */

@@ -69,6 +69,7 @@ export interface ClusterViewParts {
   readonly clock: ReplicaHost["clock"];
   readonly trips: TripTimes;
   readonly boots: Pick<ReplicaHost, "bootIdOf">;
+  readonly health: Pick<ReplicaHost, "isUnfit">;
 }
 
 interface Place {
@@ -160,13 +161,14 @@ export class ClusterView {
   }
 
   likelyLeader(voters: readonly number[]): number {
-    const { controller, logs, nodeId, reachable } = this.#parts;
+    const { controller, logs, nodeId, reachable, health } = this.#parts;
     const { map } = logs.regions;
     const isBeyondCut = !this.#reachesMost(voters) && this.isInMinority();
     // Not one of another region: the readers of a region that is cut off stay at home.
     const isNear = (one: number) => controller.state.nodes.has(one) && map.of(one) === map.own;
     const beyond = voters.find((one) => isBeyondCut && !reachable(one) && isNear(one));
-    return beyond ?? voters.find(reachable) ?? nodeId;
+    const fit = voters.find((one) => reachable(one) && !health.isUnfit(one));
+    return beyond ?? fit ?? voters.find(reachable) ?? nodeId;
   }
 
   #reachesMost(nodeIds: readonly number[]): boolean {

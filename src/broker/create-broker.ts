@@ -320,9 +320,9 @@ async function build(needs: BuildNeeds): Promise<{
   const reachable = (other: number): boolean =>
     other === nodeId || (access !== null && access.reachable(other));
   const lagMsMax = settings.replicaLagMsMax;
-  const { clock } = needs.host;
-  const seen = { controller, topics, logs, nodeId, lagMsMax, reachable, clock };
-  const cluster = new ClusterView({ ...seen, trips: needs.host, boots: needs.host });
+  const { host } = needs;
+  const seen = { controller, topics, logs, nodeId, lagMsMax, reachable, clock: host.clock };
+  const cluster = new ClusterView({ ...seen, trips: host, boots: host, health: host });
   const { calls } = access ?? { calls: alone };
   const stats = new Stats({ ...seen, world, calls, partitions: needs.partitions });
   const shutdown = new Shutdown();

@@ -40,6 +40,8 @@ export interface FinderParts {
   readonly open: () => Promise<Refusal | null> | null;
   /** Why no leader can be reached from this region; null: one may be. */
   readonly cutOff?: () => Refusal | null;
+  /** This node's journal writes nothing any more. Left out: it does. */
+  readonly hasStorageFailed?: () => boolean;
 }
 
 export class LeaderFinder {
@@ -76,7 +78,7 @@ export class LeaderFinder {
       if (leaderId !== 0 && leaderId !== this.#nodeId && !this.#isPassedOver(leaderId))
         return leaderId;
     }
-    const told = this.#leaderHint;
+    const told = this.#leaderHint ?? this.#hintAfterFailure;
     if (told === null || told === this.#nodeId || this.#isPassedOver(told)) return null;
     return told;
   }
@@ -135,7 +137,7 @@ export class LeaderFinder {
   moved(from: number, leader: number | null): void {
     const ms = from === this.#nodeId ? handingOverMs : passedOverMs;
     this.#passedOver.set(from, this.#parts.world.monotonic() + ms);
-    if (this.#leaderHint === from) this.#leaderHint = null;
+    if (this.#told?.leader === from) this.#leaderHint = null;
     if (leader !== null && leader !== from) this.#leaderHint = leader;
   }
 
@@ -160,6 +162,11 @@ export class LeaderFinder {
 
   set #leaderHint(leader: number | null) {
     this.#told = { leader, role: this.here?.replica.role };
+  }
+
+  /** A replica that cannot write forgets its leader at each message from it, which says nothing about that leader. */
+  get #hintAfterFailure(): number | null {
+    return this.#told !== null && this.#parts.hasStorageFailed?.() ? this.#told.leader : null;
   }
 
   /** One round. Ends early only when now() has an answer, or with why nobody can lead. */

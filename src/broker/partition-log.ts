@@ -79,8 +79,11 @@ export class PartitionLog {
     const { world, nodeId, shutdown, peers, reachable, assignments, budget, secondVoter } = parts;
     const open = (): Promise<Refusal | null> | null => this.open();
     const cutOff = (): Refusal | null => this.cutOff;
-    const finderParts = { world, shutdown, peers, reachable, assignments, open, cutOff };
-    this.finder = new LeaderFinder(finderParts, logId);
+    const { hasStorageFailed } = parts;
+    this.finder = new LeaderFinder(
+      { world, shutdown, peers, reachable, assignments, open, cutOff, hasStorageFailed },
+      logId,
+    );
     this.#appends = new OrderedAppends({
       world,
       clock: parts.clock,

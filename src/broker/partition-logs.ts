@@ -14,6 +14,7 @@ import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import { placeOf } from "../cluster/initial-members.ts";
 import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { Replica } from "../consensus/replica.ts";
+import type { Journal } from "../journal/journal.ts";
 import { emptyBounds, type PartitionBounds } from "../partition/append.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
@@ -35,6 +36,7 @@ const newsMs = 50;
 
 export interface PartitionLogsParts extends RegionsParts {
   readonly partitions: Partitions;
+  readonly journal: Pick<Journal, "sync" | "healthState">;
   readonly trips: TripTimes;
   readonly clock: LogParts["clock"];
   readonly settings: Pick<BrokerSettings, "secondVoter">;
@@ -67,6 +69,7 @@ export class PartitionLogs {
       shutdown: this.#shutdown,
       peers: this.peers,
       budget: this.#budget,
+      hasStorageFailed: () => parts.journal.healthState === "failed",
       host: (logId) => this.host(logId),
       peek: (logId) => parts.partitions.peek(logId),
     };

@@ -236,6 +236,7 @@ export class Host implements ReplicaHost {
   }
 
   readonly bootIdOf = (nodeId: number) => this.#context.liveness?.bootIdOf(nodeId) ?? null;
+  readonly isUnfit = (nodeId: number) => this.#context.liveness?.isUnfit(nodeId) === true;
 
   tripMs(nodeId: number): number | null {
     return this.tripBetween(this.#context.nodeId, nodeId);

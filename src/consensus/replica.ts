@@ -265,6 +265,8 @@ export interface ReplicaHost extends TripTimes {
   /** Why this node hands its leaderships over and takes none (a flush that hangs, appends that reach no majority), for
    *  a person; null: it may lead. */
   readonly unfit: string | null;
+  /** That holds of this node, or a peer that lives says it of itself. */
+  isUnfit(nodeId: number): boolean;
   /** `isWaiting`: not all peers have told yet whether this disk has lost something. Left out or null: the node is alone. */
   readonly recollection?: { readonly isWaiting: boolean } | null;
   /** The time by which entries are stamped and records expire. */

@@ -32,8 +32,7 @@ export function setFormerAside(dir: string, now: number): string | null {
     for (const suffix of ["", "-wal", "-shm"])
       if (isThere(readModelFile(dir) + suffix))
         renameSync(readModelFile(dir) + suffix, readModelFile(kept) + suffix);
-    if (isThere(metadataCopyFile(dir)))
-      renameSync(metadataCopyFile(dir), metadataCopyFile(kept));
+    if (isThere(metadataCopyFile(dir))) renameSync(metadataCopyFile(dir), metadataCopyFile(kept));
     renameSync(journalFolder(dir), journalFolder(kept));
     syncFolder(dir);
     return kept;

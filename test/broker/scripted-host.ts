@@ -133,6 +133,7 @@ export class ScriptedHost implements ReplicaHost {
   refusal: Refusal | null = null;
   now = (): number => 1_000;
   unfit: string | null = null;
+  readonly isUnfit = () => this.unfit !== null;
   readonly bootIdOf = () => null;
   readonly tripMs = () => null;
   readonly tripBetween = () => null;

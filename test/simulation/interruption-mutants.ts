@@ -238,4 +238,18 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "",
     test: "test/broker/former-leaders.test.ts",
   },
+  {
+    id: "a failed disk makes its node forget every leader",
+    file: "src/broker/leader-finder.ts",
+    find: " ?? this.#hintAfterFailure",
+    replace: "",
+    test: "test/broker/failed-disk.test.ts",
+  },
+  {
+    id: "a failed disk is no reason to send clients elsewhere",
+    file: "src/broker/cluster-view.ts",
+    find: " && !health.isUnfit(one)",
+    replace: "",
+    test: "test/broker/failed-disk.test.ts",
+  },
 ];

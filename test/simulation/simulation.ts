@@ -355,6 +355,7 @@ function watch(
     close: () => host.close(),
     peers: () => [],
     bootIdOf: (nodeId) => host.bootIdOf(nodeId),
+    isUnfit: (nodeId) => host.isUnfit(nodeId),
     tripMs: () => null,
     tripBetween: () => null,
     metrics: () => host.metrics(),

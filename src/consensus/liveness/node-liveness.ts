@@ -127,6 +127,10 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     return this.#watch.canLead(nodeId);
   }
 
+  isUnfit(nodeId: number): boolean {
+    return nodeId === this.#options.nodeId ? !this.fit : this.live(nodeId) && !this.canLead(nodeId);
+  }
+
   active(nodeId: number): boolean {
     return this.#watch.active(nodeId);
   }
