@@ -57,7 +57,7 @@ export class Compaction {
 
   /** All ends are found before the first pass, so that one new flat file serves the whole round. */
   async #round(): Promise<void> {
-    const { journal, logs, host, sessions } = this.#parts;
+    const { journal, logs, host, sessions, defaults } = this.#parts;
     this.#rounds += 1;
     const due = new Map<Candidate, number>();
     for (const candidate of this.#candidates())
@@ -70,6 +70,8 @@ export class Compaction {
     if (due.size > 0 && !(await sessions.catchUp()).ok) return void (this.failures += due.size);
     for (const [candidate, endIndex] of due)
       await this.#attempt(candidate, async (policy) => {
+        if (!(await defaults.allow("compaction", candidate.topic)))
+          return void (this.failures += 1);
         const partition = await logs.host(candidate.state.logId);
         await partition?.replica.load();
         const isHere = partition?.replica === host.replica(candidate.state.logId);

@@ -64,6 +64,7 @@ import { Offsets } from "./offsets.ts";
 import { PartitionLogs } from "./partition-logs.ts";
 import { PartitionServer } from "./partition-server.ts";
 import { Producing } from "./produce.ts";
+import { CleanupDefaults, serveCleanupDefaults } from "./cleanup-defaults.ts";
 import { holdWarnings, serveHold, unlessHeld } from "./cleanup-hold.ts";
 import { Compaction, type CompactionParts } from "./compaction.ts";
 import type { RegistryParts } from "./registry/lazy-registry.ts";
@@ -164,6 +165,7 @@ export async function startBroker(
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
   const tellHold = serveHold(calls);
+  serveCleanupDefaults(calls, settings.topicDefaults);
   const starting = { world, journal: needs.journal, nodeId, calls };
   const metadata = await openMetadata(starting, needs, access).catch((thrown: unknown) => {
     throw withLastResort(thrown, metadataIn(needs.journal), nodeId);
@@ -331,7 +333,8 @@ async function build(needs: BuildNeeds): Promise<{
   const markers = { world, topics, sessions: services.sessions };
   const isHeld = options.holdsCleanup?.(controller) === true;
   const sessions = unlessHeld({ ...needs, ...markers, calls, isHeld });
-  const cleaning = { ...needs, topics, sessions, nodeId };
+  const defaults = new CleanupDefaults({ ...seen, ...settings, world, calls });
+  const cleaning = { ...needs, topics, sessions, defaults, nodeId };
   const tier = await startTiering(
     {
       ...cleaning,
@@ -347,7 +350,7 @@ async function build(needs: BuildNeeds): Promise<{
     shutdown,
     topics,
     ...startCleanup({ ...cleaning, purged: tier?.purged }),
-    cleanupWarnings: () => holdWarnings({ controller, isHeld }),
+    cleanupWarnings: () => [...holdWarnings({ controller, isHeld }), ...defaults.warnings()],
     cluster,
     stats,
     calls,

@@ -13,6 +13,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import { within, type Timer, type World } from "../world.ts";
 import type { Keep } from "../partition/partition.ts";
+import type { CleanupDefaults } from "./cleanup-defaults.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Topic, Topics } from "./topics.ts";
@@ -25,6 +26,7 @@ export interface RetentionParts {
   readonly settings: BrokerSettings;
   readonly controller: Controller;
   readonly sessions: Pick<Sessions, "catchUp">;
+  readonly defaults: Pick<CleanupDefaults, "allow" | "refresh">;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly journal: Journal;
@@ -80,12 +82,16 @@ export class Retention {
   }
 
   async #runOnce(): Promise<void> {
+    const { defaults } = this.#parts;
     if (await this.#isAnyDue()) {
       // A node may lead partitions while it hears nothing of the metadata, and so of a longer retention.
       if (!(await this.#parts.sessions.catchUp()).ok) return void (this.failures += 1);
-      for (const { topic, logId, keep } of this.#candidates())
-        if (!(await this.#cut(logId, keep)) && !topic.deleted) this.failures += 1;
+      for (const { topic, logId, keep } of this.#candidates()) {
+        const isCut = (await defaults.allow("retention", topic)) && (await this.#cut(logId, keep));
+        if (!isCut && !topic.deleted) this.failures += 1;
+      }
     }
+    await defaults.refresh();
     if (this.#stopped) return;
     await forgetDropped(this.#parts);
     this.rounds += 1;

@@ -17,6 +17,7 @@ import { PartitionTiering, type TieringParts } from "../tier/partition-tiering.t
 import { TierReader } from "../tier/tier-reader.ts";
 import type { Timer } from "../world.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
+import type { CleanupDefaults } from "./cleanup-defaults.ts";
 import { keepOf } from "./retention.ts";
 import type { Sessions } from "./sessions.ts";
 import type { BrokerTier } from "./tiering.ts";
@@ -32,6 +33,7 @@ export interface RoundsParts extends TieringParts, Pick<BucketsParts, "recovery"
   readonly intervalMs: number;
   readonly controller: Controller;
   readonly sessions: Pick<Sessions, "catchUp">;
+  readonly defaults: Pick<CleanupDefaults, "allow">;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly partitions: Partitions;
@@ -150,6 +152,7 @@ export class TierRounds {
       return keep && tiering.expiredEnd(keep);
     };
     if (expiredEnd() === null) return;
+    if (!(await this.#parts.defaults.allow("retention", topic))) return void (this.#failures += 1);
     await this.#catchUp();
     const end = expiredEnd();
     if (end !== null && tiering.isCurrent) granted(await partition.deleteRecords(end));

@@ -207,7 +207,7 @@ export async function clusterAdd({ options, terminal }: Invocation): Promise<num
     await terminal.out(`${command}\n`);
     if (region !== null) terminal.say(`Change --region unless it stands beside node ${nodeId}.`);
     terminal.say(
-      "Give it the --cluster-secret-file, --peer-tls-* and --tier that the others have.",
+      "Give it the --config, --cluster-secret-file, --peer-tls-* and --tier that the others have.",
     );
   }
   return 0;

@@ -34,7 +34,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   readonly abortedAtLoss: OutcomeAtLoss[] = [];
   /** Likewise: nodes whose learners it began to wait for. */
   readonly awaited: number[] = [];
-  readonly #settings: ConfigValues;
+  /** From its next start on. */
+  settings: ConfigValues;
   readonly #initialMembers: InitialMembers | null;
   #death = Promise.withResolvers<null>();
 
@@ -42,7 +43,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     super(cluster, nodeId);
     this.region = cluster.regions[nodeId - 1] ?? null;
     cluster.network.locate(nodeId, this.region);
-    this.#settings = cluster.settings;
+    this.settings = cluster.settings;
     this.#initialMembers = initialMembers;
   }
 
@@ -121,7 +122,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
         nodeId,
         version: "0.1.0",
         told: { http: `http://node-${nodeId}`, peer: { host: "memory", port: nodeId }, region },
-        settings: this.#settings,
+        settings: this.settings,
         tier: this.tier,
         openFormats: () => BrokerNode.formats!,
       },

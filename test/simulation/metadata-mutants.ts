@@ -157,6 +157,13 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: singleNode,
   },
   {
+    id: "records are deleted by a default that members differ in",
+    file: "src/broker/cleanup-defaults.ts",
+    find: "used.includes(name)",
+    replace: "false",
+    test: "test/broker/cleanup-defaults.test.ts",
+  },
+  {
     id: "retention goes by configs that may lack a change",
     file: "src/broker/cleanup-hold.ts",
     find: "if (isHeld) return",
