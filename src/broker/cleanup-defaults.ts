@@ -1,12 +1,14 @@
 // Defaults of topic configs are each node's own (--config). One node that was started without log.retention.hours=-1 would delete
 // on every replica what it leads, and one with log.cleanup.policy=compact would thin out its copy.
 //
-// Promise: nothing is deleted by a default for which a member, when it was last heard, had another value. Not promised: a member
-// that has been silent since this node's start has no say. Left to others: topics' own configs (retention.ts, compaction.ts).
+// Promise: nothing is deleted by a default for which a member, when it was last heard, had another value, nor before each member
+// that can be reached was heard. One that is down and has not answered since this node's start has no say.
+// Left to others: topics' own configs (retention.ts, compaction.ts).
 
 import type { Controller } from "../cluster/controller.ts";
 import { effective, type ConfigValues } from "../cluster/topic-settings.ts";
 import { refusalOf } from "../errors.ts";
+import type { Levels } from "../levels.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import type { Topic } from "./topics.ts";
@@ -27,12 +29,12 @@ interface CleanupDefaultsParts {
   readonly world: World;
   readonly controller: Controller;
   readonly calls: Calls;
+  readonly levels: Pick<Levels, "writes">;
   readonly nodeId: number;
   readonly reachable: (nodeId: number) => boolean;
   readonly topicDefaults: ConfigValues;
 }
 
-/** Before the node is heard as a member: one that does not know the verb yet would pass for an older program. */
 export function serveCleanupDefaults(calls: Calls, topicDefaults: ConfigValues): void {
   calls.serve(verb, async () => ({ head: cleanupValues(topicDefaults) }));
 }
@@ -42,24 +44,33 @@ export class CleanupDefaults {
   readonly #own: ConfigValues;
   /** By node id. Empty for an older program, which tells none. */
   readonly #heard = new Map<number, ConfigValues>();
-  #comparison = { at: -Infinity, isValid: Promise.resolve(false) };
+  /** The last question to each node. */
+  readonly #asked = new Map<number, { readonly at: number; readonly settled: Promise<void> }>();
 
   constructor(parts: CleanupDefaultsParts) {
     this.#parts = parts;
     this.#own = cleanupValues(parts.topicDefaults);
   }
 
-  /** Whether that cleanup of the topic goes by no default that members differ in. Never rejects. Cost: a call to each member,
-   *  once in ten seconds. */
-  async allow(cleanup: keyof typeof configsOf, { state }: Topic): Promise<boolean> {
-    const used: string[] = configsOf[cleanup].filter((name) => !Object.hasOwn(state.configs, name));
-    if (used.length === 0) return true;
-    return (await this.#compare()) && !this.#differences().some(({ name }) => used.includes(name));
+  /** Asks the members that can be reached. Never rejects. Cost: a call to each, once in ten seconds. */
+  async compare(): Promise<void> {
+    const at = this.#parts.world.monotonic();
+    const answers = this.#reached().map((to) => {
+      const last = this.#asked.get(to);
+      if (last !== undefined && at - last.at < freshMsMax) return last.settled;
+      const settled = this.#ask(to);
+      this.#asked.set(to, { at, settled });
+      return settled;
+    });
+    await Promise.all(answers);
   }
 
-  /** Asks again while there is a difference, so that its warning ends though nothing is due. Never rejects. */
-  async refresh(): Promise<void> {
-    if (this.#differences().length > 0) await this.#compare();
+  /** After compare(): whether that cleanup of the topic, as its configs are now, goes by no default that members may differ in. */
+  allows(cleanup: keyof typeof configsOf, { state }: Pick<Topic, "state">): boolean {
+    const used: string[] = configsOf[cleanup].filter((name) => !Object.hasOwn(state.configs, name));
+    if (used.length === 0) return true;
+    if (this.#reached().some((nodeId) => !this.#heard.has(nodeId))) return false;
+    return !this.#differences().some(({ name }) => used.includes(name));
   }
 
   warnings(): readonly string[] {
@@ -69,20 +80,9 @@ export class CleanupDefaults {
     );
   }
 
-  #compare(): Promise<boolean> {
-    const at = this.#parts.world.monotonic();
-    if (at - this.#comparison.at >= freshMsMax) this.#comparison = { at, isValid: this.#askAll() };
-    return this.#comparison.isValid;
-  }
-
-  /** False: members are connected, but none has answered yet. */
-  async #askAll(): Promise<boolean> {
+  #reached(): readonly number[] {
     const { controller, nodeId, reachable } = this.#parts;
-    const others = [...controller.state.nodes.keys()].filter(
-      (id) => id !== nodeId && reachable(id),
-    );
-    await Promise.all(others.map((other) => this.#ask(other)));
-    return others.length === 0 || this.#heard.size > 0;
+    return [...controller.state.nodes.keys()].filter((id) => id !== nodeId && reachable(id));
   }
 
   async #ask(to: number): Promise<void> {
@@ -90,7 +90,9 @@ export class CleanupDefaults {
       const { head } = await this.#parts.calls.call({ to, verb, head: null, timeoutMs: askMsMax });
       this.#heard.set(to, { ...(head as ConfigValues) });
     } catch (thrown) {
-      if (refusalOf(thrown).code === "invalid_request") this.#heard.set(to, {});
+      // A node that is starting does not know the verb either.
+      const mayBeOlder = !this.#parts.levels.writes("cleanup defaults", 3);
+      if (mayBeOlder && refusalOf(thrown).code === "invalid_request") this.#heard.set(to, {});
     }
   }
 

@@ -66,12 +66,16 @@ export class Compaction {
         if (endIndex === null) this.#backoffs.delete(candidate.state);
         else due.set(candidate, endIndex);
       });
+    if (due.size === 0) return;
     // A replica gets records also while its node hears nothing of the metadata, and the topic may be compacted no more.
-    if (due.size > 0 && !(await sessions.catchUp()).ok) return void (this.failures += due.size);
+    if (!(await sessions.catchUp()).ok) return void (this.failures += due.size);
+    await defaults.compare();
     for (const [candidate, endIndex] of due)
       await this.#attempt(candidate, async (policy) => {
-        if (!(await defaults.allow("compaction", candidate.topic)))
-          return void (this.failures += 1);
+        if (!defaults.allows("compaction", candidate.topic)) {
+          this.failures += 1;
+          return;
+        }
         const partition = await logs.host(candidate.state.logId);
         await partition?.replica.load();
         const isHere = partition?.replica === host.replica(candidate.state.logId);

@@ -333,17 +333,10 @@ async function build(needs: BuildNeeds): Promise<{
   const markers = { world, topics, sessions: services.sessions };
   const isHeld = options.holdsCleanup?.(controller) === true;
   const sessions = unlessHeld({ ...needs, ...markers, calls, isHeld });
-  const defaults = new CleanupDefaults({ ...seen, ...settings, world, calls });
+  const defaults = new CleanupDefaults({ ...seen, ...settings, world, calls, levels: host.levels });
   const cleaning = { ...needs, topics, sessions, defaults, nodeId };
-  const tier = await startTiering(
-    {
-      ...cleaning,
-      intervalMs: settings.tierIntervalMs,
-      reachable,
-      recovery: access?.recovery ?? 0,
-    },
-    options.tier,
-  );
+  const tiering = { intervalMs: settings.tierIntervalMs, recovery: access?.recovery ?? 0 };
+  const tier = await startTiering({ ...cleaning, ...tiering, reachable }, options.tier);
   const broker = new LocalBroker({
     ...needs,
     ...services,

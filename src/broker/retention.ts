@@ -26,7 +26,7 @@ export interface RetentionParts {
   readonly settings: BrokerSettings;
   readonly controller: Controller;
   readonly sessions: Pick<Sessions, "catchUp">;
-  readonly defaults: Pick<CleanupDefaults, "allow" | "refresh">;
+  readonly defaults: Pick<CleanupDefaults, "compare" | "allows">;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly journal: Journal;
@@ -86,13 +86,15 @@ export class Retention {
     if (await this.#isAnyDue()) {
       // A node may lead partitions while it hears nothing of the metadata, and so of a longer retention.
       if (!(await this.#parts.sessions.catchUp()).ok) return void (this.failures += 1);
+      await defaults.compare();
       for (const { topic, logId, keep } of this.#candidates()) {
-        const isCut = (await defaults.allow("retention", topic)) && (await this.#cut(logId, keep));
+        const isCut = defaults.allows("retention", topic) && (await this.#cut(logId, keep));
         if (!isCut && !topic.deleted) this.failures += 1;
       }
     }
-    await defaults.refresh();
     if (this.#stopped) return;
+    // Also while nothing is due: the warning comes early, and a member that is down later has been heard.
+    void defaults.compare();
     await forgetDropped(this.#parts);
     this.rounds += 1;
   }

@@ -33,7 +33,7 @@ export interface RoundsParts extends TieringParts, Pick<BucketsParts, "recovery"
   readonly intervalMs: number;
   readonly controller: Controller;
   readonly sessions: Pick<Sessions, "catchUp">;
-  readonly defaults: Pick<CleanupDefaults, "allow">;
+  readonly defaults: Pick<CleanupDefaults, "compare" | "allows">;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly partitions: Partitions;
@@ -152,8 +152,9 @@ export class TierRounds {
       return keep && tiering.expiredEnd(keep);
     };
     if (expiredEnd() === null) return;
-    if (!(await this.#parts.defaults.allow("retention", topic))) return void (this.#failures += 1);
     await this.#catchUp();
+    await this.#parts.defaults.compare();
+    if (!this.#parts.defaults.allows("retention", topic)) return void (this.#failures += 1);
     const end = expiredEnd();
     if (end !== null && tiering.isCurrent) granted(await partition.deleteRecords(end));
   }

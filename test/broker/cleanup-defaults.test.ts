@@ -1,8 +1,8 @@
 // Nodes that were started with different defaults of topic configs.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
-import { granted } from "../../src/errors.ts";
+import { Fault, granted, type Code } from "../../src/errors.ts";
 import { keyedBatch } from "../mirror/sites.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { produce } from "./requests.ts";
@@ -24,13 +24,17 @@ async function restart(cluster: BrokerCluster, nodeId: number, settings: ConfigV
 async function oneDiffers(settings: ConfigValues, configs: ConfigValues = {}) {
   const cluster = await BrokerCluster.of(3, { settings: often });
   await restart(cluster, 3, settings);
+  await writeAtThird(cluster, configs);
+  return cluster;
+}
+
+async function writeAtThird(cluster: BrokerCluster, configs: ConfigValues) {
   await cluster.world.run(2_000);
   const { topics, records } = cluster.broker(3);
   granted(await cluster.until(topics.create({ name: "t", replicas: [[3, 1, 2]], configs })));
   granted((await cluster.until(records.produce(produce("t", keyedBatch(written)))))[0]);
   await cluster.world.run(10_000);
   expect(cluster.leaderOf("t")?.nodeId).toBe(3);
-  return cluster;
 }
 
 const readAtThird = (cluster: BrokerCluster) =>
@@ -61,4 +65,47 @@ test("a member that is down keeps its say, and records expire once all agree", a
   await cluster.world.run(15_000);
   expect(await readAtThird(cluster)).toBe("offset_out_of_range");
   expect(cluster.living.flatMap(({ broker }) => broker.status().warnings)).toEqual([]);
+});
+
+test("a member that is removed has no say", async () => {
+  const cluster = await oneDiffers(brief);
+  await restart(cluster, 1, brief);
+  await cluster.world.run(3_000);
+  cluster.node(2).crash();
+  await cluster.world.run(15_000);
+  granted(await cluster.until(cluster.broker(3).cluster.removeNode(2, { force: true })));
+  await cluster.world.run(15_000);
+  expect(await readAtThird(cluster)).toBe("offset_out_of_range");
+});
+
+test("a member is heard, and warned of, before anything is due", async () => {
+  const cluster = await oneDiffers({ "log.retention.ms": "20000" });
+  expect(cluster.broker(1).status().warnings.join()).toContain("on node 3: nothing is deleted");
+});
+
+/** All have a brief retention, but node 3 gets that refusal when it asks node 1 for its defaults. */
+async function firstRefuses(code: Code, level: number) {
+  const cluster = await BrokerCluster.of(3, { settings: { ...often, ...brief } });
+  await restart(cluster, 3, brief);
+  const { calls, host } = cluster.node(3);
+  const call = calls.call.bind(calls);
+  spyOn(calls, "call").mockImplementation((request) =>
+    request.verb === "cleanup-defaults" && request.to === 1
+      ? Promise.reject(new Fault(code, "a test says so"))
+      : call(request),
+  );
+  spyOn(host.levels, "writes").mockImplementation((_, since) => since <= level);
+  await writeAtThird(cluster, {});
+  return cluster;
+}
+
+test.each([
+  ["does not answer", "request_timed_out", 2],
+  ["is starting", "invalid_request", 3],
+] as const)("records are kept while a member that lives %s", async (_, code, level) => {
+  expect(await readAtThird(await firstRefuses(code, level))).toEqual(written);
+});
+
+test("an older program, which tells no defaults, stops no retention", async () => {
+  expect(await readAtThird(await firstRefuses("invalid_request", 2))).toBe("offset_out_of_range");
 });

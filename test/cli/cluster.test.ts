@@ -148,10 +148,11 @@ describe("cluster status", () => {
 describe("cluster add", () => {
   test("prints the command of the next node on this machine", async () => {
     const { url } = openDoor({});
-    const { out, code } = await runLine(`cluster add --url ${url}`);
+    const { out, err, code } = await runLine(`cluster add --url ${url}`);
     expect(out).toBe(
       "rivulet start --data ./rivulet-data-3 --http 127.0.0.1:7482 --peer 127.0.0.1:7492 --join http://127.0.0.1:7480\n",
     );
+    expect(err).toContain("Give it the --config");
     expect(code).toBe(0);
   });
 

@@ -16,7 +16,7 @@ function startRounds(due: () => Promise<number | null>) {
     world: new ProcessWorld(time, new Stream(1)),
     settings: { cleanerBackoffMs: 1_000 },
     sessions: { catchUp: async () => ({ ok: true }) },
-    defaults: { allow: async () => true },
+    defaults: { compare: async () => undefined, allows: () => true },
     topics: { names: () => ["t"], byName: () => topic },
     journal: { replicas: () => [state], cleaner: { due } },
     host: { clock: { fault: null, now: () => 0 }, levels: { writes: () => true } },

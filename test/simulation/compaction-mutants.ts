@@ -6,7 +6,7 @@ export const compactionMutants: readonly Mutant[] = [
   {
     id: "a replica is cleaned by configs that have changed",
     file: "src/broker/compaction.ts",
-    find: "due.size > 0 && !(await sessions.catchUp()).ok",
+    find: "!(await sessions.catchUp()).ok",
     replace: "false",
     test: "test/broker/stale-configs.test.ts",
   },

@@ -164,6 +164,20 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: "test/broker/cleanup-defaults.test.ts",
   },
   {
+    id: "records are deleted by a default before a member that lives has told its own",
+    file: "src/broker/cleanup-defaults.ts",
+    find: "!this.#heard.has(nodeId)",
+    replace: "false",
+    test: "test/broker/cleanup-defaults.test.ts",
+  },
+  {
+    id: "tiered records expire by a default that members differ in",
+    file: "src/broker/tier-rounds.ts",
+    find: '!this.#parts.defaults.allows("retention", topic)',
+    replace: "false",
+    test: "test/tier/tier.test.ts",
+  },
+  {
     id: "retention goes by configs that may lack a change",
     file: "src/broker/cleanup-hold.ts",
     find: "if (isHeld) return",

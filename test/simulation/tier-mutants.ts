@@ -163,8 +163,8 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: objects expire by configs that have changed",
     file: "src/broker/tier-rounds.ts",
-    find: "await this.#catchUp();\n    const end",
-    replace: "const end",
+    find: "await this.#catchUp();\n    await this.#parts.defaults",
+    replace: "await this.#parts.defaults",
     test,
   },
   {

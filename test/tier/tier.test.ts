@@ -190,6 +190,28 @@ test("a leader that has not heard of a longer retention lets no object expire", 
   site.readAll();
 });
 
+test("no object expires by a default that members differ in", () => {
+  using site = evicted(3);
+  const { configure } = site;
+  const restartWithBriefRetention = (machine: Machine) => {
+    site.configure = (given) => {
+      const options = configure(given);
+      return { ...options, settings: { ...options.settings, "log.retention.ms": "1" } };
+    };
+    machine.kill();
+    machine.start();
+    site.until("it starts", () => machine.broker !== null);
+  };
+  // The records are of 1970, so whoever leads would let them expire.
+  restartWithBriefRetention(site.machines[2]);
+  site.run(15_000);
+  granted(site.alter({ "retention.ms": null })!);
+  site.run(5_000);
+  site.readAll();
+  for (const machine of site.machines.slice(0, 2)) restartWithBriefRetention(machine);
+  site.until("all expires", () => site.offset("earliest") === 60);
+});
+
 /** Two records are tiered, and the partition's leader loses its line to the controller's, which is returned. */
 function cutFromController(site: TieredSite): Machine {
   const controller = site.machines.find(({ broker }) => broker!.controller.leads)!;

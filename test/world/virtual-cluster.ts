@@ -92,6 +92,9 @@ export abstract class VirtualNode<App> implements TransportEvents {
   get transport(): MemoryTransport {
     return this.#running.transport;
   }
+  get calls(): RpcChannel {
+    return this.#running.calls;
+  }
   get #running(): Process {
     return this.process ?? this.fail();
   }
