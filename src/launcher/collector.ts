@@ -4,7 +4,8 @@
 //   forceRAMSize                 as on a machine of 256 MB. From 16 GB on it lets a heap grow to three times what lives in it,
 //                                and the journal's cache counts as living
 //   smallHeapRAMFraction         a heap may double up to 128 MB,
-//   mediumHeapGrowthFactor       and grow by 0.7 beyond. At 0.5 every second collection is a full one
+//   mediumHeapGrowthFactor       and grow by 0.7 beyond. At 0.5 every second collection is a full one. In a large process
+//                                it grows by the default 0.24: more took it beyond 500 MB under a crowd (test/bench/results.md)
 //   minimumMutatorUtilization    the thread keeps half of its time during a collection. By default it stands still until the
 //                                end once callers have made it allocate enough
 //
