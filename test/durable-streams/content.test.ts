@@ -3,6 +3,7 @@ import { eventRender, valuesOf } from "../../edge/server/compat/durable-streams/
 import type { RouteContext } from "../../edge/server/route-context.ts";
 import { Turns } from "../../edge/server/turns.ts";
 import { decodeUtf8Lenient, encodeUtf8 } from "../../src/bytes/unicode.ts";
+import { systemWorld } from "../../src/world.ts";
 
 test.each([
   { count: 100, isLong: false },
@@ -13,7 +14,8 @@ test.each([
     let steps = 0;
     const step = async () => void (steps += 1);
     const context = { turn: null, heavy: null, request: { address: "a" } };
-    const http = { context, step, services: { turns: new Turns(1_000), steps: { next: step } } };
+    const services = { world: systemWorld, turns: new Turns(1_000), steps: { next: step } };
+    const http = { context, step, services };
     const texts = Array.from({ length: count }, (_, at) => (at % 2 === 0 ? `${at}` : `"é😀${at}"`));
     const body = encodeUtf8(`[ ${texts.join(" , ")} ]`);
     const values = await valuesOf(http as unknown as RouteContext, body, "application/json");
