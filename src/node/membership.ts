@@ -226,7 +226,9 @@ async function join(
     // What a node that was left behind holds is of a history that the cluster has given up.
     const isLeftBehind =
       needs.lost?.members.recovery !== undefined || recovery !== (opened.identity?.recovery ?? 0);
-    if (dir !== null && kept !== null && sole.length > 0 && !isLeftBehind) {
+    // An empty folder, or another node's, has a journal too, and nothing of these replicas.
+    const isOwn = opened.identity?.clusterId === clusterId && replacesItself(opened.identity, peer);
+    if (dir !== null && kept !== null && sole.length > 0 && isOwn && !isLeftBehind) {
       const { salvageSoleReplicas } = await import("./accept-loss.ts");
       await salvageSoleReplicas({ ...opened, dir, kept }, sole, needs);
     }
