@@ -112,7 +112,11 @@ export type Json = Readonly<Record<string, never>> & {
   readonly items: readonly {
     readonly leader: number | null;
     readonly joint: boolean;
-    readonly members: readonly { readonly nodeId: number; readonly voter: boolean }[];
+    readonly members: readonly {
+      readonly nodeId: number;
+      readonly voter: boolean;
+      readonly lagEntries: number;
+    }[];
   }[];
   readonly nodes: readonly { readonly nodeId: number; readonly state: string }[];
   readonly records: readonly { readonly value: string }[];

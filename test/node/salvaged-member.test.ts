@@ -38,6 +38,12 @@ const hasVoters = (member: ClusterMember, count: number) => async (): Promise<bo
   return !joint && members.filter(({ voter }) => voter).length === count;
 };
 
+/** A write is answered once two have it. */
+const allHaveAll = (member: ClusterMember) => async (): Promise<boolean> => {
+  const [{ members }] = (await json(`${member.url}/v1/cluster/partitions?topic=t`)).items;
+  return members.every(({ lagEntries }) => lagEntries === 0);
+};
+
 const flatFiles = ({ data }: ClusterMember): string[] =>
   readdirSync(join(data, "journal"))
     .filter((name) => walNumber(name) !== null)
@@ -95,6 +101,7 @@ test("of three that have all lost it, the one that a person names goes on, and t
   await connect(first.url).admin.createTopic("t");
   await write(first, "sealed");
   await until("three voters", hasVoters(first, 3));
+  await until("all have the record", allHaveAll(first));
   await sealAndLose(cluster);
   const id = readIdentity(second.data)!.clusterId!;
 
