@@ -4,12 +4,13 @@ import type { HttpRequest } from "./message.ts";
 
 /** The same request with `path` before its own. */
 export function below(path: string, request: HttpRequest): HttpRequest {
-  const { method, target, headers, body, address, secured } = request;
+  const { method, target, headers, body, ip, address, secured } = request;
   return {
     method,
     target: path + target,
     headers,
     body,
+    ip,
     address,
     secured,
     get signal() {

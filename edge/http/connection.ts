@@ -13,6 +13,7 @@
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { freeBytes } from "../../src/bytes/free.ts";
+import { networkOf } from "../../src/hosts.ts";
 import { limits } from "../../src/limits.ts";
 import { headOf, idleSeconds, type DateText, type Framing } from "./answer-head.ts";
 import type { Crowd, Member } from "../../src/sockets/crowd.ts";
@@ -79,6 +80,7 @@ export class Connection implements Member {
   readonly #wire: Wire;
   readonly #outbox: Outbox;
   readonly #pacing: Pacing;
+  readonly ip: string;
   readonly address: string;
   /** Received and not yet parsed. */
   #input: Buffer | null = null;
@@ -112,7 +114,8 @@ export class Connection implements Member {
   constructor(parts: ConnectionParts, wire: Wire) {
     this.#parts = parts;
     this.#wire = wire;
-    this.address = wire.remoteAddress;
+    this.ip = wire.remoteAddress;
+    this.address = networkOf(this.ip);
     this.secured = wire.secured;
     this.dueAt = parts.now() + waits.idleMs;
     this.#outbox = new Outbox(wire, this);
@@ -373,7 +376,7 @@ export class Connection implements Member {
 
   /** Without an answer: the client would read "HTTP" as a length of 1.2 GB, and Java's allocates it. */
   #refuseKafka(): null {
-    this.#parts.onKafkaClient?.(this.address);
+    this.#parts.onKafkaClient?.(this.ip);
     this.#input = null;
     this.close();
     return null;

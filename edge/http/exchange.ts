@@ -5,19 +5,21 @@ import type { IncomingBody } from "./incoming-body.ts";
 import type { HeaderTable, HttpRequest } from "./message.ts";
 import type { RequestHead } from "./request-head.ts";
 
-type Sender = Pick<Exchange, "address" | "secured">;
+type Sender = Pick<Exchange, "ip" | "address" | "secured">;
 
 export class Exchange implements HttpRequest {
   readonly head: RequestHead;
   readonly body: IncomingBody | null;
+  readonly ip: string;
   readonly address: string;
   readonly secured: Wire["secured"];
   #left: AbortController | null = null;
   #hasLeft = false;
 
-  constructor(head: RequestHead, body: IncomingBody | null, { address, secured }: Sender) {
+  constructor(head: RequestHead, body: IncomingBody | null, { ip, address, secured }: Sender) {
     this.head = head;
     this.body = body;
+    this.ip = ip;
     this.address = address;
     this.secured = secured;
   }

@@ -5,6 +5,7 @@
 // caller, so a request in which they differ is refused.
 
 import { BlockList, isIP } from "node:net";
+import { networkOf } from "../../src/hosts.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "./message.ts";
 
 type Answer = (request: HttpRequest) => Answering;
@@ -20,19 +21,21 @@ export function behindProxies(proxies: readonly string[], answer: Answer): Answe
   const callerIn = (hops: readonly string[] = []) =>
     hops.findLast((hop) => !isProxy(hop)) ?? hops.at(0);
   return (request) => {
-    if (!isProxy(addressIn(request.address))) return answer(request);
+    if (!isProxy(addressIn(request.ip))) return answer(request);
     const { method, target, headers, body } = request;
     const elements = headers["forwarded"]?.split(",");
     const standard = callerIn(elements?.map((one) => addressIn(parameterIn(one, "for") ?? "")));
     const usual = callerIn(headers["x-forwarded-for"]?.split(",").map(addressIn));
     if (standard !== undefined && usual !== undefined && standard !== usual) return ambiguous;
     const protocols = [parameterIn(elements?.at(-1) ?? "", "proto"), headers["x-forwarded-proto"]];
+    const ip = standard ?? usual ?? request.ip;
     return answer({
       method,
       target,
       headers,
       body,
-      address: standard ?? usual ?? request.address,
+      ip,
+      address: networkOf(ip),
       // A certificate on this connection is the proxy's, not the caller's.
       secured: protocols.includes("http") ? undefined : { subject: null },
       get signal() {

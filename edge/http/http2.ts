@@ -64,6 +64,7 @@ class Exchange implements HttpRequest, HttpBody, Member {
   readonly target: string;
   readonly headers: HeaderTable;
   readonly body: HttpBody | null;
+  readonly ip: string;
   readonly address: string;
   readonly secured: HttpRequest["secured"];
   readonly #stream: ServerHttp2Stream;
@@ -83,6 +84,7 @@ class Exchange implements HttpRequest, HttpBody, Member {
     this.target = headers[":path"] ?? "";
     this.headers = tableOf(headers);
     this.body = hasBody ? this : null;
+    this.ip = connection.ip;
     this.address = connection.address;
     this.secured = connection.secured;
     stream.on("data", (bytes: Buffer) => this.#receive(bytes));

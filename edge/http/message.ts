@@ -16,7 +16,9 @@ export interface HttpRequest {
   readonly headers: HeaderTable;
   /** null: there is none. */
   readonly body: HttpBody | null;
-  /** IP address of the caller; "" where the server does not tell. */
+  /** Of the caller; "" where the server does not tell. */
+  readonly ip: string;
+  /** Whose share of the node's time and memory it takes: networkOf(ip). */
   readonly address: string;
   /** Left out: it came in plain text. */
   readonly secured?: Secured | undefined;

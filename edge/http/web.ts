@@ -1,6 +1,7 @@
 // The web platform's Request and Response on one side, the door's own exchange on the other: for who puts the door behind a
 // `fetch` handler of their own.
 
+import { networkOf } from "../../src/hosts.ts";
 import type {
   Answering,
   HeaderTable,
@@ -11,8 +12,8 @@ import type {
   LiveSource,
 } from "./message.ts";
 
-/** `address`: of the caller, where it is known. */
-export function requestOf(request: Request, address = ""): HttpRequest {
+/** `ip`: of the caller, where it is known. */
+export function requestOf(request: Request, ip = ""): HttpRequest {
   const { url, method } = request;
   const start = url.indexOf("/", url.indexOf("://") + 3);
   const hash = url.indexOf("#", start);
@@ -22,7 +23,8 @@ export function requestOf(request: Request, address = ""): HttpRequest {
     target: url.slice(start, hash < 0 ? url.length : hash),
     headers: headers["host"] === undefined ? { ...headers, host: new URL(url).host } : headers,
     body: request.body === null ? null : new WebBody(request.body),
-    address,
+    ip,
+    address: networkOf(ip),
     get signal() {
       return request.signal;
     },

@@ -27,7 +27,7 @@ export function authenticate(
     context.ownHeaders["www-authenticate"] = 'Basic realm="rivulet"';
   const admit = (found: Authenticated): Refusal | null => {
     if ("ok" in found && services.security.mode === "on") return found;
-    context.caller = callerOf("ok" in found ? anonymous : found, context.request.address, request);
+    context.caller = callerOf("ok" in found ? anonymous : found, context.request.ip, request);
     return null;
   };
   const found = credentialOf(services, context, { route, request });
@@ -41,7 +41,7 @@ function credentialOf(
 ): Authenticated | Promise<Authenticated> {
   const { authorization } = context.headers;
   const check = (text: string, use: TokenUse) =>
-    services.security.authenticate(text, context.request.address, request, use);
+    services.security.authenticate(text, context.request.ip, request, use);
   if (authorization === undefined) {
     const ticket =
       "ticket" in route.query ? new URLSearchParams(context.search).get("ticket") : null;

@@ -88,7 +88,7 @@ function isPublicRead(services: Services, context: RequestContext, routeOf: Rout
   const route = routeOf(method, path);
   const named = route?.anyOrigin && parsePath(services, context, route);
   if (named === undefined || "ok" in named) return false;
-  const stranger = callerOf(anonymous, request.address);
+  const stranger = callerOf(anonymous, request.ip);
   return security.allows(stranger, "read", { type: "topic", name: named.topic });
 }
 

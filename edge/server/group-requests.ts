@@ -34,7 +34,7 @@ function isPassing({ code }: Refusal): boolean {
 /** As the group's members show who they are. */
 export function clientOf({ context }: RouteContext) {
   const clientId = (context.headers["user-agent"] ?? "fetch").slice(0, 80);
-  return { clientId, clientHost: `/${context.request.address}` };
+  return { clientId, clientHost: `/${context.request.ip}` };
 }
 
 /** What a caller hears whose membership is over. `lost`: what it had in hand and cannot commit. */

@@ -66,7 +66,7 @@ function asWrite({ context, name }: RouteContext, webhook: Webhook, event: strin
     path: `/v1/topics/${topic}/webhook`,
     search: "",
     headers: { ...context.headers, [headerNames.idempotencyKey]: event },
-    caller: callerOf(credential, context.request.address, request),
+    caller: callerOf(credential, context.request.ip, request),
   };
 }
 
@@ -85,7 +85,7 @@ function keysOf({ services, name }: RouteContext, webhook: Webhook): readonly Ui
 }
 
 function forged({ services, context, name }: RouteContext, why: string): Fault {
-  const { address: host } = context.request;
+  const { ip: host } = context.request;
   services.security.audit.loginFailed({ host, mechanism: webhookMechanism, name });
   return new Fault("authentication_failed", `The delivery ${why}`);
 }

@@ -20,8 +20,8 @@ export interface Call {
   readonly api: Api;
   readonly version: number;
   readonly clientId: string | null;
-  /** The client's own address. */
-  readonly remoteAddress: string;
+  /** Whose share of the node's time and memory it takes: networkOf(caller.host). */
+  readonly address: string;
   /** Address at which the client reached this node. */
   readonly reachedAt: { readonly host: string; readonly port: number };
   /** Whose requests are answered in order. */

@@ -14,6 +14,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { int16At, int32At } from "../bytes/big-endian.ts";
 import { freeBytes } from "../bytes/free.ts";
+import { networkOf } from "../hosts.ts";
 import { limits } from "../limits.ts";
 import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Crowd } from "../sockets/crowd.ts";
@@ -147,12 +148,12 @@ export class Connection implements ListedConnection {
   constructor(parts: ConnectionParts, wire: Wire) {
     this.#parts = parts;
     this.#wire = wire;
-    this.address = wire.remoteAddress;
+    this.address = networkOf(wire.remoteAddress);
     this.#session = new Session(parts.logins, wire);
     if (this.#session.isStranger) parts.strangers.take(this);
     this.#client = {
       session: this.#session,
-      remoteAddress: this.address,
+      address: this.address,
       reachedAt: { host: wire.localAddress, port: wire.localPort },
       answerRoom: parts.answerRoom,
       budget: new Budget(parts),
@@ -584,6 +585,6 @@ export class Connection implements ListedConnection {
   }
 
   #say(level: "warn" | "error", message: string, facts: object): void {
-    this.#parts.say(level, message, { from: this.address, ...facts });
+    this.#parts.say(level, message, { from: this.#session.caller.host, ...facts });
   }
 }

@@ -56,7 +56,7 @@ export interface Outgoing {
 /** One connection, as its requests see it. */
 export interface Client {
   readonly session: Session;
-  readonly remoteAddress: string;
+  readonly address: string;
   readonly reachedAt: HostPort;
   readonly answerRoom: AnswerRoom;
   readonly budget: Budget;
@@ -174,7 +174,7 @@ export class Dispatcher {
     const release = (): void => {
       for (const one of releases.splice(0)) one();
     };
-    const { remoteAddress: address, signal } = client;
+    const { address, signal } = client;
     const writeBytes = api === produce ? frame.bytes.length : null;
     const queues = api === fetch ? this.#fetchQueuesOf(address) : this.#queues;
     const admission = new Admission({ address, budget, signal, writeBytes }, queues);
@@ -187,7 +187,7 @@ export class Dispatcher {
       caller,
       version,
       clientId,
-      remoteAddress: address,
+      address,
       reachedAt: client.reachedAt,
       answerRoom: client.answerRoom,
       connection: client,

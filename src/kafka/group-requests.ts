@@ -6,8 +6,8 @@ import type { Call } from "./api.ts";
 import { errorCodes } from "./errors.ts";
 
 /** As Kafka shows a member's client. */
-export function clientOf({ clientId, remoteAddress }: Call) {
-  return { clientId: clientId ?? "", clientHost: `/${remoteAddress}` };
+export function clientOf({ clientId, caller }: Call) {
+  return { clientId: clientId ?? "", clientHost: `/${caller.host}` };
 }
 
 /** In Kafka's form: what the member calls itself, and something that nobody else has. */

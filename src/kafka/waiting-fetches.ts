@@ -35,7 +35,7 @@ export class WaitingFetches {
 
   /** `recordBytes`: what it has read already. null: it would only push out another one of its own address. */
   enter(
-    { remoteAddress: address, signal }: { remoteAddress: string; signal: AbortSignal },
+    { address, signal }: { address: string; signal: AbortSignal },
     { partitions, recordBytes }: { readonly partitions: number; readonly recordBytes: number },
   ): Wait | null {
     const crowd = this.#crowd;

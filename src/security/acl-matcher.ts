@@ -10,7 +10,7 @@ import { anonymous, type Action, type Caller, type ResourceType } from "../autho
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isInternalId } from "../transactions/internal-ids.ts";
 import { aclText, clusterName, type Acl } from "./acls.ts";
-import { canonicalHost } from "./hosts.ts";
+import { canonicalHost } from "../hosts.ts";
 import { everyUser, isSuperUser } from "./principals.ts";
 
 export interface Decision {

@@ -14,7 +14,7 @@
 import { anonymous, type Action, type Caller } from "../authorize.ts";
 import type { Timer, World } from "../world.ts";
 import type { Decision, Target } from "./acl-matcher.ts";
-import { canonicalHost } from "./hosts.ts";
+import { canonicalHost } from "../hosts.ts";
 import { isSuperUser } from "./principals.ts";
 
 export interface AuditEvent {

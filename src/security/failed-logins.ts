@@ -7,7 +7,7 @@ import { murmur2 } from "../bytes/murmur2.ts";
 import { encodeUtf8 } from "../bytes/unicode.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
-import { networkOf } from "./hosts.ts";
+import { networkOf } from "../hosts.ts";
 
 /** The password of a name (known or not, so that the limit does not tell which), an OIDC callback, or a key or token. */
 export type Attempt = { readonly user: string } | "oidc" | "other";

@@ -16,7 +16,7 @@ import { isOffender, shortageOf, type World } from "../world.ts";
 
 /** One that takes something. */
 export interface Member {
-  /** Whose it is; the same as long as it takes anything. */
+  /** Whose it is (networkOf() of ../hosts.ts); the same as long as it takes anything. */
   readonly address: string;
   /** Others need the room: it lets go soon. Called once for each time that it came. */
   drop(): void;

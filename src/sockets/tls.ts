@@ -7,6 +7,7 @@
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
+import { networkOf } from "../hosts.ts";
 import type { World } from "../world.ts";
 import { connectionsMax } from "./connections-max.ts";
 import { Crowd, type Member } from "./crowd.ts";
@@ -97,7 +98,7 @@ class Handshakes {
 
   begin(socket: Socket): void {
     socket.on("error", () => undefined);
-    const [address, name] = [socket.remoteAddress ?? "", nameOf(socket)];
+    const [address, name] = [networkOf(socket.remoteAddress ?? ""), nameOf(socket)];
     const drop = (): void => void socket.destroy();
     if (this.#count(address) > handshakeLimits.perSecondMax) return drop();
     const timer = this.#world.setTimer(handshakeLimits.msMax, drop);

@@ -18,6 +18,7 @@ import {
 } from "node:http2";
 import { createServer as createTcp, type Server, type Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
+import { networkOf } from "../hosts.ts";
 import { limits } from "../limits.ts";
 import { Crowd, type Member } from "../sockets/crowd.ts";
 import { createTlsServer, nameOf } from "../sockets/tls.ts";
@@ -113,7 +114,7 @@ export class PeerServer {
     const { world } = this.#options;
     const key = nameOf(socket);
     const connection: Connection = {
-      address: socket.remoteAddress ?? "",
+      address: networkOf(socket.remoteAddress ?? ""),
       drop: () => socket.destroy(),
       underWay: 0,
       unproven: 0,

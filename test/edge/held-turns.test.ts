@@ -65,6 +65,7 @@ test("a large body leaves the line when its caller is gone", async () => {
     target: "/v1/groups/g/poll",
     headers: { host: "localhost", "content-type": "application/json" },
     body,
+    ip: "a",
     address: "a",
     signal: new AbortController().signal,
   });

@@ -61,6 +61,7 @@ class Upload implements HttpBody {
         "content-length": String(this.unsent.join("").length),
       },
       body: this,
+      ip: "127.0.0.1",
       address: "127.0.0.1",
       signal: new AbortController().signal,
     });

@@ -43,7 +43,8 @@ for (const name of ["quiet", "written"])
 const ignore = (): void => undefined;
 const met = (what: string, isMet: () => boolean) => until(what, () => Promise.resolve(isMet()));
 
-const isOffender = (address: string): boolean => address === "offender";
+const isOffender = (address: string): boolean =>
+  ["offender", "2001:db8:0:0::/64"].includes(address);
 
 /** Memory is very short there. The timers of its connections run when the test says so. */
 function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = false } = {}) {
@@ -207,7 +208,7 @@ test("500 consumers of 256 partitions all wait, and a narrow one gets in where w
   const fetches = new WaitingFetches(systemWorld);
   const enter = (partitions: number) =>
     fetches.enter(
-      { remoteAddress: "proxy", signal: new AbortController().signal },
+      { address: "proxy", signal: new AbortController().signal },
       { partitions, recordBytes: 0 },
     );
   const waits = Array.from({ length: 500 }, () => enter(256));
@@ -344,6 +345,13 @@ test("an offender's connections are read by the clock, and hold up nobody else",
   await met("all are read", () => port.paused.size === 0);
 });
 
+test("another address of an offender's IPv6 network is no way out", () => {
+  using port = openPort();
+  for (let n = 1; n <= 10; n += 1) port.call(`2001:db8::${n}`, new Uint8Array(0));
+  port.call("2001:db8:0:1::1", new Uint8Array(0));
+  expect([...port.paused]).toEqual([8, 9]);
+});
+
 test("one that has gone leaves their line", () => {
   using port = openPort();
   for (let n = 0; n < 8; n += 1) port.call("offender", new Uint8Array(0));
@@ -366,7 +374,7 @@ test("an offender's wide fetches begin three times a second", async () => {
 
 test("a wide fetch that finds no room to wait counts towards an offence", () => {
   const fetches = new WaitingFetches({ ...systemWorld, memoryShortage: () => 3 });
-  const caller = { remoteAddress: "crowd", signal: new AbortController().signal };
+  const caller = { address: "crowd", signal: new AbortController().signal };
   const enter = () => fetches.enter(caller, { partitions: 1_000, recordBytes: 0 });
   while (enter() !== null) continue;
   takeDropped();
@@ -379,7 +387,7 @@ test("when memory gets short, waits end even if only those come who have crowded
   const fetches = new WaitingFetches({ ...systemWorld, memoryShortage: () => shortage });
   const enter = () =>
     fetches.enter(
-      { remoteAddress: "crowd", signal: new AbortController().signal },
+      { address: "crowd", signal: new AbortController().signal },
       { partitions: 1_000, recordBytes: 0 },
     );
   const waits = Array.from({ length: 200 }, enter);

@@ -113,6 +113,7 @@ for (const [address, headers, seen] of [
   ["10.0.0.5", {}, "10.0.0.5 tls"],
   ["::ffff:10.0.0.5", { forwarded: 'for=6.6.6.6, For="[2001:db8::1]:80"' }, "2001:db8::1 tls"],
   ["10.0.0.5", { "x-forwarded-for": "6.6.6.6, 1.1.1.1, 10.0.0.6" }, "1.1.1.1 tls"],
+  ["10.0.0.5", { "x-forwarded-for": "2001:db8::7" }, "2001:db8::7 tls in 2001:db8:0:0::/64"],
   ["10.0.0.5", { forwarded: "for=_hidden;proto=http" }, "unknown plain"],
   ["10.0.0.5", { forwarded: "for=6.6.6.6", "x-forwarded-for": "1.1.1.1" }, "different callers"],
 ] as const)
@@ -120,9 +121,9 @@ for (const [address, headers, seen] of [
     const answer = behindProxies(["10.0.0.0/24"], (request) => ({
       status: 200,
       headers: {},
-      body: `${request.address} ${request.secured ? "tls" : "plain"}`,
+      body: `${request.ip} ${request.secured ? "tls" : "plain"} in ${request.address}`,
     }));
-    expect((answer({ address, headers } as unknown as HttpRequest) as HttpAnswer).body).toContain(
+    expect((answer({ ip: address, headers } as unknown as HttpRequest) as HttpAnswer).body).toContain(
       seen,
     );
   });

@@ -88,6 +88,30 @@ test("an offender's new connections wait for a budget of their own", () => {
   expect([paused, asked]).toEqual([["offender"], ["other"]]);
 });
 
+test("the addresses of one IPv6 network have one share, and each is known by its own", () => {
+  const budget = new TurnBudget(ignore, Infinity);
+  const asked: string[] = [];
+  const parts = {
+    answer: ({ ip }: HttpRequest) => (asked.push(ip), new Promise(ignore)),
+    crowd: new Crowd(3),
+    held: new Crowd(Infinity),
+    now: () => 0,
+    budget,
+    dearBudget: budget,
+    offendersBudget: () => null,
+    refused: new RefusedSenders(() => 0),
+  } as unknown as ConnectionParts;
+  const callers = ["2001:db8:0:1::1", "2001:db8::1", "2001:db8::2", "2001:db8::3"];
+  const dropped: string[] = [];
+  for (const remoteAddress of callers) {
+    const wire = { remoteAddress, terminate: () => void dropped.push(remoteAddress) };
+    new Connection(parts, wire as unknown as Wire).data(
+      Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"),
+    );
+  }
+  expect([asked, dropped]).toEqual([callers, ["2001:db8::1"]]);
+});
+
 test("an upload that has begun does not wait behind those who connect", () => {
   const [budget, dearBudget] = [new TurnBudget(ignore, Infinity), new TurnBudget(ignore, 100)];
   const parts = {
