@@ -57,6 +57,7 @@ interface Line {
 }
 
 interface UsualLine extends Line {
+  readonly kind: StepKind | undefined;
   /** Steps that went before the first of its round while it was this line's turn. */
   passed: number;
 }
@@ -64,10 +65,8 @@ interface UsualLine extends Line {
 export class Steps {
   readonly #world: World;
   readonly #defer: (work: () => void) => void;
-  /** The usual line of each kind. */
+  /** The usual line of each kind; the one whose turn is next stands first. */
   readonly #usual = new Map<StepKind | undefined, UsualLine>();
-  /** The same; the one whose turn is next stands first. */
-  readonly #kinds = new Set<UsualLine>();
   readonly #ofOffenders: Line;
   readonly #ofLongWork: Line;
   /** world.monotonic() of the last turn. */
@@ -143,14 +142,13 @@ export class Steps {
     const isLong =
       kind === undefined || kind === "decoding" ? !this.#hadLittle(name) : kind === "large";
     if (isLong && isVeryShort(this.#world)) return this.#ofLongWork;
-    const line = this.#usual.get(kind) ?? { waiting: new Rounds(), added: this.#run, passed: 0 };
-    this.#usual.set(kind, line);
-    this.#kinds.add(line);
-    return line;
+    if (!this.#usual.has(kind))
+      this.#usual.set(kind, { kind, waiting: new Rounds(), added: this.#run, passed: 0 });
+    return this.#usual.get(kind)!;
   }
 
   get #isAwaited(): boolean {
-    return this.#kinds.values().some(({ waiting }) => !waiting.isEmpty);
+    return this.#usual.values().some(({ waiting }) => !waiting.isEmpty);
   }
 
   readonly #run = (name: string): void => {
@@ -164,7 +162,7 @@ export class Steps {
     const now = this.#world.monotonic();
     const isBusy = now - this.#lookedAt > idleMs;
     this.#lookedAt = now;
-    const lines = [...this.#kinds].filter(({ waiting }) => !waiting.isEmpty);
+    const lines = [...this.#usual.values()].filter(({ waiting }) => !waiting.isEmpty);
     const [first] = lines[0].waiting.addresses();
     const [line, name] = (lines[0].passed < passedMax && this.#leastOf(lines)) || [lines[0], first];
     if (isBusy && this.#patience > 0) {
@@ -175,8 +173,8 @@ export class Steps {
     this.#world.defer(this.#afterStep);
     this.#name = name;
     lines[0].passed = name === first ? 0 : lines[0].passed + 1;
-    this.#kinds.delete(line);
-    this.#kinds.add(line);
+    this.#usual.delete(line.kind);
+    this.#usual.set(line.kind, line);
     line.waiting.takeOf(name)?.();
   };
 

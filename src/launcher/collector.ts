@@ -5,7 +5,7 @@
 //                                and the journal's cache counts as living
 //   smallHeapRAMFraction         a heap may double up to 128 MB,
 //   mediumHeapGrowthFactor       and grow by 0.7 beyond. At 0.5 every second collection is a full one. In a large process
-//                                it grows by the default 0.24: more took it beyond 500 MB under a crowd (test/bench/results.md)
+//                                it grows by the default 0.24: 0.5 and fewer timed collections took 504 MB under a crowd (test/bench/results.md)
 //   minimumMutatorUtilization    the thread keeps half of its time during a collection. By default it stands still until the
 //                                end once callers have made it allocate enough
 //

@@ -103,10 +103,9 @@ export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWat
   const ranAt = stages.map(() => world.monotonic());
   const look = (): void => {
     let bytes = memory.bytes();
-    const [{ isRoomFull, callers, holders }, now] = [memory.dropped(), world.monotonic()];
+    const [{ isRoomFull, byAddress }, now] = [memory.dropped(), world.monotonic()];
     shortage.note({ bytes, isRoomFull, now });
-    for (const [address, count] of callers)
-      offenders.note(address, { callers: count, heldBytes: holders.has(address) }, now);
+    for (const [address, cutOff] of byAddress) offenders.note(address, cutOff, now);
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
     const due = stages.findLastIndex(
       ({ aboveBytes, growthBytes, restMs, leastShortage = 0, mostShortage = Infinity }, i) =>

@@ -4,19 +4,16 @@
 // Promise: an address that loses a caller now and then, as one large upload beside a crowd from a few addresses does, is none of them; a first offence
 // ends after a minute, whatever happens meanwhile. Memory for at most `addressesMax`.
 
+import type { CutOff } from "../sockets/crowd.ts";
+
 /** So many callers within `windowMs` are an offence. */
 const [callersMin, windowMs] = [20, 10_000];
 /** An offence lasts twice as long as one that ended less than `firstMs` before: each end lets a crowd run free for a moment. */
 const [firstMs, longestMs] = [60_000, 480_000];
-/** So many addresses that lose a caller with bytes within `windowMs` are one crowd. While it lasts, it is an offence to lose a second one within `firstMs`. */
+/** So many addresses that lose a caller with bytes within `windowMs` are one crowd. While it lasts, it is an offence to lose a second one within `firstMs`.
+ *  A fleet with more polls than there are places is none. */
 const spreadMin = 20;
 const addressesMax = 4_096;
-
-interface CutOff {
-  readonly callers: number;
-  /** Some held memory, and not merely a place: a fleet with more polls than there are places is no crowd. */
-  readonly heldBytes: boolean;
-}
 
 interface History {
   /** Monotonic ms. */
@@ -36,7 +33,7 @@ export class Offenders {
   readonly #latest = new Map<string, number>();
 
   /** `now`: monotonic ms. */
-  note(address: string, { callers, heldBytes }: CutOff, now: number): void {
+  note(address: string, { callers, holders }: CutOff, now: number): void {
     // Else it would stay one for ever, by its callers who are refused because they are slowed.
     if (this.has(address, now)) return;
     const history = this.#byAddress.get(address) ?? {
@@ -48,9 +45,9 @@ export class Offenders {
     };
     if (now >= history.windowEndsAt) [history.windowEndsAt, history.callers] = [now + windowMs, 0];
     history.callers += callers;
-    const isAgain = callers > 1 || now < history.cutOffAt + firstMs;
-    if (heldBytes) history.cutOffAt = now;
-    if ((heldBytes && this.#isSpread(address, now) && isAgain) || history.callers >= callersMin) {
+    const isAgain = holders > 1 || now < history.cutOffAt + firstMs;
+    if (holders > 0) history.cutOffAt = now;
+    if ((holders > 0 && this.#isSpread(address, now) && isAgain) || history.callers >= callersMin) {
       const isRepeated = now < history.offendsUntil + firstMs;
       history.offenceMs = isRepeated ? Math.min(2 * history.offenceMs, longestMs) : firstMs;
       history.offendsUntil = now + history.offenceMs;

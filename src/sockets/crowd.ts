@@ -48,13 +48,17 @@ const crowdingMax = 1_024;
 export interface Dropped {
   /** Some had to although the room was not lessened. A shortage must not keep itself alive by those whom it cuts off. */
   isRoomFull: boolean;
-  /** How many, by address; of `crowdingMax` addresses at most. */
-  readonly callers: Map<string, number>;
-  /** Those of the addresses that had to give up bytes, and not merely a place. */
-  readonly holders: Set<string>;
+  /** Of `crowdingMax` addresses at most. */
+  readonly byAddress: Map<string, CutOff>;
 }
 
-const noneDropped = (): Dropped => ({ isRoomFull: false, callers: new Map(), holders: new Set() });
+export interface CutOff {
+  readonly callers: number;
+  /** Those of them that had to give up bytes, and not merely a place. */
+  readonly holders: number;
+}
+
+const noneDropped = (): Dropped => ({ isRoomFull: false, byAddress: new Map() });
 let dropped = noneDropped();
 
 /** Since the last call. */
@@ -147,10 +151,10 @@ export class Crowd {
   noteDropped(address: string): void {
     if (this.#crowding.size >= crowdingMax) this.#crowding.clear();
     this.#crowding.add(address);
-    const { callers, holders } = dropped;
-    if (!this.#isOfCallers || (callers.size >= crowdingMax && !callers.has(address))) return;
-    callers.set(address, (callers.get(address) ?? 0) + 1);
-    if (this.#world !== undefined) holders.add(address);
+    const { byAddress } = dropped;
+    if (!this.#isOfCallers || (byAddress.size >= crowdingMax && !byAddress.has(address))) return;
+    const { callers = 0, holders = 0 } = byAddress.get(address) ?? {};
+    byAddress.set(address, { callers: callers + 1, holders: holders + (this.#world ? 1 : 0) });
   }
 
   /** Until there is enough, or nobody else. */

@@ -379,7 +379,7 @@ test("a wide fetch that finds no room to wait counts towards an offence", () => 
   while (enter() !== null) continue;
   takeDropped();
   enter();
-  expect(takeDropped().callers.get("crowd")).toBe(1);
+  expect(takeDropped().byAddress.get("crowd")?.callers).toBe(1);
 });
 
 test("when memory gets short, waits end even if only those come who have crowded", () => {

@@ -9,8 +9,8 @@ function dropsOf(count: () => number): () => Dropped {
   return () => {
     const more = count() - told;
     told += more;
-    const callers = new Map(more > 0 ? [["a", more]] : []);
-    return { isRoomFull: more > 0, callers, holders: new Set(callers.keys()) };
+    const byAddress = new Map(more > 0 ? [["a", { callers: more, holders: more }]] : []);
+    return { isRoomFull: more > 0, byAddress };
   };
 }
 

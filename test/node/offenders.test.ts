@@ -2,11 +2,11 @@ import { expect, test } from "bun:test";
 import { Offenders } from "../../src/node/offenders.ts";
 
 /** Whether the first of so many addresses offends, when each loses a caller at each of these seconds. */
-function offends(addresses: number, seconds: readonly number[], heldBytes = true): boolean {
+function offends(addresses: number, seconds: readonly number[], holders = 1): boolean {
   const offenders = new Offenders();
   for (const second of seconds)
     for (let i = addresses; i > 0; i -= 1)
-      offenders.note(`a${i}`, { callers: 1, heldBytes }, second * 1_000);
+      offenders.note(`a${i}`, { callers: 1, holders }, second * 1_000);
   return offenders.has("a1", seconds.at(-1)! * 1_000);
 }
 
@@ -21,11 +21,16 @@ test("in a crowd from many addresses, it is an offence to lose a second caller w
 
 test("addresses that lose their callers at different times are no crowd", () => {
   const offenders = new Offenders();
-  for (let i = 0; i < 50; i += 1)
-    offenders.note(`a${i}`, { callers: 2, heldBytes: true }, i * 1_000);
+  for (let i = 0; i < 50; i += 1) offenders.note(`a${i}`, { callers: 2, holders: 2 }, i * 1_000);
   expect(offenders.has("a49", 49_000)).toBe(false);
 });
 
 test("a fleet that only loses places is no crowd", () => {
-  expect(offends(200, [0, 1, 2], false)).toBe(false);
+  expect(offends(200, [0, 1, 2], 0)).toBe(false);
+});
+
+test("a lost place beside lost bytes is no second loss", () => {
+  const offenders = new Offenders();
+  for (let i = 0; i < 50; i += 1) offenders.note(`a${i}`, { callers: 2, holders: 1 }, 0);
+  expect(offenders.has("a49", 0)).toBe(false);
 });

@@ -68,16 +68,14 @@ test("those that a lowered maximum cuts off are counted, but are no sign of a fu
   };
   expect(droppedOf(3)).toEqual({
     isRoomFull: true,
-    callers: new Map([["a", 1]]),
-    holders: new Set(),
+    byAddress: new Map([["a", { callers: 1, holders: 0 }]]),
   });
   max = 1;
   expect(droppedOf(3)).toEqual({
     isRoomFull: false,
-    callers: new Map([["a", 4]]),
-    holders: new Set(),
+    byAddress: new Map([["a", { callers: 4, holders: 0 }]]),
   });
-  expect(droppedOf(3, new Crowd(1, { isOfCallers: false })).callers.size).toBe(0);
+  expect(droppedOf(3, new Crowd(1, { isOfCallers: false })).byAddress.size).toBe(0);
 });
 
 test("one upload does not make room for many addresses that each keep less, unless it stays as long", () => {
@@ -120,7 +118,10 @@ test("all offenders count as one address", () => {
   takeDropped();
   crowd.take(member("honest", "upload"), 40);
   for (let i = 0; i < 7; i += 1) crowd.take(member(`s${i}`, `s${i}`), 10);
-  expect([dropped, takeDropped().holders]).toEqual([["s0"], new Set(["s0"])]);
+  expect([dropped, ...takeDropped().byAddress]).toEqual([
+    ["s0"],
+    ["s0", { callers: 1, holders: 1 }],
+  ]);
   crowd.take(member("other", "other"), 40);
   expect(dropped).toEqual(["s0", "s1", "s2", "s3", "upload"]);
 });

@@ -123,7 +123,7 @@ for (const [address, headers, seen] of [
       headers: {},
       body: `${request.ip} ${request.secured ? "tls" : "plain"} in ${request.address}`,
     }));
-    expect((answer({ ip: address, headers } as unknown as HttpRequest) as HttpAnswer).body).toContain(
-      seen,
-    );
+    expect(
+      (answer({ ip: address, headers } as unknown as HttpRequest) as HttpAnswer).body,
+    ).toContain(seen);
   });
