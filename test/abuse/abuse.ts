@@ -1,17 +1,18 @@
-// bun test/abuse/abuse.ts [--seconds 600] [--only PATTERN]
+// bun test/abuse/abuse.ts [--seconds 600] [--only PATTERN] [--addresses 5] [--keys]
 //
 // A real node, honest clients that write, read and follow, and strangers who do their worst beside them (strangers.ts). First the
 // honest clients are alone for a while. A second node, the control, has the same honest clients and no strangers: its latencies are
-// what the machine's cores and disk allow meanwhile.
+// what the machine's cores and disk allow meanwhile. With --keys the node wants them, and only the honest clients have one.
 //
 // Promise: ends with 1 when an honest request failed or honest clients noticed (`noticed`), the node took more than `rssMbMax`,
 // its thread was held for longer than `heldMsMax`, or it ended. A run of under a minute, as in the checks, prints times and judges
 // failures and memory alone. Loopback alone; nothing is left behind.
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { localKeyFile } from "../../src/node/local-key.ts";
 import { sparePort } from "../world/spare-port.ts";
 import { usageOf } from "../bench/process-usage.ts";
 import { quantile, tableLines, type BenchRow } from "../bench/report.ts";
@@ -38,6 +39,8 @@ const { values } = parseArgs({
   options: {
     seconds: { type: "string", default: "600" },
     only: { type: "string", default: "" },
+    addresses: { type: "string", default: "5" },
+    keys: { type: "boolean", default: false },
   },
 });
 const abuseMs = Number(values.seconds) * 1_000;
@@ -116,14 +119,21 @@ function noticed(
 
 async function run(folder: string): Promise<readonly string[]> {
   const [peerPort, kafkaPort] = [await sparePort(), await sparePort()];
+  const [data, secret] = [join(folder, "data"), join(folder, "secret")];
+  writeFileSync(secret, crypto.randomUUID(), { mode: 0o600 });
+  const ports = ["--peer", `127.0.0.1:${peerPort}`, "--kafka", `127.0.0.1:${kafkaPort}`];
   await using node = await startNodeProcess({
-    data: join(folder, "data"),
-    args: ["--peer", `127.0.0.1:${peerPort}`, "--kafka", `127.0.0.1:${kafkaPort}`],
+    data,
+    args: [...ports, ...(values.keys ? ["--auth", "on", "--cluster-secret-file", secret] : [])],
   });
   await using control = await startNodeProcess({ data: join(folder, "control") });
   await fetch(`${control.url}/v1/topics/honest/records`, { method: "POST", body: "x" });
-  const target = await prepare(node.url, peerPort, kafkaPort);
-  const [honest, watch] = [new HonestClients(node.url), new LivezWatch(node)];
+  const { url } = node;
+  const key = values.keys ? keyOf(data) : {};
+  await prepare(url, key);
+  const [port, addresses] = [Number(new URL(url).port), Number(values.addresses)];
+  const target = { url, port, peerPort, kafkaPort, addresses };
+  const [honest, watch] = [new HonestClients(url, key), new LivezWatch(node)];
   const unharmed = new HonestClients(control.url);
   await watch.lap();
   honest.lap();
@@ -168,6 +178,10 @@ async function run(folder: string): Promise<readonly string[]> {
       : []),
   ];
 }
+
+const keyOf = (data: string): Record<string, string> => ({
+  authorization: `Bearer ${readFileSync(localKeyFile(data), "utf8").trim()}`,
+});
 
 const folder = mkdtempSync(join(tmpdir(), "rivulet-abuse-"));
 let faults: readonly string[];

@@ -15,14 +15,16 @@ export interface Target {
   readonly port: number;
   readonly peerPort: number;
   readonly kafkaPort: number;
+  /** A crowd calls from so many; five unless given. */
+  readonly addresses?: number;
 }
 
-/** Makes the topics, and what other-routes.ts needs. */
-export async function prepare(url: string, peerPort: number, kafkaPort = 0): Promise<Target> {
+/** Makes the topics, and what other-routes.ts needs. `key`: the header that lets it. */
+export async function prepare(url: string, key: Record<string, string> = {}): Promise<void> {
   const post = async (path: string, type: string, body: string): Promise<void> => {
     const answer = await fetch(url + path, {
       method: "POST",
-      headers: { "content-type": type },
+      headers: { "content-type": type, ...key },
       body,
     });
     if (answer.status >= 300) throw new Error(`${path}: ${await answer.text()}`);
@@ -35,11 +37,10 @@ export async function prepare(url: string, peerPort: number, kafkaPort = 0): Pro
   const megabyte = "x".repeat(1_000_000);
   for (let i = 0; i < 16; i += 1) await post("/v1/topics/large/records", "text/plain", megabyte);
   for (const { path, method = "POST", headers = {}, body } of preparations) {
-    const asked = { method, headers, body: (body?.() ?? null) as BodyInit | null };
-    const answer = await fetch(url + path, asked);
+    const asked = { method, body: (body?.() ?? null) as BodyInit | null };
+    const answer = await fetch(url + path, { ...asked, headers: { ...headers, ...key } });
     if (answer.status >= 300) throw new Error(`${path}: ${await answer.text()}`);
   }
-  return { url, port: Number(new URL(url).port), peerPort, kafkaPort };
 }
 
 export interface Attack {
@@ -54,8 +55,13 @@ const json = "Content-Type: application/json\r\n";
 const lines = "Content-Type: application/x-ndjson\r\n";
 const write = "POST /v1/topics/small/records";
 
-/** Some of them from an address of its own. */
-const addressOf = (i: number): string => `127.0.0.${2 + (i % 5)}`;
+let callersSoFar = 0;
+
+/** Never that of the honest clients. */
+function nextAddress({ addresses = 5 }: Target): string {
+  const at = callersSoFar++ % addresses;
+  return `127.0.${Math.floor(at / 250)}.${2 + (at % 250)}`;
+}
 
 const pause = (ms: number): Promise<void> => Bun.sleep(ms);
 
@@ -74,7 +80,7 @@ function standing(
       const same = sent.length === 0 ? sent(0) : null;
       const lateAt = performance.now() + callingMsMax;
       for (let i = 0; i < count && !isOver() && performance.now() < lateAt; i += 1) {
-        await callers.call({ port: target.port, from: addressOf(i) }, same ?? sent(i), { reads });
+        await callers.call({ port: target.port, from: nextAddress(target) }, same ?? sent(i), { reads });
         if (i % 20 === 19) await pause(5);
       }
       for (let ms = 0; ms < holdMs && !isOver(); ms += 100) await pause(100);

@@ -20,7 +20,7 @@ let watch: LivezWatch;
 
 beforeAll(async () => {
   node = await startNodeProcess({ data: join(folder, "data") });
-  await prepare(node.url, 0);
+  await prepare(node.url);
   watch = new LivezWatch(node);
 }, 60_000);
 

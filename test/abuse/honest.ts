@@ -23,8 +23,9 @@ export class HonestClients {
   readonly #worker: Worker;
   readonly #from = kinds.map(() => ({ answers: 0, failed: 0 }));
 
-  constructor(url: string) {
-    this.#worker = new Worker(new URL(import.meta.url), { workerData: { url, seen: this.#seen } });
+  /** `key`: the header that lets them in. */
+  constructor(url: string, key: Work["key"] = {}) {
+    this.#worker = new Worker(new URL(import.meta.url), { workerData: { url, key, seen: this.#seen } });
   }
 
   /** Since the start or the last call. */
@@ -48,10 +49,11 @@ export class HonestClients {
 
 interface Work {
   readonly url: string;
+  readonly key: Record<string, string>;
   readonly seen: Float64Array;
 }
 
-function work({ url, seen }: Work): void {
+function work({ url, key, seen }: Work): void {
   const told = (kind: Kind, ms: number | null): void => {
     const own = seen.subarray(kinds.indexOf(kind) * size);
     if (ms === null) own[1] += 1;
@@ -60,7 +62,7 @@ function work({ url, seen }: Work): void {
   const repeat = (kind: Kind, pauseMs: number, ask: () => Promise<boolean>): void => {
     const once = async (): Promise<void> => {
       const startedAt = performance.now();
-      const isGood = await ask().catch(() => false);
+      const isGood = await ask().catch((error) => console.error(`${kind}: ${error}`));
       told(kind, isGood ? performance.now() - startedAt : null);
       setTimeout(() => void once(), pauseMs);
     };
@@ -70,28 +72,29 @@ function work({ url, seen }: Work): void {
   const post = async (value: string): Promise<boolean> => {
     const answer = await fetch(records, {
       method: "POST",
-      headers: { "content-type": "application/json" },
+      headers: { "content-type": "application/json", ...key },
       body: JSON.stringify({ records: [{ value }] }),
     });
-    await answer.arrayBuffer();
-    return answer.status === 200;
+    const text = await answer.text();
+    if (answer.status !== 200) throw new Error(text);
+    return true;
   };
   const large = "x".repeat(500_000);
   repeat("write", 20, () => post(`at ${performance.now()}`));
   repeat("write 500 KB", 1_000, () => post(large));
   repeat("read", 50, async () => {
-    const answer = await fetch(`${records}?last=1`);
+    const answer = await fetch(`${records}?last=1`, { headers: key });
     return ((await answer.json()) as { records: unknown[] }).records.length === 1;
   });
-  void follow(`${url}/v1/topics/honest/tail`, (ms) => told("tail", ms));
+  void follow(() => fetch(`${url}/v1/topics/honest/tail`, { headers: key }), (ms) => told("tail", ms));
 }
 
 /** From the moment of writing to the event; null for a tail that ended. */
-async function follow(url: string, tell: (ms: number | null) => void): Promise<void> {
+async function follow(open: () => Promise<Response>, tell: (ms: number | null) => void): Promise<void> {
   for (;;) {
     const decoder = new TextDecoder();
     try {
-      for await (const chunk of (await fetch(url)).body ?? []) {
+      for await (const chunk of (await open()).body ?? []) {
         for (const [, at] of decoder.decode(chunk, { stream: true }).matchAll(/"at ([\d.]+)"/g))
           tell(performance.now() - Number(at));
       }
