@@ -4,7 +4,7 @@ import type { HttpRequest } from "./message.ts";
 
 /** The same request with `path` before its own. */
 export function below(path: string, request: HttpRequest): HttpRequest {
-  const { method, target, headers, body, ip, address, secured } = request;
+  const { method, target, headers, body, ip, address, secured, loggedIn } = request;
   return {
     method,
     target: path + target,
@@ -13,6 +13,7 @@ export function below(path: string, request: HttpRequest): HttpRequest {
     ip,
     address,
     secured,
+    loggedIn,
     get signal() {
       return request.signal;
     },

@@ -110,6 +110,7 @@ export class Connection implements Member {
   #knownHead: RequestHead | null = null;
   /** Monotonic ms at which it has been silent for too long. */
   dueAt: number;
+  isLoggedIn = false;
 
   constructor(parts: ConnectionParts, wire: Wire) {
     this.#parts = parts;
@@ -127,6 +128,13 @@ export class Connection implements Member {
   get isIdle(): boolean {
     return this.#exchange === null && this.#input === null && this.#outbox.unsentBytes === 0;
   }
+
+  readonly loggedIn = (): void => {
+    if (this.isLoggedIn || this.#state === "closed") return;
+    this.isLoggedIn = true;
+    this.#parts.crowd.take(this);
+    this.counted();
+  };
 
   /** The socket brings bytes, which are the connection's from now on. */
   data(bytes: Buffer): void {

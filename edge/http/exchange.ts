@@ -5,7 +5,7 @@ import type { IncomingBody } from "./incoming-body.ts";
 import type { HeaderTable, HttpRequest } from "./message.ts";
 import type { RequestHead } from "./request-head.ts";
 
-type Sender = Pick<Exchange, "ip" | "address" | "secured">;
+type Sender = Pick<Exchange, "ip" | "address" | "secured" | "loggedIn">;
 
 export class Exchange implements HttpRequest {
   readonly head: RequestHead;
@@ -13,15 +13,17 @@ export class Exchange implements HttpRequest {
   readonly ip: string;
   readonly address: string;
   readonly secured: Wire["secured"];
+  readonly loggedIn: () => void;
   #left: AbortController | null = null;
   #hasLeft = false;
 
-  constructor(head: RequestHead, body: IncomingBody | null, { ip, address, secured }: Sender) {
+  constructor(head: RequestHead, body: IncomingBody | null, sender: Sender) {
     this.head = head;
     this.body = body;
-    this.ip = ip;
-    this.address = address;
-    this.secured = secured;
+    this.ip = sender.ip;
+    this.address = sender.address;
+    this.secured = sender.secured;
+    this.loggedIn = sender.loggedIn;
   }
 
   get method(): string {

@@ -22,7 +22,7 @@ export function behindProxies(proxies: readonly string[], answer: Answer): Answe
     hops.findLast((hop) => !isProxy(hop)) ?? hops.at(0);
   return (request) => {
     if (!isProxy(addressIn(request.ip))) return answer(request);
-    const { method, target, headers, body } = request;
+    const { method, target, headers, body, loggedIn } = request;
     const elements = headers["forwarded"]?.split(",");
     const standard = callerIn(elements?.map((one) => addressIn(parameterIn(one, "for") ?? "")));
     const usual = callerIn(headers["x-forwarded-for"]?.split(",").map(addressIn));
@@ -34,6 +34,7 @@ export function behindProxies(proxies: readonly string[], answer: Answer): Answe
       target,
       headers,
       body,
+      loggedIn,
       ip,
       address: networkOf(ip),
       // A certificate on this connection is the proxy's, not the caller's.

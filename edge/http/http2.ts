@@ -67,6 +67,8 @@ class Exchange implements HttpRequest, HttpBody, Member {
   readonly ip: string;
   readonly address: string;
   readonly secured: HttpRequest["secured"];
+  readonly loggedIn: () => void;
+  readonly #connection: Connection;
   readonly #stream: ServerHttp2Stream;
   readonly #parts: ConnectionParts;
   readonly #left = new AbortController();
@@ -87,9 +89,15 @@ class Exchange implements HttpRequest, HttpBody, Member {
     this.ip = connection.ip;
     this.address = connection.address;
     this.secured = connection.secured;
+    this.loggedIn = connection.loggedIn;
+    this.#connection = connection;
     stream.on("data", (bytes: Buffer) => this.#receive(bytes));
     stream.on("end", () => this.#settle(stream.aborted || stream.rstCode ? "broken" : "whole"));
     stream.on("close", () => this.#leave());
+  }
+
+  get isLoggedIn(): boolean {
+    return this.#connection.isLoggedIn;
   }
 
   get signal(): AbortSignal {

@@ -22,6 +22,8 @@ export interface HttpRequest {
   readonly address: string;
   /** Left out: it came in plain text. */
   readonly secured?: Secured | undefined;
+  /** Its credential was right: from now on its connection does not make room for strangers (src/sockets/crowd.ts). */
+  readonly loggedIn?: (() => void) | undefined;
   /** Aborts when the caller leaves before its answer is whole. Made when it is first asked for. */
   readonly signal: AbortSignal;
 }

@@ -28,6 +28,7 @@ export function authenticate(
   const admit = (found: Authenticated): Refusal | null => {
     if ("ok" in found && services.security.mode === "on") return found;
     context.caller = callerOf("ok" in found ? anonymous : found, context.request.ip, request);
+    if (context.caller.principal !== anonymous.principal) context.request.loggedIn?.();
     return null;
   };
   const found = credentialOf(services, context, { route, request });

@@ -52,8 +52,6 @@ export interface ConnectionParts {
   readonly slabs: SlabPool;
   readonly crowd: Crowd;
   readonly logins: Logins;
-  /** Connections that have not logged in: they make room for each other, before anybody else has to. */
-  readonly strangers: Crowd;
   /** Unsent answers. */
   readonly unsent: Crowd;
   readonly answerRoom: AnswerRoom;
@@ -150,7 +148,6 @@ export class Connection implements ListedConnection {
     this.#wire = wire;
     this.address = networkOf(wire.remoteAddress);
     this.#session = new Session(parts.logins, wire);
-    if (this.#session.isStranger) parts.strangers.take(this);
     this.#client = {
       session: this.#session,
       address: this.address,
@@ -166,6 +163,11 @@ export class Connection implements ListedConnection {
   /** No request is here. */
   get isIdle(): boolean {
     return this.#slots.length === 0 && this.#frame === null && this.#unsent.bytes === 0;
+  }
+
+  /** Where nobody has to, all have. */
+  get isLoggedIn(): boolean {
+    return !this.#session.isStranger;
   }
 
   /** A parked request may take its time. */
@@ -500,8 +502,8 @@ export class Connection implements ListedConnection {
   }
 
   #followLogin(): void {
-    const { failure, isStranger } = this.#session;
-    if (!isStranger) this.#parts.strangers.leave(this);
+    const { failure } = this.#session;
+    this.#parts.crowd.take(this);
     if (failure === null) return;
     this.#say("warn", "A login at the Kafka port failed", { detail: failure.detail });
     this.#slots.push({ answer: "end" });

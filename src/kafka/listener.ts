@@ -55,7 +55,6 @@ export class Listener {
       slabs,
       crowd: table.crowd,
       logins: new Logins(services.security, services.config.sessionMsMax),
-      strangers: new Crowd(Math.ceil(connectionsMax / 2)),
       unsent,
       answerRoom: new AnswerRoom(unsent),
       incoming: new Crowd(() => incomingBytesMax(world, rooms), { world }),
@@ -72,11 +71,7 @@ export class Listener {
     };
     this.#sockets = listen({
       open: (wire) => table.opened(new Connection(parts, wire)),
-      closed: (connection) =>
-        connection.disconnected(() => {
-          parts.strangers.leave(connection);
-          table.closed(connection);
-        }),
+      closed: (connection) => connection.disconnected(() => table.closed(connection)),
     });
   }
 

@@ -9,7 +9,8 @@
 // address that takes most, by the one that did nothing for the longest time there. Whoever takes far less than its neighbours
 // does not suffer for them, for a proxy's callers have one address. So that one upload does not make room for
 // hundreds of addresses that each keep less, a modest address's members do not count while they are new or get on, and all
-// offenders (../node/offenders.ts) count as one address. Cost: O(1); O(addresses and members of one) for each that makes room.
+// offenders (../node/offenders.ts) count as one address. Those who have logged in and those who have not are two sides, and the
+// one that takes more makes room: no number of addresses without a key takes a user's half. Cost: O(1); O(addresses and members of one) for each that makes room.
 
 import { limits } from "../limits.ts";
 import { isOffender, shortageOf, type World } from "../world.ts";
@@ -18,6 +19,8 @@ import { isOffender, shortageOf, type World } from "../world.ts";
 export interface Member {
   /** Whose it is (networkOf() of ../hosts.ts); the same as long as it takes anything. */
   readonly address: string;
+  /** It has shown a credential. Never false again; counts from its next take(). */
+  readonly isLoggedIn?: boolean;
   /** Others need the room: it lets go soon. Called once for each time that it came. */
   drop(): void;
 }
@@ -34,6 +37,11 @@ interface Group {
   amount: number;
   /** The one that moved last stands last. */
   readonly members: Map<Member, Place>;
+}
+
+interface Side {
+  amount: number;
+  readonly byAddress: Map<string, Group>;
 }
 
 /** An address is modest with so many members at most, and this part of the room. */
@@ -89,10 +97,10 @@ export class Crowd {
   readonly #max: () => number;
   readonly #usualMax: number;
   readonly #isOfCallers: boolean;
-  readonly #byAddress = new Map<string, Group>();
+  readonly #users: Side = { amount: 0, byAddress: new Map() };
+  readonly #strangers: Side = { amount: 0, byAddress: new Map() };
   /** Addresses that have made room since half of it was free. */
   readonly #crowding = new Set<string>();
-  #taken = 0;
   /** All that was ever taken: the clock by which members are new. */
   #flow = 0;
 
@@ -105,12 +113,13 @@ export class Crowd {
   }
 
   get taken(): number {
-    return this.#taken;
+    return this.#users.amount + this.#strangers.amount;
   }
 
   /** Members. Cost: O(addresses). */
   get count(): number {
-    return this.#byAddress.values().reduce((sum, { members }) => sum + members.size, 0);
+    const groups = [...this.#users.byAddress.values(), ...this.#strangers.byAddress.values()];
+    return groups.reduce((sum, { members }) => sum + members.size, 0);
   }
 
   /** The address has had to make room, and room is still short: more for it is likely to push more of its own out. */
@@ -120,31 +129,27 @@ export class Crowd {
 
   /** The member does something, and takes `amount` from now on. */
   take(member: Member, amount = 1): void {
-    const group = this.#byAddress.get(member.address) ?? { amount: 0, members: new Map() };
+    const side = member.isLoggedIn === true ? this.#users : this.#strangers;
+    if (side === this.#users) remove(member, this.#strangers);
+    const group = side.byAddress.get(member.address) ?? { amount: 0, members: new Map() };
     const place = group.members.get(member) ?? { amount: 0, newAt: 0, taken: 0 };
     const more = amount - place.amount;
     place.amount = amount;
     place.taken += Math.max(more, 0);
     if (place.taken >= amount / 2) [place.newAt, place.taken] = [this.#flow, 0];
     this.#flow += Math.max(more, 0);
-    this.#byAddress.set(member.address, group);
+    side.byAddress.set(member.address, group);
     group.members.delete(member);
     group.members.set(member, place);
     group.amount += more;
-    this.#taken += more;
-    if (this.#taken > this.#max()) this.#makeRoom(member);
+    side.amount += more;
+    if (this.taken > this.#max()) this.#makeRoom(member);
   }
 
   /** It takes nothing any more. Idempotent. */
   leave(member: Member): void {
-    const group = this.#byAddress.get(member.address);
-    const amount = group?.members.get(member)?.amount;
-    if (group === undefined || amount === undefined) return;
-    group.members.delete(member);
-    group.amount -= amount;
-    this.#taken -= amount;
-    if (this.#crowding.size > 0 && this.#taken < this.#max() / 2) this.#crowding.clear();
-    if (group.members.size === 0) this.#byAddress.delete(member.address);
+    if (!remove(member, this.#strangers) && !remove(member, this.#users)) return;
+    if (this.#crowding.size > 0 && this.taken < this.#max() / 2) this.#crowding.clear();
   }
 
   /** One of this address had to make room, or was not let in because it would only have pushed out its like. */
@@ -159,16 +164,14 @@ export class Crowd {
 
   /** Until there is enough, or nobody else. */
   #makeRoom(newest: Member): void {
-    const world = this.#world;
-    const offenders: Group[] = [];
-    if (world !== undefined && shortageOf(world) > 0)
-      for (const [address, group] of this.#byAddress)
-        if (isOffender(world, address)) offenders.push(group);
-    while (this.#taken > this.#max()) {
-      const newFrom = this.#flow - this.#max() * newPartMax;
-      const most = this.#most(newest, newFrom) ?? this.#most(newest, Infinity);
-      if (most === null) return;
-      const chosen = quietestOf(mostOfAll(offenders, newest, most) ?? most, newest);
+    const [ofStrangers, ofUsers] = [this.#strangers, this.#users].map((side) =>
+      this.#chooser(side, newest),
+    );
+    while (this.taken > this.#max()) {
+      const chosen =
+        this.#users.amount > this.#strangers.amount
+          ? (ofUsers() ?? ofStrangers())
+          : (ofStrangers() ?? ofUsers());
       if (chosen === null) return;
       this.leave(chosen);
       this.noteDropped(chosen.address);
@@ -177,12 +180,26 @@ export class Crowd {
     }
   }
 
+  /** Each call tells who of this side is next to make room. */
+  #chooser(side: Side, newest: Member): () => Member | null {
+    const world = this.#world;
+    const offenders: Group[] = [];
+    if (world !== undefined && shortageOf(world) > 0)
+      for (const [address, group] of side.byAddress)
+        if (isOffender(world, address)) offenders.push(group);
+    return () => {
+      const newFrom = this.#flow - this.#max() * newPartMax;
+      const most = this.#most(side, newest, newFrom) ?? this.#most(side, newest, Infinity);
+      return most && quietestOf(mostOfAll(offenders, newest, most) ?? most, newest);
+    };
+  }
+
   /** The address that takes most: without the newest, and at a modest one without those that were new at `newFrom` or later. */
-  #most(newest: Member, newFrom: number): Group | null {
+  #most({ byAddress }: Side, newest: Member, newFrom: number): Group | null {
     const modestMax = this.#max() * modestPartMax;
     let most: Group | null = null;
     let mostAmount = 0;
-    for (const all of this.#byAddress.values()) {
+    for (const all of byAddress.values()) {
       if (all.amount <= mostAmount) continue;
       const isModest = all.members.size <= modestMembersMax && all.amount <= modestMax;
       let amount = isModest ? 0 : amountBeside(newest, all);
@@ -194,6 +211,18 @@ export class Crowd {
     }
     return most;
   }
+}
+
+/** false: it was not there. */
+function remove(member: Member, side: Side): boolean {
+  const group = side.byAddress.get(member.address);
+  const amount = group?.members.get(member)?.amount;
+  if (group === undefined || amount === undefined) return false;
+  group.members.delete(member);
+  group.amount -= amount;
+  side.amount -= amount;
+  if (group.members.size === 0) side.byAddress.delete(member.address);
+  return true;
 }
 
 const amountBeside = (member: Member, { amount, members }: Group): number =>

@@ -80,7 +80,9 @@ function standing(
       const same = sent.length === 0 ? sent(0) : null;
       const lateAt = performance.now() + callingMsMax;
       for (let i = 0; i < count && !isOver() && performance.now() < lateAt; i += 1) {
-        await callers.call({ port: target.port, from: nextAddress(target) }, same ?? sent(i), { reads });
+        await callers.call({ port: target.port, from: nextAddress(target) }, same ?? sent(i), {
+          reads,
+        });
         if (i % 20 === 19) await pause(5);
       }
       for (let ms = 0; ms < holdMs && !isOver(); ms += 100) await pause(100);

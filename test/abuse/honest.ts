@@ -25,7 +25,9 @@ export class HonestClients {
 
   /** `key`: the header that lets them in. */
   constructor(url: string, key: Work["key"] = {}) {
-    this.#worker = new Worker(new URL(import.meta.url), { workerData: { url, key, seen: this.#seen } });
+    this.#worker = new Worker(new URL(import.meta.url), {
+      workerData: { url, key, seen: this.#seen },
+    });
   }
 
   /** Since the start or the last call. */
@@ -86,11 +88,17 @@ function work({ url, key, seen }: Work): void {
     const answer = await fetch(`${records}?last=1`, { headers: key });
     return ((await answer.json()) as { records: unknown[] }).records.length === 1;
   });
-  void follow(() => fetch(`${url}/v1/topics/honest/tail`, { headers: key }), (ms) => told("tail", ms));
+  void follow(
+    () => fetch(`${url}/v1/topics/honest/tail`, { headers: key }),
+    (ms) => told("tail", ms),
+  );
 }
 
 /** From the moment of writing to the event; null for a tail that ended. */
-async function follow(open: () => Promise<Response>, tell: (ms: number | null) => void): Promise<void> {
+async function follow(
+  open: () => Promise<Response>,
+  tell: (ms: number | null) => void,
+): Promise<void> {
   for (;;) {
     const decoder = new TextDecoder();
     try {

@@ -9,8 +9,9 @@ export class Line {
   closed = false;
   #changed: () => void = () => undefined;
 
-  constructor(port: number) {
-    this.socket = connect(port, "127.0.0.1");
+  /** `localAddress`: Linux has all of 127.0.0.0/8. */
+  constructor(port: number, localAddress = "127.0.0.1") {
+    this.socket = connect({ port, host: "127.0.0.1", localAddress });
     this.socket.on("data", (bytes) => {
       this.text += bytes.toString("latin1");
       this.#changed();

@@ -62,7 +62,6 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = 
     slabs: createSlabPool(),
     crowd: new Crowd(Infinity),
     logins: new Logins(security, Infinity),
-    strangers: new Crowd(Infinity),
     unsent,
     answerRoom: new AnswerRoom(unsent),
     incoming: new Crowd(() => (limitsIncoming ? incomingBytesMax(world, [room]) : Infinity)),

@@ -66,7 +66,6 @@ async function open(tokenMs = Infinity) {
       slabs: createSlabPool(),
       crowd: table.crowd,
       logins: new Logins(security, 15_000),
-      strangers: new Crowd(1),
       unsent,
       answerRoom: new AnswerRoom(unsent),
       incoming,

@@ -125,3 +125,24 @@ test("all offenders count as one address", () => {
   crowd.take(member("other", "other"), 40);
   expect(dropped).toEqual(["s0", "s1", "s2", "s3", "upload"]);
 });
+
+test("of users and strangers, the side that takes more makes room", () => {
+  const { dropped, member } = setup(0);
+  const crowd = new Crowd(10);
+  const pool = Array.from({ length: 6 }, (_, i) => ({
+    ...member("u", `u${i}`),
+    isLoggedIn: false,
+  }));
+  const logIn = (one: (typeof pool)[number]): void => {
+    crowd.take(one);
+    crowd.take(Object.assign(one, { isLoggedIn: true }));
+  };
+  pool.slice(0, 5).forEach(logIn);
+  for (let i = 0; i < 7; i += 1) crowd.take(member(`s${i}`, `s${i}`));
+  expect([dropped, crowd.taken, crowd.count]).toEqual([["s0", "s1"], 10, 10]);
+  logIn(pool[5]);
+  crowd.take(member("s7", "s7"));
+  expect(dropped).toEqual(["s0", "s1", "s2", "u0"]);
+  for (const one of pool) crowd.leave(one);
+  expect(crowd.taken).toBe(5);
+});

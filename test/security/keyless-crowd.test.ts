@@ -1,0 +1,70 @@
+// A crowd without keys, each from an address of its own, beside one user who takes more than any of them. The bounds are made small.
+
+import { describe, expect, test } from "bun:test";
+import { serve, type ServeOptions } from "../../edge/serve.ts";
+import { createDoor } from "../../edge/server/door.ts";
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { systemWorld as world } from "../../src/world.ts";
+import { Line } from "../edge/line.ts";
+import { until } from "../world/real-time.ts";
+import { startSecureNode } from "./secure-node.ts";
+
+async function open(bounds: Pick<ServeOptions, "connectionsMax" | "heldBytesMax" | "proxies">) {
+  const secure = await startSecureNode({ kafka: null });
+  const { broker, security } = secure.node;
+  const door = createDoor({ broker, slabs: createSlabPool(), world, options: { security } });
+  const served = await serve({ door, host: "127.0.0.1", port: 0, ...bounds });
+  await secure.send(secure.admin, "POST /v1/topics", { name: "t" });
+  const lines: Line[] = [];
+  const call = (text: string, from?: string): Line => {
+    lines.push(new Line(served.port, from));
+    lines.at(-1)!.send(text);
+    return lines.at(-1)!;
+  };
+  return {
+    user: (line: string, more = "") =>
+      call(`${line} HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer ${secure.admin}\r\n${more}\r\n`),
+    crowd: (text: string) => Array.from({ length: 40 }, (_, i) => call(text, `127.0.1.${i + 1}`)),
+    write: () =>
+      secure.send(secure.admin, "POST /v1/topics/t/records", { records: [{ value: "news" }] }),
+    async [Symbol.asyncDispose]() {
+      for (const { socket } of lines) socket.destroy();
+      await served.stop({ graceMs: 0 });
+      await secure.stop();
+    },
+  };
+}
+
+const closedOf = (lines: readonly Line[]): number => lines.filter(({ closed }) => closed).length;
+
+describe.if(process.platform === "linux")("strangers from many addresses", () => {
+  test.each([[[]], [["127.0.0.1"]]])(
+    "take no user's connection, with the proxies %j",
+    async (proxies) => {
+      await using port = await open({ connectionsMax: 20, proxies });
+      const tails = Array.from({ length: 8 }, () => port.user("GET /v1/topics/t/tail"));
+      await until(() => tails.every(({ text }) => text.includes(" 200 ")), "the tails to begin");
+      const crowd = port.crowd("GET /livez HTTP/1.1\r\nHost: h\r\n\r\n");
+      await until(() => closedOf([...tails, ...crowd]) >= 28, "room to be made");
+      await port.write();
+      await until(
+        () => tails.every(({ text, closed }) => closed || text.includes("news")),
+        "the record",
+      );
+      expect(closedOf(tails)).toBe(0);
+    },
+  );
+
+  test("take no memory from a user's upload", async () => {
+    await using port = await open({ heldBytesMax: () => 200_000 });
+    const fields = "Content-Length: 90001\r\nExpect: 100-continue\r\n";
+    const upload = port.user("POST /v1/topics/t/records", fields);
+    await upload.until(() => upload.text.includes(" 100 "));
+    upload.send("x".repeat(90_000));
+    const crowd = port.crowd(`GET /livez HTTP/1.1\r\nX: ${"x".repeat(20_000)}`);
+    await until(() => closedOf(crowd) >= 30, "room to be made");
+    upload.send("x");
+    await upload.until(() => upload.closed || upload.text.includes(" 200 "));
+    expect(upload.text).toContain(" 200 ");
+  });
+});
