@@ -11,6 +11,9 @@
 //
 // To add something, give it `since` the newest level here; when a release can do that one already, begin the next.
 // test/tidy/formats.test.ts holds what each level writes, byte for byte, and fails when a row was forgotten.
+//
+// December 2026: level 3 went on growing after version 0.2.0 could do it. In one cluster the two builds applied the same
+// commands differently, and the older did not start again. What came after 0.2.0 is level 4.
 
 import { refuse, type Refusal } from "./errors.ts";
 
@@ -26,7 +29,7 @@ export interface Program {
 }
 
 /** Level 1 was a node alone, before there was a release; nobody reads it any more. */
-export const thisProgram: Program = { levels: [2, 3] };
+export const thisProgram: Program = { levels: [2, 4] };
 
 export interface Level {
   readonly level: number;

@@ -91,7 +91,7 @@ export class CleanupDefaults {
       this.#heard.set(to, { ...(head as ConfigValues) });
     } catch (thrown) {
       // A node that is starting does not know the verb either.
-      const mayBeOlder = !this.#parts.levels.writes("cleanup defaults", 3);
+      const mayBeOlder = !this.#parts.levels.writes("cleanup defaults", 4);
       if (mayBeOlder && refusalOf(thrown).code === "invalid_request") this.#heard.set(to, {});
     }
   }

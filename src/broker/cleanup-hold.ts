@@ -1,7 +1,7 @@
 // After a loss of metadata nothing is deleted by configs: the lost change may have raised retention.ms, or turned compaction off.
 //
 // Promise: a node's hold lasts until its next start, and binds all others, which get the same configs. They find it in its row of
-// the metadata. Before level 3 there is no such column, and it binds them only while that node is the controller's only voter.
+// the metadata. Before level 4 there is no such column, and it binds them only while that node is the controller's only voter.
 // Left to others: whether there was a loss (node/metadata-loss.ts).
 
 import type { Controller } from "../cluster/controller.ts";
@@ -73,7 +73,7 @@ function publishHold({ world, controller, isHeld }: CleanupHoldParts): void {
   const isDue = (): boolean => {
     const { nodes } = controller.state;
     if (nodes.get(nodeId)?.holdsCleanup !== !isHeld) return false;
-    return controller.levels.writes("markNode.holdsCleanup", 3) && (nodes.size > 1 || !isHeld);
+    return controller.levels.writes("markNode.holdsCleanup", 4) && (nodes.size > 1 || !isHeld);
   };
   let isBusy = false;
   const publish = async (): Promise<void> => {

@@ -229,7 +229,7 @@ export const verbs = {
     repeatable: ({ serial }) => serial !== noSerial,
     run: (partition, marker) => partition.endTransaction(marker),
   }),
-  /** From level 3 on. */
+  /** From level 4 on. */
   settleDoubt: row<Ruling & { readonly isUnderWay: boolean }, Ok>({
     name: "settle-doubt",
     question: shape({

@@ -94,7 +94,7 @@ async function settleDoubt(
   if (log === null) return unknownPartition(topic, partition);
   // The partition cannot tell a marker that is lost from one that is yet to come.
   const listed =
-    parts.levels.refusal("the settling of transactions in doubt", 3) ??
+    parts.levels.refusal("the settling of transactions in doubt", 4) ??
     (await list(parts, "anywhere"));
   if ("ok" in listed) return listed;
   const isUnderWay = listed.some(

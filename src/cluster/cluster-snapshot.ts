@@ -112,7 +112,7 @@ const columns: {
     kernel: 2,
     maintenance: 2,
     absent: 2,
-    holdsCleanup: 3,
+    holdsCleanup: 4,
   },
   topic: {
     name: 2,
@@ -135,9 +135,9 @@ const columns: {
     readers: 2,
     sole: 2,
     unharmed: 2,
-    retained: 3,
+    retained: 4,
   },
-  deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2, quorums: 3 },
+  deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2, quorums: 4 },
 };
 
 type Packed = readonly unknown[];

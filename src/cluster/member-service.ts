@@ -295,9 +295,9 @@ export const isAt = (node: NodeState, { host, port }: JoinRequest["peer"]): bool
   node.peer?.host === host && node.peer.port === port;
 
 /** Not beside any other replica: a salvaged copy skips terms, and would pass for the better one. Not of coordinators, which would act
- *  on an old state. And not in level 2, which cannot put the transactions in doubt whose markers may be lost. */
+ *  on an old state. And not before level 4, which alone can put the transactions in doubt whose markers may be lost. */
 function soleReplicas(state: ClusterState, nodeId: number): readonly SoleReplica[] {
-  if (state.level.level < 3) return [];
+  if (state.level.level < 4) return [];
   return soleHoldings(state, nodeId).flatMap(({ topic: name, partition }) => {
     const topic = state.topic(name)!;
     const all = [...replicasOf(topic, partition), ...(topic.moves.get(partition)?.removing ?? [])];

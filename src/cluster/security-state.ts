@@ -19,7 +19,7 @@ export const securityTables = {
   providers: { since: 2, rowsMax: 100 },
   mirrors: { since: 2, rowsMax: 100 },
   mirrorReports: { since: 2, rowsMax: 100 },
-  mirrorStalls: { since: 3, rowsMax: 1_000 },
+  mirrorStalls: { since: 4, rowsMax: 1_000 },
   mirroredAcls: { since: 2, rowsMax: 50_000 },
 } as const;
 export type TableName = keyof typeof securityTables;

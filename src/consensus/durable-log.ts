@@ -184,7 +184,7 @@ export class DurableLog {
 
   async #outcomesAt({ lastIndex }: ReplicaDamage, at: number): Promise<Outcomes | null> {
     const { context, machine } = this.#parts;
-    if (machine.outcomesAt === undefined || !context.levels.writes("loss batch", 3)) return null;
+    if (machine.outcomesAt === undefined || !context.levels.writes("loss batch", 4)) return null;
     await this.feed.load();
     if (this.feed.applied < lastIndex!)
       throw new Fault("storage_damaged", `Cannot fill in entry ${lastIndex}: it is not committed`);

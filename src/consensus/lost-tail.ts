@@ -52,7 +52,7 @@ export async function restoreTail(
     // Not from a log start behind the end: that may lie within a batch, which would never be copied.
     if (isCopy && state.logStart.offset <= state.nextOffset)
       return await skipOffsets(context, state, 0);
-    const isNamed = state.hardState.commit === committedIn(state) && levels.writes("lost tail", 3);
+    const isNamed = state.hardState.commit === committedIn(state) && levels.writes("lost tail", 4);
     await (isNamed ? journal.giveUpTail(state.replica) : skipOffsets(context, state, offsetCount));
   } else if (wasUnsure && !isCopy && !(hasLearners && known.changes.length > 0))
     await skipOffsets(context, state, offsetCount);
@@ -83,7 +83,7 @@ async function skipOffsets(
   const newTerm = term(Math.max(before.term, lastTerm, logStart.prevTerm) + 1);
   const stamp = { term: newTerm, time: Math.max(state.lastTime, clock.now()) };
   const length = Math.max(1, committedIn(state) - first + 1);
-  const outcomes = levels.writes("loss batch", 3) ? allInDoubt : null;
+  const outcomes = levels.writes("loss batch", 4) ? allInDoubt : null;
   const entries = Array.from({ length }, (_, i) =>
     emptyEntry(
       {

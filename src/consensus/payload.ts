@@ -35,7 +35,7 @@ export function changePayload(change: ConfChange, baseOffset: Offset, time: numb
   return { ...emptyDraft(entryKinds.config, baseOffset, encodeChange(change)), time };
 }
 
-/** A log-start entry; meta: [offset, index, term of index - 1], and since level 3 an eviction's `keptFrom` behind them. */
+/** A log-start entry; meta: [offset, index, term of index - 1], and since level 4 an eviction's `keptFrom` behind them. */
 export function logStartDraft(start: NewLogStart, baseOffset: Offset): EntryDraft {
   const mark = start.keptFrom === undefined ? [] : [start.keptFrom];
   const meta = pack([start.offset, start.index, start.prevTerm, ...mark]);

@@ -24,7 +24,7 @@ export interface CopiedState {
 }
 
 export interface NewLogStart extends LogStart {
-  /** Marks an eviction: the records from this offset on only leave the disks, and are not deleted. Since level 3. */
+  /** Marks an eviction: the records from this offset on only leave the disks, and are not deleted. Since level 4. */
   readonly keptFrom?: number;
 }
 

@@ -52,7 +52,7 @@ type PackedLog = readonly [
   identity: readonly [number: number, logId: string, incarnation: number],
   hardState: readonly [term: number, vote: number, commit: number],
   start: readonly [index: number, prevTerm: number, offset: number],
-  /** `losses` stands only where there were some; a program of level 2 passes over it. */
+  /** `losses` stands only where there were some; a program of level 3 passes over it. */
   last: readonly [index: number, term: number, nextOffset: number, time: number, losses?: number],
   /** `offset` is that of the entry behind; folders of before December 2026 lack it. */
   sealed: readonly [index: number, bytes: number, offset?: number],

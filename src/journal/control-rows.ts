@@ -13,7 +13,7 @@
 //   part         log, index, first offset: number,         a part of a state, which stands as the batch
 //                records: 1 for the last
 //   damage       log, index, first offset, records         [last index, what was wrong]
-//   lost tail    as damage                                 the log goes on behind these entries, which are nowhere (from level 3 on)
+//   lost tail    as damage                                 the log goes on behind these entries, which are nowhere (from level 4 on)
 //   mended       log                                       (first index, last index) are whole again
 //   drop         log                                       the log ends
 //   cleaned      log, index: the number of its segments    how far it is compacted (cleaning/cleaned.ts)

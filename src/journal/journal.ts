@@ -349,7 +349,7 @@ export interface Journal {
    *  Settles when that is durable. */
   noteLoss(replica: LocalReplicaId, detail: string): Promise<void>;
   /** The log ends before its commit index, and nobody has the rest: those entries become damage, which takes
-   *  offsetsBehindLoss(). Nothing of the replica may be queued. Settles when that is durable. A program of level 2 cannot
+   *  offsetsBehindLoss(). Nothing of the replica may be queued. Settles when that is durable. A program of level 3 cannot
    *  read that row. */
   giveUpTail(replica: LocalReplicaId): Promise<void>;
   /** Ends the replica: its rows are dead once durable. On a full disk it waits for room. */

@@ -7,7 +7,7 @@
 //   state-copy-7-42   | length u32 | last u8 | term f64 | sum u32 | part 0 | ... | part 1 |   one empty part: the state was given up
 //   state-lost-7      empty: neither could be read
 //
-// Files of their own, so that no write, sector or segment holds both, and a program of level 2 passes over them. Promise: a
+// Files of their own, so that no write, sector or segment holds both, and a program of level 3 passes over them. Promise: a
 // copy that is torn, damaged, on a bad sector, of another log or of another history of this one (isOfHistory) counts as none;
 // no new record gets an index that a copy has seen; an older one goes
 // when the newer is durable. Left to others: which logs need one (consensus/state-store.ts), what the bytes mean.

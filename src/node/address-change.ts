@@ -127,7 +127,7 @@ export async function confirmRegistration(
   news: AddressChange,
 ): Promise<number | undefined> {
   const { moved } = news;
-  if (controller.state.nodes.size > 1 && controller.levels.writes("registerNode.expected", 3)) {
+  if (controller.state.nodes.size > 1 && controller.levels.writes("registerNode.expected", 4)) {
     const done = await registerAddress(controller, news);
     return done.ok && done.change.kind === "nodeChanged"
       ? done.change.node.registeredAt

@@ -175,7 +175,7 @@ export class Appender {
 
   /** Answers once it is committed. Refuses unsupported_version. */
   settle(settlement: Settlement, answer: PendingCommand["answer"]): void {
-    const refusal = this.#parts.levels.refusal("the settling of transactions in doubt", 3);
+    const refusal = this.#parts.levels.refusal("the settling of transactions in doubt", 4);
     if (refusal === null) this.#push({ kind: "settle", ...settlement, answer });
     else answer(refusal);
   }
@@ -476,7 +476,7 @@ export class Appender {
   /** A batch without a verification goes on with the transaction that is open. */
   #serialOf(request: AppendRequest, batch: ProducerBatch | null): number | undefined {
     if (batch?.transactional !== true || request.marker !== undefined) return undefined;
-    if (!this.#parts.levels.writes("serials of batches", 3)) return undefined;
+    if (!this.#parts.levels.writes("serials of batches", 4)) return undefined;
     return request.verification?.serial ?? this.producer(batch.producerId)?.transaction?.serial;
   }
 

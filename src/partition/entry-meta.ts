@@ -2,9 +2,9 @@
 //
 //   data      [keyHash, bodyHash, delta, recordCount, maxTimestamp, partitionCount] * n, flat; null without keyed appends
 //             with markers: { receipts: the same, serials: [of the transaction that each marker ends] }
-//             from level 3 on, with batches of transactions: also { batchSerials: [delta, serial of its transaction] * n, flat }
+//             from level 4 on, with batches of transactions: also { batchSerials: [delta, serial of its transaction] * n, flat }
 //   command   ["fence", token | null], ["knownCount", count], ["seal", epoch, sealed] or ["tier", change]
-//             from level 3 on: also ["settle", "commit" | "abort", [producerId, firstOffset, markerOffset] * n, flat]
+//             from level 4 on: also ["settle", "commit" | "abort", [producerId, firstOffset, markerOffset] * n, flat]
 //
 // Offsets are relative to the entry's base offset, so that a meta can be packed before the entry has one.
 // Promise: decode(encode(x)) equals x; a command that this program does not know halts the replica instead of being

@@ -72,7 +72,7 @@ interface PartitionSnapshot {
     /** Producer id, first offset, marker's offset of each. */
     readonly aborted: Uint8Array;
     readonly completeFrom: number;
-    /** Left out: no batch names its transaction, as in level 2. */
+    /** Left out: no batch names its transaction, as before level 4. */
     readonly serials?: Uint8Array;
     /** Left out: none. */
     readonly settledDoubts?: readonly SettledDoubt[];
@@ -384,7 +384,7 @@ export class PartitionState {
   #joinEarlierPart({ producerId, firstOffset }: EndedAtLoss): number {
     const { serial, doubtedOffset } = this.producers.get(producerId)!.transaction!;
     const earlier = this.doubtsOf(producerId).at(-1);
-    // Batches of level 2 name no transaction: they may be of two.
+    // Batches from before level 4 name no transaction: they may be of two.
     if (serial === undefined || earlier === undefined) return firstOffset;
     if (earlier.firstOffset < (doubtedOffset ?? Infinity)) return firstOffset;
     // An abort between the parts has ended the first. And a producer's aborts must not overlap, or a search misses some.

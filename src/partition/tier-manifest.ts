@@ -20,7 +20,7 @@ export interface TierObject {
   /** Exclusive. */
   readonly nextOffset: number;
   readonly maxTimestamp: number;
-  /** Its records were written before this time, whatever their timestamps say. Since level 3. */
+  /** Its records were written before this time, whatever their timestamps say. Since level 4. */
   readonly uploadedAt?: number;
   readonly bytes: number;
   readonly indexBytes: number;
@@ -53,7 +53,7 @@ const lostPrefix = "lost-";
 export type ManifestChange =
   /** Committed before each upload, so that its object is known as this log's, and a deletion during the first is recorded. */
   | { readonly kind: "open"; readonly offset: number; readonly upload: Upload }
-  /** `follows`: it is not the first of its manifest. Since level 3. */
+  /** `follows`: it is not the first of its manifest. Since level 4. */
   | { readonly kind: "add"; readonly object: TierObject; readonly follows?: boolean }
   /** The same records in another bucket. */
   | { readonly kind: "move"; readonly object: TierObject }

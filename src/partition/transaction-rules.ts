@@ -98,7 +98,7 @@ export function isOwnMarker(
 ): boolean {
   const named = state?.transaction?.serial;
   if (named !== undefined) return serial === named;
-  // Batches of level 2 name none. Only in version 2 of the protocol has a coordinator's commit the epoch behind that of its
+  // Batches from before level 4 name none. Only in version 2 of the protocol has a coordinator's commit the epoch behind that of its
   // records, and there an epoch has one transaction. Without records behind the loss, this may be the commit of a new
   // producer of version 1 that wrote only what is lost.
   return type === "commit" && serial !== noSerial && isOpenIn(state, producerEpoch - 1);

@@ -103,7 +103,7 @@ export class PartitionTiering {
       { ...upload, region, firstOffset },
       contentOf(blocks, world.now()),
     );
-    const time = host.levels.writes("upload times", 3) && { uploadedAt: host.clock.now() };
+    const time = host.levels.writes("upload times", 4) && { uploadedAt: host.clock.now() };
     await this.#commit({
       kind: "add",
       object: { ...object, ...time },
@@ -237,7 +237,7 @@ export class PartitionTiering {
 
   /** Evictions, and objects that follow others, say so. */
   get #marks(): boolean {
-    return this.#parts.host.levels.writes("marked evictions", 3);
+    return this.#parts.host.levels.writes("marked evictions", 4);
   }
 
   get #objects(): readonly TierObject[] {
@@ -316,7 +316,7 @@ export class PartitionTiering {
    *  deletion of all before it. Other replicas get the entry again. */
   #checkLevel(): void {
     if (this.#partition.replica.members.voters.length > 1) return;
-    const refusal = this.#parts.host.levels.refusal("the tier for a partition with one voter", 3);
+    const refusal = this.#parts.host.levels.refusal("the tier for a partition with one voter", 4);
     if (refusal !== null) throw faultOf(refusal);
   }
 

@@ -101,11 +101,11 @@ async function firstRefuses(code: Code, level: number) {
 
 test.each([
   ["does not answer", "request_timed_out", 2],
-  ["is starting", "invalid_request", 3],
+  ["is starting", "invalid_request", 4],
 ] as const)("records are kept while a member that lives %s", async (_, code, level) => {
   expect(await readAtThird(await firstRefuses(code, level))).toEqual(written);
 });
 
 test("an older program, which tells no defaults, stops no retention", async () => {
-  expect(await readAtThird(await firstRefuses("invalid_request", 2))).toBe("offset_out_of_range");
+  expect(await readAtThird(await firstRefuses("invalid_request", 3))).toBe("offset_out_of_range");
 });

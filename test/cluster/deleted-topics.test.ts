@@ -22,7 +22,7 @@ function deleted(
   places: number[][],
   more: { before?: Command; level?: number } = {},
 ): ClusterState {
-  const level = { level: more.level ?? 3, version: "", held: false };
+  const level = { level: more.level ?? 4, version: "", held: false };
   const state = ClusterState.of({ ...clusterOf([null, null, null, null, null]).data(), level });
   do_(state, creation(1, places));
   if (more.before) do_(state, more.before);
@@ -72,6 +72,6 @@ test("the note ends when the data is dropped and the deletion confirmed, in any 
   expect(state.deleted.size).toBe(0);
 });
 
-test("in level 2 the name is free at once", () => {
-  do_(deleted([[1, 2, 3]], { level: 2 }), creation(2, [[1]]));
+test("in level 3 the name is free at once", () => {
+  do_(deleted([[1, 2, 3]], { level: 3 }), creation(2, [[1]]));
 });

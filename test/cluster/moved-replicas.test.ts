@@ -105,15 +105,15 @@ const assign = (nodes: number[], expected: number[], readers: number[] = []): Co
 });
 
 test.each<[string, number, Command[], number]>([
-  ["takes the replica back that was to leave", 3, [], 1],
-  ["does so after a report that still names it", 3, [confirm(1, two)], 1],
-  ["does so after a detour", 3, [assign([3], [1, 3]), assign([1, 3], [3])], 1],
-  ["makes a new replica after the release", 3, [release], 5],
-  ["makes a new replica if the former is damaged", 3, [damage], 5],
-  ["makes a new replica if the former is lost", 3, [{ ...damage, lost: true }], 6],
-  ["makes a new replica if the former has left", 3, [confirm(1, [two[0], three])], 5],
-  ["promotes a reader that its node was given", 3, [assign([1, 3], [1, 3], [2])], 5],
-  ["makes a new replica in level 2, whose leaders ask for no release", 2, [], 5],
+  ["takes the replica back that was to leave", 4, [], 1],
+  ["does so after a report that still names it", 4, [confirm(1, two)], 1],
+  ["does so after a detour", 4, [assign([3], [1, 3]), assign([1, 3], [3])], 1],
+  ["makes a new replica after the release", 4, [release], 5],
+  ["makes a new replica if the former is damaged", 4, [damage], 5],
+  ["makes a new replica if the former is lost", 4, [{ ...damage, lost: true }], 6],
+  ["makes a new replica if the former has left", 4, [confirm(1, [two[0], three])], 5],
+  ["promotes a reader that its node was given", 4, [assign([1, 3], [1, 3], [2])], 5],
+  ["makes a new replica in level 3, whose leaders ask for no release", 3, [], 5],
 ])("a cancel %s", (_, level, commands, incarnation) => {
   const state = moved(level);
   for (const command of commands) do_(state, command);
@@ -125,29 +125,29 @@ test.each<[string, number, Command[], number]>([
 });
 
 test("a release that the cancel has overtaken is refused", () => {
-  const state = moved(3);
+  const state = moved(4);
   do_(state, assign([1, 2], [1, 3]));
   expect(state.apply(release, 0)).toMatchObject({ ok: false, code: "precondition_failed" });
 });
 
 test("a late release of an earlier move leaves the same replica retained in a later one", () => {
-  const state = moved(3);
+  const state = moved(4);
   do_(state, assign([1, 2], [1, 3]));
   do_(state, assign([1, 3], [1, 2]));
   expect(state.apply(release, 0)).toMatchObject({ ok: false, code: "precondition_failed" });
   expect(state.topic("a")!.moves.get(0)!.retained).toEqual([two[1]]);
 });
 
-test("a replica that began to leave in level 2 is not retained by a further move in level 3", () => {
-  const data = moved(2).data();
-  const state = ClusterState.of({ ...data, level: { ...data.level, level: 3 } });
+test("a replica that began to leave in level 3 is not retained by a further move in level 4", () => {
+  const data = moved(3).data();
+  const state = ClusterState.of({ ...data, level: { ...data.level, level: 4 } });
   do_(state, assign([3], [1, 3]));
   do_(state, assign([1, 2], [3]));
   expect(state.topic("a")!.assignments[0]).toEqual([two[0], { nodeId: 2, incarnation: 5 }]);
 });
 
 test("a sole voter that was released and has not left stays when its move is cancelled", () => {
-  const state = moved(3);
+  const state = moved(4);
   do_(state, assign([3], [1, 3]));
   do_(state, { ...release, revision: 2, replicas: two });
   do_(state, assign([1], [3]));

@@ -13,7 +13,7 @@ const words = Array.from({ length: 6 }, (_, i) => String(i).padEnd(400_000, ".")
 const historyBytes = 2_400_000;
 
 /** Nodes 1 to 3 in eu, us and ap have a log that node 1 leads; node 4 stands in us. */
-async function regions(level = 3) {
+async function regions(level = 4) {
   const cluster = new TestCluster();
   cluster.journal.cacheBytesMax = 0;
   cluster.network.roundTripMs = 80;
@@ -79,7 +79,7 @@ describe("a new replica", () => {
     expect(counted(cluster, "relays_declined")).toBe(0);
   });
 
-  test("gets it from the leader, without delay, before level 3", async () => {
+  test("gets it from the leader, without delay, before level 4", async () => {
     const cluster = await regions(new Levels().range[0]);
     expect((await copy(cluster)).ms).toBeLessThan(2_000);
     expect(counted(cluster, "relayed_bytes")).toBe(0);

@@ -133,9 +133,9 @@ test("POST /v1/cluster/level finishes an upgrade, or holds it", async () => {
   const node = await door();
   const level = (body: unknown) => node.ask("POST /v1/cluster/level", body);
   const held = await level({ action: "hold" });
-  expect(held.json).toMatchObject({ level: 3, held: true, next: null, missing: [] });
+  expect(held.json).toMatchObject({ level: 4, held: true, next: null, missing: [] });
   expect((await node.ask("GET /v1/cluster")).json).toMatchObject({ level: { held: true } });
-  expect((await level({ action: "finish", without: [7] })).json).toMatchObject({ level: 3 });
+  expect((await level({ action: "finish", without: [7] })).json).toMatchObject({ level: 4 });
   for (const wrong of [{}, { action: "raise" }, { action: "finish", without: [0] }])
     expect((await level(wrong)).status).toBe(400);
 });

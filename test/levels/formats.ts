@@ -191,7 +191,7 @@ const packets: Readonly<Record<keyof typeof packetRows, () => readonly Uint8Arra
   relayed: () => [bytesOf(encodeRelayed(from, encodeMessage("g", wholeMessage("MsgApp"))))],
   stateWanted: () => [bytesOf(encodeStatePacket(statePart, null))],
   reach: () => [reachIn(2)],
-  reachWithGenerations: () => [reachIn(3)],
+  reachWithGenerations: () => [reachIn(4)],
   briefQuestion: () => [encodeDigest({ asOf: 1, sums: null }).head],
   probe: () => [encodeProbe("probe").head],
   probeEcho: () => [encodeProbe("probeEcho").head],
@@ -321,7 +321,7 @@ export function formatsOf(at: number): Readonly<Record<string, string>> {
   const sent = Object.entries(packets)
     .filter(([name]) => packetRows[name as keyof typeof packetRows].since <= at)
     .map(([name, sample]) => [`packet ${name}`, sample().map(hex).join(" ")] as const);
-  const stored = { ...records(), ...(at >= 3 && namedTransactionFormats()) };
+  const stored = { ...records(), ...(at >= 4 && namedTransactionFormats()) };
   const kept = Object.entries({ "snapshot of the controller": snapshot(at), ...stored }).map(
     ([name, bytes]) => [name, hex(bytes)] as const,
   );

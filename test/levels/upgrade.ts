@@ -14,7 +14,10 @@ import { MixedWorkload } from "../nemesis/mixed-workload.ts";
 import { ClusterProcesses, until, untilThreeVoters } from "../node/cluster-processes.ts";
 import { sparePort } from "../world/spare-port.ts";
 
-const lastRelease = "6834c090";
+/** Version 0.2.0, of level 3. The one before is 6834c090: 0.1.0, of level 2. */
+const lastRelease = "adef7c30";
+/** A cluster that stands still must not keep the verdict back. */
+const stepMsMax = 180_000;
 const root = join(import.meta.dirname, "..", "..");
 const { values } = parseArgs({
   options: {
@@ -39,7 +42,7 @@ function checkOut(ref: string, folder: string): string {
 
 async function upgrade(url: string, ...args: readonly string[]): Promise<string> {
   const command = [...programAt(root), "cluster", "upgrade", "--url", url, ...args];
-  const child = Bun.spawn(command, { stderr: "inherit" });
+  const child = Bun.spawn(command, { stderr: "inherit", timeout: stepMsMax });
   if ((await child.exited) !== 0) throw new Error(`cluster upgrade ${args.join(" ")} has failed`);
   return await new Response(child.stdout).text();
 }

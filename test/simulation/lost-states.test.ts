@@ -156,9 +156,9 @@ test.each([1, 2])(
   },
 );
 
-test.each([2, 3])("a recovery that gives up a state deletes no object, in level %d", (level) => {
+test.each([3, 4])("a recovery that gives up a state deletes no object, in level %d", (level) => {
   using _ = spyOn(Levels.prototype, "writes").mockImplementation((__, since) => since <= level);
-  // As in the release whose sole voters tiered in level 2.
+  // As in the release whose sole voters tiered in level 3.
   using _tiers = spyOn(Levels.prototype, "refusal").mockReturnValue(null);
   using site = new TieredSite(1, 2);
   const [node] = site.machines;
@@ -183,8 +183,8 @@ test.each([2, 3])("a recovery that gives up a state deletes no object, in level 
   site.run(60_000);
   expect(site.offset("latest")).toBeGreaterThan(offsetsPassedOver);
   expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
-  expect(site.offset("earliest")).toBe(level === 2 ? 6 : 0);
-  if (level === 2) return;
+  expect(site.offset("earliest")).toBe(level === 3 ? 6 : 0);
+  if (level === 3) return;
   expect(site.await(site.read(site.broker, 0))).toMatchObject({ code: "storage_damaged" });
   site.await(site.deleteBefore(site.broker, 6));
   expect(site.await(site.read(site.broker, 6))).toBeGreaterThan(6);

@@ -139,9 +139,9 @@ export const lostWriteMutants: readonly Mutant[] = [
     test: "test/broker/sole-voter-damage.test.ts",
   },
   {
-    id: "the row of a lost tail is written in level 2",
+    id: "the row of a lost tail is written in level 3",
     file: "src/consensus/lost-tail.ts",
-    find: 'levels.writes("lost tail", 3)',
+    find: 'levels.writes("lost tail", 4)',
     replace: "true",
     test,
   },

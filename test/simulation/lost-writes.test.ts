@@ -42,7 +42,7 @@ class SingleNode {
     this.#site = site;
     site.configure = (options) => {
       const { peer: _, network: __, ...plain } = options;
-      const level = kind === "in level 2" && { program: { levels: [2, 2] as const } };
+      const level = kind === "in level 3" && { program: { levels: [2, 3] as const } };
       const chosen = kind === "with --peer" ? options : plain;
       return { ...chosen, ...level, acceptLoss: this.#acceptLoss };
     };
@@ -215,8 +215,8 @@ function sweep(kind: string, history: string, runsFrom: (first: number, all: num
     for (const { zero, garble } of run) (isEnd ? garble : zero)();
     const lost = run.flatMap(({ heads }) => heads);
     try {
-      check(node, { lost, isNamed: run.length === 1 && !isEnd && kind !== "in level 2" });
-      if (kind === "in level 2") expect([...node.kindsWritten]).not.toContain(rowKinds.lostTail);
+      check(node, { lost, isNamed: run.length === 1 && !isEnd && kind !== "in level 3" });
+      if (kind === "in level 3") expect([...node.kindsWritten]).not.toContain(rowKinds.lostTail);
     } catch (cause) {
       const rows = lost.map(({ log, kind: of, index }) => `log ${log} kind ${of} at ${index}`);
       throw new Error(`Writes ${first} to ${end - 1} were lost: ${rows.join(", ")}`, { cause });
@@ -224,7 +224,7 @@ function sweep(kind: string, history: string, runsFrom: (first: number, all: num
   }
 }
 
-for (const kind of ["with --peer", "without --peer", "in level 2"])
+for (const kind of ["with --peer", "without --peer", "in level 3"])
   test.each(Object.keys(histories))(
     `a single node ${kind} loses any one write %s, and nothing else`,
     (history) => sweep(kind, history, (first) => [[first, first + 1]]),

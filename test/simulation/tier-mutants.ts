@@ -294,14 +294,14 @@ export const tierMutants: readonly Mutant[] = [
     test: lostWrites,
   },
   {
-    id: "tier: a sole voter evicts in level 2",
+    id: "tier: a sole voter evicts in level 3",
     file: "src/tier/partition-tiering.ts",
     find: "this.#checkLevel();\n    // Days",
     replace: "// Days",
     test: lostWrites,
   },
   {
-    id: "tier: a sole voter uploads in level 2",
+    id: "tier: a sole voter uploads in level 3",
     file: "src/tier/partition-tiering.ts",
     find: "this.#checkLevel();\n    const upload",
     replace: "const upload",

@@ -165,14 +165,14 @@ test.each([
   expect(site.await(site.read(site.broker, site.offset("latest")! - 1))).toBeNumber();
 });
 
-const inLevel2 = () =>
-  spyOn(Levels.prototype, "writes").mockImplementation((_, since) => since <= 2);
+const inLevel3 = () =>
+  spyOn(Levels.prototype, "writes").mockImplementation((_, since) => since <= 3);
 
-test("in level 2 a sole voter neither evicts nor uploads, says so, and goes on in level 3", () => {
+test("in level 3 a sole voter neither evicts nor uploads, says so, and goes on in level 4", () => {
   using site = uploaded();
   const keys = [...site.eu.objects.keys()];
   {
-    using _ = inLevel2();
+    using _ = inLevel3();
     site.alter({ "local.retention.bytes": "0" });
     site.run(5_000);
     expect([site.offset("earliestLocal"), [...site.eu.objects.keys()]]).toEqual([0, keys]);
@@ -183,12 +183,12 @@ test("in level 2 a sole voter neither evicts nor uploads, says so, and goes on i
 });
 
 test.each(["retention.ms", "retention.bytes"])(
-  "in level 2 a sole voter serves what is tiered, and %s deletes also what is not",
+  "in level 3 a sole voter serves what is tiered, and %s deletes also what is not",
   (config) => {
     using site = new TieredSite(1, 1);
     site.fill(11);
     site.untilEvicted();
-    using _ = inLevel2();
+    using _ = inLevel3();
     site.fill(30);
     site.run(5_000);
     site.readAll();
@@ -199,16 +199,16 @@ test.each(["retention.ms", "retention.bytes"])(
   },
 );
 
-test("in level 2 three voters upload and evict", () => {
-  using _ = inLevel2();
+test("in level 3 three voters upload and evict", () => {
+  using _ = inLevel3();
   using site = new TieredSite(1, 3);
   site.fill(3);
   site.untilEvicted();
   site.readAll();
 });
 
-test("in level 2 an earlier leader's object outlives the loss of the manifest's beginning", () => {
-  using _ = inLevel2();
+test("in level 3 an earlier leader's object outlives the loss of the manifest's beginning", () => {
+  using _ = inLevel3();
   // As a partition that had more voters then.
   using _tiers = spyOn(Levels.prototype, "refusal").mockReturnValue(null);
   using site = uploaded();

@@ -115,7 +115,7 @@ test("a deleted topic needs no marker, and its successor gets none", async () =>
 test("nothing of a transaction is written before the cluster's level has them", async () => {
   const { cluster, call } = await started();
   Object.assign(cluster.node(1).host.levels, {
-    program: { levels: [2, 4], dated: { transactions: 4 } },
+    program: { levels: [2, 5], dated: { transactions: 5 } },
   });
   const writer = new Writer(call, { transactionalId: "a", version: 2 });
   writer.producer = { producerId: 1, producerEpoch: 0 };

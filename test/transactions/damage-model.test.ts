@@ -25,8 +25,8 @@ interface Shape {
   /** Of the protocol, by producer id. */
   readonly versions: readonly (1 | 2)[];
   readonly length: number;
-  /** In level 2 batches do not name their transactions. */
-  readonly level: 2 | 3;
+  /** In level 3 batches do not name their transactions. */
+  readonly level: 3 | 4;
 }
 
 interface Step {
@@ -65,7 +65,7 @@ function logOf(history: readonly Step[], { versions, level }: Shape): Written[] 
     if (action === "write") {
       const batch = transactionalBatch("x", { producerId, ...own }, own.sequence++);
       stampBatch(batch, 0, { baseOffset: at, leaderEpoch: 1 });
-      const batchSerials = level === 3 ? new Map([[at, own.serial]]) : undefined;
+      const batchSerials = level === 4 ? new Map([[at, own.serial]]) : undefined;
       const meta = encodeDataMeta({ receipts: [], serials: [], batchSerials }, at);
       const entry = { ...emptyEntry(placeAt(at)), meta, batch: privateSlice(batch) };
       const text = `${producerId} writes ${own.producerEpoch}.${own.sequence} ${batchSerials?.get(at)}`;
@@ -148,14 +148,14 @@ function faultsOf(left: Left, truths: readonly Set<Fate>[], { level, versions }:
     const isAborted = truth.size === 1 && truth.has("aborted");
     const faults = {
       "is shown": !isCommitted && [fate, fateIn(restored, one)].includes("committed"),
-      "is hidden": level === 3 && isCommitted && fate !== "committed",
+      "is hidden": level === 4 && isCommitted && fate !== "committed",
       "holds readers up": fate === "open" && (truth.size > 1 || !truth.has("open")),
       "is passed over": !isAborted && [fate, fateIn(restored, one)].includes("aborted"),
       // In version 1 the model takes a raised epoch for proof of an abort, but a new instance raises it behind a commit too.
       "is in doubt without need":
-        level === 3 && versions[one.producerId] === 2 && isAborted && fate !== "aborted",
+        level === 4 && versions[one.producerId] === 2 && isAborted && fate !== "aborted",
       "is misreported": (fate === "in doubt") !== (report?.isInDoubt === true),
-      "differs behind a snapshot": level === 3 && fateIn(restored, one) !== fate,
+      "differs behind a snapshot": level === 4 && fateIn(restored, one) !== fate,
       "differs on a new replica": fateIn(replica, one) !== fate,
     };
     return Object.entries(faults).flatMap(([fault, is]) => (is ? `offset ${at} ${fault}` : []));
@@ -163,12 +163,12 @@ function faultsOf(left: Left, truths: readonly Set<Fate>[], { level, versions }:
 }
 
 test.each<Shape>([
+  { versions: [1], length: 5, level: 4 },
+  { versions: [2], length: 5, level: 4 },
+  { versions: [1, 1], length: 4, level: 4 },
+  { versions: [1, 2], length: 4, level: 4 },
   { versions: [1], length: 5, level: 3 },
   { versions: [2], length: 5, level: 3 },
-  { versions: [1, 1], length: 4, level: 3 },
-  { versions: [1, 2], length: 4, level: 3 },
-  { versions: [1], length: 5, level: 2 },
-  { versions: [2], length: 5, level: 2 },
 ])(
   "a replay over damage shows what has provably committed, and nothing else: %j",
   (shape) => {
@@ -183,7 +183,7 @@ test.each<Shape>([
 const logWith = (...all: string[]) =>
   logOf(
     all.map((action) => ({ producerId: 0, action })),
-    { versions: [1], length: all.length, level: 3 },
+    { versions: [1], length: all.length, level: 4 },
   );
 
 test("a lost abort that the voter has seen is final, also an administrator's before a commit", () => {
@@ -281,7 +281,7 @@ test("replicas agree on two rulings, though one of them has joined the two doubt
 
 test("batches that name no transaction are two doubts around a loss", () => {
   const history = ["write", "commit", "write"].map((action) => ({ producerId: 0, action }));
-  const [first, , second] = logOf(history, { versions: [1], length: 3, level: 2 });
+  const [first, , second] = logOf(history, { versions: [1], length: 3, level: 3 });
   expect(replayed([first, null, second, null]).state.doubts.all).toHaveLength(2);
 });
 

@@ -75,7 +75,7 @@ test("a committed read ends before the oldest open transaction, also within an e
 
 test("a batch without a verification names the transaction that is open, also behind a saved state", async () => {
   const log = await ledLog();
-  const level = { level: 3, version: "" };
+  const level = { level: 4, version: "" };
   log.host.levels.follow(level);
   await log.codes(log.send({ values: ["plain"] }), log.write("a", 0, 5), log.write("b", 1, null));
   await log.codes(log.partition.deleteRecords(1));

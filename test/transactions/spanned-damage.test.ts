@@ -374,26 +374,26 @@ test.each([
   60_000,
 );
 
-test.each([2, 3])(
-  "batches name their transaction from level 3 on: level %d",
+test.each([3, 4])(
+  "batches name their transaction from level 4 on: level %d",
   async (level) => {
     const { node, writer, done, lastEntry } = await spanning(1);
     Object.defineProperty(node.host.levels, "written", { value: level });
     await done(writer.send("behind"));
-    expect((await lastEntry()).meta !== null).toBe(level === 3);
+    expect((await lastEntry()).meta !== null).toBe(level === 4);
   },
   60_000,
 );
 
-test.each([2, 3])(
-  "a loss batch is sent from level 3 on: level %d",
+test.each([3, 4])(
+  "a loss batch is sent from level 4 on: level %d",
   async (level) => {
     const { node, writer, done, flip, move, page } = await spanning(2);
     await done(writer.end("commit"));
     await flip();
     Object.defineProperty(node.host.levels, "written", { value: level });
     await move();
-    expect(isLossAt((await page(1)).batches[0], 0)).toBe(level === 3);
+    expect(isLossAt((await page(1)).batches[0], 0)).toBe(level === 4);
   },
   60_000,
 );

@@ -332,7 +332,7 @@ export class NodeHeartbeats {
     this.#questions.set(node, isLost ? "lost" : "open");
     this.#counters.questions += 1;
     const { asOf, sums } = this.leaders.question(node);
-    // Level 2 has no brief question.
+    // There is no brief question before level 4.
     if (isLost && this.#send(node, encodeDigest({ asOf, sums: null }))) return;
     this.#send(node, encodeDigest({ asOf, sums }));
   }

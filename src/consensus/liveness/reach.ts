@@ -1,7 +1,7 @@
 // The packet by which nodes remember each other's disks (disk-memory.ts).
 //
 //   head | packet kind | flags | boot | durable | recalled boot | recalled | generation | recalled generation |
-//                                                                            \____ since level 3; before: 0 ___/
+//                                                                            \____ since level 4; before: 0 ___/
 //
 // Promise: what is read back equals what was written; anything else is refused.
 

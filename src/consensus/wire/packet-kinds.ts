@@ -31,15 +31,15 @@ export const packetRows = {
   rangePart: { byte: 11, since: 2 },
   rangeWanted: { byte: 12, since: 2 },
   /** relay-packets.ts: a leader's order to send an append in its stead, and that append. */
-  relayOrder: { byte: 13, since: 3 },
-  relayed: { byte: 14, since: 3 },
+  relayOrder: { byte: 13, since: 4 },
+  relayed: { byte: 14, since: 4 },
   /** reach.ts: a reach, and the generations of both disks. */
-  reachWithGenerations: { byte: 15, since: 3 },
+  reachWithGenerations: { byte: 15, since: 4 },
   /** blocked-links.ts: a large packet that says nothing, and the same in return. */
-  probe: { byte: 16, since: 3 },
-  probeEcho: { byte: 17, since: 3 },
+  probe: { byte: 16, since: 4 },
+  probeEcho: { byte: 17, since: 4 },
   /** leader-lists.ts: a question without sums: "tell me all that you lead". */
-  briefQuestion: { byte: 18, since: 3 },
+  briefQuestion: { byte: 18, since: 4 },
 } as const;
 
 type Rows = typeof packetRows;

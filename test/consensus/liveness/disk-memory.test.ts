@@ -17,7 +17,7 @@ class Nodes {
   readonly ids: readonly number[];
   readonly levels = new Levels();
 
-  constructor(count: number, level = 3) {
+  constructor(count: number, level = 4) {
     this.levels.follow({ level, version: "" });
     this.ids = Array.from({ length: count }, (_, i) => i + 1);
     for (const id of this.ids) this.start(id, 0);
@@ -99,9 +99,9 @@ describe("nodes remember each other's disks", () => {
   });
 
   test.each([
-    { level: 3, between: 4, warnings: 1 },
-    { level: 3, between: 1, warnings: 1 },
-    { level: 2, between: 4, warnings: 0 },
+    { level: 4, between: 4, warnings: 1 },
+    { level: 4, between: 1, warnings: 1 },
+    { level: 3, between: 4, warnings: 0 },
   ])("a copy comes back after a smaller disk of another generation: %j", async (row) => {
     const nodes = new Nodes(2, row.level);
     await nodes.write(2, 100);
@@ -120,7 +120,7 @@ describe("nodes remember each other's disks", () => {
   test("a generation that began since the start, or with the rise of the level, is no loss", async () => {
     const nodes = new Nodes(2, 2);
     await nodes.write(2, 100);
-    nodes.levels.follow({ level: 3, version: "" });
+    nodes.levels.follow({ level: 4, version: "" });
     for (const found of [2, 4]) {
       nodes.stop(2);
       nodes.start(2, 100, { found, durable: found + 2 });
@@ -174,11 +174,11 @@ describe("nodes remember each other's disks", () => {
   });
 });
 
-test.each([2, 3])(
+test.each([3, 4])(
   "a reach of level %d is read back, and refused when it is cut or goes on",
   (level) => {
     const generations = { generation: 2 ** 33, recalledGeneration: 5 };
-    const kept = level === 3 ? generations : { generation: 0, recalledGeneration: 0 };
+    const kept = level === 4 ? generations : { generation: 0, recalledGeneration: 0 };
     const reach = { bootId: 7, durable: 2 ** 40, recalledBootId: 9, recalled: 300 };
     for (const asks of [false, true])
       for (const whole of [false, true]) {
