@@ -3,8 +3,10 @@
 //
 // Promise: nothing is deleted by a default for which a member, when it was last heard, had another value, nor before each member
 // that can be reached was heard. One that is down and has not answered since this node's start has no say.
+// Offsets and transactional ids are forgotten by the longest time of any member: holding them for good would fill their coordinators.
 // Left to others: topics' own configs (retention.ts, compaction.ts).
 
+import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { effective, type ConfigValues } from "../cluster/topic-settings.ts";
 import { refusalOf } from "../errors.ts";
@@ -25,6 +27,13 @@ const configsOf = {
 } as const;
 const names = [...new Set(Object.values(configsOf).flat())];
 
+/** The settings by which a coordinator forgets for all, ms. */
+const lifetimes = {
+  "offsets.retention.minutes": ({ groups }: BrokerSettings) => groups.offsetsRetentionMs,
+  "transactional.id.expiration.ms": ({ transactions }: BrokerSettings) => transactions.idExpirationMs,
+} as const;
+export type Lifetime = keyof typeof lifetimes;
+
 interface CleanupDefaultsParts {
   readonly world: World;
   readonly controller: Controller;
@@ -32,11 +41,11 @@ interface CleanupDefaultsParts {
   readonly levels: Pick<Levels, "writes">;
   readonly nodeId: number;
   readonly reachable: (nodeId: number) => boolean;
-  readonly topicDefaults: ConfigValues;
+  readonly settings: BrokerSettings;
 }
 
-export function serveCleanupDefaults(calls: Calls, topicDefaults: ConfigValues): void {
-  calls.serve(verb, async () => ({ head: cleanupValues(topicDefaults) }));
+export function serveCleanupDefaults(calls: Calls, settings: BrokerSettings): void {
+  calls.serve(verb, async () => ({ head: cleanupValues(settings) }));
 }
 
 export class CleanupDefaults {
@@ -49,7 +58,7 @@ export class CleanupDefaults {
 
   constructor(parts: CleanupDefaultsParts) {
     this.#parts = parts;
-    this.#own = cleanupValues(parts.topicDefaults);
+    this.#own = cleanupValues(parts.settings);
   }
 
   /** Asks the members that can be reached. Never rejects. Cost: a call to each, once in ten seconds. */
@@ -69,15 +78,29 @@ export class CleanupDefaults {
   allows(cleanup: keyof typeof configsOf, { state }: Pick<Topic, "state">): boolean {
     const used: string[] = configsOf[cleanup].filter((name) => !Object.hasOwn(state.configs, name));
     if (used.length === 0) return true;
-    if (this.#reached().some((nodeId) => !this.#heard.has(nodeId))) return false;
-    return !this.#differences().some(({ name }) => used.includes(name));
+    return this.#hasHeardAll() && !this.#differences().some(({ name }) => used.includes(name));
+  }
+
+  /** The longest that a member was last heard to have, ms; Infinity before each that can be reached was heard. Asks them anew, for
+   *  the next time. */
+  longestMs(lifetime: Lifetime): number {
+    void this.compare();
+    if (!this.#hasHeardAll()) return Infinity;
+    const others = this.#differences().filter(({ name }) => name === lifetime);
+    return Math.max(Number(this.#own[lifetime]), ...others.map(({ value }) => Number(value)));
   }
 
   warnings(): readonly string[] {
     return this.#differences().map(
       ({ nodeId, name, value }) =>
-        `the default of ${name} is "${this.#own[name]}" here and "${value}" on node ${nodeId}: nothing is deleted by it. Give all nodes the same --config`,
+        Object.hasOwn(lifetimes, name)
+          ? `${name} amounts to ${this.#own[name]} ms here and ${value} ms on node ${nodeId}: the longest counts. Give all nodes the same --config`
+          : `the default of ${name} is "${this.#own[name]}" here and "${value}" on node ${nodeId}: nothing is deleted by it. Give all nodes the same --config`,
     );
+  }
+
+  #hasHeardAll(): boolean {
+    return this.#reached().every((nodeId) => this.#heard.has(nodeId));
   }
 
   #reached(): readonly number[] {
@@ -100,13 +123,16 @@ export class CleanupDefaults {
     const { nodes } = this.#parts.controller.state;
     return [...this.#heard]
       .filter(([nodeId]) => nodes.has(nodeId))
-      .flatMap(([nodeId, values]) => names.map((name) => ({ nodeId, name, value: values[name] })))
+      .flatMap(([nodeId, values]) => Object.keys(this.#own).map((name) => ({ nodeId, name, value: values[name] })))
       .filter(({ name, value }) => value !== undefined && value !== this.#own[name]);
   }
 }
 
 /** A list's order means nothing. */
-function cleanupValues(topicDefaults: ConfigValues): ConfigValues {
-  const valueOf = (name: string) => effective(name, {}, topicDefaults).split(",").sort().join();
-  return Object.fromEntries(names.map((name) => [name, valueOf(name)]));
+function cleanupValues(settings: BrokerSettings): ConfigValues {
+  const valueOf = (name: string) => effective(name, {}, settings.topicDefaults).split(",").sort().join();
+  return Object.fromEntries([
+    ...names.map((name) => [name, valueOf(name)] as const),
+    ...Object.entries(lifetimes).map(([name, msOf]) => [name, String(msOf(settings))] as const),
+  ]);
 }

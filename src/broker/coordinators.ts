@@ -17,6 +17,7 @@ import type { Transactions } from "../transactions/machine.ts";
 import type { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
 import type { Where } from "./broker.ts";
+import type { CleanupDefaults } from "./cleanup-defaults.ts";
 import type { GroupQuery, GroupVerbs } from "./groups.ts";
 import type { KnownTopics } from "./known-topics.ts";
 import type { PartitionLog } from "./partition-log.ts";
@@ -50,6 +51,7 @@ export function recordMachineOf(
     readonly slabs: SlabPool;
     readonly topics: KnownTopics;
     readonly settings: BrokerSettings;
+    readonly defaults: Pick<CleanupDefaults, "longestMs">;
     readonly transactionMetrics: TransactionMetrics;
     readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
   },
@@ -63,7 +65,11 @@ async function groupCoordinator(
   parts: Parameters<typeof recordMachineOf>[1],
 ): Promise<RecordMachine> {
   const { groupMachine } = await import("../groups/machine.ts");
-  const machine = groupMachine({ ...parts, settings: parts.settings.groups });
+  const machine = groupMachine({
+    topics: parts.topics,
+    settings: parts.settings.groups,
+    retentionMs: () => parts.defaults.longestMs("offsets.retention.minutes"),
+  });
   return new Coordinator({ ...parts, machine });
 }
 
@@ -74,6 +80,7 @@ async function transactionCoordinator(
   const machine = transactionMachine({
     newProducerId: () => newProducerId(parts.world),
     settings: parts.settings.transactions,
+    expirationMs: () => parts.defaults.longestMs("transactional.id.expiration.ms"),
     metrics: parts.transactionMetrics,
   });
   return new Coordinator({ ...parts, machine, perform: parts.writeMarkers });

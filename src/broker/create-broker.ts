@@ -165,7 +165,7 @@ export async function startBroker(
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
   const tellHold = serveHold(calls);
-  serveCleanupDefaults(calls, settings.topicDefaults);
+  serveCleanupDefaults(calls, settings);
   const starting = { world, journal: needs.journal, nodeId, calls };
   const metadata = await openMetadata(starting, needs, access).catch((thrown: unknown) => {
     throw withLastResort(thrown, metadataIn(needs.journal), nodeId);
@@ -180,16 +180,19 @@ export async function startBroker(
   );
   listen((change) => known.changed(change));
   const transactionMetrics = new TransactionMetrics();
+  const reachable = (other: number): boolean => access?.reachable(other) === true;
+  const { levels } = needs.host;
+  const defaults = new CleanupDefaults({ ...starting, controller, levels, reachable, settings });
   const recordMachine = (topic: string) =>
     recordMachineOf(topic, {
       world,
       slabs,
       topics: known,
       settings,
+      defaults,
       transactionMetrics,
       writeMarkers: async (task, term) => await writeMarkers(await markers.promise, task, term),
     });
-  const reachable = (other: number): boolean => access?.reachable(other) === true;
   const logs = new PartitionLogs({
     ...needs,
     ...starting,
@@ -203,6 +206,7 @@ export async function startBroker(
   const built = await build({
     ...needs,
     settings,
+    defaults,
     logs,
     server,
     tellHold,
@@ -287,6 +291,7 @@ async function openController(of: {
 interface BuildNeeds extends Needs {
   readonly slabs: SlabPool;
   readonly settings: BrokerSettings;
+  readonly defaults: CleanupDefaults;
   readonly partitions: Partitions;
   readonly logs: PartitionLogs;
   /** Who answers other nodes about them. */
@@ -333,8 +338,7 @@ async function build(needs: BuildNeeds): Promise<{
   const markers = { world, topics, sessions: services.sessions };
   const isHeld = options.holdsCleanup?.(controller) === true;
   const sessions = unlessHeld({ ...needs, ...markers, calls, isHeld });
-  const defaults = new CleanupDefaults({ ...seen, ...settings, world, calls, levels: host.levels });
-  const cleaning = { ...needs, topics, sessions, defaults, nodeId };
+  const cleaning = { ...needs, topics, sessions, nodeId };
   const tiering = { intervalMs: settings.tierIntervalMs, recovery: access?.recovery ?? 0 };
   const tier = await startTiering({ ...cleaning, ...tiering, reachable }, options.tier);
   const broker = new LocalBroker({
@@ -343,7 +347,7 @@ async function build(needs: BuildNeeds): Promise<{
     shutdown,
     topics,
     ...startCleanup({ ...cleaning, purged: tier?.purged }),
-    cleanupWarnings: () => [...holdWarnings({ controller, isHeld }), ...defaults.warnings()],
+    cleanupWarnings: () => [...holdWarnings({ controller, isHeld }), ...needs.defaults.warnings()],
     cluster,
     stats,
     calls,

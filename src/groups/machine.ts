@@ -67,9 +67,11 @@ import { awaitsMetadata, findUnheard } from "./unheard-topics.ts";
 export function groupMachine(given: {
   readonly topics: Topics;
   readonly settings?: Partial<GroupSettings>;
+  readonly retentionMs?: Surroundings["retentionMs"];
 }): Machine<Groups> {
   const settings = { ...groupDefaults, ...given.settings };
-  const surroundings: Surroundings = { topics: given.topics, settings };
+  const { topics, retentionMs = () => settings.offsetsRetentionMs } = given;
+  const surroundings: Surroundings = { topics, settings, retentionMs };
   const decided = (at: Moment<Groups>, rule: (turn: Turn) => void): Decision<Groups> => {
     const turn = new Turn(at, surroundings);
     rule(turn);

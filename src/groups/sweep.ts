@@ -56,11 +56,12 @@ function expiredOffsets(
   const read = subscribedTopics(turn, groupId);
   if (read === null) return [];
   const since = emptySince(turn, groupId);
+  const retentionMs = turn.retentionMs();
   const records: GroupRecord[] = [];
   for (const [topic, offsets] of topics) {
     // A node may not know a new topic yet; one that is unknown for so long was deleted.
     const isGone = turn.topics.withId(offsets.topicId) === null;
-    const ageMsMax = isGone ? settings.sweepIntervalMs : settings.offsetsRetentionMs;
+    const ageMsMax = isGone ? settings.sweepIntervalMs : retentionMs;
     if (read.has(topic) && !isGone) continue;
     for (const committed of offsetsOf(offsets)) {
       const from = isGone ? committed.time : Math.max(committed.time, since);

@@ -66,6 +66,8 @@ export interface Topics {
 export interface Surroundings {
   readonly topics: Topics;
   readonly settings: GroupSettings;
+  /** How long offsets are kept: other nodes may want more than the settings say. */
+  readonly retentionMs: () => number;
 }
 
 /** What a deadline is about. */
@@ -77,6 +79,7 @@ export class Turn {
   readonly time: number;
   readonly topics: Topics;
   readonly settings: GroupSettings;
+  readonly retentionMs: () => number;
   readonly states: States<GroupState>;
   readonly #records: GroupRecord[] = [];
   readonly #answers: [Ticket, GroupAnswer][] = [];
@@ -84,12 +87,13 @@ export class Turn {
   #mustConfirm = false;
   #transaction: VerifiedProducer | undefined;
 
-  constructor(at: Moment<Groups>, { topics, settings }: Surroundings) {
+  constructor(at: Moment<Groups>, { topics, settings, retentionMs }: Surroundings) {
     this.memory = at.memory;
     this.now = at.now;
     this.time = at.time;
     this.topics = topics;
     this.settings = settings;
+    this.retentionMs = retentionMs;
     const written = new Map<string, GroupState | undefined>();
     this.states = {
       get: (key) => (written.has(key) ? written.get(key) : at.states.get(key)),

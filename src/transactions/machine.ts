@@ -100,15 +100,18 @@ const holdMsMax = 10_000;
 export function transactionMachine(given: {
   readonly newProducerId: () => number;
   readonly settings?: Partial<TransactionSettings>;
+  /** How long an unused id is kept: other nodes may want more than the settings say. */
+  readonly expirationMs?: () => number;
   readonly metrics?: TransactionMetrics;
 }): Machine<Transactions> {
   const { metrics = new TransactionMetrics() } = given;
   const settings = { ...transactionDefaults, ...given.settings };
+  const { newProducerId, expirationMs = () => settings.idExpirationMs } = given;
   const decided = (
     at: Moment<Transactions>,
     rule: (turn: Turn) => void,
   ): Decision<Transactions> => {
-    const turn = new Turn(at, settings, given.newProducerId);
+    const turn = new Turn(at, { settings, newProducerId, expirationMs });
     rule(turn);
     return turn;
   };
@@ -153,18 +156,19 @@ class Turn implements Decision<Transactions>, Circumstances {
   readonly time: number;
   readonly settings: TransactionSettings;
   readonly newProducerId: () => number;
+  readonly expirationMs: () => number;
   readonly #at: Moment<Transactions>;
 
   constructor(
     at: Moment<Transactions>,
-    settings: TransactionSettings,
-    newProducerId: () => number,
+    { settings, newProducerId, expirationMs }: Pick<Turn, "settings" | "newProducerId" | "expirationMs">,
   ) {
     this.#at = at;
     this.memory = at.memory;
     this.time = Math.floor(at.time);
     this.settings = settings;
     this.newProducerId = newProducerId;
+    this.expirationMs = expirationMs;
   }
 
   state(id: string): TransactionState | undefined {
@@ -439,10 +443,11 @@ function expire(turn: Turn, name: string): void {
 
 /** Ids that nobody has used for long go. */
 function sweep(turn: Turn): void {
+  const expirationMs = turn.expirationMs();
   for (const [transactionalId, state] of turn.all()) {
     const lifeMs = isInternalId(transactionalId)
       ? limits.idempotencyKeyAgeMsMax
-      : turn.settings.idExpirationMs;
+      : expirationMs;
     if (!isAtRest(state) || turn.time - state.updateTime < lifeMs) continue;
     if (turn.records.length === sweptMax) return turn.remind("sweep", "", 100);
     turn.records.push({ transactionalId, state: null });

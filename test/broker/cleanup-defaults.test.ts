@@ -1,9 +1,14 @@
-// Nodes that were started with different defaults of topic configs.
+// Nodes that were started with different defaults of what is deleted or forgotten.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
 import { Fault, granted, type Code } from "../../src/errors.ts";
+// Loaded now: the broker loads them at their first use, for which virtual time does not wait.
+import "../../src/groups/machine.ts";
+import { groupDefaults } from "../../src/groups/settings.ts";
+import "../../src/transactions/machine.ts";
 import { keyedBatch } from "../mirror/sites.ts";
+import { commitOf, fetchOffset, topic, Writer, type Call } from "../transactions/writer.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { produce } from "./requests.ts";
 
@@ -108,4 +113,31 @@ test.each([
 
 test("an older program, which tells no defaults, stops no retention", async () => {
   expect(await readAtThird(await firstRefuses("invalid_request", 3))).toBe("offset_out_of_range");
+});
+
+test("offsets and transactional ids are kept as long as the member says that keeps them longest", async () => {
+  const minutes = (count: number) => ({
+    "offsets.retention.minutes": `${count}`,
+    "transactional.id.expiration.ms": `${count * 60_000}`,
+  });
+  // No setting has it, and ten minutes of three nodes take long.
+  const usual = { ...groupDefaults };
+  Object.assign(groupDefaults, { sweepIntervalMs: 10_000 });
+  using _ = { [Symbol.dispose]: () => void Object.assign(groupDefaults, usual) };
+  const cluster = await BrokerCluster.of(3, { settings: minutes(1) });
+  const call: Call = (ask) => cluster.until(ask(cluster.broker(1)));
+  granted(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+  const commit = { kind: "commitOffsets", ...commitOf("g", 7) } as const;
+  granted(await call(({ groups }) => groups.ask(commit, { where: "anywhere" })));
+  granted(await new Writer(call, { transactionalId: "a", version: 2 }).init());
+  await restart(cluster, 3, minutes(2));
+  const kept = async () => [
+    granted(await call((broker) => fetchOffset(broker, "g"))).offset,
+    (await call(({ transactions }) => transactions.describe("a"))).ok,
+  ];
+  await cluster.world.run(100_000);
+  expect(await kept()).toEqual([7, true]);
+  expect(cluster.broker(1).status().warnings.join()).toContain("offsets.retention.minutes");
+  await cluster.world.run(90_000);
+  expect(await kept()).toEqual([-1, false]);
 });

@@ -166,7 +166,14 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "records are deleted by a default before a member that lives has told its own",
     file: "src/broker/cleanup-defaults.ts",
-    find: "!this.#heard.has(nodeId)",
+    find: "this.#heard.has(nodeId)",
+    replace: "true",
+    test: "test/broker/cleanup-defaults.test.ts",
+  },
+  {
+    id: "a coordinator forgets by its own default",
+    file: "src/broker/cleanup-defaults.ts",
+    find: "name === lifetime",
     replace: "false",
     test: "test/broker/cleanup-defaults.test.ts",
   },
