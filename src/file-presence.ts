@@ -10,9 +10,15 @@ export function isThere(path: string): boolean {
     statSync(path);
     return true;
   } catch (cause) {
-    const { code } = cause as NodeJS.ErrnoException;
-    if (code === "ENOENT" || code === "ENOTDIR") return false;
-    const detail = `Cannot tell whether ${path} is there: ${String(cause)}`;
-    throw new Fault("storage_failed", detail, { cause });
+    throwUnlessAbsent(`tell whether ${path} is there`, cause);
+    return false;
   }
+}
+
+/** For what the file system threw at `action` ("read FILE"): returns if it says that there is no such file, else throws Fault
+ *  storage_failed. */
+export function throwUnlessAbsent(action: string, cause: unknown): void {
+  const { code, message } = cause as NodeJS.ErrnoException;
+  if (code === "ENOENT" || code === "ENOTDIR") return;
+  throw new Fault("storage_failed", `Cannot ${action}: ${message}`, { cause });
 }

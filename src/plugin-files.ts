@@ -1,8 +1,9 @@
 // Which files below --plugins are an operator's modules: connectors and transforms in the folder itself, SQL's functions in
 // its folder `functions`.
 
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { resolve } from "node:path";
+import { isThere } from "./file-presence.ts";
 
 /** Whole paths, by name; tests and declarations are left out. Throws where the folder cannot be read. */
 export function pluginFiles(folder: string | null): string[] {
@@ -13,5 +14,5 @@ export function pluginFiles(folder: string | null): string[] {
 
 export function functionFiles(plugins: string | null): string[] {
   const folder = plugins && resolve(plugins, "functions");
-  return folder !== null && existsSync(folder) ? pluginFiles(folder) : [];
+  return folder !== null && isThere(folder) ? pluginFiles(folder) : [];
 }

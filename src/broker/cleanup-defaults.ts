@@ -30,7 +30,8 @@ const names = [...new Set(Object.values(configsOf).flat())];
 /** The settings by which a coordinator forgets for all, ms. */
 const lifetimes = {
   "offsets.retention.minutes": ({ groups }: BrokerSettings) => groups.offsetsRetentionMs,
-  "transactional.id.expiration.ms": ({ transactions }: BrokerSettings) => transactions.idExpirationMs,
+  "transactional.id.expiration.ms": ({ transactions }: BrokerSettings) =>
+    transactions.idExpirationMs,
 } as const;
 export type Lifetime = keyof typeof lifetimes;
 
@@ -91,11 +92,10 @@ export class CleanupDefaults {
   }
 
   warnings(): readonly string[] {
-    return this.#differences().map(
-      ({ nodeId, name, value }) =>
-        Object.hasOwn(lifetimes, name)
-          ? `${name} amounts to ${this.#own[name]} ms here and ${value} ms on node ${nodeId}: the longest counts. Give all nodes the same --config`
-          : `the default of ${name} is "${this.#own[name]}" here and "${value}" on node ${nodeId}: nothing is deleted by it. Give all nodes the same --config`,
+    return this.#differences().map(({ nodeId, name, value }) =>
+      Object.hasOwn(lifetimes, name)
+        ? `${name} amounts to ${this.#own[name]} ms here and ${value} ms on node ${nodeId}: the longest counts. Give all nodes the same --config`
+        : `the default of ${name} is "${this.#own[name]}" here and "${value}" on node ${nodeId}: nothing is deleted by it. Give all nodes the same --config`,
     );
   }
 
@@ -123,14 +123,17 @@ export class CleanupDefaults {
     const { nodes } = this.#parts.controller.state;
     return [...this.#heard]
       .filter(([nodeId]) => nodes.has(nodeId))
-      .flatMap(([nodeId, values]) => Object.keys(this.#own).map((name) => ({ nodeId, name, value: values[name] })))
+      .flatMap(([nodeId, values]) =>
+        Object.keys(this.#own).map((name) => ({ nodeId, name, value: values[name] })),
+      )
       .filter(({ name, value }) => value !== undefined && value !== this.#own[name]);
   }
 }
 
 /** A list's order means nothing. */
 function cleanupValues(settings: BrokerSettings): ConfigValues {
-  const valueOf = (name: string) => effective(name, {}, settings.topicDefaults).split(",").sort().join();
+  const valueOf = (name: string) =>
+    effective(name, {}, settings.topicDefaults).split(",").sort().join();
   return Object.fromEntries([
     ...names.map((name) => [name, valueOf(name)] as const),
     ...Object.entries(lifetimes).map(([name, msOf]) => [name, String(msOf(settings))] as const),

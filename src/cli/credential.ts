@@ -6,18 +6,19 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { readOrNull } from "../node/data-folder.ts";
 import { localKeyFile } from "../node/local-key.ts";
 import type { Options } from "../options.ts";
 import { keyIdOf } from "../security/api-keys.ts";
 import { Failure, reasonOf } from "./failure.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** undefined: there is none. Throws Failure when --token-file cannot be read. */
+/** undefined: there is none. Throws Failure when --token-file cannot be read, and Fault for systemd's credential. */
 export function credentialOf(options: Options, env: Terminal["env"]): string | undefined {
   if (options.tokenFile !== null) return readTokenFile(options.tokenFile);
   const { RIVULET_TOKEN: token = "", CREDENTIALS_DIRECTORY: folder } = env;
   if (token !== "") return token.trim();
-  return (folder && readIfThere(join(folder, "rivulet-token"))) || localKeyOf(options);
+  return (folder && readOrNull(join(folder, "rivulet-token"))?.trim()) || localKeyOf(options);
 }
 
 /** Whether it is a local.key, which only the node that wrote it takes. */

@@ -4,9 +4,9 @@
 // that would do nothing is refused. Left to others: the peer port (peer-options.ts), the cluster's own mode
 // (node/security.ts).
 
-import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { parseAddress } from "../address.ts";
+import { isThere } from "../file-presence.ts";
 import { authorityFile } from "../node/data-folder.ts";
 import type { Options } from "../options.ts";
 import type { AuthOptions } from "../security/auth-mode.ts";
@@ -37,13 +37,11 @@ interface Door {
   readonly row: (typeof safeDefaults)[number];
 }
 
-/** Throws WrongUsage. */
+/** Throws WrongUsage, and Fault storage_failed where the folder does not tell whether it was secured. */
 export function protectionOf(call: Invocation): Protection {
   const { options } = call;
   const isSecure =
-    options.secure ||
-    secretOption(call, "invite") !== null ||
-    existsSync(authorityFile(options.data));
+    options.secure || secretOption(call, "invite") !== null || isThere(authorityFile(options.data));
   const usual = isSecure ? "on" : "none";
   const mode = options.auth === "auto" ? usual : options.auth;
   const hasTls = isSecure || options.tlsCert !== null;

@@ -1,13 +1,15 @@
 // A secret that a node is given: by a file, a variable or a systemd credential. Never by a flag (arguments.ts), which every
 // user of the machine can read.
 
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isThere } from "../file-presence.ts";
 import { optionTable } from "../options.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
 
-/** null: it is not given. A systemd credential has the option's name: LoadCredential=cluster-secret:FILE. Throws WrongUsage. */
+/** null: it is not given. A systemd credential has the option's name: LoadCredential=cluster-secret:FILE. Throws WrongUsage,
+ *  and Fault storage_failed where the credentials' folder does not tell. */
 export function secretOption(
   { options, terminal }: Invocation,
   name: "clusterSecret" | "invite",
@@ -18,7 +20,7 @@ export function secretOption(
     throw new WrongUsage(`${env} and --${flag}-file are both given; one is enough`);
   const folder = terminal.env["CREDENTIALS_DIRECTORY"];
   const credential =
-    folder !== undefined && existsSync(join(folder, flag)) ? join(folder, flag) : null;
+    folder !== undefined && isThere(join(folder, flag)) ? join(folder, flag) : null;
   const file = named ?? credential;
   if (text !== null || file === null) return text;
   try {

@@ -14,6 +14,7 @@ import { dirname, join } from "node:path";
 import { randomBytes } from "node:crypto";
 import type { SlabPool } from "../bytes/slab.ts";
 import { Fault } from "../errors.ts";
+import { throwUnlessAbsent } from "../file-presence.ts";
 import { limits } from "../limits.ts";
 import { markNumber } from "./seal-mark.ts";
 import { walNumber } from "./wal.ts";
@@ -206,8 +207,8 @@ async function sizeOf(path: string): Promise<number> {
   try {
     return (await stat(path)).size;
   } catch (error) {
-    if (errnoOf(error) === "ENOENT") return 0;
-    throw storageFault(`get the size of ${path}`, error);
+    throwUnlessAbsent(`get the size of ${path}`, error);
+    return 0;
   }
 }
 

@@ -7,9 +7,10 @@
 // Promise: nothing in the folder is changed; damage is named by file, log, index and offset where an entry can be
 // named, else by file. Left to others: naming topics (log ids hold the topic's id), what to do about damage.
 
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
+import { isThere } from "../file-presence.ts";
 import { shareFolder, type LockOwner } from "./folder-lock.ts";
 import { firstWholeIndex, type Damage } from "./journal.ts";
 import { logIndex, offset, localReplicaId } from "../quantities.ts";
@@ -56,10 +57,10 @@ export function verifyFolder(
   onProgress: (progress: VerifyProgress) => void = () => undefined,
 ): VerifyReport | { readonly heldBy: LockOwner | null } {
   const journal = join(dir, "journal");
-  if (!existsSync(journal))
+  if (!isThere(journal))
     throw new Fault("storage_failed", `Cannot verify ${dir}: there is no journal in it`);
   // A folder that no node ever locked (a copy) is not given a lock file.
-  const locked = existsSync(join(dir, "lock.db")) ? shareFolder(dir) : null;
+  const locked = isThere(join(dir, "lock.db")) ? shareFolder(dir) : null;
   if (locked !== null && "heldBy" in locked) return locked;
   try {
     return { dir, ...new Verification(journal, onProgress).run() };
@@ -96,7 +97,7 @@ class Verification {
     const flat = this.#list((name) => walNumber(name) !== null);
     const copies = this.#list((name) => copyOfName(name) !== null);
     const folder = join(this.#dir, "segments");
-    const segments = existsSync(folder) ? new LibsqlFiles(folder) : null;
+    const segments = isThere(folder) ? new LibsqlFiles(folder) : null;
     const sealed = (segments?.list() ?? []).map((name) => {
       const { size } = statSync(join(folder, `${name}.db`));
       return { name: `segments/${name}.db`, bytes: size, segment: name };

@@ -34,6 +34,7 @@ import {
 import { dirname, join } from "node:path";
 import { crc32c } from "../bytes/crc32c.ts";
 import { Fault } from "../errors.ts";
+import { throwUnlessAbsent } from "../file-presence.ts";
 import { syncFolder } from "../journal/file-sync.ts";
 
 /** The newest format. A folder is written in the oldest that says everything of it, so that an older Rivulet can still
@@ -200,8 +201,8 @@ export function readOrNull(file: string): string | null {
   try {
     return readFileSync(file, "utf8");
   } catch (cause) {
-    if (cause instanceof Error && "code" in cause && cause.code === "ENOENT") return null;
-    throw new Fault("storage_failed", `Cannot read ${file}: ${String(cause)}`, { cause });
+    throwUnlessAbsent(`read ${file}`, cause);
+    return null;
   }
 }
 

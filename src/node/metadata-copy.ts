@@ -13,7 +13,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import type { MetadataCopy } from "../cluster/damaged-metadata.ts";
 import type { CopiedState } from "../consensus/replica.ts";
-import { errnoOf, storageFault } from "../journal/disk.ts";
+import { throwUnlessAbsent } from "../file-presence.ts";
 import type { LogStart } from "../journal/journal.ts";
 import { metadataCopyFile, writeWhole } from "./data-folder.ts";
 
@@ -33,13 +33,20 @@ function write(dir: string, { start, state }: CopiedState): void {
  *  what a start gives up without the copy does not. */
 function read(dir: string, clusterId: string | null): CopiedState | null {
   try {
-    const bytes = readFileSync(metadataCopyFile(dir));
+    return parse(readFileSync(metadataCopyFile(dir)), clusterId);
+  } catch (error) {
+    throwUnlessAbsent(`read ${metadataCopyFile(dir)}`, error);
+    return null;
+  }
+}
+
+function parse(bytes: Buffer, clusterId: string | null): CopiedState | null {
+  try {
     if (bytes.readUInt32BE() !== crc32c(bytes.subarray(4))) return null;
     const [start, state] = unpack(bytes.subarray(4)) as [LogStart, Uint8Array];
     const isOwn = decodeState(state).clusterId === clusterId;
     return isOwn || clusterId === null ? { start, state } : null;
-  } catch (error) {
-    if ((errnoOf(error) ?? "ENOENT") === "ENOENT") return null;
-    throw storageFault(`read ${metadataCopyFile(dir)}`, error);
+  } catch {
+    return null;
   }
 }

@@ -5,8 +5,7 @@
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isThere } from "../file-presence.ts";
-import { errnoOf, storageFault } from "../journal/disk.ts";
+import { throwUnlessAbsent } from "../file-presence.ts";
 import { asBytes, asNumbers, textOf } from "../journal/segment-file.ts";
 import { openSqlite } from "../journal/sqlite.ts";
 import { readModelFile } from "./data-folder.ts";
@@ -30,15 +29,29 @@ export function storedTopics(dir: string): readonly StoredTopic[] {
   const copy = mkdtempSync(join(tmpdir(), "rivulet-names-"));
   try {
     const file = join(copy, "state.db");
-    for (const suffix of ["", "-wal"])
-      if (isThere(readModelFile(dir) + suffix))
-        copyFileSync(readModelFile(dir) + suffix, file + suffix);
-    return isThere(file) ? read(file) : [];
-  } catch (error) {
-    if ((errnoOf(error) ?? "ENOENT") === "ENOENT") return [];
-    throw storageFault(`copy ${readModelFile(dir)}`, error);
+    if (!copyIfThere(readModelFile(dir), file)) return [];
+    copyIfThere(`${readModelFile(dir)}-wal`, `${file}-wal`);
+    return readUnlessDamaged(file);
   } finally {
     rmSync(copy, { recursive: true, force: true });
+  }
+}
+
+function copyIfThere(from: string, to: string): boolean {
+  try {
+    copyFileSync(from, to);
+    return true;
+  } catch (error) {
+    throwUnlessAbsent(`copy ${from}`, error);
+    return false;
+  }
+}
+
+function readUnlessDamaged(file: string): readonly StoredTopic[] {
+  try {
+    return read(file);
+  } catch {
+    return [];
   }
 }
 

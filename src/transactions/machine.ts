@@ -161,7 +161,11 @@ class Turn implements Decision<Transactions>, Circumstances {
 
   constructor(
     at: Moment<Transactions>,
-    { settings, newProducerId, expirationMs }: Pick<Turn, "settings" | "newProducerId" | "expirationMs">,
+    {
+      settings,
+      newProducerId,
+      expirationMs,
+    }: Pick<Turn, "settings" | "newProducerId" | "expirationMs">,
   ) {
     this.#at = at;
     this.memory = at.memory;
@@ -445,9 +449,7 @@ function expire(turn: Turn, name: string): void {
 function sweep(turn: Turn): void {
   const expirationMs = turn.expirationMs();
   for (const [transactionalId, state] of turn.all()) {
-    const lifeMs = isInternalId(transactionalId)
-      ? limits.idempotencyKeyAgeMsMax
-      : expirationMs;
+    const lifeMs = isInternalId(transactionalId) ? limits.idempotencyKeyAgeMsMax : expirationMs;
     if (!isAtRest(state) || turn.time - state.updateTime < lifeMs) continue;
     if (turn.records.length === sweptMax) return turn.remind("sweep", "", 100);
     turn.records.push({ transactionalId, state: null });

@@ -2,7 +2,7 @@
 // cuts where it would have, no reader is misled, and the running node makes it again.
 
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Fault } from "../../src/errors.ts";
@@ -77,6 +77,19 @@ function sealed() {
 }
 
 const { segments, cuts, db, whole } = sealed();
+
+test("a catalogue that cannot be read is made again, but not without a segment that cannot", () => {
+  const [path, unread] = [join(dir, "unreadable.db"), join(dir, "segments", "0000000009-0.db")];
+  // A link to itself fails as a bad inode does.
+  for (const link of [path, unread]) symlinkSync(link, link);
+  const again = openKeeper(path);
+  const living = [{ ...kept, firstIndex: 1, sealedIndex: 300, stateIndex: 0 }];
+  expect(() => again.keeper.open(living)).toThrow("0000000009-0");
+  rmSync(unread);
+  expect(again.keeper.open(living).damage).toEqual([]);
+  expect([again.files.list(), cutsOf(again)]).toEqual([segments, cuts]);
+  again.catalogue.close();
+});
 
 test("a search by time opens no segment that is too old", () => {
   const files = new LibsqlFiles(join(dir, "segments"));
