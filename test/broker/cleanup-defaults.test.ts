@@ -115,11 +115,12 @@ test("an older program, which tells no defaults, stops no retention", async () =
   expect(await readAtThird(await firstRefuses("invalid_request", 3))).toBe("offset_out_of_range");
 });
 
+const minutes = (count: number) => ({
+  "offsets.retention.minutes": `${count}`,
+  "transactional.id.expiration.ms": `${count * 60_000}`,
+});
+
 test("offsets and transactional ids are kept as long as the member says that keeps them longest", async () => {
-  const minutes = (count: number) => ({
-    "offsets.retention.minutes": `${count}`,
-    "transactional.id.expiration.ms": `${count * 60_000}`,
-  });
   // No setting has it, and ten minutes of three nodes take long.
   const usual = { ...groupDefaults };
   Object.assign(groupDefaults, { sweepIntervalMs: 10_000 });
