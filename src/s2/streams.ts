@@ -161,13 +161,18 @@ export class Streams {
     return row.config;
   }
 
-  /** Gives the topic the stream's retention. */
-  async #alignTopic({ basin, name, config }: Stream): Promise<void> {
-    const { topics } = this.#parts.broker;
-    const [topic, wanted] = [topicOf(basin, name), topicConfigsOf(config)];
-    const { configs } = granted(topics.describe(topic));
-    if (configs.some((one) => (wanted[one.name] ?? one.value) !== one.value))
-      granted(await topics.alterConfigs(topic, wanted));
+  /** Gives the topic the stream's retention, or a later one: the change of another request may have reached the topic first. */
+  async #alignTopic(stream: Stream): Promise<void> {
+    const { broker, catalog } = this.#parts;
+    const [topic, wanted] = [topicOf(stream.basin, stream.name), topicConfigsOf(stream.config)];
+    // This node may not have heard of a shorter one, by which the records would go.
+    granted(await broker.cluster.catchUp());
+    if (!this.#exists(stream)) throw unknownStream(stream);
+    const { configs } = granted(broker.topics.describe(topic));
+    if (configs.every((one) => (wanted[one.name] ?? one.value) === one.value)) return;
+    granted(await broker.topics.alterConfigs(topic, wanted));
+    const now = rowOf(await catalog.table(), stream) ?? stream;
+    if (!isDeepStrictEqual(topicConfigsOf(now.config), wanted)) await this.#alignTopic(now);
   }
 
   #exists({ topicId }: Pick<Stream, "topicId">): boolean {
