@@ -11,7 +11,7 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
-import { offsetsPassedOver } from "../cluster/sole-survivor.ts";
+import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
 import { faultOf } from "../errors.ts";
 import { committedBatches } from "../mirror/committed-batches.ts";
 import {
@@ -52,8 +52,8 @@ interface Range {
   readonly end: number;
 }
 
-/** What is left of a recovery's jump behind the offsets that were lost. */
-const jumpMin = offsetsPassedOver / 2;
+/** What is left of a jump behind the offsets that were lost. */
+const jumpMin = jumpOffsetsMin / 2;
 
 export class PartitionCopy {
   /** Compaction has been at what was read, perhaps for the sake of a record beyond the cut, which this copy lacks. */
@@ -106,7 +106,7 @@ export class PartitionCopy {
     };
   }
 
-  /** A recovery has passed over the last offset that was saved: the log has lost it, and has no other record there to compare. */
+  /** A jump has passed over the last offset that was saved: the log has lost it, and has no other record there to compare. */
   async #endsInJump({ stable }: SavedPartition): Promise<boolean> {
     if (stable <= this.#start || this.#cut.stable - stable < jumpMin) return false;
     const last = { ...this.#place, offset: stable - 1, isolation: "uncommitted" } as const;

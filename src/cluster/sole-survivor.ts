@@ -10,6 +10,7 @@
 
 import {
   entryKinds,
+  offsetsSkipped,
   type EntryPlace,
   type HardState,
   type Journal,
@@ -23,6 +24,8 @@ import { emptyEntry } from "../journal/lost-entries.ts";
 /** How far the lost copies had come is lost with them, and the one that is left may be days behind. So this is nearly all that
  *  one batch can span. */
 export const offsetsPassedOver = 2_000_000_000;
+/** The shortest jump behind any loss: a recovery's, or that behind a disk's lost writes. */
+export const jumpOffsetsMin = Math.min(offsetsPassedOver, offsetsSkipped);
 const noopsPerWriteMax = 1_000;
 
 /** The replica takes no part any more: together with others that were left behind it could elect a second leader. What

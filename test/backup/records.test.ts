@@ -7,6 +7,7 @@ import type { Manifest } from "../../src/backup/manifest.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { granted } from "../../src/errors.ts";
+import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { committedOf } from "../../src/mirror/groups.ts";
 import { newFolder, startSite, watched, type Folder } from "./site.ts";
 
@@ -236,13 +237,17 @@ test("a log that has lost its end and grown again is copied anew", async () => {
   expect(next.objects.map(({ name }) => name.split(".")[1][0])).toEqual(["3"]);
 });
 
-test("a log that a recovery has cut short is copied anew, and one that has only jumped is not", async () => {
+test.each([
+  ["a recovery", offsetsPassedOver],
+  ["a lost write", offsetsSkipped],
+])("a log that %s has cut short is copied anew, not one that only jumped", async (_, jump) => {
   using source = newFolder();
-  await a.create("jumps");
-  await a.write("jumps", ["a=1", "b=2"]);
-  const first = await a.backUp(source, { topics: ["jumps"] });
-  await source.archive.addManifest(endingAt(first, 2 + offsetsPassedOver));
-  const topics = [await restored(source, "jumps")];
+  const name = `jumps-${jump}`;
+  await a.create(name);
+  await a.write(name, ["a=1", "b=2"]);
+  const first = await a.backUp(source, { topics: [name] });
+  await source.archive.addManifest(endingAt(first, 2 + jump));
+  const topics = [await restored(source, name)];
   const writersAfter = async (end: number) => {
     using folder = newFolder();
     await folder.archive.addManifest(endingAt(await b.backUp(folder, { topics }), end));
