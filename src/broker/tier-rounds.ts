@@ -141,7 +141,8 @@ export class TierRounds {
           () => this.#evict(topic, tiering),
         ]
       : [() => this.#clear(topic, partition, tiering)];
-    const sweep = () => tiering.sweep(() => this.#catchUp(), topic.settings.retentionMs);
+    const retentionMs = () => this.#agreedRetentionMs(topic);
+    const sweep = () => tiering.sweep(() => this.#catchUp(), retentionMs);
     for (const step of [...steps, sweep]) if (tiering.isCurrent) await this.#attempt(step);
   }
 
@@ -157,6 +158,13 @@ export class TierRounds {
     if (!this.#parts.defaults.allows("retention", topic)) return void (this.#failures += 1);
     const end = expiredEnd();
     if (end !== null && tiering.isCurrent) granted(await partition.deleteRecords(end));
+  }
+
+  /** Infinity: nothing may expire by it now. */
+  async #agreedRetentionMs(topic: Topic): Promise<number | null> {
+    const { defaults } = this.#parts;
+    await defaults.compare();
+    return defaults.allows("retention", topic) ? topic.settings.retentionMs : Infinity;
   }
 
   async #upload(topic: Topic, tiering: PartitionTiering): Promise<void> {

@@ -159,8 +159,11 @@ export class PartitionTiering {
   }
 
   /** Deletes the objects that the manifest does not name, each after `permit` has resolved, but none that may be a last copy.
-   *  No request where nothing has died. */
-  async sweep(permit: () => Promise<void>, retentionMs: number | null): Promise<void> {
+   *  `retentionMs` is asked behind `permit`; null: none is set. No request where nothing has died. */
+  async sweep(
+    permit: () => Promise<void>,
+    retentionMs: () => Promise<number | null>,
+  ): Promise<void> {
     const { buckets, world, onFault } = this.#parts;
     const { manifest, logId } = this.#partition;
     this.#checkTerm();
@@ -180,7 +183,7 @@ export class PartitionTiering {
       if (firstOffset >= start && !isBegun) return false;
       await permit();
       if (await this.#isSpare(object))
-        return isBegun || !(await this.#isYoung(object, retentionMs));
+        return isBegun || !(await this.#isYoung(object, await retentionMs()));
       kept.push(name);
       return false;
     });

@@ -4,6 +4,7 @@ import type { Mutant } from "./mutant-list.ts";
 
 const test = "test/tier/tier.test.ts";
 const lostWrites = "test/tier/lost-writes.test.ts";
+const recovered = "test/tier/recovered.test.ts";
 
 export const tierMutants: readonly Mutant[] = [
   {
@@ -205,9 +206,16 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: objects that a recovery has lost go before they expire",
     file: "src/tier/partition-tiering.ts",
-    find: "isBegun || !(await this.#isYoung(object, retentionMs))",
+    find: "isBegun || !(await this.#isYoung(object, await retentionMs()))",
     replace: "true",
-    test,
+    test: recovered,
+  },
+  {
+    id: "tier: objects that a recovery has lost expire by one node's default",
+    file: "src/broker/tier-rounds.ts",
+    find: "? topic.settings.retentionMs : Infinity",
+    replace: "? topic.settings.retentionMs : topic.settings.retentionMs",
+    test: recovered,
   },
   {
     id: "tier: a sweep does not obey the cleanup hold",

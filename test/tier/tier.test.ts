@@ -6,10 +6,8 @@ import { Machine } from "../simulation/controller/machine.ts";
 import { simulateTier } from "./simulation.ts";
 import { place, tiered, TieredSite } from "./tiered-site.ts";
 import { visibleBatches } from "../../src/broker/fetch.ts";
-import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
-import { Fault, granted } from "../../src/errors.ts";
+import { granted } from "../../src/errors.ts";
 import { Reader } from "../../src/partition/reader.ts";
-import { Buckets } from "../../src/tier/buckets.ts";
 import { decodeIndex } from "../../src/tier/object-format.ts";
 import { batchOf, valuesIn } from "../broker/batches.ts";
 import { at, fetchOf } from "../broker/requests.ts";
@@ -453,39 +451,6 @@ test("a node that was recovered by itself deletes nothing of those that live on 
   site.until("the others serve", () => site.brokers.length === 2 && site.leader !== undefined);
   site.readAll();
   expect(site.faults.join()).toContain("a cluster with the same id");
-});
-
-test("objects of a partition that a recovery has lost stay until they expire, though retention passes the jump", () => {
-  using site = new TieredSite(1, 3);
-  const [survivor, ...lost] = site.machines;
-  const configs = { ...tiered, "retention.ms": "180000" };
-  site.await(site.broker.topics.delete("t"));
-  site.await(site.broker.topics.create({ name: "t", replicas: [[3]], configs }));
-  site.await(site.write(site.broker, epochMs));
-  site.untilEvicted();
-  const keys = [...site.eu.objects.keys()];
-  expect(keys).toHaveLength(2);
-  for (const machine of lost) machine.kill();
-  site.run(6_000);
-  const { cluster, controller } = survivor.broker!;
-  const failing = spyOn(Buckets.prototype, "upload").mockRejectedValue(
-    new Fault("tier_unavailable", "SlowDown"),
-  );
-  try {
-    site.await(cluster.recover(controller.state.clusterId!));
-    site.run(10_000);
-    survivor.kill();
-    survivor.start();
-    site.run(20_000);
-    expect(site.offset("earliest")).toBe(offsetsPassedOver);
-  } finally {
-    failing.mockRestore();
-  }
-  expect([...site.eu.objects.keys()]).toEqual(keys);
-  survivor.kill();
-  site.run(180_000);
-  survivor.start();
-  site.until("they have expired", () => site.keys === 0);
 });
 
 test("a listing that strays into another topic deletes nothing there", () => {

@@ -1,0 +1,68 @@
+// Objects that `cluster recover` has left without a manifest may be the last copy of their records.
+
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { Fault, granted } from "../../src/errors.ts";
+import { Buckets } from "../../src/tier/buckets.ts";
+import { epochMs } from "../world/virtual-time.ts";
+import { tiered, TieredSite } from "./tiered-site.ts";
+
+setDefaultTimeout(60_000);
+
+/** The partition's only replica is lost, and the survivor's retention has passed the jump. Returns the keys of its object. */
+function loseTiered(site: TieredSite): string[] {
+  const [survivor, ...lost] = site.machines;
+  const configs = { ...tiered, "retention.ms": "180000" };
+  site.await(site.broker.topics.delete("t"));
+  site.await(site.broker.topics.create({ name: "t", replicas: [[3]], configs }));
+  site.await(site.write(site.broker, epochMs));
+  site.untilEvicted();
+  const keys = [...site.eu.objects.keys()];
+  expect(keys).toHaveLength(2);
+  for (const machine of lost) machine.kill();
+  site.run(6_000);
+  const { cluster, controller } = survivor.broker!;
+  const failing = spyOn(Buckets.prototype, "upload").mockRejectedValue(
+    new Fault("tier_unavailable", "SlowDown"),
+  );
+  try {
+    site.await(cluster.recover(controller.state.clusterId!));
+    site.run(10_000);
+    survivor.kill();
+    survivor.start();
+    site.run(20_000);
+    expect(site.offset("earliest")).toBe(offsetsPassedOver);
+  } finally {
+    failing.mockRestore();
+  }
+  return keys;
+}
+
+test("they stay until they expire, though retention passes the jump", () => {
+  using site = new TieredSite(1, 3);
+  const [survivor] = site.machines;
+  const keys = loseTiered(site);
+  expect([...site.eu.objects.keys()]).toEqual(keys);
+  survivor.kill();
+  site.run(180_000);
+  survivor.start();
+  site.until("they have expired", () => site.keys === 0);
+});
+
+test("they do not expire by a default that members differ in", () => {
+  using site = new TieredSite(1, 3);
+  const [survivor, other] = site.machines;
+  const keys = loseTiered(site);
+  other.start();
+  site.until("it is back", () => other.broker !== null);
+  granted(site.alter({ "retention.ms": null })!);
+  const { configure } = site;
+  site.configure = (given) => {
+    const options = configure(given);
+    return { ...options, settings: { ...options.settings, "log.retention.ms": "1" } };
+  };
+  survivor.kill();
+  survivor.start();
+  site.run(20_000);
+  expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
+});
