@@ -29,7 +29,9 @@ async function oneStream() {
       session: { hasFailed: false },
     }),
   );
-  const led = cluster.broker(middle).cluster.transferLeadership({ topic: "__s2", partition: 0 }, middle);
+  const led = cluster
+    .broker(middle)
+    .cluster.transferLeadership({ topic: "__s2", partition: 0 }, middle);
   granted(await cluster.until(led));
   await cluster.world.run(2_000);
   const expectKept = async (): Promise<void> => {

@@ -1,4 +1,5 @@
-// Mutants of the rule that a deleted topic's name is free only when it takes no more writes, each with the test that must fail.
+// Mutants of the rule that a deleted topic's name is free only when it takes no more writes, and of an S2 stream's retention, each
+// with the test that must fail.
 
 import type { Mutant } from "./mutant-list.ts";
 
@@ -30,5 +31,19 @@ export const deletionMutants: readonly (Mutant & { readonly test: string })[] = 
     find: "await journal.enqueue({ replica: metadata.replica });",
     replace: "",
     test: "test/broker/recreated-topics.test.ts",
+  },
+  {
+    id: "s2: a node that lags takes a stream's retention for set",
+    file: "src/s2/streams.ts",
+    find: "granted(await broker.cluster.catchUp());\n    if (!this.#exists(stream)) throw",
+    replace: "if (!this.#exists(stream)) throw",
+    test: "test/s2/retention.test.ts",
+  },
+  {
+    id: "s2: the earlier of two retentions stays on the topic",
+    file: "src/s2/streams.ts",
+    find: "rowOf(await catalog.table(), stream) ?? stream",
+    replace: "stream",
+    test: "test/s2/retention.test.ts",
   },
 ];
