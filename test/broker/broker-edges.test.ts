@@ -230,7 +230,7 @@ describe("fetch()", () => {
   });
 });
 
-describe("controller disconnectReason", () => {
+describe("controller trouble", () => {
   test("a creation whose fate is unknown says so", async () => {
     const { host, broker } = await start();
     host.held = true;

@@ -55,6 +55,8 @@ test("files beside a damaged entry are cleaned of what is dead", async () => {
   for (const count of [150, 1]) await rig.append(a, { count });
   await rig.sealed();
   await rig.damage("a/0", 3);
+  // The journal knows of it only once it was read.
+  expect(await rig.read(a, 3)).toEqual(["storage_damaged"]);
   const b = rig.create("b/0");
   for (let i = 0; i < 5; i++) {
     await rig.append(a, { count: 5 });

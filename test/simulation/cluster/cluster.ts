@@ -328,6 +328,7 @@ export class Cluster {
 
   #reconcileAgain(): void {
     for (const node of this.nodes.values()) {
+      node.disk.checkDamage(this.#table?.logId);
       node.reconcile();
       // Only a restart helps a disk that failed.
       if (node.up && !node.paused && node.disk.failed) {

@@ -31,7 +31,7 @@ export interface DiskSettings {
   readonly mends: boolean;
 }
 
-/** Entries that a fault took from a disk for good. They excuse the replica that held them, and nobody beside it. */
+/** Entries that a fault took from a disk for good. They excuse the replica that held them, and no other replica or entry. */
 export interface Harm {
   readonly logId: string;
   readonly incarnation: number;
@@ -214,6 +214,23 @@ export class NodeDisk {
   /** What was harmed here of the replica. */
   harmed(logId: string, incarnation: number): readonly Harm[] {
     return this.#harms.filter((harm) => harm.logId === logId && harm.incarnation === incarnation);
+  }
+
+  /** Throws where the journal names an entry as damaged that no fault has touched. Not of the `compacted` log: a cleaned
+   *  block is lost as a whole. */
+  checkDamage(compacted: string | undefined): void {
+    for (const state of this.#journal?.replicas() ?? []) {
+      if (state.logId === compacted) continue;
+      const harms = this.harmed(state.logId, state.incarnation);
+      for (const { index, lastIndex, detail } of state.damage) {
+        if (index === null || lastIndex === null) continue;
+        for (let at: number = index; at <= lastIndex; at += 1) {
+          if (harms.some((harm) => harm.firstIndex <= at && at <= harm.lastIndex)) continue;
+          const entry = `entry ${at} of ${state.logId} on disk ${this.lineage}`;
+          throw new Violation("spread damage", `${entry} was not harmed, but: ${detail}`);
+        }
+      }
+    }
   }
 
   #delay(verb: StoreVerb): Promise<void> {
