@@ -492,6 +492,22 @@ test("a disk that is full while the next file begins stops the journal until the
   await journal.close();
 });
 
+test("a file whose first frame found no room does not hinder the next start", async () => {
+  const one = await rig(null, { fileRowsMax: 3 });
+  const replica = one.journal.createReplica({ logId: "a/0", incarnation: 1 });
+  const { disk } = one.store;
+  const append = disk.append.bind(disk);
+  disk.append = (given) => {
+    if (given.position === 0) disk.failNext("append", "storage_full");
+    return append(given);
+  };
+  await write(one, replica, [planAt(1), planAt(2), planAt(3)]);
+  await settle();
+  expect(one.journal.healthState).toBe("full");
+  const started = await rig(one.store.crash("process"));
+  for (const index of [1, 2, 3]) expect(await read(started, replica, index)).toEqual([index]);
+});
+
 test("a flush that a start has found, though it was never synced, survives a power cut", async () => {
   for (let seed = 0; seed < 8; seed++) {
     const world = new StillWorld(seed);

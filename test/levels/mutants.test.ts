@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { verdictOfTest } from "../simulation/mutant-verdict.ts";
 import type { Edit } from "./edited-source.ts";
 
 const mutants: Readonly<Record<string, Edit>> = {
@@ -36,7 +37,6 @@ for (const [bug, edit] of Object.entries(mutants))
       stdout: "ignore",
       stderr: "pipe",
     });
-    const output = await new Response(child.stderr).text();
-    expect(await child.exited).toBe(1);
-    expect(output).toContain("(fail)");
+    const [err, exitCode] = await Promise.all([new Response(child.stderr).text(), child.exited]);
+    expect(verdictOfTest({ out: "", err, exitCode, signalCode: null }).kind).toBe("killed");
   }, 30_000);

@@ -8,7 +8,6 @@ import { knownSeeds } from "./cluster/known-seeds.ts";
 import { History } from "./history.ts";
 import { Stream } from "../world/random.ts";
 import { VirtualTime, ProcessWorld } from "../world/virtual-time.ts";
-import { mutants } from "./mutant-list.ts";
 
 /** Others may be at work on this machine. */
 const patienceMs = 300_000;
@@ -192,14 +191,4 @@ describe("a history is refused when", () => {
   for (const [name, act, wanted] of cases) {
     test(name, () => expect(() => act(new History("g"))).toThrow(wanted));
   }
-});
-
-describe("mutants", () => {
-  test("each still fits exactly one place of the source", async () => {
-    for (const { id, file, find } of mutants.flatMap((one) => [one, { ...one, ...one.also }])) {
-      const text = await Bun.file(new URL(`../../${file}`, import.meta.url)).text();
-      expect([id, text.split(find).length - 1]).toEqual([id, 1]);
-    }
-    expect(new Set(mutants.map(({ id }) => id)).size).toBe(mutants.length);
-  });
 });

@@ -347,6 +347,7 @@ export const journalMutants: readonly Mutant[] = [
   },
   {
     id: "damage spreads to the entries behind it",
+    faults: ["bit-flip"],
     file: "src/journal/flat-source.ts",
     find: "else leaveOut(damagedEntry(head, problem));",
     replace:

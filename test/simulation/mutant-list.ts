@@ -1,9 +1,9 @@
 // Mutants: one-line bugs that consensus systems really had, each to be planted alone, to see that the simulators
 // notice.
 //
-// Promise: `find` occurs exactly once in the file (cluster.test.ts checks that), so that a change of the source cannot
+// Promise: `find` occurs exactly once in the file (mutants.test.ts checks that), so that a change of the source cannot
 // leave a mutant behind in silence. `bug` is what it does, in the words of ../shared/reference/raft.md section 2 and 4.
-// Left to others: planting and running (mutants.ts, mutant-victim.ts).
+// Left to others: planting and running (mutants.ts, mutant-verdict.ts).
 
 import { atomicMutants } from "./atomic-mutants.ts";
 import type { FaultKind, Scenario } from "./cluster/scenario.ts";
@@ -22,6 +22,7 @@ import { relayMutants } from "./relay-mutants.ts";
 import { secondVoterMutants } from "./second-voter-mutants.ts";
 import { readingMutants } from "./reading-mutants.ts";
 import { deletionMutants } from "./deletion-mutants.ts";
+import { mendedMutants } from "./mended-faults.ts";
 import { metadataMutants } from "./metadata-mutants.ts";
 import { successorMutants } from "./successor-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
@@ -407,7 +408,7 @@ export const hostMutants: readonly Mutant[] = [
     id: "a partition snapshot names too low an index",
     file: "src/consensus/snapshot-source.ts",
     find: "      stateIndex: feed.applied,",
-    replace: "      stateIndex: logIndex(logStart.index - 1),",
+    replace: "      stateIndex: logIndex(state.logStart.index - 1),",
   },
   {
     id: "a fold keeps its producers when it is restored",
@@ -459,6 +460,7 @@ export const mutants: readonly Mutant[] = [
   ...clockMutants,
   ...compactionMutants,
   ...drawnMutants,
+  ...mendedMutants,
   ...relayMutants,
   ...lineMutants,
   ...secondVoterMutants,
