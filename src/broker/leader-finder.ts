@@ -40,7 +40,7 @@ export interface FinderParts {
   readonly open: () => Promise<Refusal | null> | null;
   /** Why no leader can be reached from this region; null: one may be. */
   readonly cutOff?: () => Refusal | null;
-  /** This node's journal writes nothing any more. Left out: it does. */
+  /** This node's journal writes nothing. Left out: it does. */
   readonly hasStorageFailed?: () => boolean;
 }
 

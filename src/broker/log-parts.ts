@@ -18,7 +18,7 @@ export interface LogParts {
   readonly assignments: Assignments;
   readonly peers: PeerCalls;
   readonly reachable: (nodeId: number) => boolean;
-  /** This node's journal writes nothing any more. Left out: it does. */
+  /** This node's journal writes nothing. Left out: it does. */
   readonly hasStorageFailed?: () => boolean;
   readonly budget: ForwardBudget;
   /** Left out: it is switched off. */

@@ -72,5 +72,11 @@ export function errnoOf(error: unknown): string | null {
 export function storageFault(action: string, cause: unknown, sideEffects?: SideEffects): Fault {
   const isFull = errnoOf(cause) === "ENOSPC" || errnoOf(cause) === "EDQUOT";
   const detail = `Cannot ${action}: ${cause instanceof Error ? cause.message : String(cause)}`;
-  return new Fault(isFull ? "storage_full" : "storage_failed", detail, { cause, sideEffects });
+  const lacksDescriptors = errnoOf(cause) === "EMFILE" || errnoOf(cause) === "ENFILE";
+  const more = { cause, sideEffects, members: lacksDescriptors ? { lacksDescriptors } : {} };
+  return new Fault(isFull ? "storage_full" : "storage_failed", detail, more);
 }
+
+/** Room or descriptors were lacking: the device is well, and the same may be tried again. */
+export const isShortage = ({ code, members }: Fault): boolean =>
+  code === "storage_full" || members["lacksDescriptors"] === true;

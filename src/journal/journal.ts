@@ -207,8 +207,8 @@ export interface FoundTimestamp {
 
 /** Health of the storage, for /readyz, metrics and the door's admission. */
 export interface JournalHealth {
-  /** "full": appends are refused, housekeeping goes on. "failed": nothing is written until restart, or until full files can be
-   *  sealed again. */
+  /** "full": appends are refused, housekeeping goes on. "failed": nothing is written until restart, until there are
+   *  descriptors, or until full files can be sealed again. */
   readonly state: "ok" | "low_space" | "full" | "failed";
   readonly detail: string;
   /** Bytes waiting for the writer. */

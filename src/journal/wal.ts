@@ -59,6 +59,8 @@ export class Wal {
   #nextFile: number;
   /** The next file is there, and empty. */
   #spareReady: boolean;
+  /** Files in which nothing lives, and which the disk has refused to delete. */
+  readonly #undeleted: string[] = [];
   #salt = 0n;
   /** Where the next frame begins; null: the active file takes none any more. */
   #position: number | null = null;
@@ -153,10 +155,16 @@ export class Wal {
     return readLater(reading, ({ position, length }) => disk.read(file.name, position, length));
   }
 
-  /** Nothing lives in the file any more. */
+  /** Nothing lives in the file any more. If it cannot be deleted, that is tried again with the next one. */
   async remove(file: WalFile): Promise<void> {
     this.files.splice(this.files.indexOf(file), 1);
-    await this.#parts.disk.remove([file.name]);
+    const { disk } = this.#parts;
+    for (const name of this.#undeleted.splice(0))
+      await disk.remove([name]).catch(() => this.#undeleted.push(name));
+    await disk.remove([file.name]).catch((fault: unknown) => {
+      this.#undeleted.push(file.name);
+      throw fault;
+    });
   }
 }
 

@@ -107,12 +107,18 @@ function fileAt(path: string): OpenFile {
   if (open?.path === path) return open;
   closeFile();
   const synced = fs.openSync(path, O_RDWR | O_DSYNC);
-  const { size, nlink } = fs.fstatSync(synced);
-  // Whoever wrote what it holds may not have synced it.
-  const dirty = size > 0;
-  const checkAt = nlink > 0 ? 0 : Infinity;
-  open = { path, synced, plain: fs.openSync(path, O_RDWR), dirty, checkAt };
-  return open;
+  try {
+    const { size, nlink } = fs.fstatSync(synced);
+    // Whoever wrote what it holds may not have synced it.
+    const dirty = size > 0;
+    const checkAt = nlink > 0 ? 0 : Infinity;
+    open = { path, synced, plain: fs.openSync(path, O_RDWR), dirty, checkAt };
+    return open;
+  } catch (error) {
+    // Else every try would keep the descriptor that the next one lacks.
+    fs.closeSync(synced);
+    throw error;
+  }
 }
 
 function closeFile(): void {

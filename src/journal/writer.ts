@@ -6,7 +6,7 @@
 // Promise: one flush is under way at a time and the next gathers meanwhile (group commit); state follows a flush before
 // anyone hears of it; after a failed one nothing of the same replica is written behind it. Storage states:
 //
-//   running --no room--> stopped --(once a second: the next file's checkpoint stands)--> running
+//   running --no room, no descriptor--> stopped --(once a second: the next file's checkpoint stands)--> running
 //   running --any other fault--> failed (until restart: a sync is never repeated)
 //
 // Tried and left, November 2026: handing flush n + 1 to the Worker before flush n was answered. 200 B at 64 in flight
@@ -20,6 +20,7 @@ import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry } from "./journal.ts";
 import type { World } from "../world.ts";
 import { checkpointRows } from "./checkpoint.ts";
+import { isShortage } from "./disk.ts";
 import { Flush, hardStateRow } from "./flush.ts";
 import type { LogRow } from "./frame.ts";
 import type { LogTable } from "./log-table.ts";
@@ -97,9 +98,9 @@ export class Writer {
     return this.#fault;
   }
 
-  /** True: stopped for want of room, and looking for it. */
+  /** True: stopped for want of room or of descriptors, and trying again. */
   get stopped(): boolean {
-    return this.#waitsForRoom && this.#fault?.code === "storage_full";
+    return this.#waitsForRoom && this.#fault !== null && isShortage(this.#fault);
   }
 
   get bytesPending(): number {
@@ -373,8 +374,8 @@ export class Writer {
 
   #fail(fault: Fault): void {
     this.#fault = fault;
-    // A full disk ends here only while the journal opens or closes.
-    if (!this.#hasFailed && fault.code !== "storage_full") this.#parts.onFailed?.(fault);
+    // A shortage ends here only while the journal opens or closes.
+    if (!this.#hasFailed && !isShortage(fault)) this.#parts.onFailed?.(fault);
     this.#hasFailed = true;
     for (const log of this.queue.byLog.keys()) this.#rejectQueued(log, fault);
     for (const note of this.#notes.splice(0)) note.reject(fault);
@@ -415,7 +416,8 @@ function unknownEffects(fault: Fault): Fault {
 
 /** A disk throws Faults; anything else is a bug in it, and the journal stops all the same. */
 function asFault(error: unknown): Fault {
-  if (error instanceof Fault) return new Fault(error.code, error.message, { cause: error });
+  if (error instanceof Fault)
+    return new Fault(error.code, error.message, { cause: error, members: error.members });
   const detail = error instanceof Error ? error.message : String(error);
   return new Fault("storage_failed", `Cannot write the journal: ${detail}`, { cause: error });
 }

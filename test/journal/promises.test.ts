@@ -1,9 +1,11 @@
 // What any journal promises on real files that were damaged: seen through its contract alone (journal.ts).
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Fault } from "../../src/errors.ts";
+import { FileDisk } from "../../src/journal/file-disk.ts";
 import { logIndex, offset, term, type LocalReplicaId } from "../../src/quantities.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
 import { readState, writeState, type SavedState } from "./states.ts";
@@ -108,6 +110,28 @@ test("a segment that cannot be opened for want of descriptors is not damaged", a
     afterwards: 30,
     damage: [],
   });
+});
+
+test("a file that cannot be begun for want of descriptors is begun when there are some", async () => {
+  const child = join(import.meta.dir, "no-descriptors-roll-child.ts");
+  const run = Bun.spawn(["sh", "-c", 'ulimit -n 256; exec "$0" "$1"', process.execPath, child]);
+  expect(await new Response(run.stdout).json()).toEqual({
+    detail: expect.stringContaining("EMFILE"),
+    afterwards: 30,
+  });
+});
+
+test("a sealed file that cannot be deleted goes with the next one", async () => {
+  await using rig = new FolderJournal({ fileRowsMax: 20 });
+  await rig.open();
+  const log = rig.create("a/0");
+  const remove = spyOn(FileDisk.prototype, "remove");
+  remove.mockRejectedValueOnce(new Fault("storage_failed", "Cannot delete: EIO"));
+  await rig.append(log, { count: 20 });
+  await until(() => remove.mock.calls.length > 0).finally(() => remove.mockRestore());
+  await rig.append(log, { count: 20 });
+  await until(() => rig.journal.metrics()["files_sealed"] > 0);
+  expect(readdirSync(rig.dir)).not.toContain("wal-0000000001");
 });
 
 describe("retention", () => {
