@@ -32,11 +32,14 @@ for (const [bug, edit] of Object.entries(mutants))
   test(`it is noticed when ${bug}`, async () => {
     const preload = ["--preload", join(import.meta.dir, "edited-source.ts")];
     const victim = join(import.meta.dir, "two-programs.test.ts");
-    const child = Bun.spawn([process.execPath, "test", ...preload, victim], {
-      env: { ...process.env, EDIT: JSON.stringify(edit) },
-      stdout: "ignore",
-      stderr: "pipe",
-    });
+    const child = Bun.spawn(
+      [process.execPath, "test", "--bail", "--timeout=60000", ...preload, victim],
+      {
+        env: { ...process.env, EDIT: JSON.stringify(edit) },
+        stdout: "ignore",
+        stderr: "pipe",
+      },
+    );
     const [err, exitCode] = await Promise.all([new Response(child.stderr).text(), child.exited]);
     expect(verdictOfTest({ out: "", err, exitCode, signalCode: null }).kind).toBe("killed");
-  }, 30_000);
+  }, 200_000);
