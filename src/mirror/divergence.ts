@@ -1,11 +1,12 @@
 // Whether a source still has the records that its copy has. After a recovery or a restore it may have others at those offsets.
 //
 // Promise: no false alarm. The timestamp of one of the copy's last records is compared, which compaction does not change. Where
-// the source has no record at that offset, nothing is known. Left to others: changes of owner (history.ts).
+// the source has no record at that offset, only a jump over it tells of a loss. Left to others: changes of owner (history.ts).
 
 import { granted } from "../errors.ts";
+import { offsetsSkipped } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
-import { baseOffsetAt } from "../records/batch-layout.ts";
+import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import type { MirrorParts } from "./site.ts";
 
@@ -24,6 +25,8 @@ export const sourceHasLost =
 
 /** A copy may end in holes. */
 const stepsBack = [1, 2, 16, 1_024];
+/** Compaction leaves batches without records too, but none that spans more than a producer has written at once. */
+const jumpMin = offsetsSkipped / 2;
 
 /** A record shortly before `end`; null: there is none. Throws refusals. */
 export async function sampleBefore(
@@ -47,7 +50,7 @@ export async function sampleIn({ broker }: MirrorParts, batch: Uint8Array): Prom
   return sample;
 }
 
-/** Another record lies at its offset here. Throws refusals. */
+/** Another record lies at its offset here, or a loss has passed over it. Throws refusals. */
 export async function differs(
   parts: MirrorParts,
   place: Place,
@@ -55,7 +58,28 @@ export async function differs(
 ): Promise<boolean> {
   if (sample === null) return false;
   const { offset, timestamp } = await recordFrom(parts, place, sample.offset);
-  return offset === sample.offset && timestamp !== sample.timestamp;
+  if (offset === sample.offset) return timestamp !== sample.timestamp;
+  return await isInJump(parts, place, sample.offset);
+}
+
+async function isInJump(
+  { broker }: MirrorParts,
+  { topic, partition }: Place,
+  offset: number,
+): Promise<boolean> {
+  const positions = [{ topic, partition, offset, maxBytes: 1 }];
+  const now = { maxBytes: 1, minBytes: 0, maxWaitMs: 0 };
+  const read = granted(await broker.records.fetch({ positions, ...now }));
+  try {
+    const [page] = read.partitions;
+    if (!page.ok && page.code === "offset_out_of_range") return false;
+    const batch = granted(page).batches.at(0);
+    if (batch === undefined || recordCountAt(batch, 0) > 0) return false;
+    const baseOffset = baseOffsetAt(batch, 0);
+    return baseOffset <= offset && nextOffsetAt(batch, 0) - baseOffset >= jumpMin;
+  } finally {
+    read.release();
+  }
 }
 
 async function recordFrom(

@@ -3,13 +3,15 @@ import { unpack } from "msgpackr";
 import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { copyAcls } from "../../src/mirror/acls.ts";
+import { sourceHasLost } from "../../src/mirror/divergence.ts";
 import { follow, type Link } from "../../src/mirror/ownership.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
+import type { Page } from "../../src/mirror/protocol.ts";
 import { changeOwner, changeRows, logOf, setSeals } from "../../src/mirror/site.ts";
 import { mirrorTable, stallTable } from "../../src/mirror/tables.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { encodeCommand } from "../../src/partition/entry-meta.ts";
-import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
+import { entryKinds, offsetsSkipped, type LogEntry } from "../../src/journal/journal.ts";
 import { writeEmptyBatch } from "../../src/records/batch-builder.ts";
 import { batchHeaderBytes, field, stampBatch, stampCrc } from "../../src/records/batch-layout.ts";
 import { aclText, addAcls, findAcls, removeAcls } from "../../src/security/acls.ts";
@@ -420,6 +422,36 @@ test.each([0, 1, 3])(
     expect(b.mirrors.list()[0].problems[0].detail).toContain("The source has lost records");
   },
 );
+
+test.each([
+  ["is not followed", true, ["0 a", "1 b", "2 last"]],
+  [
+    "is followed if it has lost none",
+    false,
+    ["0 a", "1 b", "2 last", `${3 + offsetsSkipped} next`],
+  ],
+])("a source whose offsets have jumped after a loss %s", async (_, hasLost, records) => {
+  const { world, a, b } = await mirrored();
+  const append = (site: Site, offset: number, page: Pick<Page, "batches" | "nextOffset">) => {
+    const target = { log: logOf(partsOf(site), stateOf(site), 0), epoch: 0, offset };
+    const whole = { problem: null, logStartOffset: 0, ...page };
+    return world.until(appendPage(partsOf(site), target, whole));
+  };
+  a.isCutOff = true;
+  await world.run(2_000);
+  const { bytes } = batchOf({ value: "last", timestamp: 1_700_000_000_001 });
+  stampBatch(bytes, 0, { baseOffset: 2, leaderEpoch: 1 });
+  await append(b, 2, { batches: [bytes], nextOffset: 3 });
+  await world.until(setSeals(partsOf(a), stateOf(a), { epoch: 0, sealed: true }));
+  await append(a, 2, { batches: hasLost ? [] : [bytes], nextOffset: 3 + offsetsSkipped });
+  await world.until(setSeals(partsOf(a), stateOf(a), { epoch: 1, sealed: false }));
+  await write(a, "next");
+  a.isCutOff = false;
+  await world.run(6_000);
+  expect(await b.read()).toEqual(records);
+  const problems = b.mirrors.list()[0].problems.map(({ detail }) => detail);
+  expect(problems).toEqual(hasLost ? [expect.stringContaining(sourceHasLost)] : []);
+});
 
 test("a source's batch is no larger than a client's", async () => {
   const { world, b } = await mirrored();

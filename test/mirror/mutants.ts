@@ -45,6 +45,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["switch waits", "partition/partition", "this.#appender.seal.sealed &&", "false &&"],
   ["is behind", "mirror/supervisor", "lagOf(ends, { ends: final }) === 0", "true"],
   ["has lost", "mirror/divergence", "timestamp !== sample.timestamp", "false"],
+  ["have jumped", "mirror/divergence", "await isInJump(parts, place, sample.offset)", "false"],
   ["has lost", "mirror/supervisor", "!hasLost && isReady", "isReady"],
   ["store is down", "mirror/source", 'refusal.code !== "tier_unavailable"', "true"],
   ["lacks records", "mirror/supervisor", "isMoving && isNear", "isNear"],
