@@ -21,6 +21,8 @@ const lookMs = 200;
 const namesMax = 20;
 const afterwards =
   "Each partition named here, intact or not, goes on with one copy until the others are made anew, and its offsets jump by two billion.";
+const offsetsAgain =
+  "Where the best copy is NONE or empty, nothing may be left that tells how far the offsets had come. Those beyond the jump, as after an earlier recovery, are then given out a second time.";
 const unchecked =
   "This node is too old to check that the survivors are those shown. They are compared from here instead: one that stops at this very moment counts as lost.";
 const diskFull =
@@ -132,6 +134,7 @@ function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly
       : ["", `Intact, with their majority and every committed record: ${names}${more}`]),
     "",
     afterwards,
+    ...(damaged.some(({ lastTimestamp }) => lastTimestamp === null) ? [offsetsAgain] : []),
   ];
 }
 

@@ -138,3 +138,18 @@ test("the user's partitions are named before the node's own", async () => {
   expect(err.match(/^\w+-\d/gm)).toEqual(["t-1", "__consumer_offsets-1"]);
   expect(err).toMatch(/^Intact.*: t-0, __consumer_offsets-0$/m);
 });
+
+test.each([
+  [true, { node: null, nextOffset: 0, lastTimestamp: null }],
+  [true, { node: 1, nextOffset: 100_000_000, lastTimestamp: null }],
+  [false, { node: 1, nextOffset: 7, lastTimestamp: 1 }],
+])("it warns that offsets may be given out twice: %p for %j", async (warns, copy) => {
+  const partitions = [{ topic: "t", partition: 0, ...copy }];
+  using door = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => Response.json({ clusterId: "c", nodes: [1], controller: null, partitions }),
+  });
+  const { err } = await runLine(`cluster recover --url ${door.url.origin}`);
+  expect(err.includes("given out a second time")).toBe(warns);
+});
