@@ -294,19 +294,19 @@ const fitsRegion = (node: NodeState, region: string | null): boolean =>
 export const isAt = (node: NodeState, { host, port }: JoinRequest["peer"]): boolean =>
   node.peer?.host === host && node.peer.port === port;
 
-/** Not beside any other replica: a salvaged copy skips terms, and would pass for the better one. Not of coordinators, which would act
- *  on an old state. And not before level 4, which alone can put the transactions in doubt whose markers may be lost. */
+/** Not beside any other replica: a salvaged copy skips terms, and would pass for the better one. Emptied for coordinators, which would
+ *  act on an old state; and before level 4, which alone can put the transactions in doubt whose markers may be lost. */
 function soleReplicas(state: ClusterState, nodeId: number): readonly SoleReplica[] {
-  if (state.level.level < 4) return [];
   return soleHoldings(state, nodeId).flatMap(({ topic: name, partition }) => {
     const topic = state.topic(name)!;
     const all = [...replicasOf(topic, partition), ...(topic.moves.get(partition)?.removing ?? [])];
     const left = all.filter((one) => state.nodes.has(one.nodeId));
-    if (isInternalTopic(name) || left.some((one) => one.nodeId !== nodeId)) return [];
+    if (left.some((one) => one.nodeId !== nodeId)) return [];
     const logId = logIdOf({ topicId: topic.topicId, partition });
+    const isEmptied = isInternalTopic(name) || state.level.level < 4;
     return left
       .slice(0, 1)
-      .map(({ incarnation }) => ({ logId, topic: name, partition, incarnation }));
+      .map(({ incarnation }) => ({ logId, topic: name, partition, incarnation, isEmptied }));
   });
 }
 

@@ -44,6 +44,8 @@ export interface SoleReplica {
   readonly topic: string;
   readonly partition: number;
   readonly incarnation: number;
+  /** Its records must not stay, only how far its offsets had come. */
+  readonly isEmptied?: boolean;
 }
 
 export type JoinAnswer = Joined | Refusal;

@@ -8,7 +8,8 @@
 // gone. Left to others: whether it is wanted (node/accept-loss.ts), keeping such a log from its former peers (node/salvaged-member.ts).
 
 import { Fault } from "../errors.ts";
-import { localReplicaId, logIndex, term, termsToSkipMax, type LogIndex } from "../quantities.ts";
+import { localReplicaId, logIndex, offset, term, termsToSkipMax } from "../quantities.ts";
+import type { LogIndex } from "../quantities.ts";
 import type { Outcomes } from "../records/loss-batch.ts";
 import type { World } from "../world.ts";
 import { entriesOf, seedOf } from "./block.ts";
@@ -44,6 +45,8 @@ import { Wal, walNumber } from "./wal.ts";
 /** Kafka's clients refuse a leader epoch below one that they have seen. The lost file may have held the elections of many restarts,
  *  each of which skips terms. 31 bits of epoch last for 20,000 salvages. */
 const termsSkipped = 100 * termsToSkipMax;
+/** A batch counts its offsets in 31 bits. */
+const jumpMax = 2 ** 31 - 1;
 
 /** A state at `index`, with the log start that goes with it. */
 export interface StateCopy {
@@ -80,6 +83,8 @@ export interface SalvageParts {
    *  doubt. Left out: all stay. */
   readonly only?: {
     readonly incarnations: ReadonlyMap<string, number>;
+    /** Of these only the offsets and terms stay used. */
+    readonly emptied?: ReadonlySet<string>;
     readonly configurationAt: (lastIndex: LogIndex) => Uint8Array;
   };
   /** A state of the metadata that leads up to `start`, kept elsewhere. It is used unless the journal has one as new. */
@@ -116,12 +121,18 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
       "Cannot go on with what is left: the list of topics is lost too. Restore the folder from a copy, or move it aside and start with an empty one";
     throw new Fault("storage_damaged", detail);
   }
-  const logs = [...table.logs.values()];
-  for (const log of logs) {
-    log.hardState = { term: term(log.lastTerm + termsSkipped), vote: 0, commit: log.lastIndex };
+  const ends = new Map<string, number>();
+  const jumps = new Map<ReplicaLog, readonly LogRow[]>();
+  for (const found of Array.from(table.logs.values())) {
+    const isEmptied = parts.only?.emptied?.has(found.logId) === true;
+    const log = isEmptied ? beginAnew(table, found) : found;
+    log.hardState = { term: term(found.lastTerm + termsSkipped), vote: 0, commit: log.lastIndex };
     log.configuration = parts.only?.configurationAt(log.lastIndex) ?? null;
+    if (log.logId === metadataLogId) continue;
+    const outcomes = parts.only === undefined || isEmptied ? null : allInDoubt;
+    ends.set(log.logId, found.nextOffset);
+    jumps.set(log, jumpsTo(log, found.nextOffset + offsetsSkipped, outcomes));
   }
-  const partitions = logs.filter((log) => log.logId !== metadataLogId);
   // It has forgotten what died by rows that are lost now, and is made again from the segments.
   await disk.remove(["catalogue.db", "catalogue.db-wal", "catalogue.db-shm"]);
   // A gap in the numbers keeps the journal closed while the new file is empty.
@@ -130,16 +141,15 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
     { world, disk, durability: "full" },
     { files: [], nextFrame: 1, nextFile, spareReady: false },
   );
-  const outcomes = parts.only === undefined ? null : allInDoubt;
-  await wal.begin([...checkpointRows(table), ...partitions.map((log) => jumpOf(log, outcomes))]);
+  await wal.begin([...checkpointRows(table), ...[...jumps.values()].flat()]);
   // A start carries the last frame and all that is not committed to its own file. A second loss would take the jumps with it.
-  await wal.write([commitOfJumps(partitions)], { sync: true });
+  await wal.write([commitOfJumps(jumps)], { sync: true });
   await disk.remove(flat);
   // Not sooner: the old journal would go on with empty states, and without what findState() has found.
   const stateFiles = new StateFiles({ disk, table });
   await stateFiles.open();
-  await stateFiles.giveUp(partitions);
-  return new Map(partitions.map(({ logId, nextOffset }) => [logId, nextOffset]));
+  await stateFiles.giveUp([...jumps.keys()]);
+  return ends;
 }
 
 /** What the frames of flat files hold, with or without a checkpoint before them. What a follower had not committed counts too. */
@@ -375,6 +385,14 @@ function addLog(table: LogTable, number: number, logId: string): ReplicaLog {
   return log;
 }
 
+/** An empty log takes its place, under a number that no segment has. */
+function beginAnew(table: LogTable, { replica, logId, incarnation }: ReplicaLog): ReplicaLog {
+  table.logs.delete(replica);
+  const log = addLog(table, table.nextLog, logId);
+  log.incarnation = incarnation;
+  return log;
+}
+
 /** Of a hole before the entry in which a term has ended. It is named now, so that no copy of a state is judged by its terms. */
 function noteUnknownTerms(log: ReplicaLog, entry: LogEntry): void {
   const [firstIndex, lastIndex] = [log.lastIndex + 1, (entry.firstIndex ?? entry.index) - 1];
@@ -419,14 +437,23 @@ function wholeParts(
   return count > 0 && parts.every((part) => part !== undefined) ? parts : null;
 }
 
-function jumpOf(log: ReplicaLog, outcomes: Outcomes | null): LogRow {
-  const { replica, lastIndex, nextOffset, lastTime, hardState } = log;
-  const place = { index: logIndex(lastIndex + 1), term: hardState.term, baseOffset: nextOffset };
-  return {
-    log: replica,
-    row: emptyEntry({ ...place, offsetCount: offsetsSkipped, time: lastTime }, outcomes),
-  };
+/** Of like size: a short one would not be taken for a jump (mirror/divergence.ts). */
+function jumpsTo(log: ReplicaLog, end: number, outcomes: Outcomes | null): readonly LogRow[] {
+  const { replica, lastIndex, nextOffset, lastTime: time, hardState } = log;
+  const length = Math.ceil((end - nextOffset) / jumpMax);
+  const size = Math.ceil((end - nextOffset) / length);
+  return Array.from({ length }, (_, i) => {
+    const baseOffset = offset(nextOffset + i * size);
+    const place = { index: logIndex(lastIndex + 1 + i), term: hardState.term, baseOffset, time };
+    const offsetCount = Math.min(size, end - baseOffset);
+    return { log: replica, row: emptyEntry({ ...place, offsetCount }, outcomes) };
+  });
 }
 
-const commitOfJumps = (logs: readonly ReplicaLog[]): LogRow =>
-  hardStateRow(logs.map((log) => [log, { ...log.hardState, commit: logIndex(log.lastIndex + 1) }]));
+const commitOfJumps = (jumps: ReadonlyMap<ReplicaLog, readonly LogRow[]>): LogRow =>
+  hardStateRow(
+    Array.from(jumps, ([log, { length }]) => [
+      log,
+      { ...log.hardState, commit: logIndex(log.lastIndex + length) },
+    ]),
+  );

@@ -36,7 +36,6 @@ import { hasLostState } from "../journal/state-copies.ts";
 import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
 import { isMember, journalFolder, lossFile, writeWhole, type Identity } from "./data-folder.ts";
-import { linkFormerBack } from "./former-data.ts";
 import { writePeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { replacesItself } from "./membership.ts";
@@ -64,6 +63,8 @@ const soleReplicasAtStake =
   "With --accept-loss and --replace this node gives up the last records of the partitions that it alone has, whenever its journal is of no use. Once it serves, leave --accept-loss out";
 const soleReplicasKept =
   "What is left of the partitions that only this node has is kept. They have no leader until: rivulet cluster recover --accept-loss";
+const soleReplicasEmptied =
+  "These partitions go on empty, being internal or of a cluster before level 4: their records are in set-aside/ alone. They have no leader until: rivulet cluster recover --accept-loss";
 const noFileLost =
   "No flat file is lost, so --accept-loss changes nothing unless changes of metadata are. If the node serves without that, leave it out";
 const commandsLost =
@@ -145,23 +146,25 @@ async function salvageMember(
   if (isAsked) log.write("warn", othersGivenUp);
 }
 
-/** After the others have replaced all its replicas, and its journal was moved to `kept`. The node's new journal begins with what is left
+/** After the others have replaced all its replicas, and a twin of its journal was set aside. The journal keeps only what is left
  *  of its sole replicas. They take no part until a recovery chooses them. Rejects as salvage() does: it can then be done again. */
 export async function salvageSoleReplicas(
-  folder: Folder & { readonly kept: string },
+  folder: Folder,
   sole: readonly SoleReplica[],
   needs: Pick<LossNeeds, "world" | "log" | "tier">,
 ): Promise<void> {
-  linkFormerBack(folder.dir, folder.kept);
   const only = {
     incarnations: new Map(sole.map(({ logId, incarnation }) => [logId, incarnation])),
+    emptied: new Set(sole.filter(({ isEmptied }) => isEmptied === true).map(({ logId }) => logId)),
     configurationAt: (index: number) => encodeConfiguration({ state: nobody, index, changes: [] }),
   };
   const places = new Map(sole.map(({ logId, topic, partition }) => [logId, { topic, partition }]));
   const known = { places, clusterId: folder.identity?.clusterId ?? null };
   const skipped = offsetsSkipped + offsetsPassedOver;
   await salvageLogs(folder, { ...needs, ...known, skipped }, { only });
-  needs.log.write("warn", soleReplicasKept);
+  const partitions = sole.filter(({ logId }) => only.emptied.has(logId)).map(nameOf);
+  if (partitions.length > 0) needs.log.write("error", soleReplicasEmptied, { partitions });
+  if (partitions.length < sole.length) needs.log.write("warn", soleReplicasKept);
 }
 
 /** Before the order is taken. That of a salvage is written first, and must not outlive one that broke off: the node could never join
@@ -238,6 +241,7 @@ async function salvageLogs(
   const findManifest =
     tier === undefined || clusterId === null ? null : manifestFinder(tier, world, clusterId);
   const folder = journalFolder(dir);
+  const isKept = (logId: string): boolean => parts.only?.emptied?.has(logId) !== true;
   const ends = await salvage({
     world,
     disk,
@@ -246,7 +250,8 @@ async function salvageLogs(
     metadataLogId: controllerLogId,
     logIds: places.keys(),
     lastCatalogue: openCatalogue(join(folder, "catalogue.db")),
-    holdsRecords: (logId) => places.has(logId) && !isInternalTopic(places.get(logId)!.topic),
+    holdsRecords: (logId) =>
+      isKept(logId) && places.has(logId) && !isInternalTopic(places.get(logId)!.topic),
     findState: async (remains) => {
       if (findManifest === null) return null;
       const found = await findManifest(remains);
@@ -255,12 +260,12 @@ async function salvageLogs(
     },
     ...parts,
   });
-  for (const [logId, fromOffset] of ends) {
+  for (const [logId, end] of ends) {
     const place = places.get(logId);
     const facts = {
       partition: place === undefined ? logId : nameOf(place),
-      fromOffset,
-      nextOffset: fromOffset + skipped,
+      fromOffset: isKept(logId) ? end : 0,
+      nextOffset: end + skipped,
     };
     log.write("warn", "Records may be lost", facts);
   }

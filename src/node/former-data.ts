@@ -2,13 +2,13 @@
 //
 //   DIR/set-aside/2026-12-17T18-00-00-000Z/    identity.json, journal/, state.db, metadata-copy as they were
 //
-// The others have nearly always all of it; what they do not have is only here. Promise: one rename, whatever the size;
+// The others have nearly always all of it; what they do not have is only here. Promise: nothing large is copied where files can be linked;
 // `rivulet verify` reads such a folder like any other. Left to others: when a node begins anew (membership.ts), deleting
 // it (a person).
 
 import { closeSync, copyFileSync, linkSync, mkdirSync } from "node:fs";
-import { openSync, readdirSync, renameSync, rmSync } from "node:fs";
-import { join, relative } from "node:path";
+import { openSync, readdirSync, renameSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
 import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
 import { ballastName } from "../journal/disk.ts";
@@ -23,17 +23,27 @@ export function hasJournal(dir: string): boolean {
 }
 
 /** Moves what is there aside. Returns where to; null: there was nothing. Throws Fault storage_failed. */
-export function setFormerAside(dir: string, now: number): string | null {
+export const setFormerAside = (dir: string, now: number): string | null =>
+  setAside(dir, now, (kept) => {
+    moveDerived(dir, kept);
+    renameSync(journalFolder(dir), journalFolder(kept));
+  });
+
+/** The same, but the journal stays too, to be salvaged where it is: a start that found none after a crash would keep nothing. */
+export const setTwinAside = (dir: string, now: number): string | null =>
+  setAside(dir, now, (kept) => {
+    makeTwin(journalFolder(dir), journalFolder(kept));
+    for (const folder of [kept, dirname(kept)]) syncFolder(folder);
+    moveDerived(dir, kept);
+  });
+
+function setAside(dir: string, now: number, fill: (kept: string) => void): string | null {
   if (!hasJournal(dir)) return null;
   const kept = join(dir, "set-aside", new Date(now).toISOString().replaceAll(/[:.]/g, "-"));
   try {
     mkdirSync(kept, { recursive: true });
     if (isThere(identityFile(dir))) copyFileSync(identityFile(dir), identityFile(kept));
-    for (const suffix of ["", "-wal", "-shm"])
-      if (isThere(readModelFile(dir) + suffix))
-        renameSync(readModelFile(dir) + suffix, readModelFile(kept) + suffix);
-    if (isThere(metadataCopyFile(dir))) renameSync(metadataCopyFile(dir), metadataCopyFile(kept));
-    renameSync(journalFolder(dir), journalFolder(kept));
+    fill(kept);
     syncFolder(dir);
     return kept;
   } catch (cause) {
@@ -42,27 +52,26 @@ export function setFormerAside(dir: string, now: number): string | null {
   }
 }
 
-/** Gives the node a twin of the journal that was set aside, whole or not at all. Files that are never written again are linked where the
- *  file system can, and take no room. Throws Fault storage_failed. */
-export function linkFormerBack(dir: string, kept: string): void {
-  const [from, twin] = [journalFolder(kept), `${journalFolder(dir)}.tmp`];
-  try {
-    rmSync(twin, { recursive: true, force: true });
-    mkdirSync(join(twin, "segments"), { recursive: true });
-    for (const found of readdirSync(from, { recursive: true, withFileTypes: true })) {
-      if (found.isDirectory() || found.name === ballastName) continue;
-      const name = relative(from, join(found.parentPath, found.name));
-      const isFinal = name !== found.name || walNumber(name) !== null;
-      if (!isFinal || !link(join(from, name), join(twin, name)))
-        copyDurably(join(from, name), join(twin, name));
-    }
-    for (const folder of [join(twin, "segments"), twin]) syncFolder(folder);
-    renameSync(twin, journalFolder(dir));
-    syncFolder(dir);
-  } catch (cause) {
-    const detail = `Cannot take the journal of ${kept} back to ${dir}: ${String(cause)}`;
-    throw new Fault("storage_failed", detail, { cause });
+function moveDerived(dir: string, kept: string): void {
+  for (const suffix of ["", "-wal", "-shm"])
+    if (isThere(readModelFile(dir) + suffix))
+      renameSync(readModelFile(dir) + suffix, readModelFile(kept) + suffix);
+  if (isThere(metadataCopyFile(dir))) renameSync(metadataCopyFile(dir), metadataCopyFile(kept));
+}
+
+/** Whole or not at all. Files that are never written again are linked where the file system can, and take no room. */
+function makeTwin(from: string, to: string): void {
+  const twin = `${to}.tmp`;
+  mkdirSync(join(twin, "segments"), { recursive: true });
+  for (const found of readdirSync(from, { recursive: true, withFileTypes: true })) {
+    if (found.isDirectory() || found.name === ballastName) continue;
+    const name = relative(from, join(found.parentPath, found.name));
+    const isFinal = name !== found.name || walNumber(name) !== null;
+    if (!isFinal || !link(join(from, name), join(twin, name)))
+      copyDurably(join(from, name), join(twin, name));
   }
+  for (const folder of [join(twin, "segments"), twin]) syncFolder(folder);
+  renameSync(twin, to);
 }
 
 function link(from: string, to: string): boolean {

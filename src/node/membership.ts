@@ -22,14 +22,14 @@
 // that member at any address.
 //
 // Promise: an identity is on the disk before anybody is told of it; a node that was refused leaves none behind; nothing
-// is set aside before the others have agreed.
+// is set aside before the others have agreed; a join that breaks off can be done again, and keeps as much.
 
 import { addressText } from "../address.ts";
 import type { BrokerTier } from "../broker/tiering.ts";
 import { Fault } from "../errors.ts";
 import type { LevelRange } from "../levels.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
-import type { JoinRequest } from "../cluster/membership.ts";
+import type { Joined, JoinRequest } from "../cluster/membership.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
@@ -54,7 +54,7 @@ import {
   type Joining,
   type PeerPlace,
 } from "./joining.ts";
-import { hasJournal, setFormerAside } from "./former-data.ts";
+import { hasJournal, setFormerAside, setTwinAside } from "./former-data.ts";
 import { writePeers } from "./known-peers.ts";
 import type { Log } from "./logs.ts";
 import type { PeerNetwork, PeerOptions } from "./peering.ts";
@@ -203,41 +203,55 @@ function remember(dir: string | null, of: Parameters<typeof becomeMember>[1]): I
   return dir === null ? { formatVersion: 2, ...of } : becomeMember(dir, of);
 }
 
+type JoinNeeds = MembershipNeeds & { readonly peer: PeerOptions; readonly network: PeerNetwork };
+
 async function join(
   opened: Opened,
   places: readonly PeerPlace[],
-  needs: MembershipNeeds & { readonly peer: PeerOptions; readonly network: PeerNetwork },
+  needs: JoinNeeds,
 ): Promise<Membership> {
+  const { dir } = opened;
+  const { world, log, peer } = needs;
+  const answer = await askToJoin(opened, places, needs);
+  const { nodeId, clusterId, incarnation, recovery = 0, peers, sole = [] } = answer;
+  // What a node that was left behind holds is of a history that the cluster has given up.
+  const isLeftBehind =
+    needs.lost?.members.recovery !== undefined || recovery !== (opened.identity?.recovery ?? 0);
+  // An empty folder, or another node's, has a journal too, and nothing of these replicas.
+  const isOwn = opened.identity?.clusterId === clusterId && replacesItself(opened.identity, peer);
+  const isSalvaged = sole.length > 0 && isOwn && !isLeftBehind;
+  const kept = dir === null ? null : (isSalvaged ? setTwinAside : setFormerAside)(dir, world.now());
+  if (dir !== null) {
+    // Without their keys the next start would let none of them in.
+    writePeers(dir, peers);
+    forgetRefusal(dir);
+    // It names replicas that were just set aside.
+    forgetOrder(dir);
+  }
+  if (dir !== null && kept !== null && isSalvaged) {
+    const { salvageSoleReplicas } = await import("./accept-loss.ts");
+    await salvageSoleReplicas({ ...opened, dir }, sole, needs);
+  }
+  const of = { nodeId, clusterId, controllerIncarnation: incarnation, unborn: true } as const;
+  const identity = remember(dir, recovery === 0 ? of : { ...of, recovery });
+  if (dir !== null) forgetRequest(dir);
+  log.write("info", "Joined", { nodeId, clusterId });
+  if (kept !== null) log.write("warn", "What the folder held is set aside", { folder: kept });
+  return { identity, joined: true, peers };
+}
+
+/** Rejects with Fault: why the node is not let in, and what may help. */
+async function askToJoin(
+  opened: Opened,
+  places: readonly PeerPlace[],
+  needs: JoinNeeds,
+): Promise<Joined> {
   const { dir } = opened;
   const { world, log, peer, network, key = null } = needs;
   const request = { ...requestOf(opened, needs), ...(key === null ? {} : { key: key.publicKey }) };
   const joining: Joining = { world, log, urls: peer.join };
   try {
-    const answer = await askMembers(joining, places, (place) => network.join(place, request, key));
-    const { nodeId, clusterId, incarnation, recovery = 0, peers, sole = [] } = answer;
-    const kept = dir === null ? null : setFormerAside(dir, world.now());
-    if (dir !== null) {
-      // Without their keys the next start would let none of them in.
-      writePeers(dir, peers);
-      forgetRefusal(dir);
-      // It names replicas that were just set aside.
-      forgetOrder(dir);
-    }
-    // What a node that was left behind holds is of a history that the cluster has given up.
-    const isLeftBehind =
-      needs.lost?.members.recovery !== undefined || recovery !== (opened.identity?.recovery ?? 0);
-    // An empty folder, or another node's, has a journal too, and nothing of these replicas.
-    const isOwn = opened.identity?.clusterId === clusterId && replacesItself(opened.identity, peer);
-    if (dir !== null && kept !== null && sole.length > 0 && isOwn && !isLeftBehind) {
-      const { salvageSoleReplicas } = await import("./accept-loss.ts");
-      await salvageSoleReplicas({ ...opened, dir, kept }, sole, needs);
-    }
-    const of = { nodeId, clusterId, controllerIncarnation: incarnation, unborn: true } as const;
-    const identity = remember(dir, recovery === 0 ? of : { ...of, recovery });
-    if (dir !== null) forgetRequest(dir);
-    log.write("info", "Joined", { nodeId, clusterId });
-    if (kept !== null) log.write("warn", "What the folder held is set aside", { folder: kept });
-    return { identity, joined: true, peers };
+    return await askMembers(joining, places, (place) => network.join(place, request, key));
   } catch (fault) {
     if (!(fault instanceof Fault)) throw fault;
     // A refusal is the last word; without one the next start asks for the same again.
@@ -251,10 +265,7 @@ async function join(
   }
 }
 
-function requestOf(
-  { dir, identity }: Opened,
-  needs: MembershipNeeds & { readonly peer: PeerOptions },
-): JoinRequest {
+function requestOf({ dir, identity }: Opened, needs: JoinNeeds): JoinRequest {
   const { world, version, levels, peer, http, lost } = needs;
   const behind = lost?.members.recovery;
   const isGivenUp = needs.acceptLoss === true && replacesItself(identity, peer);

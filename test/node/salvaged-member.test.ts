@@ -7,9 +7,11 @@ import { connect } from "../../edge/client/client.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { walNumber } from "../../src/journal/wal.ts";
+import { thisProgram } from "../../src/levels.ts";
 import { lossFile, readIdentity } from "../../src/node/data-folder.ts";
 import { readOrder } from "../../src/node/recovering.ts";
 import { runLine } from "../cli/memory-terminal.ts";
+import type { Edit } from "../levels/edited-source.ts";
 import {
   ClusterProcesses,
   json,
@@ -61,22 +63,22 @@ async function sealAndLose(cluster: ClusterProcesses, members = cluster.members)
   for (const member of members) rmSync(join(member.data, "journal", flatFiles(member)[0]));
 }
 
-/** For starts that nobody can answer: they ask once, and not for 20 seconds. */
-const impatient = {
+const edited = (edit: Edit) => ({
   command: [
     process.execPath,
     "--preload",
     join(import.meta.dir, "../levels/edited-source.ts"),
     join(import.meta.dir, "../../src/main.ts"),
   ],
-  env: {
-    EDIT: JSON.stringify({
-      file: "src/node/joining.ts",
-      find: "joinPatienceMs = 20_000",
-      replace: "joinPatienceMs = 0",
-    }),
-  },
-};
+  env: { EDIT: JSON.stringify(edit) },
+});
+
+/** For starts that nobody can answer: they ask once, and not for 20 seconds. */
+const impatient = edited({
+  file: "src/node/joining.ts",
+  find: "joinPatienceMs = 20_000",
+  replace: "joinPatienceMs = 0",
+});
 
 test("the only member goes on with what is left, and takes in another", async () => {
   await using cluster = new ClusterProcesses();
@@ -229,18 +231,33 @@ test("a member whose flat files are older than its segments begins anew", async 
   expect(await read(third)).toEqual(["first", "second"]);
 });
 
-test("one that has the only replica of a partition keeps it by the commands that its refusal names", async () => {
-  await using cluster = await threeNodes();
+const skipped = offsetsSkipped + offsetsPassedOver;
+
+/** Makes the topic t with one replica and one record. */
+async function withSoleReplica(cluster: ClusterProcesses) {
   const { url } = cluster.members[0];
   await connect(url).admin.createTopic("t", { replicationFactor: 1 });
   await write(cluster.members[0], "sealed");
   const [{ members }] = (await json(`${url}/v1/cluster/partitions?topic=t`)).items;
-  const { nodeId } = members[0];
+  return rolesIn(cluster, members[0].nodeId);
+}
+
+function rolesIn(cluster: ClusterProcesses, nodeId: number) {
   const holder = cluster.members.find(({ data }) => readIdentity(data)!.nodeId === nodeId)!;
   const other = cluster.members.find((member) => member !== holder)!;
   const { clusterId } = readIdentity(holder.data)!;
   const replace = ["--replace", String(nodeId), "--join", other.url];
-  const skipped = offsetsSkipped + offsetsPassedOver;
+  const recover = async (): Promise<void> => {
+    const line = `cluster recover --accept-loss --cluster-id ${clusterId} --url ${other.url}`;
+    await until("it is recovered", async () => (await runLine(line)).code === 0);
+    await until("it has a leader", async () => (await fetch(records(other))).ok);
+  };
+  return { nodeId, holder, other, replace, recover };
+}
+
+test("one that has the only replica of a partition keeps it by the commands that its refusal names", async () => {
+  await using cluster = await threeNodes();
+  const { nodeId, holder, other, replace, recover } = await withSoleReplica(cluster);
   const goOn = async (fromOffset: number): Promise<void> => {
     await cluster.restart(holder, "--accept-loss", ...replace);
     expect(holder.process.output()).toContain("leave --accept-loss out");
@@ -249,9 +266,7 @@ test("one that has the only replica of a partition keeps it by the commands that
     // What was salvaged waits for the command, also over a restart.
     await holder.process.killHard();
     await cluster.restart(holder);
-    const recover = `cluster recover --accept-loss --cluster-id ${clusterId} --url ${other.url}`;
-    await until("it is recovered", async () => (await runLine(recover)).code === 0);
-    await until("it has a leader", async () => (await read(other)).length > 0);
+    await recover();
   };
 
   await sealAndLose(cluster, [holder]);
@@ -273,4 +288,84 @@ test("one that has the only replica of a partition keeps it by the commands that
   await goOn(2 + skipped);
   expect(await write(other, "again")).toBe(2 + 2 * skipped);
   expect(await read(other)).toEqual(["sealed", "after", "again"]);
+});
+
+/** Lines before which a start is killed, in the order in which it comes to them. */
+const stepsOfSalvage = [
+  ["src/node/membership.ts", "const { nodeId, clusterId, incarnation, recovery = 0,"],
+  ["src/node/former-data.ts", "syncFolder(dir);\n    return kept;"],
+  ["src/node/membership.ts", "forgetRefusal(dir);"],
+  ["src/journal/salvage.ts", "await wal.begin("],
+  ["src/journal/salvage.ts", "await wal.write("],
+  ["src/journal/salvage.ts", "await disk.remove(flat);"],
+  ["src/journal/salvage.ts", "await stateFiles.open();"],
+  ["src/node/membership.ts", "const of = { nodeId, clusterId,"],
+];
+
+test("it keeps it though the start fails, or is killed at every step", async () => {
+  await using cluster = await threeNodes();
+  const { holder, other, replace, recover } = await withSoleReplica(cluster);
+  await sealAndLose(cluster, [holder]);
+  const breakOff = ([file, find]: readonly string[], how: string): Promise<string> => {
+    cluster.program = edited({ file, find, replace: `${how}; ${find}` });
+    return cluster.lastWords(holder, "--accept-loss", ...replace);
+  };
+  const kill = 'console.error("Killed", "here"); process.kill(process.pid, "SIGKILL")';
+  for (const step of stepsOfSalvage) expect(await breakOff(step, kill)).toContain("Killed here");
+  const words = await breakOff(stepsOfSalvage[3], 'throw new Fault("tier_unavailable", "No tier")');
+  cluster.program = {};
+  await cluster.restart(holder, "--accept-loss", ...replace);
+  await recover();
+  expect(await write(other, "after")).toBeGreaterThan(skipped);
+  expect(await read(other)).toEqual(["sealed", "after"]);
+  expect(words).toContain("No tier");
+  expect(words).not.toContain("majority");
+});
+
+const olderProgram = edited({
+  file: "src/levels.ts",
+  find: `thisProgram: Program = { levels: [${thisProgram.levels.join(", ")}] }`,
+  replace: "thisProgram: Program = { levels: [2, 3] }",
+});
+
+test("before level 4 it goes on empty, but never at offsets that it has given out", async () => {
+  await using cluster = await threeNodes(olderProgram);
+  const { holder, other, replace, recover } = await withSoleReplica(cluster);
+  for (const losses of [1, 2]) {
+    await sealAndLose(cluster, [holder]);
+    await cluster.restart(holder, "--accept-loss", ...replace);
+    const told = holder.process.output();
+    await recover();
+    const nextOffset = await write(other, "after");
+    expect(nextOffset).toBe(losses * (1 + skipped));
+    expect(await read(other)).toEqual(["after"]);
+    expect(told).toContain(`"partition":"t-0","fromOffset":0,"nextOffset":${nextOffset}`);
+  }
+});
+
+test("so does a coordinator's partition, which takes commits again", async () => {
+  // As they are while a cluster grows from one node.
+  const oneReplica = { find: "name, factor: null,", replace: "name, factor: 1," };
+  await using cluster = await threeNodes(
+    edited({ file: "src/broker/topic-admin.ts", ...oneReplica }),
+  );
+  const { url } = cluster.members[0];
+  await connect(url).admin.createTopic("t", { replicationFactor: 3 });
+  const commit = async (): Promise<{ leader: number; highWatermark: number }> => {
+    const line = `groups reset g --topic t --to earliest --url ${url}`;
+    await until("it is committed", async () => (await runLine(line)).code === 0);
+    const answer = await fetch(`${url}/v1/topics/__consumer_offsets/partitions?limit=100`);
+    const { items } = (await answer.json()) as { items: Awaited<ReturnType<typeof commit>>[] };
+    return items.toSorted((a, b) => b.highWatermark - a.highWatermark)[0];
+  };
+  let before = await commit();
+  const { holder, replace, recover } = rolesIn(cluster, before.leader);
+  for (let losses = 0; losses < 2; losses++) {
+    await sealAndLose(cluster, [holder]);
+    await cluster.restart(holder, "--accept-loss", ...replace);
+    await recover();
+    const after = await commit();
+    expect(after.highWatermark).toBeGreaterThan(before.highWatermark + skipped);
+    before = after;
+  }
 });

@@ -207,8 +207,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "offsets of a lost flat file are given again",
     file: "src/journal/salvage.ts",
-    find: "offsetCount: offsetsSkipped",
-    replace: "offsetCount: 0",
+    find: "found.nextOffset + offsetsSkipped",
+    replace: "found.nextOffset",
     test: "test/journal/recovery-table.test.ts",
   },
   {
@@ -326,7 +326,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "a second loss undoes the jump of the first",
     file: "src/journal/salvage.ts",
-    find: "await wal.write([commitOfJumps(partitions)], { sync: true });",
+    find: "await wal.write([commitOfJumps(jumps)], { sync: true });",
     replace: "",
     test: "test/node/accept-loss-freed.test.ts",
   },

@@ -59,6 +59,20 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     test: salvaged,
   },
   {
+    id: "a salvage that breaks off leaves a member no journal",
+    file: "src/node/membership.ts",
+    find: "isSalvaged ? setTwinAside : setFormerAside",
+    replace: "setFormerAside",
+    test: salvaged,
+  },
+  {
+    id: "an emptied replica forgets how far its offsets had come",
+    file: "src/journal/salvage.ts",
+    find: "found.nextOffset + offsetsSkipped",
+    replace: "log.nextOffset + offsetsSkipped",
+    test: salvaged,
+  },
+  {
     id: "a member's only replica leaves its transactions open",
     file: "src/journal/salvage.ts",
     find: "? null : allInDoubt",
