@@ -1,7 +1,7 @@
 // Why copies stand still, from the partitions' leaders, which know it, to the supervisor, which reports it.
 //
 // Promise: a failure that passes at the next try is not written, and a node writes once in five seconds at most. What a dead node
-// has left behind is not told once the copy has moved, or another node has a newer reason. Before level 3 only the log has it.
+// has left behind is not told once the copy has moved, or another node has a newer reason. Before level 4 only the log has it.
 
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
@@ -42,7 +42,7 @@ export class Stalls {
     for (const [key, { at }] of this.#failures)
       if (world.monotonic() - at > untriedMs) this.#failures.delete(key);
     const ageMs = world.monotonic() - this.#writtenAt;
-    if (ageMs < everyMs.write || broker.levels.refusal("a mirror's stalls", 3) !== null) return;
+    if (ageMs < everyMs.write || broker.levels.refusal("a mirror's stalls", 4) !== null) return;
     const stalls = [...this.#failures.values()]
       .flatMap(({ stall, isRepeated }) => (isRepeated ? stall : []))
       .slice(0, stallsMax);

@@ -294,7 +294,7 @@ export class Supervisor {
   }
 
   #aheadToReport(): Ahead[] {
-    if (this.#link.broker.levels.refusal("groups in a mirror's report", 3) !== null) return [];
+    if (this.#link.broker.levels.refusal("groups in a mirror's report", 4) !== null) return [];
     const all = this.#ahead();
     let chars = 0;
     const some = all.filter((one) => (chars += JSON.stringify(one).length) <= aheadCharsMax);

@@ -60,7 +60,7 @@ export interface Report {
   /** All that was readable at the source then is here; ms since the epoch, null: that was never so. */
   readonly completeAt: number | null;
   readonly problems: readonly Problem[];
-  /** Of groups that are further here, or have members and no offset: for a promotion, which cannot ask. Since level 3. */
+  /** Of groups that are further here, or have members and no offset: for a promotion, which cannot ask. Since level 4. */
   readonly ahead?: readonly Ahead[];
 }
 
