@@ -3,8 +3,8 @@
 // Promise: no false alarm. The timestamp of one of the copy's last records is compared, which compaction does not change. Where
 // the source has no record at that offset, only a jump over it tells of a loss. Left to others: changes of owner (history.ts).
 
+import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
 import { granted } from "../errors.ts";
-import { offsetsSkipped } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import { openRecords } from "../records/record-iterator.ts";
@@ -26,7 +26,7 @@ export const sourceHasLost =
 /** A copy may end in holes. */
 const stepsBack = [1, 2, 16, 1_024];
 /** Compaction leaves batches without records too, but none that spans more than a producer has written at once. */
-const jumpMin = offsetsSkipped / 2;
+const jumpMin = jumpOffsetsMin / 2;
 
 /** A record shortly before `end`; null: there is none. Throws refusals. */
 export async function sampleBefore(
