@@ -30,6 +30,10 @@ export interface TextRecord {
   readonly value: string | null;
 }
 
+export interface StoredRecord extends TextRecord {
+  readonly offset: number;
+}
+
 /** The state of the records below `offset`. Both move on in place, a whole batch at a time. */
 export interface Fold<State> {
   /** null: there is no topic. */
@@ -42,7 +46,7 @@ export interface Fold<State> {
 const pageBytes = 256 * 1024;
 const appendMs = 10_000;
 
-export class FoldedLog<State extends { apply(record: TextRecord): void }> {
+export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
   /** When the leader was last asked, by the monotonic clock. */
   protected askedAt = -Infinity;
   readonly #parts: FoldParts;
@@ -200,7 +204,7 @@ function recordsIn(batches: readonly Uint8Array[], fromOffset: number) {
     next = cursor.batch.baseOffset + cursor.batch.lastOffsetDelta + 1;
     if (isControlAt(bytes, 0)) continue;
     while (cursor.next())
-      records.push({ key: textOf(cursor.key) ?? "", value: textOf(cursor.value) });
+      records.push({ key: textOf(cursor.key) ?? "", value: textOf(cursor.value), offset: cursor.offset });
   }
   return { records, next };
 }

@@ -6,7 +6,7 @@
 //   cursor/ID/TOPIC-ID        the offset up to which the subscription's workers have acknowledged the stream
 //   key                       the seed from which webhooks' signatures and workers' tokens are made
 
-import type { TextRecord } from "../broker/folded-log.ts";
+import type { StoredRecord, TextRecord } from "../broker/folded-log.ts";
 import type { Owner } from "../security/owners.ts";
 import { matches } from "./names.ts";
 
@@ -75,6 +75,8 @@ export interface Wake {
 
 export class CatalogTable {
   readonly streams = new Map<string, Stream>();
+  /** By path: where its row stands in the topic. */
+  readonly streamOffsets = new Map<string, number>();
   readonly subscriptions = new Map<string, Subscription>();
   /** Those of all streams. */
   readonly topicIds = new Set<string>();
@@ -86,10 +88,10 @@ export class CatalogTable {
   /** By subscription: the paths that its pattern finds. */
   readonly #found = new Map<string, Set<string>>();
 
-  apply({ key, value }: TextRecord): void {
+  apply({ key, value, offset }: StoredRecord): void {
     const [kind, id, topicId] = key.split("/", 3);
     const row: unknown = JSON.parse(value ?? "null");
-    if (kind === "stream") this.#setStream(key.slice("stream/".length), row as Stream | null);
+    if (kind === "stream") this.#setStream(key.slice("stream/".length), row as Stream | null, offset);
     else if (kind === "subscription") this.#setSubscription(id, row as Subscription | null);
     else if (kind === "cursor") this.#setCursor(id, topicId, row as number | null);
     else if (kind === "key") this.seed = row as string | null;
@@ -109,16 +111,18 @@ export class CatalogTable {
     return this.#found.get(id) ?? new Set();
   }
 
-  #setStream(path: string, stream: Stream | null): void {
+  #setStream(path: string, stream: Stream | null, offset: number): void {
     const before = this.streams.get(path);
     if (before !== undefined) this.#count(before, -1);
     if (stream === null) {
       this.streams.delete(path);
+      this.streamOffsets.delete(path);
       for (const found of this.#found.values()) found.delete(path);
       return;
     }
     this.#count(stream, 1);
     this.streams.set(path, stream);
+    this.streamOffsets.set(path, offset);
     if (before !== undefined) return;
     for (const { id, config } of this.subscriptions.values())
       if (finds(config, path)) this.#found.get(id)?.add(path);

@@ -3,9 +3,12 @@
 //   live --> deleted (in the catalog) --> once no fork reads it: its topic is deleted --> its row is removed
 //
 // Promise: nobody hears that a stream is over before the catalog says so, so it never comes back at a node with another clock.
-// Whoever meets a stream on that way takes it further; a crash leaves nothing behind.
+// Whoever meets a stream on that way takes it further; a crash leaves nothing behind. A deadline from before a loss in the catalog
+// ends no stream: the lost records may have renewed it.
 
+import type { Fold } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
+import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
 import { faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
@@ -42,9 +45,13 @@ export class Lifetimes {
   /** The row of a path, once all is done that is due. A deleted one has forks. */
   async settled(path: string): Promise<Stream | undefined> {
     for (;;) {
-      const table = await this.#catalog.table();
-      const stream = table.streams.get(path);
-      if (stream === undefined || !this.#needsWork(table, stream)) return stream;
+      const fold = await this.#catalog.current();
+      const stream = fold.state.streams.get(path);
+      if (stream === undefined || !this.#needsWork(fold.state, stream)) return stream;
+      if (mayLackRenewals(fold, stream)) {
+        await this.#renewSoon(path);
+        continue;
+      }
       // Its topic may only seem to be gone.
       granted(await this.#broker.cluster.catchUp());
       if (stream.state === "deleted") await this.#remove(stream);
@@ -60,8 +67,7 @@ export class Lifetimes {
   /** It is read or written: it lives for its TTL from now on. */
   async use({ path, ttlSeconds, deadline }: Stream): Promise<void> {
     if (ttlSeconds === null || deadline! >= this.#world.now() + ttlSeconds * 1_000) return;
-    this.#used.add(path);
-    await this.#renewUsed();
+    await this.#renewSoon(path);
   }
 
   /** Ends what nobody asks for. One that cannot be ended now does not hold up the others. */
@@ -106,6 +112,11 @@ export class Lifetimes {
     if (fork !== null) await this.settled(fork.source);
   }
 
+  #renewSoon(path: string): Promise<boolean> {
+    this.#used.add(path);
+    return this.#renewUsed();
+  }
+
   #renew(): Promise<boolean> {
     const paths = [...this.#used];
     this.#used.clear();
@@ -118,4 +129,10 @@ export class Lifetimes {
       }),
     );
   }
+}
+
+/** The catalog's offsets have jumped since the stream's row was written, as they do behind every loss. */
+function mayLackRenewals({ state, offset }: Fold<CatalogTable>, stream: Stream): boolean {
+  if (stream.state !== "live" || stream.ttlSeconds === null) return false;
+  return offset - state.streamOffsets.get(stream.path)! >= jumpOffsetsMin;
 }

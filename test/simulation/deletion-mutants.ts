@@ -1,4 +1,4 @@
-// Mutants of the rule that a deleted topic's name is free only when it takes no more writes, and of an S2 stream's retention, each
+// Mutants of the rule that a deleted topic's name is free only when it takes no more writes, and of how long streams are kept, each
 // with the test that must fail.
 
 import type { Mutant } from "./mutant-list.ts";
@@ -45,5 +45,12 @@ export const deletionMutants: readonly (Mutant & { readonly test: string })[] = 
     find: "rowOf(await catalog.table(), stream) ?? stream",
     replace: "stream",
     test: "test/s2/retention.test.ts",
+  },
+  {
+    id: "a durable stream ends by a deadline from before a loss",
+    file: "src/durable-streams/lifetimes.ts",
+    find: "if (mayLackRenewals(fold, stream)) {",
+    replace: "if (false) {",
+    test: "test/durable-streams/recovered.test.ts",
   },
 ];

@@ -1,0 +1,48 @@
+// A catalog that `cluster recover` took from a replica that was behind lacks the renewals since.
+
+import { expect, test } from "bun:test";
+import type { LocalBroker } from "../../src/broker/local-broker.ts";
+import { Catalog } from "../../src/durable-streams/catalog.ts";
+import { create } from "../../src/durable-streams/creation.ts";
+import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
+import { Streams } from "../../src/durable-streams/streams.ts";
+// A node loads it on demand, which would take real time.
+import "../../src/durable-streams/durable-streams.ts";
+import { formed } from "../simulation/controller/formed.ts";
+import { Site } from "../simulation/controller/site.ts";
+import { demand } from "../simulation/controller/upkeep.ts";
+import { Stream } from "../world/random.ts";
+import { ProcessWorld } from "../world/virtual-time.ts";
+
+function partsAt(site: Site, broker: LocalBroker) {
+  const world = new ProcessWorld(site.time, new Stream(site.seed, "door"));
+  const catalog = new Catalog(world, broker);
+  const parts = { world, broker, catalog, lifetimes: new Lifetimes({ world, broker, catalog }) };
+  return { ...parts, streams: new Streams(parts) };
+}
+
+test("a stream whose renewals may be lost gets its TTL anew, once", () => {
+  using site = new Site(1);
+  const { node, lose, recover } = formed(site, 3, [1, 2, 3]);
+  const at = (nodeId: number) => partsAt(site, node(nodeId).broker!);
+  const settings = { ttlSeconds: 60, expiresAt: null, contentType: null, fork: null };
+  const valuesFor = async () => [new Uint8Array(1)];
+  site.await(create(at(2), { ...settings, path: "s", closes: false, valuesFor }));
+  site.run(1_000);
+  lose([1]);
+  site.run(45_000);
+  site.await(at(2).streams.use("s"));
+  const usedAt = site.time.now;
+  lose([2, 3]);
+  node(1).start();
+  demand(site, "the survivor runs", () => node(1).broker !== null);
+  site.run(6_000);
+  site.await(recover(1));
+  site.run(10_000);
+  demand(site, "it runs again", () => node(1).broker !== null);
+  const found = site.await(at(1).lifetimes.settled("s"));
+  expect(site.time.now - usedAt).toBeLessThan(60_000);
+  expect(found?.state).toBe("live");
+  site.run(70_000);
+  expect(site.await(at(1).lifetimes.settled("s"))).toBeUndefined();
+}, 60_000);
