@@ -5,6 +5,7 @@
 // cluster's level has compaction.
 // Left to others: how far Raft allows it (consensus/replica-cleaning.ts), the work (journal/cleaning).
 
+import { isTiered } from "../cluster/tier-settings.ts";
 import { cleanReplica } from "../consensus/replica-cleaning.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault, type Code } from "../errors.ts";
@@ -126,6 +127,8 @@ export class Compaction {
     const { host, settings } = this.#parts;
     const { compaction } = topic.settings;
     if (compaction === null || topic.deleted || this.#stopped) return null;
+    // Two changes at once, or a new default, can make it both. A tombstone dropped here would bring back its key in the tier.
+    if (isTiered(topic.settings)) return null;
     if (host.clock.fault !== null || !host.levels.writes("compaction", 2)) return null;
     return {
       ...compaction,

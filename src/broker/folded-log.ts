@@ -204,7 +204,11 @@ function recordsIn(batches: readonly Uint8Array[], fromOffset: number) {
     next = cursor.batch.baseOffset + cursor.batch.lastOffsetDelta + 1;
     if (isControlAt(bytes, 0)) continue;
     while (cursor.next())
-      records.push({ key: textOf(cursor.key) ?? "", value: textOf(cursor.value), offset: cursor.offset });
+      records.push({
+        key: textOf(cursor.key) ?? "",
+        value: textOf(cursor.value),
+        offset: cursor.offset,
+      });
   }
   return { records, next };
 }

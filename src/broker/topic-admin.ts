@@ -121,8 +121,11 @@ export class TopicAdmin {
     changes: Readonly<Record<string, string | null>>,
     { validateOnly = false, ...by }: CheckOnly & ByMirror = {},
   ): Promise<TopicDescription | Refusal> {
-    const topic = await this.#lookFor(name);
-    if (topic === null || "ok" in topic) return topic ?? unknownTopic(name);
+    // The changes must fit the configs that others have set, and the state does not check that.
+    const caughtUp = await this.#parts.sessions.catchUp();
+    if (!caughtUp.ok) return caughtUp;
+    const topic = this.#parts.topics.byName(name);
+    if (topic === null) return unknownTopic(name);
     const checked = checkChanges(name, changes);
     if (!checked.ok) return checked;
     const { topicId, configs } = topic.state;

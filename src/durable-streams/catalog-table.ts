@@ -91,7 +91,8 @@ export class CatalogTable {
   apply({ key, value, offset }: StoredRecord): void {
     const [kind, id, topicId] = key.split("/", 3);
     const row: unknown = JSON.parse(value ?? "null");
-    if (kind === "stream") this.#setStream(key.slice("stream/".length), row as Stream | null, offset);
+    if (kind === "stream")
+      this.#setStream(key.slice("stream/".length), row as Stream | null, offset);
     else if (kind === "subscription") this.#setSubscription(id, row as Subscription | null);
     else if (kind === "cursor") this.#setCursor(id, topicId, row as number | null);
     else if (kind === "key") this.seed = row as string | null;
