@@ -14,6 +14,8 @@ import { demand } from "../simulation/controller/upkeep.ts";
 import { Stream } from "../world/random.ts";
 import { ProcessWorld } from "../world/virtual-time.ts";
 
+const valuesFor = async () => [new Uint8Array(1)];
+
 function partsAt(site: Site, broker: LocalBroker) {
   const world = new ProcessWorld(site.time, new Stream(site.seed, "door"));
   const catalog = new Catalog(world, broker);
@@ -26,7 +28,6 @@ test("a stream whose renewals may be lost gets its TTL anew, once", () => {
   const { node, lose, recover } = formed(site, 3, [1, 2, 3]);
   const at = (nodeId: number) => partsAt(site, node(nodeId).broker!);
   const settings = { ttlSeconds: 60, expiresAt: null, contentType: null, fork: null };
-  const valuesFor = async () => [new Uint8Array(1)];
   site.await(create(at(2), { ...settings, path: "s", closes: false, valuesFor }));
   site.run(1_000);
   lose([1]);
