@@ -6,9 +6,9 @@
 // Why not Bun.serve: it does not tell how many connections there are, and gives a stream a window of 64 KiB, which
 // holds a lane over a path of 10 ms to 6 MB/s.
 //
-// Promise: a connection on which nobody has proven to be a member lives for `strangerMsMax`, and there are
-// `strangersMax` of them at most; a member's lives while something is under way on it. Left to others: the routes and
-// proofs (peer-routes.ts), lanes on which nothing moves.
+// Promise: a connection on which nobody has proven to be a member lives for `strangerMsMax` and makes little work, there are
+// `strangersMax` of them at most, and one begins in a turn of the event loop; a member's lives while something is under way on it.
+// Left to others: the routes and proofs (peer-routes.ts), lanes on which nothing moves.
 
 import { createServer as createHttp1, type IncomingMessage, type ServerResponse } from "node:http";
 import {
@@ -22,6 +22,7 @@ import { networkOf } from "../hosts.ts";
 import { limits } from "../limits.ts";
 import { Crowd, type Member } from "../sockets/crowd.ts";
 import { createTlsServer, nameOf } from "../sockets/tls.ts";
+import { TurnBudget } from "../turn-budget.ts";
 import type { Timer, World } from "../world.ts";
 import type { PeerTls } from "./peer-auth.ts";
 
@@ -61,14 +62,17 @@ const sweepMs = 500;
 const isDeno = "Deno" in globalThis;
 /** A member has a hello and four lanes under way. */
 const streamsMax = 16;
-/** Requests, and pieces of unwanted bodies, that a connection may send without a proof in one turn of the event
- *  loop. One read can hold 10,000 requests. */
-const unprovenMax = 256;
+/** The work that a connection may make without a proof. One read can hold 10,000 requests, or 50,000 frames. */
+const unprovenMax = 512;
+const work = { request: 16, frame: 2, line: 1 } as const;
+/** Of HTTP/1.1 without a proof, so much is parsed at once. */
+const sliceBytes = 1_024;
 
 export class PeerServer {
   readonly #options: PeerServerOptions;
   readonly #strangerMsMax: number;
   readonly #strangers: Crowd;
+  readonly #newcomers: TurnBudget;
   readonly #server: Server;
   /** By the caller's address and port: over TLS a request's socket is another object than the one that was accepted. */
   readonly #connections = new Map<string, Connection>();
@@ -78,6 +82,7 @@ export class PeerServer {
     this.#options = options;
     this.#strangerMsMax = options.strangerMsMax ?? defaultStrangerMsMax;
     this.#strangers = new Crowd(options.strangersMax, { isOfCallers: false });
+    this.#newcomers = new TurnBudget((renew) => options.world.defer(renew), 1);
     const speak = this.#protocols();
     const { tls, world } = options;
     this.#server =
@@ -148,6 +153,11 @@ export class PeerServer {
       session.on("error", () => undefined);
       if (isDeno) destroyBetweenEvents(session, this.#options.world);
       session.setLocalWindowSize(2 * limits.laneWindowBytesMax);
+      const connection = this.#connections.get(nameOf(session.socket));
+      if (connection === undefined) return;
+      connection.session = session;
+      for (const frame of ["ping", "remoteSettings"])
+        session.on(frame, () => tolerate(connection, work.frame));
     });
     for (const server of [http2, http1]) {
       server.on("request", (request: Incoming, response: ServerResponse) => {
@@ -155,15 +165,23 @@ export class PeerServer {
       });
     }
     http1.on("clientError", (_, socket) => socket.destroy());
+    const handOver = async (socket: Socket, first: Buffer): Promise<void> => {
+      const connection = this.#connections.get(nameOf(socket));
+      if (connection === undefined) return;
+      const closed = new AbortController();
+      socket.once("close", () => closed.abort());
+      socket.pause();
+      socket.unshift(first);
+      await this.#newcomers.take(connection.address, 1, closed.signal);
+      if (socket.destroyed) return;
+      const isHttp2 = first.toString("latin1", 0, 3) === "PRI";
+      if (!isHttp2) parseInSlices(socket, connection);
+      (isHttp2 ? http2 : http1).emit("connection", socket);
+      socket.resume();
+    };
     return (socket) => {
       socket.on("error", () => undefined);
-      socket.once("data", (first: Buffer) => {
-        socket.pause();
-        socket.unshift(first);
-        const isHttp2 = first.toString("latin1", 0, 3) === "PRI";
-        (isHttp2 ? http2 : http1).emit("connection", socket);
-        socket.resume();
-      });
+      socket.once("data", (first: Buffer) => void handOver(socket, first));
     };
   }
 
@@ -171,11 +189,11 @@ export class PeerServer {
     const connection = this.#connections.get(nameOf(request.socket));
     request.on("error", () => undefined);
     response.on("error", () => undefined);
-    if (connection === undefined || !this.#tolerate(connection)) return;
+    if (connection === undefined || !tolerate(connection, work.request)) return;
     // Deno 2.9 resets an HTTP/1.1 connection that it was handed at its second request.
     const isLast = isDeno && request.httpVersionMajor === 1;
     const isKept = !isLast && request.headers.connection === "keep-alive";
-    const { status, body } = await this.#options.answer({
+    const answering = this.#options.answer({
       method: request.method ?? "",
       path: request.url ?? "",
       headers: request.headers,
@@ -183,28 +201,21 @@ export class PeerServer {
       trust: () => this.#trust(connection, response),
       hasHungUp: () => isKept && connection.isClosed,
     });
+    if (connection.underWay === 0) request.on("data", () => tolerate(connection, work.frame));
+    const { status, body } = await answering;
     const type = { "content-type": "application/octet-stream" };
     response.writeHead(status, isLast ? { ...type, connection: "close" } : type);
     if (typeof body === "function") return body(response);
     response.end(body);
     // What nobody wants is read all the same: the answer would be lost with a connection that is closed over it.
-    request.on("data", () => this.#tolerate(connection));
     request.resume();
-  }
-
-  /** Counts one more piece of work without a proof. false: it was too much, and the connection is dropped. */
-  #tolerate(connection: Connection): boolean {
-    if (connection.underWay > 0) return true;
-    if (connection.unproven === 0) this.#options.world.defer(() => (connection.unproven = 0));
-    if (++connection.unproven <= unprovenMax) return true;
-    connection.drop();
-    return false;
   }
 
   #trust(connection: Connection, response: ServerResponse): void {
     const { world } = this.#options;
     this.#strangers.leave(connection);
     connection.underWay += 1;
+    connection.unproven = 0;
     connection.dueAt = Infinity;
     let isOver = false;
     const over = (): void => {
@@ -216,6 +227,35 @@ export class PeerServer {
     response.on("finish", over);
     response.on("close", over);
   }
+}
+
+/** Counts work without a proof. false: it was too much, and the connection is dropped. */
+function tolerate(connection: Connection, amount: number): boolean {
+  if (connection.underWay > 0) return true;
+  connection.unproven += amount;
+  if (connection.unproven <= unprovenMax) return true;
+  // Else the rest of the read would still be parsed.
+  connection.session?.destroy();
+  connection.drop();
+  return false;
+}
+
+/** node:http parses all that it is given, and keeps the requests that were sent ahead without telling of them. */
+function parseInSlices(socket: Socket, connection: Connection): void {
+  const emit = socket.emit.bind(socket) as (name: string, ...rest: unknown[]) => boolean;
+  socket.emit = (name: string, ...rest: unknown[]): boolean => {
+    if (name !== "data") return emit(name, ...rest);
+    let bytes = rest[0] as Buffer;
+    while (bytes.length > 0) {
+      const slice = connection.underWay > 0 ? bytes : bytes.subarray(0, sliceBytes);
+      bytes = bytes.subarray(slice.length);
+      emit(name, slice);
+      if (connection.underWay > 0) continue;
+      const lines = slice.toString("latin1").split("\r\n").length - 1;
+      if (!tolerate(connection, lines * work.line)) break;
+    }
+    return true;
+  };
 }
 
 /** Deno 2.9 destroys a session from within nghttp2's callbacks, which go on with what was freed: a GOAWAY or a wrong frame beside open
@@ -230,8 +270,9 @@ type Incoming = IncomingMessage | Http2ServerRequest;
 interface Connection extends Member {
   /** Requests that have proven to be a member's. */
   underWay: number;
-  /** Counts towards `unprovenMax` in this turn of the event loop. */
+  /** Work since its last proof; counts towards `unprovenMax`. */
   unproven: number;
+  session?: Http2Session;
   /** Monotonic ms at which it ends. */
   dueAt: number;
   isClosed: boolean;

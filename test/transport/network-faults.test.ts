@@ -177,6 +177,11 @@ async function port(options: Partial<PeerServerOptions>): Promise<number> {
   return server.listen();
 }
 
+/** An HTTP/2 frame of less than 128 bytes. */
+const frame = ([type, flags, stream]: readonly number[], payload = ""): string =>
+  String.fromCharCode(0, 0, payload.length, type, flags, 0, 0, 0, stream) + payload;
+const never = () => new Promise<never>(() => undefined);
+
 describe("a peer port", () => {
   test("keeps a member's connection while something is under way, and a stranger's for a moment", async () => {
     const world = new StillWorld();
@@ -220,6 +225,40 @@ describe("a peer port", () => {
     await new Promise((resolve) => stream.once("data", resolve));
     await until(() => ended > 16, "one more stranger to make room");
     expect(ended).toBe(17);
+  });
+
+  const preface = `PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n${frame([4, 0, 0])}`;
+  const post = frame([1, 4, 1], "\x83\x86\x84\x01\x01h");
+  const chunked = "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n";
+
+  test.each<[string, string, string, number]>([
+    ["requests that are sent ahead", "", "GET / HTTP/1.1\r\nHost: h\r\n\r\n", 100],
+    ["chunks of one byte", chunked, "1\r\nx\r\n", 600],
+    ["frames of one byte", preface + post, frame([0, 0, 1], "x"), 600],
+    ["pings", preface, frame([6, 0, 0], "12345678"), 600],
+    ["settings", preface, frame([4, 0, 0]), 600],
+  ])("ends a stranger's flood of %s", async (_, first, again, count) => {
+    const line = new Line(await port({ strangerMsMax: Infinity, answer: never }));
+    line.socket.write(first + again.repeat(count), "latin1");
+    await line.until(() => line.closed);
+  });
+
+  test("takes any number of lines and requests from a member", async () => {
+    const line = new Line(
+      await port({
+        answer(request) {
+          request.trust();
+          const read = new Promise((resolve) => request.body.on("end", resolve).resume());
+          return read.then(() => ({ status: 200, body: new Uint8Array(0) }));
+        },
+      }),
+    );
+    const head = "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 20000\r\n\r\n";
+    for (let sent = 1; sent <= 50; sent += 1) {
+      line.send(head + "\r\n".repeat(10_000));
+      await line.until(() => line.closed || line.text.split(" 200 ").length > sent);
+    }
+    expect(line.closed).toBe(false);
   });
 });
 

@@ -341,18 +341,17 @@ describe("a peer port", () => {
       await new Promise<void>((resolve) => {
         const socket = connectSocket(port, "127.0.0.1", () => socket.end(bytes));
         socket.on("error", () => resolve());
-        socket.on("close", () => resolve());
-        socket.resume();
+        socket.on("close", () => resolve()).resume();
       });
     const url = `http://127.0.0.1:${port}/peer/v1`;
-    const post = async (path: string, body: Uint8Array): Promise<number> =>
+    const ask = async (path: string, body: Uint8Array): Promise<number> =>
       (await fetch(`${url}/${path}`, { method: "POST", body: body as BodyInit })).status;
-    expect(await post("hello", pattern(100))).toBe(400);
-    expect(await post("hello", new Uint8Array(limits.helloBytesMax + 1))).toBe(400);
-    expect(await post("lanes/control", pattern(10))).toBe(401);
-    expect(await post("batches/control", pattern(10))).toBe(401);
-    expect(await post("lanes/nothing", pattern(10))).toBe(404);
-    expect(await post("join", pattern(10))).toBe(400);
+    expect(await ask("hello", pattern(100))).toBe(400);
+    expect(await ask("hello", new Uint8Array(limits.helloBytesMax + 1))).toBe(400);
+    expect(await ask("lanes/control", pattern(10))).toBe(401);
+    expect(await ask("batches/control", pattern(10))).toBe(401);
+    expect(await ask("lanes/nothing", pattern(10))).toBe(404);
+    expect(await ask("join", pattern(10))).toBe(400);
     expect((await fetch(`${url}/hello`)).status).toBe(404);
     const hello = encodeHello({
       levels: new Levels(),
@@ -364,8 +363,12 @@ describe("a peer port", () => {
       nonce: new Uint8Array(16),
       certificate: "",
     });
-    for (let i = 0; i < limits.hellosWaitingMax + 50; i += 1)
-      expect(await post("hello", hello)).toBe(200);
+    for (let sent = 0; sent < limits.hellosWaitingMax + 50; sent += 15) {
+      const session = connect(`http://127.0.0.1:${port}`);
+      const answers = Array.from({ length: 15 }, () => post(session, "hello", {}, hello));
+      for (const { status } of await Promise.all(answers)) expect(status).toBe(200);
+      session.destroy();
+    }
     expect(a.transport.metrics()["hellos_kept"]).toBe(limits.hellosWaitingMax);
     introduce([a, b]);
     await connected([a, b]);
