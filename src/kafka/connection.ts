@@ -65,6 +65,8 @@ export interface ConnectionParts {
   readonly largeReads: TurnBudget;
   /** In place of both. */
   readonly offendersBudget: OffendersBudget;
+  /** Calls back in a later turn of the event loop; addresses take turns. */
+  readonly inTurn: (address: string, fn: () => void) => void;
   /** Writes under way. */
   readonly pressure: Pressure;
   /** Monotonic ms. */
@@ -82,7 +84,7 @@ export interface ConnectionParts {
 const idleMs = 600_000;
 /** A request that has begun must go on. */
 const stalledMs = 30_000;
-/** Requests that are here and were not begun, and their bytes: beyond it the socket is not read. */
+/** Requests that are here and were not begun, and their bytes: beyond it the socket is not read, and one that has to log in ends. */
 const waitingMax = 64;
 const waitingBytesMax = 4 * 1024 * 1024;
 /** A connection needs no room for so much. */
@@ -299,8 +301,9 @@ export class Connection implements ListedConnection {
       if (told !== null) return this.#refuse(told, bytes.length);
     }
     // The smallest head is 10 bytes: API, version, correlation id, no client id.
-    const { isRaw, heldBytesMax } = this.#session;
+    const { isRaw, isShutOut, heldBytesMax } = this.#session;
     const min = isRaw ? 2 : 10;
+    if (isShutOut && this.#waiting.length >= waitingMax) return this.#refuse(null, bytes.length);
     const max = Math.min(limits.kafkaRequestBytesMax, heldBytesMax - this.#heldBytes);
     if (length < min || length > max) {
       const detail = `A request has ${min} to ${max} bytes, got ${length}`;
@@ -537,7 +540,7 @@ export class Connection implements ListedConnection {
     this.#send();
     // Requests that were sent ahead take turns with other connections. A write does not wait: with acks=0 its client may
     // close the connection at any moment.
-    if (this.#waiting.at(0)?.isWrite === false) this.#parts.defer(() => this.#next());
+    if (this.#waiting.at(0)?.isWrite === false) this.#parts.inTurn(this.address, () => this.#next());
     else this.#next();
     this.#pace();
     const isDone = this.#isEnding || (this.#endedBy === "client" && this.#waiting.length === 0);
@@ -572,9 +575,9 @@ export class Connection implements ListedConnection {
   }
 
   /** Who speaks HTTP reads what is wrong in the answer; of TLS only the log can tell. */
-  #refuse(text: string, taken: number): number {
+  #refuse(text: string | null, taken: number): number {
     if (text === "") this.#say("warn", "TLS was spoken to the Kafka port, which has none", {});
-    else this.#wire.write(new TextEncoder().encode(text));
+    else if (text !== null) this.#wire.write(new TextEncoder().encode(text));
     this.#close();
     return taken;
   }

@@ -24,6 +24,8 @@ export const costs = {
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
   end: 4,
+  /** A Kafka request that has waited behind another one of its connection, and is no write. */
+  sentAhead: 2,
   /** Of the records that a short page is made of, as they are stored. */
   pageByte: 1 / 2_048,
   /** A thousand records may take 8 KB, and a millisecond to become text. */

@@ -69,6 +69,7 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = 
     newcomers: new TurnBudget(defer, turnCost),
     largeReads: new TurnBudget(defer, turnCost),
     offendersBudget: offendersBudget(Object.assign(clock, { isOffender })),
+    inTurn: (_, fn) => defer(fn),
     pressure: new Pressure(Infinity),
     now: () => world.monotonic(),
     defer,

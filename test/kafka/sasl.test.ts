@@ -179,6 +179,13 @@ test("a stranger cannot make the node hold a large request", async () => {
   expect(await client.frame()).toBeNull();
 });
 
+test("a stranger cannot make the node hold a thousand small requests", async () => {
+  await using client = await node.connect();
+  const one = requestBytes({ name: "ApiVersions", version: 0, body: {} });
+  await client.send(Buffer.concat(Array.from({ length: 1_000 }, () => one)));
+  expect(await client.frame()).toBeNull();
+});
+
 test("strangers take each other's connections, not those of users", async () => {
   await using small = await startSaslNode({ settings: { "max.connections": "8" } });
   await using user = await small.logIn(small.admin);

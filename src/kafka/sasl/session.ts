@@ -68,6 +68,11 @@ export class Session {
     return this.#logins.security.mode === "on" && this.#caller.principal === anonymous.principal;
   }
 
+  /** A stranger who may do nothing but log in. */
+  get isShutOut(): boolean {
+    return this.isStranger && this.#logins.strangerAccess === "none";
+  }
+
   get isSecured(): boolean {
     return this.#wire.secured !== undefined;
   }
@@ -99,7 +104,7 @@ export class Session {
   /** It has not logged in in time, or its credential is revoked. A session that has merely ended stays: clients log in again
    *  before their next request. */
   get isOver(): boolean {
-    return this.#isShutOut ? this.#now >= this.#loginDueAt : this.#caller.isRevoked();
+    return this.isShutOut ? this.#now >= this.#loginDueAt : this.#caller.isRevoked();
   }
 
   /** Throws ConnectionEnd unless a request of this API may be served now. `wasHeldBack`: it came before the session
@@ -107,7 +112,7 @@ export class Session {
   admit(api: Api, wasHeldBack = false): void {
     const { security } = this.#logins;
     if (security.mode === "off" || api.beforeLogin) return;
-    if (this.#login !== null || this.#isShutOut)
+    if (this.#login !== null || this.isShutOut)
       throw new ConnectionEnd(
         "The client has not logged in: it needs security.protocol=SASL_SSL and a credential",
       );
@@ -209,10 +214,6 @@ export class Session {
   #until(at: number): Promise<void> {
     const { world } = this.#logins.security;
     return sleep(world, Math.max(0, at - this.#now));
-  }
-
-  get #isShutOut(): boolean {
-    return this.isStranger && this.#logins.strangerAccess === "none";
   }
 
   get #now(): number {
