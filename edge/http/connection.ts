@@ -154,7 +154,9 @@ export class Connection implements Member {
   /** For the request that is next, or under way. */
   get #budget(): TurnBudget {
     const isSmall = (this.#input?.length ?? 0) + this.#headBytes < smallBytesMax;
-    return isSmall && this.#knownHead !== null ? this.#parts.budget : this.#pacing.dearBudget;
+    return isSmall && this.#knownHead !== null
+      ? this.#pacing.budgets.budget
+      : this.#pacing.dearBudget;
   }
 
   /** Reports the bytes held for this caller, and stops reading the socket while enough of them wait. */

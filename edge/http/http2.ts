@@ -106,7 +106,8 @@ class Exchange implements HttpRequest, HttpBody, Member {
 
   /** Never rejects. */
   async answer(): Promise<void> {
-    await this.#parts.budget.take(this.address, costs.request);
+    const { budget } = this.isLoggedIn ? this.#parts.ofUsers : this.#parts;
+    await budget.take(this.address, costs.request);
     try {
       if (!this.signal.aborted) await this.#send(await this.#parts.answer(this));
     } catch {

@@ -9,24 +9,30 @@ import { costs } from "../../src/sockets/turn-costs.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
 import type { RefusedSenders } from "./refused-senders.ts";
 
-export interface PacingParts {
-  /** Bytes that wait for callers. */
-  readonly held: Crowd;
+export interface Budgets {
   /** For small requests of those who have asked before. */
   readonly budget: TurnBudget;
   /** For all else, so that the first kind never waits behind it ... */
   readonly dearBudget: TurnBudget;
   /** ... but for large reads behind a socket's first. Else an upload waits a round of all who connect for each of its reads. */
   readonly uploadBudget: TurnBudget;
+}
+
+export interface PacingParts extends Budgets {
+  /** In place of those, for connections that have logged in: a round of 3,000 strangers' addresses takes seconds. */
+  readonly ofUsers: Budgets;
+  /** Bytes that wait for callers. */
+  readonly held: Crowd;
   /** For first and large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
   readonly crowdingBudget: TurnBudget;
-  /** In place of the last three. */
+  /** In place of all but `budget`. */
   readonly offendersBudget: OffendersBudget;
   readonly refused: RefusedSenders;
 }
 
 interface Paced {
   readonly address: string;
+  readonly isLoggedIn: boolean;
   /** `isHeldBack` has changed. */
   counted(): void;
 }
@@ -51,9 +57,14 @@ export class Pacing {
     this.#paced = paced;
   }
 
+  /** Of its side. */
+  get budgets(): Budgets {
+    return this.#paced.isLoggedIn ? this.#parts.ofUsers : this.#parts;
+  }
+
   /** For a first request, and one that is not small. */
   get dearBudget(): TurnBudget {
-    return this.#parts.offendersBudget(this.#paced.address) ?? this.#parts.dearBudget;
+    return this.#parts.offendersBudget(this.#paced.address) ?? this.budgets.dearBudget;
   }
 
   open(): void {
@@ -111,8 +122,8 @@ export class Pacing {
 
   /** For the socket's first read, and its large ones. */
   get #readBudget(): TurnBudget {
-    const { held, refused, crowdingBudget, dearBudget, uploadBudget, offendersBudget } =
-      this.#parts;
+    const { held, refused, crowdingBudget, offendersBudget } = this.#parts;
+    const { dearBudget, uploadBudget } = this.budgets;
     const { address } = this.#paced;
     const crowds = held.isCrowding(address) || refused.has(address);
     const usual = this.#reads > 1 ? uploadBudget : dearBudget;

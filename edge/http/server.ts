@@ -15,6 +15,7 @@ import { Crowd, isVeryShort } from "../../src/sockets/crowd.ts";
 import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
+import type { Budgets } from "./pacing.ts";
 import { RefusedSenders } from "./refused-senders.ts";
 import { costsMax, crowdingMs } from "../../src/sockets/turn-costs.ts";
 import { offendersBudget } from "../../src/sockets/duty-cycle.ts";
@@ -47,6 +48,11 @@ export class HttpServer {
     const table = new ConnectionTable<Connection>(world, connectionsMax);
     this.#table = table;
     const defer = (work: () => void): void => world.defer(work);
+    const budgets = (): Budgets => ({
+      budget: new TurnBudget(defer, costsMax.steady),
+      dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
+      uploadBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
+    });
     const parts: ConnectionParts = {
       answer,
       onKafkaClient: options.onKafkaClient,
@@ -55,9 +61,8 @@ export class HttpServer {
       held: new Crowd(heldBytesMax, { world }),
       now: () => world.monotonic(),
       defer,
-      budget: new TurnBudget(defer, costsMax.steady),
-      dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
-      uploadBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
+      ...budgets(),
+      ofUsers: budgets(),
       crowdingBudget: new TurnBudget(
         (work) => world.setTimer(crowdingMs * (isVeryShort(world) ? 2 : 1), work),
         costsMax.crowding,

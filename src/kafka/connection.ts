@@ -540,7 +540,8 @@ export class Connection implements ListedConnection {
     this.#send();
     // Requests that were sent ahead take turns with other connections. A write does not wait: with acks=0 its client may
     // close the connection at any moment.
-    if (this.#waiting.at(0)?.isWrite === false) this.#parts.inTurn(this.address, () => this.#next());
+    if (this.#waiting.at(0)?.isWrite === false)
+      this.#parts.inTurn(this.address, () => this.#next());
     else this.#next();
     this.#pace();
     const isDone = this.#isEnding || (this.#endedBy === "client" && this.#waiting.length === 0);

@@ -137,3 +137,32 @@ test("an upload that has begun does not wait behind those who connect", () => {
   upload.data(Buffer.alloc(100_000));
   expect(paused).toEqual(["newcomer"]);
 });
+
+const budgets = (costMax: number) => {
+  const budget = new TurnBudget(ignore, costMax);
+  return { budget, dearBudget: budget, uploadBudget: budget };
+};
+
+test("who has logged in does not wait behind strangers", () => {
+  const asked: string[] = [];
+  const parts = {
+    answer({ address }: HttpRequest) {
+      asked.push(address);
+      return new Promise(ignore);
+    },
+    crowd: new Crowd(Infinity),
+    held: new Crowd(Infinity),
+    now: () => 0,
+    ...budgets(100),
+    ofUsers: budgets(Infinity),
+    offendersBudget: () => null,
+    refused: new RefusedSenders(() => 0),
+  } as unknown as ConnectionParts;
+  const [user, stranger] = ["user", "stranger"].map(
+    (remoteAddress) => new Connection(parts, { remoteAddress } as Wire),
+  );
+  user.loggedIn();
+  parts.budget.spend(100);
+  for (const one of [stranger, user]) one.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  expect(asked).toEqual(["user"]);
+});
