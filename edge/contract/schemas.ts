@@ -88,9 +88,9 @@ const recordWritten: Schema = {
     keyBase64: base64,
     valueSchemaId: schemaWritten,
     keySchemaId: schemaWritten,
-    headers: { ...listOf(headerSchema), maxItems: limits.headersPerRecordMax },
-    timestamp: timestampSchema,
-    partition: partitionSchema,
+    headers: { type: ["array", "null"], items: headerSchema, maxItems: limits.headersPerRecordMax },
+    timestamp: { ...timestampSchema, type: ["integer", "null"] },
+    partition: { ...partitionSchema, type: ["integer", "null"] },
   },
   additionalProperties: false,
 };

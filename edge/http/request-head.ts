@@ -93,6 +93,8 @@ function takeField(headers: Record<string, string>, line: string): HeadFault | n
   const before = Object.hasOwn(headers, name) ? headers[name] : undefined;
   if (before === undefined) headers[name] = value;
   else if (!single.has(name)) headers[name] = `${before}${name === "cookie" ? "; " : ", "}${value}`;
+  // BusyBox's wget adds its default unless the caller has spelled the name in just its way.
+  else if (name === "content-type" && value === "application/x-www-form-urlencoded") return null;
   // Devices repeat the same length or type (RFC 9110 section 8.6 allows it); a repeated coding would be applied twice.
   else if (before !== value || !name.startsWith("content-")) return bad(`${name} comes twice`);
   return null;

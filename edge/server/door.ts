@@ -460,7 +460,7 @@ function answerUnrouted(services: Services, context: RequestContext): HttpAnswer
 /** The route beside a path that is nearly right: a slash too many, /v1 or /records left out. */
 function meant({ path, request: { method } }: RequestContext): string | null {
   if (path.length > 300) return null;
-  const bare = path.replace(/\/$/, "");
+  const bare = path.replaceAll(/\/(?=\/|$)/g, "");
   const near = [bare, `${bare}/records`, `/v1${bare}`, `/v1${bare}/records`].find((candidate) =>
     routes.some((route) => route.method === method && matches(route, candidate)),
   );

@@ -11,7 +11,7 @@ import { batchBytes } from "../../src/records/batch-builder.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { LineIntake, Lines } from "./ndjson-intake.ts";
 import { objectBytes } from "./object-turn.ts";
-import type { RecordInput } from "./record-json.ts";
+import { parseRecord, type RecordInput } from "./record-json.ts";
 import type { Services } from "./services.ts";
 import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
 import type { Turn } from "./turns.ts";
@@ -36,11 +36,19 @@ export const linesPerStep = 1_000;
 /** A record in a batch costs no more than alone: its distances from the first one are longer numbers. */
 const distanceBytes = 16;
 
-/** The record that a line is. */
+/** The record that a line is. One that is not UTF-8 comes as bytes, borrowed. */
 export type ParseLine = (
-  text: string,
+  line: string | Uint8Array,
   recordBytesMax: number,
 ) => { readonly ok: true; readonly record: RecordInput } | Refusal;
+
+export const parseJsonLine: ParseLine = (line, recordBytesMax) =>
+  typeof line === "string" ? parseRecord(line, recordBytesMax) : notUtf8;
+
+const notUtf8 = refuse(
+  "invalid_request",
+  "The line is not valid UTF-8; convert a file in UTF-16 or a Windows code page first",
+);
 
 export class LineRecords {
   readonly #intake: LineIntake;
@@ -79,7 +87,7 @@ export class LineRecords {
   async first(): Promise<"end" | Refusal | null> {
     const state = await this.#here();
     if (state !== null) return state;
-    const parsed = this.#parsed(this.#block.line ?? null, this.#recordBytesMax());
+    const parsed = this.#parse(this.#block.line ?? this.#block.lineBytes, this.#recordBytesMax());
     return parsed.ok ? null : parsed;
   }
 
@@ -101,7 +109,7 @@ export class LineRecords {
     let bytes = 0;
     for (let text = this.#block.line; text !== undefined; text = this.#pass()) {
       if (text !== null && isBlank(text)) continue;
-      const parsed = this.#parsed(text, recordBytesMax);
+      const parsed = this.#parse(text ?? this.#block.lineBytes, recordBytesMax);
       if (!parsed.ok) return cut(parsed);
       const alone = batchBytes([parsed.record]);
       if (alone > recordBytesMax) return cut(tooLarge(alone, recordBytesMax));
@@ -115,15 +123,6 @@ export class LineRecords {
       await this.#services.steps.next(this.#address);
     }
     return cut("more");
-  }
-
-  #parsed(text: string | null, recordBytesMax: number): ReturnType<ParseLine> {
-    if (text === null)
-      return refuse(
-        "invalid_request",
-        "The line is not valid UTF-8; convert a file in UTF-16 or a Windows code page first",
-      );
-    return this.#parse(text, recordBytesMax);
   }
 
   #pass(): string | null | undefined {
@@ -179,6 +178,7 @@ export class Block {
   /** The usual case decodes the block at once; null: some line is not UTF-8. */
   readonly #text: string | null;
   readonly #bytes: Uint8Array;
+  #start = 0;
   #end = -1;
   /** null: it is not UTF-8; undefined: there is none. */
   line: string | null | undefined;
@@ -195,8 +195,14 @@ export class Block {
     return this.line === undefined ? 0 : this.length - this.#end + (this.line?.length ?? 0);
   }
 
+  /** Only of a line that is not UTF-8. Borrowed. */
+  get lineBytes(): Uint8Array {
+    return this.#bytes.subarray(this.#start, this.#end);
+  }
+
   pass(): void {
     const start = this.#end + 1;
+    this.#start = start;
     const all = this.#text ?? this.#bytes;
     if (start > all.length || this.length === 0) {
       this.line = undefined;
@@ -205,7 +211,7 @@ export class Block {
     const found = this.#text?.indexOf("\n", start) ?? this.#bytes.indexOf(newline, start);
     this.#end = found < 0 ? all.length : found;
     this.line =
-      this.#text?.slice(start, this.#end) ?? decodeUtf8(this.#bytes.subarray(start, this.#end));
+      this.#text?.slice(start, this.#end) ?? decodeUtf8(this.lineBytes);
   }
 }
 

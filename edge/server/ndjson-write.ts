@@ -31,13 +31,13 @@ import { bodyEncoding } from "./content-encoding.ts";
 import type { Deadline } from "./deadlines.ts";
 import { streamed } from "./streamed.ts";
 import { LineIntake } from "./ndjson-intake.ts";
-import { LineRecords, type LineBatch, type ParseLine } from "./ndjson-records.ts";
+import { LineRecords, parseJsonLine, type LineBatch, type ParseLine } from "./ndjson-records.ts";
 import { checkRecords, placeRecords, type Placed } from "./placement.ts";
 import { problemOf } from "./problem.ts";
 import { ReceiptBacklog } from "./receipt-backlog.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
 import { carryingTrace, produce } from "./traces.ts";
-import { invalidRecords, parseRecord } from "./record-json.ts";
+import { invalidRecords } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 import type { Holder } from "./turns.ts";
 import { payDebt } from "./throttling.ts";
@@ -127,7 +127,7 @@ class LineWriter {
     const { broker } = call.services;
     this.#lines = new LineRecords(intake, call, {
       recordBytesMax: () => broker.topics.messageBytesMax(call.topic),
-      parse: carryingTrace(call, plan.parse ?? parseRecord),
+      parse: carryingTrace(call, plan.parse ?? parseJsonLine),
     });
     this.#conditions = plan.conditions;
     this.#producer = plan.producer;

@@ -54,7 +54,8 @@ export function parseQuery(search: string, { query: declared, takesAnyQuery }: R
     const pair = decodePair(part);
     if (pair === null) return bad(`Query "${clipped(part)}" is not percent-encoded UTF-8`);
     const fault = keep(values, declared, pair);
-    if (fault !== null) return bad(fault);
+    const isCallers = takesAnyQuery === true && fieldOf(declared, pair[0])?.sharesName === true;
+    if (fault !== null && !isCallers) return bad(fault);
   }
   return missingOf(declared, "query parameter", values) ?? { ok: true, values };
 }

@@ -145,6 +145,8 @@ const namesOf = {
 const bit = (name: string): number => 1 << fieldNames.indexOf(name);
 const valueFields = bit("value") | bit("valueJson") | bit("valueBase64");
 const keyFields = bit("key") | bit("keyJson") | bit("keyBase64");
+/** Go, Jackson and .NET write null for what was not set. */
+const noneIfNull: ReadonlySet<string> = new Set(["headers", "timestamp", "partition"]);
 
 /** A byte that is stored takes six characters at the most, as \\u0001. Names, numbers and white space come on top. */
 const textMaxOf = (messageBytesMax: number): number => 6 * messageBytesMax + 65_536;
@@ -310,6 +312,10 @@ class RecordsParser {
       return seen;
     }
     if ((seen & (1 << at)) !== 0) this.#error(`${name} comes twice`, index);
+    if (noneIfNull.has(name) && reader.kind() === "null") {
+      reader.literal("null");
+      return seen | (1 << at);
+    }
     const fault = readers[name](reader, record);
     if (fault !== null) this.#error(`${name} ${fault}`, index);
     return seen | (1 << at);

@@ -252,11 +252,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.context.ownHeaders[name] = value;
   }
 
-  /** The body's media type, without parameters and in lower case; "" when there is none. */
+  /** The body's media type, without parameters and in lower case; "" when there is none. Of two that were joined, the first. */
   get mediaType(): string {
     const type = this.context.headers[headerNames.contentType] ?? "";
     if (type === mediaTypes.json) return type;
-    const end = type.indexOf(";");
+    const end = type.search(/[;,]/);
     const name = (end < 0 ? type : type.slice(0, end)).trim().toLowerCase();
     return namesOfLines.test(name) ? mediaTypes.lines : name;
   }
@@ -317,12 +317,13 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return refuse("invalid_request", faults[0], { members: { errors } });
   }
 
-  /** No body is an empty object. */
+  /** No body is an empty object, also under the type that a library puts on all its requests. */
   async optionalJsonBody<S extends "EnsureTopic" | "RotateSecret">(
     shape: S,
   ): Promise<{ readonly ok: true; readonly value: BodyTypes[S] } | Refusal> {
     const { headers } = this.context;
-    const bare = this.mediaType === "" && Number(headers["content-length"] ?? "0") === 0;
+    const length = headers["content-length"];
+    const bare = length === undefined ? this.mediaType === "" : Number(length) === 0;
     if (bare && headers["transfer-encoding"] === undefined) return { ok: true, value: {} };
     return await this.jsonBody(shape);
   }

@@ -16,6 +16,8 @@ export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 /** One query name or request header. */
 export interface Field {
   readonly schema: Schema;
+  /** Where any query is taken: a value that does not fit is the caller's own, and passed over. */
+  readonly sharesName?: true;
   /** May come more than once; the value is then a list. */
   readonly repeated?: true;
   readonly required?: true;

@@ -97,8 +97,8 @@ export function carryTrace({ context }: Call, records: readonly RecordInput[]): 
 export function carryingTrace({ context }: Call, parse: ParseLine): ParseLine {
   const header = traceHeaderOf(context);
   if (header === null) return parse;
-  return (text, recordBytesMax) => {
-    const parsed = parse(text, recordBytesMax);
+  return (line, recordBytesMax) => {
+    const parsed = parse(line, recordBytesMax);
     if (parsed.ok) addTo(parsed.record, header);
     return parsed;
   };

@@ -56,10 +56,13 @@ export function webhookLine(call: WebhookCall): ParseLine | Refusal {
     const detail = `With each=line every record repeats the key and headers: they may have ${repeatedBytesMax} bytes, got ${bytes}`;
     return refuse("header_fields_too_large", detail);
   }
-  return (text) => ({
-    ok: true,
-    record: { ...frame, value: encodeUtf8(text.replaceAll(/^\uFEFF|\r$/g, "")) },
-  });
+  return (line) => ({ ok: true, record: { ...frame, value: valueOf(line) } });
+}
+
+/** One line in a Windows code page must not cost the lines behind it: shippers drop a body that was refused. */
+function valueOf(line: string | Uint8Array): Uint8Array {
+  if (typeof line === "string") return encodeUtf8(line.replaceAll(/^\uFEFF|\r$/g, ""));
+  return new Uint8Array(line.at(-1) === 0x0d ? line.subarray(0, -1) : line);
 }
 
 const repeatedBytesMax = 4_096;
@@ -72,7 +75,7 @@ function frameOf(call: WebhookCall): Omit<RecordInput, "value"> | Refusal {
   const parameters = call.context.search
     .split("&")
     .filter((part) => !notStoredParameter.test(part));
-  const isSenders = parameters.some((part) => !part.startsWith("timestamp="));
+  const isSenders = parameters.length > (call.query.timestamp === undefined ? 0 : 1);
   if (isSenders) headers.push(["query", encodeUtf8(parameters.join("&"))]);
   if (headers.length > limits.headersPerRecordMax) {
     const detail = `A record may have ${limits.headersPerRecordMax} headers, got ${headers.length}`;

@@ -123,6 +123,7 @@ const { receipts: _ofLines, ...ofOne } = writeQuery;
 
 export const webhookQuery = {
   ...ofOne,
+  timestamp: { ...ofOne.timestamp, sharesName: true },
   each: {
     schema: {
       type: "string",

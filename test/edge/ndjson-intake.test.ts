@@ -3,8 +3,7 @@ import { gzipSync } from "node:zlib";
 import { IncomingBody } from "../../edge/http/incoming-body.ts";
 import { Deadlines } from "../../edge/server/deadlines.ts";
 import { LineIntake } from "../../edge/server/ndjson-intake.ts";
-import { LineRecords } from "../../edge/server/ndjson-records.ts";
-import { parseRecord } from "../../edge/server/record-json.ts";
+import { parseJsonLine, LineRecords } from "../../edge/server/ndjson-records.ts";
 import type { RouteContext } from "../../edge/server/route-context.ts";
 import type { Services } from "../../edge/server/services.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
@@ -63,7 +62,7 @@ async function linesOf(...texts: string[]) {
     context: { request: { address: "a", body } },
   } as unknown as RouteContext;
   const intake = new LineIntake(call.services, call.context.request, null);
-  const lines = new LineRecords(intake, call, { recordBytesMax: () => 1e6, parse: parseRecord });
+  const lines = new LineRecords(intake, call, { recordBytesMax: () => 1e6, parse: parseJsonLine });
   const batch = lines.next(1e6);
   await nextTurn(systemWorld);
   return { caller, lines, batch, giveTurn: () => turn.resolve(null) };

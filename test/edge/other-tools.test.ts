@@ -18,6 +18,7 @@ const webhook = "POST /v1/topics/t/webhook";
 const stored = async (query = "") =>
   (await node.ask(`GET /v1/topics/t/records${query}`)).json.records;
 const line = '{"value":"café"}\n';
+const form = "application/x-www-form-urlencoded";
 const json = `{"records":[${line}]}`;
 
 test.each([
@@ -160,4 +161,46 @@ test("a webhook's headers are bounded, most of all where each line repeats them"
   const long = { long: "x".repeat(10_000) };
   expect((await node.ask(`${webhook}?each=line`, "a\nb\n", long)).status).toBe(431);
   expect((await node.ask(webhook, "a", long)).status).toBe(200);
+});
+
+test("of two media types in one header the first counts", async () => {
+  await node.ask(write, json, { "content-type": `application/json, ${form}` });
+  expect(await stored()).toMatchObject([{ value: "café" }]);
+});
+
+test("null for a record's partition, timestamp or headers is none, as Go, Jackson and .NET write it", async () => {
+  const record = { key: null, value: "a", partition: null, timestamp: null, headers: null };
+  await node.ask(write, { records: [record] });
+  expect(await stored()).toMatchObject([{ value: "a", timestamp: node.world.now(), headers: [] }]);
+});
+
+test.each(["application/json", form])("an empty body of type %s is no body", async (type) => {
+  const headers = { "content-type": type, "content-length": "0" };
+  expect((await node.ask("PUT /v1/topics/u", "", headers)).status).toBe(201);
+});
+
+test("a base URL that ends in a slash is told the path that it meant", async () => {
+  const { json } = await node.ask("POST //v1/topics/t/records", "a");
+  expect(json.detail).toContain(`did you mean ${write}?`);
+});
+
+test.each(["id=7&timestamp=2026-01-31T10:00:00Z", "timestamp=1767225600.5"])(
+  "a webhook takes a sender's own %s",
+  async (query) => {
+    await node.ask(`${webhook}?${query}`, "{}");
+    const [{ headers, timestamp }] = await stored();
+    expect(headers).toContainEqual(["query", query]);
+    expect(timestamp).toBe(node.world.now());
+  },
+);
+
+test("a webhook dates its record by a timestamp that stands alone", async () => {
+  await node.ask(`${webhook}?key=k&timestamp=17`, "{}");
+  expect(await stored()).toMatchObject([{ timestamp: 17 }]);
+});
+
+test("a shipper's line that is not UTF-8 is a record as it came, and so are those behind it", async () => {
+  const { status } = await node.ask(`${webhook}?each=line`, Buffer.from("a\r\né\r\nb\né", "latin1"));
+  const odd = { valueBase64: "6Q==" };
+  expect([status, await stored()]).toMatchObject([200, [{ value: "a" }, odd, { value: "b" }, odd]]);
 });

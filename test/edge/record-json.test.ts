@@ -204,6 +204,7 @@ test("the schema of the document takes and refuses what the parser does", () => 
     '{"value":"a"}',
     '{"value":null,"key":null}',
     '{"valueJson":[1],"headers":[["a",null]],"timestamp":1,"partition":0}',
+    '{"value":"a","headers":null,"timestamp":null,"partition":null}',
     '{"value":1}',
     '{"value":"a","x":1}',
     '{"value":"a","timestamp":1.5}',

@@ -17,6 +17,14 @@ describe("parseHead()", () => {
     });
   });
 
+  test("passes over the form's type that BusyBox's wget adds to its caller's, and over no other", () => {
+    const first = "content-type: text/plain";
+    expect(head(first, "Content-Type: application/x-www-form-urlencoded")).toMatchObject({
+      headers: { "content-type": "text/plain" },
+    });
+    expect(head(first, "Content-Type: application/json")).toMatchObject({ status: 400 });
+  });
+
   test.each([
     ["POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 7\r\nContent-Length: 7", { bodyBytes: 7 }],
     ["GET /?key=m\xc3\xbcnchen HTTP/1.0", { target: "/?key=m%c3%bcnchen" }],
