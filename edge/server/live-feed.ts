@@ -348,4 +348,4 @@ export class LiveFeed {
 const partitionsKey = ({ topicId, partitions }: TailSubject): string =>
   `${topicId} ${partitions?.join() ?? "all"}`;
 
-const stillHere = encodeUtf8(": still here\n\n");
+const stillHere = encodeUtf8(": still here\n");

@@ -16,7 +16,7 @@ import type { Services } from "./services.ts";
 import { topicsNow } from "./stats.ts";
 
 const periodMs = 1_000;
-const greeting = encodeUtf8(`retry: ${tailTimes.retryMs}\n\n`);
+const greeting = encodeUtf8(`retry: ${tailTimes.retryMs}\n`);
 
 /** What is followed. */
 export interface StatsSubject {

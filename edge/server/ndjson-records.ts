@@ -210,8 +210,7 @@ export class Block {
     }
     const found = this.#text?.indexOf("\n", start) ?? this.#bytes.indexOf(newline, start);
     this.#end = found < 0 ? all.length : found;
-    this.line =
-      this.#text?.slice(start, this.#end) ?? decodeUtf8(this.lineBytes);
+    this.line = this.#text?.slice(start, this.#end) ?? decodeUtf8(this.lineBytes);
   }
 }
 

@@ -145,7 +145,8 @@ export function respondWithEvents(call: RouteContext, body: LiveBody): HttpAnswe
   return respond(call.context, { status: 200, type: mediaTypes.events }, body);
 }
 
-const greeting = Buffer.from(`retry: ${tailTimes.retryMs}\n\n`);
+/** No empty line behind it, nor behind a comment: httpx-sse and others would make a message without data of it. */
+const greeting = Buffer.from(`retry: ${tailTimes.retryMs}\n`);
 
 function follow({ services, context }: TailCall, to: LiveLine, start: TailStart): LiveSource {
   const { requestId } = context;

@@ -39,11 +39,11 @@ export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
       if (debtMs > 0) await pause(world, debtMs, signal);
     };
     const run = async (): Promise<void> => {
-      await write(`retry: ${tailTimes.retryMs}\n\n`);
+      await write(`retry: ${tailTimes.retryMs}\n`);
       let writtenAt = world.monotonic();
       for await (const event of follow(signal)) {
         if (event === null && world.monotonic() - writtenAt < tailTimes.commentMs) continue;
-        await write(event === null ? ":\n\n" : textOf(event));
+        await write(event === null ? ":\n" : textOf(event));
         writtenAt = world.monotonic();
       }
     };

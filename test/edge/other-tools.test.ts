@@ -200,7 +200,10 @@ test("a webhook dates its record by a timestamp that stands alone", async () => 
 });
 
 test("a shipper's line that is not UTF-8 is a record as it came, and so are those behind it", async () => {
-  const { status } = await node.ask(`${webhook}?each=line`, Buffer.from("a\r\né\r\nb\né", "latin1"));
+  const { status } = await node.ask(
+    `${webhook}?each=line`,
+    Buffer.from("a\r\né\r\nb\né", "latin1"),
+  );
   const odd = { valueBase64: "6Q==" };
   expect([status, await stored()]).toMatchObject([200, [{ value: "a" }, odd, { value: "b" }, odd]]);
 });

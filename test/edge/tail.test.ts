@@ -57,7 +57,7 @@ describe("GET .../tail", () => {
   });
 
   test("tells a browser first how soon to come back", async () => {
-    expect(await (await tail()).bytes()).toMatch(/^retry: 1000\n\nevent: checkpoint\n/);
+    expect(await (await tail()).bytes()).toMatch(/^retry: 1000\nevent: checkpoint\n/);
   });
 
   test("resumes exactly behind the last event, whichever it was", async () => {
@@ -148,7 +148,7 @@ describe("GET .../tail", () => {
     expect((await events.record()).json["value"]).toBe("anew");
   });
 
-  test("a comment comes after 15 s of silence, each time", async () => {
+  test("a comment comes after 15 s of silence, each time, without the empty line that some take for an event", async () => {
     const events = await tail();
     await events.next();
     await settle();
@@ -156,7 +156,7 @@ describe("GET .../tail", () => {
       node.world.advance(14_000);
       const comment = events.bytes();
       node.world.advance(3_000);
-      expect(await comment).toMatch(/^:.*\n\n$/);
+      expect(await comment).toMatch(/^:.*\n$/);
     }
   });
 

@@ -31,7 +31,7 @@ export async function answerSql(call: RouteContext): Promise<HttpAnswer> {
     const script = new Script(await running.parts(), { ...body, ...(cursor && { cursor }) });
     return await running.stream(linesOf(script.run(), frame), {
       type: isEvents ? "text/event-stream" : mediaTypes.lines,
-      idle: isEvents ? ":\n\n" : "\n",
+      idle: isEvents ? ":\n" : "\n",
       broken: (why) => frame(JSON.stringify({ error: problemOf(why, requestId) })),
     });
   } catch (thrown) {
