@@ -10,6 +10,7 @@ import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import type { NodeState } from "../cluster/cluster-state.ts";
+import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -281,23 +282,41 @@ export class ClusterView {
     const logId = topic.logId(partition);
     const report = reports.get(logId);
     const bounds = report?.bounds ?? topic.bounds(partition);
-    const layout = Layout.of(this.#parts.controller.state, topic.state.configs);
+    const { state } = this.#parts.controller;
+    const layout = Layout.of(state, topic.state.configs);
+    const assigned = topic.state.assignments[partition];
     const status: LogStatus = {
       leader: report?.leader ?? (of.local === true ? this.#reachedLeader(logId) : null),
       term: report?.term ?? this.#parts.logs.termOf(logId) ?? bounds.leaderEpoch,
       joint: report?.joint ?? false,
-      members: report?.members ?? [],
+      members: (report?.members ?? []).map((member) =>
+        isInDoubt(member, assigned, state.nodes.get(member.nodeId))
+          ? { ...member, voter: false, inSync: false }
+          : member,
+      ),
     };
     return {
       topic: topic.name,
       partition,
-      assigned: topic.state.assignments[partition].map(({ nodeId }) => nodeId),
+      assigned: idsOf(assigned),
       replicationFactor: layout.factor(chosenFactor(topic.state, partition)),
       logStartOffset: bounds.logStartOffset,
       highWatermark: bounds.highWatermark,
       ...status,
     };
   }
+}
+
+/** Whether a replica has a successor, or is from before its node's quarantine. Its leader still remembers how far it had come,
+ *  but nobody may count on it: told as a voter in sync, it would let an operator go on to the next node. */
+function isInDoubt(
+  { nodeId, incarnation }: ReplicaIdentity,
+  assigned: readonly ReplicaIdentity[],
+  node: NodeState | undefined,
+): boolean {
+  // Both come from one counter.
+  if (node?.quarantined === true && incarnation < node.controllerIncarnation) return true;
+  return assigned.some((one) => one.nodeId === nodeId && one.incarnation > incarnation);
 }
 
 function shownOf(node: NodeState) {

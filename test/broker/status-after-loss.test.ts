@@ -1,0 +1,60 @@
+// A leader at rest remembers how far a member had come before its disk lost that. An operator who is told "in sync" goes on to the
+// next node, and loses the majority.
+
+import { expect, spyOn, test } from "bun:test";
+
+import { Controller } from "../../src/cluster/controller.ts";
+import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import { refuse } from "../../src/errors.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+test("a replica that a restored folder lacks is told as neither voter nor in sync until its successor is", async () => {
+  const cluster = await BrokerCluster.of(3);
+  await cluster.world.run(1_000);
+  const { topics, controller } = cluster.node(1).broker;
+  const node = cluster.node(3);
+  const copy = node.store.copy();
+  must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(10_000);
+  const told = async () => {
+    const status = await cluster.until(cluster.broker(1).cluster.status({ topic: "t" }));
+    if ("ok" in status) throw new Error(status.detail);
+    return status.partitions[0].members.filter(({ nodeId }) => nodeId === 3);
+  };
+  expect(await told()).toMatchObject([{ voter: true, inSync: true }]);
+
+  let heldUp: "replacement" | "change of voters" | null = "replacement";
+  const later = Promise.resolve(refuse("node_unreachable", "Later"));
+  const submit = Reflect.get(Controller.prototype, "submit");
+  using _submit = spyOn(Controller.prototype, "submit").mockImplementation(function (
+    this: Controller,
+    command,
+  ) {
+    const waits = heldUp === "replacement" && command.kind === "replaceReplica";
+    return waits ? later : submit.call(this, command);
+  });
+  const change = Reflect.get(HostedReplica.prototype, "changeMembers");
+  using _change = spyOn(HostedReplica.prototype, "changeMembers").mockImplementation(function (
+    this: HostedReplica,
+    target,
+  ) {
+    const waits = heldUp !== null && this.logId.startsWith(topics.named("t")!.topicId);
+    return waits ? later : change.call(this, target);
+  });
+  node.crash();
+  node.store = copy;
+  await cluster.until(node.start());
+  const isQuarantined = () => controller.state.nodes.get(3)!.quarantined;
+  await cluster.eventually("the quarantine", isQuarantined, 40_000);
+  expect(await told()).toMatchObject([{ incarnation: 1, voter: false, inSync: false }]);
+
+  heldUp = "change of voters";
+  await cluster.eventually("its end", () => !isQuarantined(), 40_000);
+  expect(await told()).toMatchObject([{ incarnation: 1, voter: false, inSync: false }]);
+
+  heldUp = null;
+  await cluster.eventually("the successor", () => controller.state.unsettled === 0, 40_000);
+  expect(await told()).toMatchObject([{ voter: true, inSync: true }]);
+}, 60_000);
