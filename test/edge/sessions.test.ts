@@ -7,13 +7,14 @@ import { startCluster, type TestCluster, type TestNode } from "../../src/testing
 // An election of real nodes on a busy machine.
 setDefaultTimeout(30_000);
 
+const delayMs = 15;
 let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await startCluster({ nodes: 4 });
   await cluster.createTopic("t", { partitions: 2 });
   await cluster.send("t", { value: "first" });
   // Followers hear of a commit so much later than the writer.
-  cluster.delay(15);
+  cluster.delay(delayMs);
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
 
@@ -30,20 +31,27 @@ async function ask(node: TestNode, line: string, session: string, body?: unknown
 
 let writes = 0;
 
-/** A record written through each node in turn; its value, and the session that the answer told. */
-async function write(): Promise<{ readonly value: string; readonly session: string }> {
+/** A record written through each node in turn; its value, and the session that the answer told. With acks=1 through its
+ *  leader, whose followers get it late: the answer comes long before any node shows the record. */
+async function write(acks: "all" | "1" = "all") {
   const value = `v${(writes += 1)}`;
-  const node = cluster.nodes[writes % 4];
-  const path = `/v1/topics/t/partitions/${writes % 2}/records`;
+  const partition = writes % 2;
+  const node =
+    acks === "1" ? cluster.node(await cluster.leaderOf("t", partition)) : cluster.nodes[writes % 4];
+  const path = `/v1/topics/t/partitions/${partition}/records?acks=${acks}`;
+  if (acks === "1") cluster.delay(250);
   const { status, session } = await ask(node, `POST ${path}`, "", { records: [{ value }] });
+  cluster.delay(delayMs);
   expect(status).toBe(200);
   return { value, session };
 }
 
 for (const consistency of ["local", "leader", "linearizable"])
   test(`a write is read at every node, ${consistency}`, async () => {
-    for (let round = 0; round < 3; round += 1) {
-      const { value, session } = await write();
+    // What a majority has acknowledged, its leader shows without a session too. A linearizable read needs none even for
+    // acks=1, for its question travels behind the record: it is here to show that a session does it no harm.
+    for (const acks of ["all", "1", "all", "1", "all"] as const) {
+      const { value, session } = await write(acks);
       const read = cluster.nodes.map(async (node) => {
         const headers = { "rivulet-session": session, "rivulet-consistency": consistency };
         const answer = await node.fetch("/v1/topics/t/records", { headers });
