@@ -58,6 +58,18 @@ describe("a simulated cluster", () => {
   );
 
   test(
+    "agrees again after a majority went on without what it had committed",
+    () => {
+      const lines: string[] = [];
+      const life = { faults: ["parted-logs"] as const, loadMs: 6_000 };
+      for (const seed of [5, 9])
+        simulateCluster({ seed, ...life, onTrace: (one) => lines.push(one) });
+      expect(lines.some((line) => line.includes("without what was committed"))).toBe(true);
+    },
+    patienceMs,
+  );
+
+  test(
     "the same seed gives the same trace",
     () => {
       const faults = ["crash", "split", "disk-full", "membership", "pause"] as const;

@@ -27,6 +27,10 @@ test("a seed keeps every promise, and gives the same course twice", () => {
   expect(simulateController({ seed: 1 })).toEqual(result);
 }, 120_000);
 
+test("a write is read through every door with its session", () => {
+  expect(() => simulateController({ seed: 1, episodes: ["readElsewhere"] })).not.toThrow();
+}, 120_000);
+
 /** The first of two nodes has made a topic since its backup, and has started again while the other was down. */
 function firstAlone(site: Site, folder: "current" | "restored") {
   const [first, second] = [site.add(), site.add()];

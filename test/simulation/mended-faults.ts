@@ -201,6 +201,7 @@ export const mendedMutants: readonly Mutant[] = [
   },
   {
     id: "the door passes over a session",
+    episodes: ["readElsewhere"],
     file: "edge/server/session.ts",
     find: "  if (text === undefined) return [];",
     replace: "  if (text !== null) return [];",

@@ -125,6 +125,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a leader that lacks committed entries is followed",
+    faults: ["parted-logs"],
     file: "raft/replication.ts",
     find: "  if (message.index <= log.committed) checkCommitted(core, message);",
     replace: "",
@@ -248,7 +249,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a session is not waited for",
-    episodes: ["partition"],
+    episodes: ["readElsewhere"],
     file: "src/broker/sessions.ts",
     find: "return log === null || log.has(offset)",
     replace: "return log === null || offset >= 0",

@@ -21,7 +21,7 @@ import { NodeDisk } from "./node-disk.ts";
 import { SimulatedNode, type Group } from "./node.ts";
 import { Placement } from "./placement.ts";
 import { Stream } from "../../world/random.ts";
-import { scenarioOf, type FaultKind, type Scenario } from "./scenario.ts";
+import { needCopies, scenarioOf, type FaultKind, type Scenario } from "./scenario.ts";
 import { ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
 import { regionOfNode, roundTripsOf } from "../distances.ts";
 import { tellViolations, Violation } from "./violation.ts";
@@ -222,9 +222,7 @@ export class Cluster {
     this.#lineages += 1;
     const clocks = this.#stream(`clock ${id}`);
     const { clockOffsetMsMax, clockDriftMax, diskSlowness, fileRowsMax, cacheBytesMax } = scenario;
-    const copies = scenario.faults.some(
-      (kind) => kind === "older-folder" || kind === "forgotten-election",
-    );
+    const copies = scenario.faults.some((kind) => needCopies.has(kind));
     const disk = new NodeDisk(
       { lineage: this.#lineages, time, random: this.#stream(`disk ${id}`) },
       {

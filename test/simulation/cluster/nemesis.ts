@@ -7,7 +7,7 @@
 import type { Cluster } from "./cluster.ts";
 import type { Replica } from "../../../src/consensus/replica.ts";
 import type { SimulatedNode } from "./node.ts";
-import { forgottenElection, olderFolder } from "./older-folder.ts";
+import { forgottenElection, olderFolder, partedLogs } from "./older-folder.ts";
 import type { FaultKind } from "./scenario.ts";
 import type { Stream } from "../../world/random.ts";
 import { tugOfWar } from "./tug-of-war.ts";
@@ -90,6 +90,7 @@ export class Nemesis {
       "bit-flip": () => this.#flip(),
       "older-folder": () => this.#putBack(olderFolder),
       "forgotten-election": () => this.#putBack(forgottenElection),
+      "parted-logs": () => this.#putBack(partedLogs),
       membership: () => this.#change(),
       transfer: () => this.#transfer(),
       "tug-of-war": () => this.#tugOfWar(),

@@ -85,3 +85,38 @@ export function forgottenElection({ cluster, random, members, later, ended }: Ol
     ended();
   });
 }
+
+/** The course at the head of this file with nothing left to chance, and nobody who could warn: the one that lags has
+ *  restarted too. The two go on without what was committed, and then the leader returns with it. */
+export function partedLogs({ cluster, random, members, later, ended }: OlderFolder): void {
+  const { nodes, logs } = cluster;
+  const [leader, back, other] = members;
+  const crash = (id: number): void => {
+    const node = nodes.get(id);
+    if (node !== undefined) cluster.crash(node, "process");
+  };
+  const start = (...ids: number[]): void => ids.forEach((id) => nodes.get(id)?.start());
+  const returnOnceParted = (leftMs: number): void => {
+    const isParted = [...logs.values()].some(({ invariants }) => invariants.log.isParted);
+    if (leftMs > 0 && !isParted) return later(lookMs, () => returnOnceParted(leftMs - lookMs));
+    // Their log is shorter than its own by then, or longer.
+    later(random.below(1_500), () => {
+      start(leader);
+      ended();
+    });
+  };
+  let at = 0;
+  const after = (restMs: number, act: () => void): void => later((at += restMs), act);
+  after(0, () => crash(back));
+  after(20, () => start(back));
+  after(random.between(200, 400), () => cluster.network.isolate(other, [leader, back]));
+  after(random.between(300, 900), () => {
+    const node = nodes.get(back);
+    if (node !== undefined && cluster.putBack(node)) [leader, other].forEach(crash);
+  });
+  after(20, () => {
+    cluster.network.heal();
+    start(back, other);
+    returnOnceParted(electionMsMax);
+  });
+}

@@ -42,8 +42,9 @@ const commonFaults = [
 ] as const;
 /** Aimed at single writes (interruptions.ts). Drawn from a stream of their own, so that known seeds keep the rest. */
 const interruptions = ["crash-behind-write", "writes-refused"] as const;
-/** Never drawn: among other faults, and once in a thousand times by itself, it meets a limit that docs/cluster.md tells. */
-const onRequest = ["forgotten-election"] as const;
+/** Never drawn. Among other faults, and once in a thousand times by itself, the first meets a limit that docs/cluster.md tells;
+ *  the second would change what known seeds mean. */
+const onRequest = ["forgotten-election", "parted-logs"] as const;
 export const faultKinds = [...commonFaults, ...interruptions, "downtime", ...onRequest] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -85,12 +86,14 @@ const optionalPackets: readonly PacketName[] = [
   "relayOrder",
 ];
 
+/** They put an older copy of a folder back. */
+export const needCopies: ReadonlySet<FaultKind> = new Set(["older-folder", ...onRequest]);
+
 /** Permanent losses need a majority of others, and so does a wrong clock; a group of one or two has none. */
 const needThree: ReadonlySet<FaultKind> = new Set([
   "replace-node",
   "bit-flip",
-  "older-folder",
-  "forgotten-election",
+  ...needCopies,
   "clock-leap",
 ]);
 

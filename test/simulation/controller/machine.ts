@@ -6,6 +6,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import type { Door } from "../../../edge/server/door.ts";
 import type { LocalBroker } from "../../../src/broker/local-broker.ts";
 import { createSlabPool } from "../../../src/bytes/slab-pool.ts";
 import { Fault } from "../../../src/errors.ts";
@@ -40,6 +41,8 @@ export class Machine {
   stopMs = 20;
   /** Null while it is down or starting. */
   broker: LocalBroker | null = null;
+  /** For HTTP, without a socket. Null while it is down or starting. */
+  door: Pick<Door, "answer"> | null = null;
   /** Why it has stopped by itself. */
   failure: Fault | null = null;
   /** Of its last process that had one. */
@@ -114,6 +117,7 @@ export class Machine {
     this.#world.kill();
     this.#world = null;
     this.broker = null;
+    this.door = null;
     this.nodeId = readIdentity(this.#dir)?.nodeId ?? this.nodeId;
     this.#site.network.kill(this.nodeId);
     this.#store = this.#store.crash("power");
@@ -204,7 +208,10 @@ export class Machine {
       http: { host: "memory", port, loopback: true },
       peer: { ...new MemoryMeeting(network).place(port), region, replaces },
       network: network.forProcess(port, world, region),
-      serve: () => Promise.resolve({ url: "", port, stop: () => Promise.resolve() }),
+      serve: ({ door }) => {
+        if (world.alive) this.door = door;
+        return Promise.resolve({ url: "", port, stop: () => Promise.resolve() });
+      },
       log: {
         level: "info",
         write: (level, message) => level !== "debug" && this.#say(`logs: ${message}`),

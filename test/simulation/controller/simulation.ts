@@ -17,6 +17,7 @@ import { impatience, upkeep } from "./upkeep.ts";
 import { describe, heal, recover, type Scene } from "./operator.ts";
 import { burnRegion, cutInTurn, cutRegion } from "./regions.ts";
 import { changeRules } from "./rules.ts";
+import { readElsewhere } from "./sessions.ts";
 import { Site } from "./site.ts";
 
 const episodesPerSeed = 4;
@@ -34,6 +35,7 @@ const named = {
     cancelMove(scene, random, fault && (() => fault(scene, random)));
   },
   recreate,
+  readElsewhere,
   changeRules: (scene: Scene, random: Stream) =>
     changeRules(scene, random, () => random.pick([kill, partition])(scene, random)),
 };
