@@ -1,6 +1,6 @@
 // One connection: requests are read as they come, and answered in their order.
 //
-//   bytes -> frame -> waiting -> handler -> slot -> socket
+//  unread -> frame -> waiting -> handler -> slot -> socket
 //                        ^          \--- the next one begins when this one is answered; a write begins at once behind a write,
 //                        |               so that five batches in flight share one flush
 //                        \--- the socket is not read while much waits here, while the node has enough to write, or while a
@@ -10,75 +10,36 @@
 // is unsent is counted, and who reads nothing for longest makes room. Left to others: what a request means (dispatcher.ts),
 // when a silent connection ends (src/sockets/connection-table.ts).
 
-import type { SlabPool } from "../bytes/slab.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { int16At, int32At } from "../bytes/big-endian.ts";
 import { freeBytes } from "../bytes/free.ts";
 import { networkOf } from "../hosts.ts";
 import { limits } from "../limits.ts";
 import type { ListedConnection } from "../sockets/connection-table.ts";
-import type { Crowd } from "../sockets/crowd.ts";
 import type { Wire } from "../sockets/listen.ts";
-import type { OffendersBudget } from "../sockets/duty-cycle.ts";
 import { costs } from "../sockets/turn-costs.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { WireFault } from "../schema/wire-reader.ts";
-import type { AnswerRoom } from "./answer-room.ts";
 import { ConnectionEnd } from "./api.ts";
 import { produce } from "./apis/00-produce.ts";
 import { Budget } from "./budget.ts";
+import type { ConnectionParts } from "./connection-parts.ts";
 import {
   answerRaw,
   isAcksZero,
   readHead,
   UnknownRequest,
   type Client,
-  type Dispatcher,
   type Outgoing,
   type RequestHead,
 } from "./dispatcher.ts";
 import { isInSlab, move, type Frame } from "./frame.ts";
 import { Outbox } from "./outbox.ts";
-import type { Pressure } from "./pressure.ts";
-import type { Claim, RequestRoom } from "./request-room.ts";
+import type { Claim } from "./request-room.ts";
 import { foreignProtocol } from "./foreign-protocol.ts";
-import type { Logins } from "./sasl/logins.ts";
 import { Session } from "./sasl/session.ts";
+import { Unread } from "./unread.ts";
 import type { Timer } from "../world.ts";
-
-/** What the connections of a listener share. */
-export interface ConnectionParts {
-  readonly dispatcher: Dispatcher;
-  readonly slabs: SlabPool;
-  readonly crowd: Crowd;
-  readonly logins: Logins;
-  /** Unsent answers. */
-  readonly unsent: Crowd;
-  readonly answerRoom: AnswerRoom;
-  /** Requests until they are answered; one that has its room counts as long as it says it is. The last resort. */
-  readonly incoming: Crowd;
-  /** Where a request of so many bytes waits until it is read. */
-  readonly roomFor: (bytes: number) => RequestRoom;
-  /** Of new connections, and their first reads. */
-  readonly newcomers: TurnBudget;
-  /** Of reads within a large request. */
-  readonly largeReads: TurnBudget;
-  /** In place of both. */
-  readonly offendersBudget: OffendersBudget;
-  /** Calls back in a later turn of the event loop; addresses take turns. */
-  readonly inTurn: (address: string, fn: () => void) => void;
-  /** Writes under way. */
-  readonly pressure: Pressure;
-  /** Monotonic ms. */
-  readonly now: () => number;
-  /** As World.defer. */
-  readonly defer: (fn: () => void) => void;
-  /** As World.setTimer. */
-  readonly setTimer: (delayMs: number, fn: () => void) => Timer;
-  /** Where HTTP is spoken. */
-  readonly httpUrl: () => string;
-  readonly say: (level: "warn" | "error", message: string, facts: object) => void;
-}
 
 /** connections.max.idle.ms of Kafka. */
 const idleMs = 600_000;
@@ -87,6 +48,10 @@ const stalledMs = 30_000;
 /** Requests that are here and were not begun, and their bytes: beyond it the socket is not read, and one that has to log in ends. */
 const waitingMax = 64;
 const waitingBytesMax = 4 * 1024 * 1024;
+/** One read may hold 30,000 requests: so many become frames in one turn of the event loop, and so many writes may be under way. */
+const [framesPerTurn, writingMax] = [16, 1_024];
+/** What a request takes beside its bytes, roughly. */
+const frameOverheadBytes = 512;
 /** A connection needs no room for so much. */
 const smallBytesMax = 32 * 1024;
 /** Behind the last answer, for the client to close its side. */
@@ -116,13 +81,15 @@ export class Connection implements ListedConnection {
   #startBytes = 0;
   #frame: Frame | null = null;
   #frameBytes = 0;
-  /** The next request, while it waits for room ... */
+  /** The next request, while it waits for room. */
   #claim: Claim | null = null;
-  /** ... and what the socket has brought behind its start. */
-  readonly #unread: Uint8Array[] = [];
+  readonly #unread = new Unread();
+  /** The unread bytes wait for their turn. */
+  #willParse = false;
   readonly #waiting: Frame[] = [];
   /** Of all requests that are not answered. */
   #heldBytes = 0;
+  #heldFrames = 0;
   readonly #slots: Slot[] = [];
   /** All that is under way are writes. */
   #onlyWrites = true;
@@ -189,20 +156,11 @@ export class Connection implements ListedConnection {
   data(bytes: Uint8Array): void {
     const cost = bytes.length * costs.byte;
     if (this.#isFirst) this.#orOffenders(this.#parts.newcomers).spend(cost);
-    let at = 0;
-    while (at < bytes.length && !this.#isClosed && this.#claim === null) {
-      if (this.#frame === null) at += this.#readStart(bytes.subarray(at));
-      else at += this.#fill(this.#frame, bytes.subarray(at));
-    }
-    if (this.#claim !== null) this.#keep(this.#claim, new Uint8Array(bytes.subarray(at)));
-    freeBytes(bytes);
-    if (this.#isClosed) return;
-    const isWhole = this.#frame === null && this.#startBytes === 0;
-    this.#silentAt = this.#parts.now() + (isWhole ? idleMs : stalledMs);
-    if (this.#frame?.isWrite === true || this.#waiting.some(({ isWrite }) => isWrite))
-      this.#moving ??= this.#parts.setTimer(inSlabMsMax, () => this.#leaveSlabs());
+    if (this.#isClosed) return freeBytes(bytes);
+    this.#unread.add(bytes);
+    if (this.#willParse) this.#hold(0);
+    else this.#parse();
     if (this.#frame?.claim) this.#readInTurn(this.#parts.largeReads, cost);
-    this.#pace();
   }
 
   /** The socket takes bytes again. */
@@ -210,19 +168,15 @@ export class Connection implements ListedConnection {
     this.#flush();
   }
 
-  /** The socket is gone. A client with acks=0 takes its writes for done, so those that wait for a quota still run at its pace;
+  /** The socket is gone. A client with acks=0 takes its writes for done, so those that wait for a quota or for their turn still run;
    *  any other client sends them again. Until it calls `unlist`, the connection is counted and can be ended like any other. */
   disconnected(unlist: () => void): void {
     if (this.#endedBy !== "node") this.#readLastWrites();
     const isThrottled = this.#muted !== null || this.#waiting.at(0)?.wasMuted === true;
-    if (!isThrottled || this.#endedBy === "node") return unlist();
+    if ((!isThrottled && this.#unread.bytes === 0) || this.#endedBy === "node") return unlist();
     this.#endedBy = "client";
-    for (const frame of this.#waiting.splice(0))
-      if (frame.isWrite && isAcksZero(frame.slice.bytes)) this.#waiting.push(frame);
-      else this.#release(frame);
-    if (this.#waiting.length === 0) return unlist();
-    if (this.#frame !== null) this.#release(this.#frame);
-    this.#frame = null;
+    for (const frame of this.#waiting.splice(0)) this.#queue(frame);
+    if (!this.#hasMore) return unlist();
     this.#wire = {
       write: ({ length }) => length,
       pause: () => undefined,
@@ -230,7 +184,7 @@ export class Connection implements ListedConnection {
       end: unlist,
       terminate: unlist,
     };
-    this.#flush();
+    this.#goOnWithoutClient();
   }
 
   /** Lets go of all that it holds. Idempotent. */
@@ -241,7 +195,7 @@ export class Connection implements ListedConnection {
     this.#moving?.cancel();
     this.#parts.unsent.leave(this);
     this.#parts.incoming.leave(this);
-    this.#giveUpClaim();
+    this.#giveUpUnread();
     for (const frame of this.#waiting.splice(0).concat(this.#frame ?? [])) {
       this.#release(frame);
       freeBytes(frame.slice.bytes);
@@ -290,6 +244,42 @@ export class Connection implements ListedConnection {
     });
   }
 
+  /** Makes frames of the unread bytes, as far as room and this turn allow. */
+  #parse(): void {
+    const unread = this.#unread;
+    for (let frames = 0; unread.bytes > 0 && this.#claim === null;) {
+      const frame = this.#frame;
+      if (frame === null && (frames++ === framesPerTurn || this.#isFull)) break;
+      unread.use((bytes) => (frame === null ? this.#readStart(bytes) : this.#fill(frame, bytes)));
+    }
+    if (this.#isClosed) return;
+    unread.trim();
+    this.#hold(0);
+    if (this.#claim !== null) this.#parts.roomFor(this.#claim.bytes).waits(this.#claim);
+    const isWhole = this.#frame === null && this.#startBytes === 0;
+    this.#silentAt = this.#parts.now() + (isWhole ? idleMs : stalledMs);
+    if (this.#frame?.isWrite === true || this.#waiting.some(({ isWrite }) => isWrite))
+      this.#moving ??= this.#parts.setTimer(inSlabMsMax, () => this.#leaveSlabs());
+    this.#pace();
+  }
+
+  get #hasMore(): boolean {
+    return this.#waiting.length > 0 || this.#unread.bytes > 0;
+  }
+
+  get #isFull(): boolean {
+    return this.#waiting.length > waitingMax || this.#slots.length >= writingMax;
+  }
+
+  #parseInTurn(): void {
+    this.#willParse = true;
+    this.#parts.inTurn(this.address, () => {
+      this.#willParse = false;
+      this.#parse();
+      if (this.#endedBy === "client") this.#goOnWithoutClient();
+    });
+  }
+
   #readStart(bytes: Uint8Array): number {
     const taken = Math.min(startBytes - this.#startBytes, bytes.length);
     this.#start.set(bytes.subarray(0, taken), this.#startBytes);
@@ -323,7 +313,7 @@ export class Connection implements ListedConnection {
     const claim: Claim = {
       address: this.address,
       bytes,
-      unreadBytes: () => this.#unreadBytes,
+      unreadBytes: () => this.#unread.bytes,
       progress: () => {
         const isWriting = this.#slots.length > 0 && this.#onlyWrites;
         if (isWriting || this.#isHeldBack || this.#client.budget.isUsedUp) return null;
@@ -338,22 +328,12 @@ export class Connection implements ListedConnection {
     return claim;
   }
 
-  get #unreadBytes(): number {
-    return this.#unread.reduce((sum, { length }) => sum + length, 0);
-  }
-
-  #keep(claim: Claim, bytes: Uint8Array): void {
-    this.#unread.push(bytes);
-    this.#hold(0);
-    this.#parts.roomFor(claim.bytes).waits(claim);
-  }
-
   /** Begins the request that has waited for room. */
   #readOn(): void {
-    const [claim, unread] = [this.#claim, this.#unread.splice(0)];
+    const claim = this.#claim;
     this.#claim = null;
     this.#beginFrame(claim);
-    for (const bytes of unread) this.data(bytes);
+    this.#parse();
   }
 
   /** Whole writes that wait for room are in memory anyway, and with acks=0 their client takes them for done. */
@@ -361,18 +341,26 @@ export class Connection implements ListedConnection {
     while (
       this.#claim !== null &&
       this.#startsWrite &&
-      this.#unreadBytes + 2 >= this.#claim.bytes
+      this.#unread.bytes + 2 >= this.#claim.bytes
     ) {
       this.#parts.roomFor(this.#claim.bytes).leave(this.#claim);
       this.#readOn();
     }
-    this.#giveUpClaim();
+    if (this.#claim !== null) this.#giveUpUnread();
   }
 
-  #giveUpClaim(): void {
+  #giveUpUnread(): void {
     if (this.#claim !== null) this.#parts.roomFor(this.#claim.bytes).leave(this.#claim);
     this.#claim = null;
-    for (const bytes of this.#unread.splice(0)) freeBytes(bytes);
+    this.#unread.clear();
+  }
+
+  /** No more bytes come: a request that is not whole never will be. */
+  #goOnWithoutClient(): void {
+    this.#readLastWrites();
+    if (this.#frame !== null) this.#release(this.#frame);
+    this.#frame = null;
+    this.#flush();
   }
 
   get #startsWrite(): boolean {
@@ -407,9 +395,15 @@ export class Connection implements ListedConnection {
     if (this.#frameBytes < slice.bytes.length) return taken;
     this.#frame = null;
     frame.cameInTime = this.#session.leftMs > 0;
-    this.#waiting.push(frame);
+    this.#queue(frame);
     this.#next();
     return taken;
+  }
+
+  #queue(frame: Frame): void {
+    const isWanted = this.#endedBy !== "client" || (frame.isWrite && isAcksZero(frame.slice.bytes));
+    if (isWanted) this.#waiting.push(frame);
+    else this.#release(frame);
   }
 
   #leaveSlabs(): void {
@@ -421,10 +415,11 @@ export class Connection implements ListedConnection {
     }
   }
 
-  /** Who has sent nothing for longest makes room for others. */
+  /** A frame of so many bytes comes, or goes. Who has sent nothing for longest makes room for others. */
   #hold(bytes: number): void {
     this.#heldBytes += bytes;
-    const all = this.#heldBytes + this.#unreadBytes;
+    this.#heldFrames += Math.sign(bytes);
+    const all = this.#heldBytes + this.#heldFrames * frameOverheadBytes + this.#unread.bytes;
     if (all === 0 || this.#isClosed) this.#parts.incoming.leave(this);
     else this.#parts.incoming.take(this, all);
   }
@@ -544,7 +539,7 @@ export class Connection implements ListedConnection {
       this.#parts.inTurn(this.address, () => this.#next());
     else this.#next();
     this.#pace();
-    const isDone = this.#isEnding || (this.#endedBy === "client" && this.#waiting.length === 0);
+    const isDone = this.#isEnding || (this.#endedBy === "client" && !this.#hasMore);
     if (isDone && this.isIdle) this.#wire.end();
   }
 
@@ -562,8 +557,11 @@ export class Connection implements ListedConnection {
     // One client's quota must not hold up the others.
     if (this.#muted !== null)
       for (const frame of this.#waiting.concat(this.#frame ?? [])) this.#leaveRoom(frame);
+    const hasUnread = this.#unread.bytes > 0;
+    if (hasUnread && this.#claim === null && !this.#isFull && !this.#willParse) this.#parseInTurn();
     const isCrowded =
       this.#isHeldBack ||
+      hasUnread ||
       this.#claim !== null ||
       this.#waiting.length >= waitingMax ||
       this.#slots.length >= waitingMax ||

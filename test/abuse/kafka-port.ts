@@ -4,6 +4,8 @@ import { requestBytes } from "../kafka/wire-client.ts";
 
 const all = Array.from({ length: 1_000 }, (_, at) => at);
 
+const versions = requestBytes({ name: "ApiVersions", version: 0, body: {} });
+
 function waitingFetch(): Buffer {
   const partitions = all.map((partition) => ({ partition, partitionMaxBytes: 1e6 }));
   const body = { maxWaitMs: 30_000, minBytes: 1e9, topics: [{ topic: "wide", partitions }] };
@@ -28,5 +30,10 @@ export const crowdedKafkaRequests = [
     name: "Kafka: small unfinished writes between large ones",
     count: 500,
     sent: () => Buffer.concat([write(1e6), write(100).subarray(0, -1)]),
+  },
+  {
+    name: "Kafka: thousands of requests sent ahead",
+    count: 1_000,
+    sent: () => Buffer.alloc(5_000 * versions.length, versions),
   },
 ] as const;

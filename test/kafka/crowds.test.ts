@@ -7,7 +7,8 @@ import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { Addresses } from "../../src/kafka/addresses.ts";
 import { AnswerRoom } from "../../src/kafka/answer-room.ts";
-import { Connection, type ConnectionParts } from "../../src/kafka/connection.ts";
+import type { ConnectionParts } from "../../src/kafka/connection-parts.ts";
+import { Connection } from "../../src/kafka/connection.ts";
 import { Dispatcher } from "../../src/kafka/dispatcher.ts";
 import { Pressure } from "../../src/kafka/pressure.ts";
 import { incomingBytesMax, RequestRoom } from "../../src/kafka/request-room.ts";
@@ -90,6 +91,7 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = 
     paused,
     dropped,
     slabs: parts.slabs,
+    incoming: parts.incoming,
     timers,
     answers,
     call(address: string, bytes: Uint8Array): Connection {
@@ -155,6 +157,35 @@ for (const asked of wide)
     await met("all are answered", () => port.answers.length === 41);
     expect(port.answers.findIndex(({ address }) => address === "other")).toBeLessThan(12);
   }, 30_000);
+
+const timesOf = (count: number, asked: Asked): Buffer =>
+  Buffer.concat(Array.from({ length: count }, () => requestBytes(asked)));
+
+test("thousands of requests in one read become frames a few at a time, and all are answered", async () => {
+  using port = openPort();
+  const bytes = timesOf(2_000, { name: "ApiVersions", version: 0, body: {} });
+  let framesMax = 0;
+  port.call("a", bytes);
+  while (port.answers.length < 2_000) {
+    // Each frame counts 512 bytes more than it has.
+    framesMax = Math.max(framesMax, (port.incoming.taken - bytes.length) / 512);
+    await nextTurn(systemWorld);
+  }
+  expect(framesMax).toBeWithin(1, 70);
+  expect([port.incoming.taken, port.paused.size]).toEqual([0, 0]);
+});
+
+test("writes with acks=0 that were read and not looked at outlive their client, and no others", async () => {
+  using port = openPort();
+  const [zero, all] = [timesOf(100, write([400], 0)), timesOf(5, write([401]))];
+  const broken = zero.subarray(0, 50);
+  const connection = port.call("a", Buffer.concat([zero, all, zero, broken]));
+  await new Promise<void>((unlist) => connection.disconnected(unlist));
+  const ends = () => broker.records.bounds("written", [400, 401]);
+  await met("they are written", () => JSON.stringify(ends()).includes('"highWatermark":200'));
+  expect(ends()).toMatchObject([{ highWatermark: 200 }, { highWatermark: 0 }]);
+  expect(port.incoming.taken).toBe(0);
+});
 
 test("a wide write with acks=0 that waits behind others outlives its client", async () => {
   using port = openPort();

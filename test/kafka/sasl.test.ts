@@ -183,7 +183,9 @@ test("a stranger cannot make the node hold a thousand small requests", async () 
   await using client = await node.connect();
   const one = requestBytes({ name: "ApiVersions", version: 0, body: {} });
   await client.send(Buffer.concat(Array.from({ length: 1_000 }, () => one)));
-  expect(await client.frame()).toBeNull();
+  let answers = 0;
+  while ((await client.frame()) !== null) answers += 1;
+  expect(answers).toBeLessThan(64);
 });
 
 test("strangers take each other's connections, not those of users", async () => {
