@@ -44,8 +44,8 @@ interface Side {
   readonly byAddress: Map<string, Group>;
 }
 
-/** An address is modest with so many members at most, and this part of the room. */
-const [modestMembersMax, modestPartMax] = [8, 1 / 4];
+/** An address is modest with so many members at most, and this part of the room; or with any number, and a tiny part. */
+const [modestMembersMax, modestPartMax, tinyPartMax] = [8, 1 / 4, 1 / 64];
 /** A member is new until this part of the room was taken behind it. */
 const newPartMax = 1 / 2;
 
@@ -196,12 +196,12 @@ export class Crowd {
 
   /** The address that takes most: without the newest, and at a modest one without those that were new at `newFrom` or later. */
   #most({ byAddress }: Side, newest: Member, newFrom: number): Group | null {
-    const modestMax = this.#max() * modestPartMax;
+    const max = this.#max();
     let most: Group | null = null;
     let mostAmount = 0;
     for (const all of byAddress.values()) {
       if (all.amount <= mostAmount) continue;
-      const isModest = all.members.size <= modestMembersMax && all.amount <= modestMax;
+      const isModest = all.amount <= max * (all.members.size <= modestMembersMax ? modestPartMax : tinyPartMax);
       let amount = isModest ? 0 : amountBeside(newest, all);
       if (isModest)
         for (const [member, place] of all.members)

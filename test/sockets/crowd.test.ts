@@ -146,3 +146,10 @@ test("of users and strangers, the side that takes more makes room", () => {
   for (const one of pool) crowd.leave(one);
   expect(crowd.taken).toBe(5);
 });
+
+test("a pool of new connections does not make room for addresses that have one each", () => {
+  const { dropped, crowd, member } = setup(1_000);
+  for (let i = 0; i < 1_000; i += 1) crowd.take(member(`s${i}`, `s${i}`));
+  for (let i = 0; i < 12; i += 1) crowd.take(member("pool", "pool"));
+  expect(dropped).toEqual(Array.from({ length: 12 }, (_, i) => `s${i}`));
+});
