@@ -51,7 +51,8 @@ export class Listener {
     const room = new RequestRoom(world, limits.kafkaQueuedBytesMax);
     const hugeRoom = new RequestRoom(world, limits.kafkaHugeRequestBytes * 2);
     const rooms = [room, hugeRoom];
-    const sentAhead = new TurnBudget((work) => world.defer(work), costsMax.steady);
+    const sentAhead = new TurnBudget((work) => world.defer(work), costsMax.dear);
+    const ofOffenders = offendersBudget(world);
     const parts: ConnectionParts = {
       dispatcher: new Dispatcher(services, deferDear),
       slabs,
@@ -63,9 +64,12 @@ export class Listener {
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
       newcomers: new TurnBudget(deferDear, costsMax.dear),
       largeReads: new TurnBudget((work) => world.defer(work), costsMax.steady),
-      offendersBudget: offendersBudget(world),
+      offendersBudget: ofOffenders,
       inTurn: (address, fn) =>
-        world.defer(() => void (sentAhead.take(address, costs.sentAhead)?.then(fn) ?? fn())),
+        world.defer(() => {
+          const budget = ofOffenders(address) ?? sentAhead;
+          void (budget.take(address, costs.sentAhead)?.then(fn) ?? fn());
+        }),
       pressure: new Pressure(limits.journalQueueBytesMax / 2),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),

@@ -201,7 +201,8 @@ export class Crowd {
     let mostAmount = 0;
     for (const all of byAddress.values()) {
       if (all.amount <= mostAmount) continue;
-      const isModest = all.amount <= max * (all.members.size <= modestMembersMax ? modestPartMax : tinyPartMax);
+      const isModest =
+        all.amount <= max * (all.members.size <= modestMembersMax ? modestPartMax : tinyPartMax);
       let amount = isModest ? 0 : amountBeside(newest, all);
       if (isModest)
         for (const [member, place] of all.members)

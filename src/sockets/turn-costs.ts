@@ -24,7 +24,7 @@ export const costs = {
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
   end: 4,
-  /** A Kafka request that has waited behind another one of its connection, and is no write. */
+  /** A Kafka request that has waited behind another one of its connection and is no write, or the next few frames of a read. */
   sentAhead: 2,
   /** Of the records that a short page is made of, as they are stored. */
   pageByte: 1 / 2_048,

@@ -181,9 +181,8 @@ test("writes with acks=0 that were read and not looked at outlive their client, 
   const broken = zero.subarray(0, 50);
   const connection = port.call("a", Buffer.concat([zero, all, zero, broken]));
   await new Promise<void>((unlist) => connection.disconnected(unlist));
-  const ends = () => broker.records.bounds("written", [400, 401]);
-  await met("they are written", () => JSON.stringify(ends()).includes('"highWatermark":200'));
-  expect(ends()).toMatchObject([{ highWatermark: 200 }, { highWatermark: 0 }]);
+  const ends = broker.records.bounds("written", [400, 401]);
+  expect(ends).toMatchObject([{ logEndOffset: 200 }, { logEndOffset: 0 }]);
   expect(port.incoming.taken).toBe(0);
 });
 
