@@ -10,7 +10,7 @@
 // does not suffer for them, for a proxy's callers have one address. So that one upload does not make room for
 // hundreds of addresses that each keep less, a modest address's members do not count while they are new or get on, and all
 // offenders (../node/offenders.ts) count as one address. Those who have logged in and those who have not are two sides, and the
-// one that takes more makes room: no number of addresses without a key takes a user's half. Cost: O(1); O(addresses and members of one) for each that makes room.
+// one that takes more makes room: no number of addresses without a key takes a user's half. Cost: O(1); O(members) for some of those that make room.
 
 import { limits } from "../limits.ts";
 import { isOffender, shortageOf, type World } from "../world.ts";
@@ -42,10 +42,23 @@ interface Group {
 interface Side {
   amount: number;
   readonly byAddress: Map<string, Group>;
+  lead: Lead | null;
+}
+
+/** The addresses that took at least half of the most when all were looked at, the largest first. They make room in turn: the runtime
+ *  accepts for as long as callers come, and with a look at 5,000 addresses for each it did nothing else for seconds. */
+interface Lead {
+  readonly groups: Group[];
+  readonly amountMin: number;
+  readonly newFrom: number;
+  /** The crowd's `#flow` at which all are looked at again. */
+  readonly staleAt: number;
 }
 
 /** An address is modest with so many members at most, and this part of the room; or with any number, and a tiny part. */
 const [modestMembersMax, modestPartMax, tinyPartMax] = [8, 1 / 4, 1 / 64];
+/** So many addresses and members are looked at for each one that makes room. */
+const cheapLooksMax = 256;
 /** A member is new until this part of the room was taken behind it. */
 const newPartMax = 1 / 2;
 
@@ -97,8 +110,8 @@ export class Crowd {
   readonly #max: () => number;
   readonly #usualMax: number;
   readonly #isOfCallers: boolean;
-  readonly #users: Side = { amount: 0, byAddress: new Map() };
-  readonly #strangers: Side = { amount: 0, byAddress: new Map() };
+  readonly #users: Side = { amount: 0, byAddress: new Map(), lead: null };
+  readonly #strangers: Side = { amount: 0, byAddress: new Map(), lead: null };
   /** Addresses that have made room since half of it was free. */
   readonly #crowding = new Set<string>();
   /** All that was ever taken: the clock by which members are new. */
@@ -188,29 +201,56 @@ export class Crowd {
       for (const [address, group] of side.byAddress)
         if (isOffender(world, address)) offenders.push(group);
     return () => {
-      const newFrom = this.#flow - this.#max() * newPartMax;
-      const most = this.#most(side, newest, newFrom) ?? this.#most(side, newest, Infinity);
+      const most = this.#most(side, newest);
       return most && quietestOf(mostOfAll(offenders, newest, most) ?? most, newest);
     };
   }
 
-  /** The address that takes most: without the newest, and at a modest one without those that were new at `newFrom` or later. */
-  #most({ byAddress }: Side, newest: Member, newFrom: number): Group | null {
-    const max = this.#max();
-    let most: Group | null = null;
-    let mostAmount = 0;
-    for (const all of byAddress.values()) {
-      if (all.amount <= mostAmount) continue;
-      const isModest =
-        all.amount <= max * (all.members.size <= modestMembersMax ? modestPartMax : tinyPartMax);
-      let amount = isModest ? 0 : amountBeside(newest, all);
-      if (isModest)
-        for (const [member, place] of all.members)
-          if (member !== newest && place.newAt < newFrom) amount += place.amount;
-      if (amount > mostAmount)
-        [most, mostAmount] = [isModest ? olderOf(all, newFrom) : all, amount];
+  /** The part of an address that counts, of the address where that is most. */
+  #most(side: Side, newest: Member): Group | null {
+    const known =
+      side.lead !== null && this.#flow < side.lead.staleAt ? this.#nextOf(side.lead, newest) : null;
+    if (known !== null) return known;
+    side.lead = this.#leadOf(side, newest, this.#flow - this.#max() * newPartMax);
+    if (side.lead.groups.length === 0) side.lead = this.#leadOf(side, newest, Infinity);
+    return this.#nextOf(side.lead, newest);
+  }
+
+  #nextOf({ groups, amountMin, newFrom }: Lead, newest: Member): Group | null {
+    for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
+      if (this.#countedOf(group, newest, newFrom) < amountMin) continue;
+      groups.push(group);
+      return this.#isModest(group) ? olderOf(group, newFrom) : group;
     }
-    return most;
+    return null;
+  }
+
+  #leadOf({ byAddress }: Side, newest: Member, newFrom: number): Lead {
+    const all: { readonly group: Group; readonly amount: number }[] = [];
+    let looks = 0;
+    for (const group of byAddress.values()) {
+      looks += this.#isModest(group) ? group.members.size : 1;
+      const amount = this.#countedOf(group, newest, newFrom);
+      if (amount > 0) all.push({ group, amount });
+    }
+    all.sort((a, b) => b.amount - a.amount);
+    const amountMin = (all.at(0)?.amount ?? 0) / 2;
+    const groups = all.filter(({ amount }) => amount >= amountMin).map(({ group }) => group);
+    const staleAt = looks > cheapLooksMax ? this.#flow + this.#max() * tinyPartMax : -Infinity;
+    return { groups, amountMin, newFrom, staleAt };
+  }
+
+  /** Without the newest, and at a modest address without those that were new at `newFrom` or later. */
+  #countedOf(group: Group, newest: Member, newFrom: number): number {
+    if (!this.#isModest(group)) return amountBeside(newest, group);
+    let amount = 0;
+    for (const [member, place] of group.members)
+      if (member !== newest && place.newAt < newFrom) amount += place.amount;
+    return amount;
+  }
+
+  #isModest({ amount, members }: Group): boolean {
+    return amount <= this.#max() * (members.size <= modestMembersMax ? modestPartMax : tinyPartMax);
   }
 }
 

@@ -153,3 +153,18 @@ test("a pool of new connections does not make room for addresses that have one e
   for (let i = 0; i < 12; i += 1) crowd.take(member("pool", "pool"));
   expect(dropped).toEqual(Array.from({ length: 12 }, (_, i) => `s${i}`));
 });
+
+test("room for a flood from thousands of addresses is made without a look at each of them", () => {
+  let looks = 0;
+  const crowd = new Crowd(() => ((looks += 1), 6_400));
+  for (let i = 0; i < 7_400; i += 1) crowd.take({ address: `a${i}`, drop: () => undefined });
+  expect(crowd.taken).toBe(6_400);
+  expect(looks).toBeLessThan(1_000 * 200);
+});
+
+test("an address that begins to flood soon makes room itself", () => {
+  const { dropped, crowd, member } = setup(640);
+  for (let i = 0; i < 641; i += 1) crowd.take(member(`h${i}`, "honest"));
+  for (let i = 0; i < 1_000; i += 1) crowd.take(member("flood", "flood"));
+  expect(dropped.filter((name) => name === "honest").length).toBeLessThan(25);
+});
