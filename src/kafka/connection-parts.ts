@@ -27,10 +27,10 @@ export interface ConnectionParts {
   readonly newcomers: TurnBudget;
   /** Of reads within a large request. */
   readonly largeReads: TurnBudget;
-  /** In place of both. */
+  /** Of requests that have come behind others. */
+  readonly sentAhead: TurnBudget;
+  /** In place of these three. */
   readonly offendersBudget: OffendersBudget;
-  /** Calls back in a later turn of the event loop; addresses take turns. */
-  readonly inTurn: (address: string, fn: () => void) => void;
   /** Writes under way. */
   readonly pressure: Pressure;
   /** Monotonic ms. */

@@ -19,8 +19,6 @@ import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Wire } from "../sockets/listen.ts";
 import { costs } from "../sockets/turn-costs.ts";
 import type { TurnBudget } from "../turn-budget.ts";
-import { WireFault } from "../schema/wire-reader.ts";
-import { ConnectionEnd } from "./api.ts";
 import { produce } from "./apis/00-produce.ts";
 import { Budget } from "./budget.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
@@ -28,11 +26,11 @@ import {
   answerRaw,
   isAcksZero,
   readHead,
-  UnknownRequest,
   type Client,
   type Outgoing,
   type RequestHead,
 } from "./dispatcher.ts";
+import { logEntryOf } from "./failed-request.ts";
 import { isInSlab, move, type Frame } from "./frame.ts";
 import { Outbox } from "./outbox.ts";
 import type { Claim } from "./request-room.ts";
@@ -48,8 +46,8 @@ const stalledMs = 30_000;
 /** Requests that are here and were not begun, and their bytes: beyond it the socket is not read, and one that has to log in ends. */
 const waitingMax = 64;
 const waitingBytesMax = 4 * 1024 * 1024;
-/** One read may hold 30,000 requests: so many become frames in one turn of the event loop, and so many writes may be under way. */
-const [framesPerTurn, writingMax] = [16, 1_024];
+/** One read may hold 30,000 requests: so many become frames before the budget is asked again, and so many writes may be under way. */
+const [framesAtOnce, writingMax] = [16, 1_024];
 /** What a request takes beside its bytes, roughly. */
 const frameOverheadBytes = 512;
 /** A connection needs no room for so much. */
@@ -249,7 +247,12 @@ export class Connection implements ListedConnection {
     const unread = this.#unread;
     for (let frames = 0; unread.bytes > 0 && this.#claim === null;) {
       const frame = this.#frame;
-      if (frame === null && (frames++ === framesPerTurn || this.#isFull)) break;
+      if (frame === null && this.#isFull) break;
+      if (frame === null && ++frames % framesAtOnce === 0) {
+        const budget = this.#orOffenders(this.#parts.sentAhead);
+        if (budget.isSpent) break;
+        budget.spend(costs.sentAhead);
+      }
       unread.use((bytes) => (frame === null ? this.#readStart(bytes) : this.#fill(frame, bytes)));
     }
     if (this.#isClosed) return;
@@ -271,9 +274,17 @@ export class Connection implements ListedConnection {
     return this.#waiting.length > waitingMax || this.#slots.length >= writingMax;
   }
 
+  /** Calls back in a later turn of the event loop; addresses take turns. */
+  #inTurn(fn: () => void): void {
+    this.#parts.defer(() => {
+      const budget = this.#orOffenders(this.#parts.sentAhead);
+      void (budget.take(this.address, costs.sentAhead, this.#leaving.signal)?.then(fn) ?? fn());
+    });
+  }
+
   #parseInTurn(): void {
     this.#willParse = true;
-    this.#parts.inTurn(this.address, () => {
+    this.#inTurn(() => {
       this.#willParse = false;
       this.#parse();
       if (this.#endedBy === "client") this.#goOnWithoutClient();
@@ -485,7 +496,9 @@ export class Connection implements ListedConnection {
         ? answerRaw(slice.bytes, this.#session)
         : this.#parts.dispatcher.answer(head, slice, this.#client, cameInTime && wasMuted));
     } catch (thrown) {
-      answer = this.#fault(thrown, head);
+      const { level, facts } = logEntryOf(thrown, head);
+      this.#say(level, "A connection to the Kafka port was closed", facts);
+      answer = "end";
     }
     this.#release(frame);
     this.#parts.pressure.remove(bytes);
@@ -507,21 +520,6 @@ export class Connection implements ListedConnection {
     this.#slots.push({ answer: "end" });
   }
 
-  #fault(thrown: unknown, head: RequestHead | null): "end" {
-    const of = head && {
-      api: head.api.name,
-      version: head.version,
-      clientId: head.clientId?.slice(0, 255) ?? null,
-    };
-    const isExpected =
-      thrown instanceof WireFault ||
-      thrown instanceof UnknownRequest ||
-      thrown instanceof ConnectionEnd;
-    const facts = isExpected ? { ...of, detail: thrown.message } : { ...of, fault: thrown };
-    this.#say(isExpected ? "warn" : "error", "A connection to the Kafka port was closed", facts);
-    return "end";
-  }
-
   /** Hands over the answers that are due, in order. */
   #flush(): void {
     if (this.#isClosed) return;
@@ -535,8 +533,7 @@ export class Connection implements ListedConnection {
     this.#send();
     // Requests that were sent ahead take turns with other connections. A write does not wait: with acks=0 its client may
     // close the connection at any moment.
-    if (this.#waiting.at(0)?.isWrite === false)
-      this.#parts.inTurn(this.address, () => this.#next());
+    if (this.#waiting.at(0)?.isWrite === false) this.#inTurn(() => this.#next());
     else this.#next();
     this.#pace();
     const isDone = this.#isEnding || (this.#endedBy === "client" && !this.#hasMore);

@@ -9,7 +9,7 @@ import { ConnectionTable } from "../sockets/connection-table.ts";
 import { Crowd } from "../sockets/crowd.ts";
 import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
 import type { ServerTls } from "../sockets/tls.ts";
-import { costs, costsMax } from "../sockets/turn-costs.ts";
+import { costsMax } from "../sockets/turn-costs.ts";
 import { offendersBudget } from "../sockets/duty-cycle.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import { AnswerRoom } from "./answer-room.ts";
@@ -51,8 +51,6 @@ export class Listener {
     const room = new RequestRoom(world, limits.kafkaQueuedBytesMax);
     const hugeRoom = new RequestRoom(world, limits.kafkaHugeRequestBytes * 2);
     const rooms = [room, hugeRoom];
-    const sentAhead = new TurnBudget((work) => world.defer(work), costsMax.dear);
-    const ofOffenders = offendersBudget(world);
     const parts: ConnectionParts = {
       dispatcher: new Dispatcher(services, deferDear),
       slabs,
@@ -64,12 +62,8 @@ export class Listener {
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
       newcomers: new TurnBudget(deferDear, costsMax.dear),
       largeReads: new TurnBudget((work) => world.defer(work), costsMax.steady),
-      offendersBudget: ofOffenders,
-      inTurn: (address, fn) =>
-        world.defer(() => {
-          const budget = ofOffenders(address) ?? sentAhead;
-          void (budget.take(address, costs.sentAhead)?.then(fn) ?? fn());
-        }),
+      sentAhead: new TurnBudget((work) => world.defer(work), costsMax.dear),
+      offendersBudget: offendersBudget(world),
       pressure: new Pressure(limits.journalQueueBytesMax / 2),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),

@@ -70,7 +70,7 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = 
     newcomers: new TurnBudget(defer, turnCost),
     largeReads: new TurnBudget(defer, turnCost),
     offendersBudget: offendersBudget(Object.assign(clock, { isOffender })),
-    inTurn: (_, fn) => defer(fn),
+    sentAhead: new TurnBudget(defer, 4),
     pressure: new Pressure(Infinity),
     now: () => world.monotonic(),
     defer,

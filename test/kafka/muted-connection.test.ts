@@ -73,7 +73,7 @@ async function open(tokenMs = Infinity) {
       newcomers: new TurnBudget((work) => world.defer(work), costsMax.steady),
       largeReads: new TurnBudget(ignore, Infinity),
       offendersBudget: () => null,
-      inTurn: (_, fn) => world.defer(fn),
+      sentAhead: new TurnBudget(ignore, Infinity),
       pressure: new Pressure(1e6),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),
