@@ -84,6 +84,8 @@ export class Connection implements ListedConnection {
   readonly #unread = new Unread();
   /** The unread bytes wait for their turn. */
   #willParse = false;
+  /** The last read came before the session's end. */
+  #wasReadInTime = false;
   readonly #waiting: Frame[] = [];
   /** Of all requests that are not answered. */
   #heldBytes = 0;
@@ -156,6 +158,7 @@ export class Connection implements ListedConnection {
     if (this.#isFirst) this.#orOffenders(this.#parts.newcomers).spend(cost);
     if (this.#isClosed) return freeBytes(bytes);
     this.#unread.add(bytes);
+    this.#wasReadInTime = this.#session.leftMs > 0;
     if (this.#willParse) this.#hold(0);
     else this.#parse();
     if (this.#frame?.claim) this.#readInTurn(this.#parts.largeReads, cost);
@@ -405,7 +408,7 @@ export class Connection implements ListedConnection {
     this.#frameBytes += taken;
     if (this.#frameBytes < slice.bytes.length) return taken;
     this.#frame = null;
-    frame.cameInTime = this.#session.leftMs > 0;
+    frame.cameInTime = this.#wasReadInTime;
     this.#queue(frame);
     this.#next();
     return taken;

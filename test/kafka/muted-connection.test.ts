@@ -160,3 +160,10 @@ test("a large write that waits for a quota leaves its room to others", async () 
   const other = { address: "other", bytes: 1, unreadBytes: () => 0, progress: () => null };
   expect(room.enter({ ...other, admitted: ignore, drop: ignore })).toBe(true);
 });
+
+test("a write came in time if it was read in time, however many stood before it", async () => {
+  const { world, served, send } = await open();
+  send(...Array.from({ length: 100 }, () => write()));
+  await world.run(1_100_000);
+  expect(served).toHaveLength(103);
+});
