@@ -173,8 +173,7 @@ export class Connection implements ListedConnection {
    *  any other client sends them again. Until it calls `unlist`, the connection is counted and can be ended like any other. */
   disconnected(unlist: () => void): void {
     if (this.#endedBy !== "node") this.#readLastWrites();
-    const isThrottled = this.#muted !== null || this.#waiting.at(0)?.wasMuted === true;
-    if ((!isThrottled && this.#unread.bytes === 0) || this.#endedBy === "node") return unlist();
+    if (this.#endedBy === "node") return unlist();
     this.#endedBy = "client";
     for (const frame of this.#waiting.splice(0)) this.#queue(frame);
     if (!this.#hasMore) return unlist();

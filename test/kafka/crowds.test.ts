@@ -186,6 +186,15 @@ test("writes with acks=0 that were read and not looked at outlive their client, 
   expect(port.incoming.taken).toBe(0);
 });
 
+test("a write with acks=0 that waits behind another kind of request outlives its client", async () => {
+  using port = openPort();
+  const asked = [{ name: "ApiVersions", version: 0, body: {} }, write([402], 0)];
+  const connection = port.call("a", Buffer.concat(asked.map(requestBytes)));
+  connection.disconnected(() => connection.closed());
+  await met("it is written", () => endOf(402) === 1);
+  expect(port.incoming.taken).toBe(0);
+});
+
 test("a wide write with acks=0 that waits behind others outlives its client", async () => {
   using port = openPort();
   for (let n = 0; n < 8; n += 1) port.call("crowd", requestBytes(fetch(0)));
