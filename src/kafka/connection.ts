@@ -103,6 +103,8 @@ export class Connection implements ListedConnection {
   /** A request ended the connection: what was answered before it is still sent. */
   #isOver = false;
   #isFirst = true;
+  /** Requests that were passed over since the client has left. */
+  #unwanted = 0;
   /** Who has ended the socket. */
   #endedBy: "node" | "client" | null = null;
   /** The next request waits for a quota. */
@@ -415,8 +417,10 @@ export class Connection implements ListedConnection {
 
   #queue(frame: Frame): void {
     const isWanted = this.#endedBy !== "client" || (frame.isWrite && isAcksZero(frame.slice.bytes));
-    if (isWanted) this.#waiting.push(frame);
-    else this.#release(frame);
+    if (isWanted) return void this.#waiting.push(frame);
+    this.#release(frame);
+    // To look for writes in all that a crowd had left unread kept a node busy long after it had gone.
+    if (++this.#unwanted > waitingMax) this.#unread.clear();
   }
 
   #leaveSlabs(): void {

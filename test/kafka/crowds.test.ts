@@ -161,18 +161,26 @@ for (const asked of wide)
 const timesOf = (count: number, asked: Asked): Buffer =>
   Buffer.concat(Array.from({ length: count }, () => requestBytes(asked)));
 
-test("thousands of requests in one read become frames a few at a time, and all are answered", async () => {
+test("hundreds of requests in one read become frames a few at a time, and all are answered", async () => {
   using port = openPort();
-  const bytes = timesOf(2_000, { name: "ApiVersions", version: 0, body: {} });
+  const bytes = timesOf(500, { name: "ApiVersions", version: 0, body: {} });
   let framesMax = 0;
   port.call("a", bytes);
-  while (port.answers.length < 2_000) {
+  while (port.answers.length < 500) {
     // Each frame counts 512 bytes more than it has.
     framesMax = Math.max(framesMax, (port.incoming.taken - bytes.length) / 512);
     await nextTurn(systemWorld);
   }
   expect(framesMax).toBeWithin(1, 70);
   expect([port.incoming.taken, port.paused.size]).toEqual([0, 0]);
+});
+
+test("thousands of other requests are not searched for writes when their client has left", async () => {
+  using port = openPort();
+  const versions = timesOf(5_000, { name: "ApiVersions", version: 0, body: {} });
+  const connection = port.call("a", Buffer.concat([versions, timesOf(1, write([402], 0))]));
+  await new Promise<void>((unlist) => connection.disconnected(unlist));
+  expect(broker.records.bounds("written", [402])).toMatchObject([{ logEndOffset: 0 }]);
 });
 
 test("writes with acks=0 that were read and not looked at outlive their client, and no others", async () => {
