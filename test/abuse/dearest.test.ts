@@ -21,6 +21,8 @@ let watch: LivezWatch;
 beforeAll(async () => {
   node = await startNodeProcess({ data: join(folder, "data") });
   await prepare(node.url);
+  // Its code is loaded at the first request, once and whatever the body: that alone holds the thread for 100 ms or more.
+  await (await fetch(`${node.url}/compat/ksql/info`)).arrayBuffer();
   watch = new LivezWatch(node);
 }, 60_000);
 
