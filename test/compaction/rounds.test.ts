@@ -9,7 +9,8 @@ import { ProcessWorld, VirtualTime } from "../world/virtual-time.ts";
 /** A round a second over one partition, whose last record is not committed yet. */
 function startRounds(due: () => Promise<number | null>) {
   const time = new VirtualTime();
-  const topic = { partitions: 1, logId: () => "t/0", settings: { compaction: {} } };
+  const settings = { compaction: {}, tier: { mode: "off" } };
+  const topic = { partitions: 1, logId: () => "t/0", settings };
   const state = { logId: "t/0", nextOffset: 10 };
   const opened: string[] = [];
   const compaction = new Compaction({
