@@ -263,10 +263,10 @@ export const transactionMutants: readonly Mutant[] = [
     test: "test/transactions/partition.test.ts",
   },
   {
-    id: "transactions: batches name theirs in level 3",
+    id: "transactions: batches name theirs in level 4",
     file: "src/partition/appender.ts",
-    find: '"serials of batches", 3',
-    replace: '"serials of batches", 2',
+    find: '"serials of batches", 4',
+    replace: '"serials of batches", 3',
     test: "test/transactions/spanned-damage.test.ts",
   },
   {
