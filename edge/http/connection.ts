@@ -129,9 +129,15 @@ export class Connection implements Member {
     return this.#exchange === null && this.#input === null && this.#outbox.unsentBytes === 0;
   }
 
+  /** For small requests. */
+  get steadyBudget(): TurnBudget {
+    return this.#pacing.budgets.budget;
+  }
+
   readonly loggedIn = (): void => {
     if (this.isLoggedIn || this.#state === "closed") return;
     this.isLoggedIn = true;
+    this.#pacing.loggedIn();
     this.#parts.crowd.take(this);
     this.counted();
   };
@@ -154,9 +160,7 @@ export class Connection implements Member {
   /** For the request that is next, or under way. */
   get #budget(): TurnBudget {
     const isSmall = (this.#input?.length ?? 0) + this.#headBytes < smallBytesMax;
-    return isSmall && this.#knownHead !== null
-      ? this.#pacing.budgets.budget
-      : this.#pacing.dearBudget;
+    return isSmall && this.#knownHead !== null ? this.steadyBudget : this.#pacing.dearBudget;
   }
 
   /** Reports the bytes held for this caller, and stops reading the socket while enough of them wait. */

@@ -106,8 +106,7 @@ class Exchange implements HttpRequest, HttpBody, Member {
 
   /** Never rejects. */
   async answer(): Promise<void> {
-    const { budget } = this.isLoggedIn ? this.#parts.ofUsers : this.#parts;
-    await budget.take(this.address, costs.request);
+    await this.#connection.steadyBudget.take(this.address, costs.request);
     try {
       if (!this.signal.aborted) await this.#send(await this.#parts.answer(this));
     } catch {

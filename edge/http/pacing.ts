@@ -6,6 +6,7 @@
 import type { Crowd } from "../../src/sockets/crowd.ts";
 import type { OffendersBudget } from "../../src/sockets/duty-cycle.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
+import type { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
 import type { RefusedSenders } from "./refused-senders.ts";
 
@@ -21,6 +22,9 @@ export interface Budgets {
 export interface PacingParts extends Budgets {
   /** In place of those, for connections that have logged in: a round of 3,000 strangers' addresses takes seconds. */
   readonly ofUsers: Budgets;
+  /** Likewise until they have, at `userAddresses`. Strangers behind a users' proxy come here, and not among the users. */
+  readonly ofLikelyUsers: Budgets;
+  readonly userAddresses: UserAddresses;
   /** Bytes that wait for callers. */
   readonly held: Crowd;
   /** For first and large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
@@ -32,7 +36,6 @@ export interface PacingParts extends Budgets {
 
 interface Paced {
   readonly address: string;
-  readonly isLoggedIn: boolean;
   /** `isHeldBack` has changed. */
   counted(): void;
 }
@@ -51,15 +54,18 @@ export class Pacing {
   #isClosed = false;
   /** The socket is not to be read before the budget allows. */
   isHeldBack = false;
+  /** Of its side. */
+  budgets: Budgets;
 
   constructor(parts: PacingParts, paced: Paced) {
     this.#parts = parts;
     this.#paced = paced;
+    this.budgets = parts.userAddresses.has(paced.address) ? parts.ofLikelyUsers : parts;
   }
 
-  /** Of its side. */
-  get budgets(): Budgets {
-    return this.#paced.isLoggedIn ? this.#parts.ofUsers : this.#parts;
+  loggedIn(): void {
+    this.budgets = this.#parts.ofUsers;
+    this.#parts.userAddresses.add(this.#paced.address);
   }
 
   /** For a first request, and one that is not small. */

@@ -19,6 +19,7 @@ import type { Budgets } from "./pacing.ts";
 import { RefusedSenders } from "./refused-senders.ts";
 import { costsMax, crowdingMs } from "../../src/sockets/turn-costs.ts";
 import { offendersBudget } from "../../src/sockets/duty-cycle.ts";
+import { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 
 export interface HttpServerOptions {
@@ -63,6 +64,8 @@ export class HttpServer {
       defer,
       ...budgets(),
       ofUsers: budgets(),
+      ofLikelyUsers: budgets(),
+      userAddresses: new UserAddresses(),
       crowdingBudget: new TurnBudget(
         (work) => world.setTimer(crowdingMs * (isVeryShort(world) ? 2 : 1), work),
         costsMax.crowding,

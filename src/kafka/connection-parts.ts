@@ -3,6 +3,7 @@
 import type { SlabPool } from "../bytes/slab.ts";
 import type { Crowd } from "../sockets/crowd.ts";
 import type { OffendersBudget } from "../sockets/duty-cycle.ts";
+import type { UserAddresses } from "../sockets/user-addresses.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import type { Timer } from "../world.ts";
 import type { AnswerRoom } from "./answer-room.ts";
@@ -25,11 +26,14 @@ export interface ConnectionParts {
   readonly roomFor: (bytes: number) => RequestRoom;
   /** Of new connections, and their first reads. */
   readonly newcomers: TurnBudget;
+  /** The same at `userAddresses`. */
+  readonly likelyUsers: TurnBudget;
+  readonly userAddresses: UserAddresses;
   /** Of reads within a large request. */
   readonly largeReads: TurnBudget;
   /** Of requests that have come behind others. */
   readonly sentAhead: TurnBudget;
-  /** In place of these three. */
+  /** In place of these. */
   readonly offendersBudget: OffendersBudget;
   /** Writes under way. */
   readonly pressure: Pressure;

@@ -11,15 +11,14 @@
 // when a silent connection ends (src/sockets/connection-table.ts).
 
 import { privateSlice } from "../bytes/slab-pool.ts";
-import { int16At, int32At } from "../bytes/big-endian.ts";
 import { freeBytes } from "../bytes/free.ts";
 import { networkOf } from "../hosts.ts";
 import { limits } from "../limits.ts";
+import { anonymous } from "../authorize.ts";
 import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Wire } from "../sockets/listen.ts";
 import { costs } from "../sockets/turn-costs.ts";
 import type { TurnBudget } from "../turn-budget.ts";
-import { produce } from "./apis/00-produce.ts";
 import { Budget } from "./budget.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
 import {
@@ -31,7 +30,7 @@ import {
   type RequestHead,
 } from "./dispatcher.ts";
 import { logEntryOf } from "./failed-request.ts";
-import { isInSlab, move, type Frame } from "./frame.ts";
+import { fill, FrameStart, isInSlab, move, type Frame } from "./frame.ts";
 import { Outbox } from "./outbox.ts";
 import type { Claim } from "./request-room.ts";
 import { foreignProtocol } from "./foreign-protocol.ts";
@@ -60,8 +59,6 @@ const muteMsMax = 1_000;
 const inSlabMsMax = 50;
 /** ... unless it fills half of it. */
 const movedBytesMax = 512 * 1024;
-/** Length and API: what is written lies in memory that the disk's thread sees. */
-const startBytes = 6;
 
 /** The place of one answer. */
 interface Slot {
@@ -75,10 +72,9 @@ export class Connection implements ListedConnection {
   readonly #client: Client;
   readonly #session: Session;
   readonly #leaving = new AbortController();
-  readonly #start = new Uint8Array(startBytes);
-  #startBytes = 0;
+  readonly #start = new FrameStart();
+  /** It is not whole yet. */
   #frame: Frame | null = null;
-  #frameBytes = 0;
   /** The next request, while it waits for room. */
   #claim: Claim | null = null;
   readonly #unread = new Unread();
@@ -128,7 +124,7 @@ export class Connection implements ListedConnection {
       signal: this.#leaving.signal,
     };
     this.#silentAt = parts.now() + idleMs;
-    this.#readInTurn(parts.newcomers, costs.open);
+    this.#readInTurn(this.#newcomers, costs.open);
   }
 
   /** No request is here. */
@@ -157,7 +153,7 @@ export class Connection implements ListedConnection {
   /** The socket brings bytes, which are its own from now on. */
   data(bytes: Uint8Array): void {
     const cost = bytes.length * costs.byte;
-    if (this.#isFirst) this.#orOffenders(this.#parts.newcomers).spend(cost);
+    if (this.#isFirst) this.#orOffenders(this.#newcomers).spend(cost);
     if (this.#isClosed) return freeBytes(bytes);
     this.#unread.add(bytes);
     this.#wasReadInTime = this.#session.leftMs > 0;
@@ -229,6 +225,11 @@ export class Connection implements ListedConnection {
     this.#pace();
   }
 
+  get #newcomers(): TurnBudget {
+    const { userAddresses, likelyUsers, newcomers } = this.#parts;
+    return userAddresses.has(this.address) ? likelyUsers : newcomers;
+  }
+
   #orOffenders(budget: TurnBudget): TurnBudget {
     return this.#parts.offendersBudget(this.address) ?? budget;
   }
@@ -263,7 +264,7 @@ export class Connection implements ListedConnection {
     unread.trim();
     this.#hold(0);
     if (this.#claim !== null) this.#parts.roomFor(this.#claim.bytes).waits(this.#claim);
-    const isWhole = this.#frame === null && this.#startBytes === 0;
+    const isWhole = this.#frame === null && this.#start.isEmpty;
     this.#silentAt = this.#parts.now() + (isWhole ? idleMs : stalledMs);
     if (this.#frame?.isWrite === true || this.#waiting.some(({ isWrite }) => isWrite))
       this.#moving ??= this.#parts.setTimer(inSlabMsMax, () => this.#leaveSlabs());
@@ -296,13 +297,11 @@ export class Connection implements ListedConnection {
   }
 
   #readStart(bytes: Uint8Array): number {
-    const taken = Math.min(startBytes - this.#startBytes, bytes.length);
-    this.#start.set(bytes.subarray(0, taken), this.#startBytes);
-    this.#startBytes += taken;
-    if (this.#startBytes < 4) return taken;
-    const length = int32At(this.#start, 0);
+    const taken = this.#start.fill(bytes);
+    const { length } = this.#start;
+    if (length === null) return taken;
     if (this.#isFirst) {
-      const told = foreignProtocol(this.#start, this.#parts.httpUrl());
+      const told = foreignProtocol(this.#start.bytes, this.#parts.httpUrl());
       if (told !== null) return this.#refuse(told, bytes.length);
     }
     // The smallest head is 10 bytes: API, version, correlation id, no client id.
@@ -316,7 +315,7 @@ export class Connection implements ListedConnection {
       this.#close();
       return bytes.length;
     }
-    if (this.#startBytes < startBytes) return taken;
+    if (!this.#start.isWhole) return taken;
     this.#isFirst = false;
     const claim = this.#heldBytes + length > smallBytesMax ? this.#claimOf(length) : null;
     if (claim === null || this.#parts.roomFor(length).enter(claim)) this.#beginFrame(claim);
@@ -332,7 +331,7 @@ export class Connection implements ListedConnection {
       progress: () => {
         const isWriting = this.#slots.length > 0 && this.#onlyWrites;
         if (isWriting || this.#isHeldBack || this.#client.budget.isUsedUp) return null;
-        return this.#frame?.claim === claim ? this.#frameBytes : 0;
+        return this.#frame?.claim === claim ? this.#frame.filled : 0;
       },
       admitted: () =>
         this.#parts.defer(() => {
@@ -355,7 +354,7 @@ export class Connection implements ListedConnection {
   #readLastWrites(): void {
     while (
       this.#claim !== null &&
-      this.#startsWrite &&
+      this.#start.isWrite &&
       this.#unread.bytes + 2 >= this.#claim.bytes
     ) {
       this.#parts.roomFor(this.#claim.bytes).leave(this.#claim);
@@ -378,36 +377,14 @@ export class Connection implements ListedConnection {
     this.#flush();
   }
 
-  get #startsWrite(): boolean {
-    return int16At(this.#start, 4) === produce.key;
-  }
-
   #beginFrame(claim: Claim | null): void {
-    const length = int32At(this.#start, 0);
-    const isWrite = this.#startsWrite;
-    const slice = isWrite
-      ? this.#parts.slabs.allocate(length)
-      : privateSlice(new Uint8Array(length));
-    slice.bytes.set(this.#start.subarray(4));
-    this.#frame = {
-      slice,
-      isWrite,
-      claim,
-      mutedUntil: Infinity,
-      cameInTime: false,
-      wasMuted: false,
-    };
-    this.#hold(length);
-    this.#frameBytes = 2;
-    this.#startBytes = 0;
+    this.#frame = this.#start.begin(this.#parts.slabs, claim);
+    this.#hold(this.#frame.slice.bytes.length);
   }
 
   #fill(frame: Frame, bytes: Uint8Array): number {
-    const { slice } = frame;
-    const taken = Math.min(slice.bytes.length - this.#frameBytes, bytes.length);
-    slice.bytes.set(taken === bytes.length ? bytes : bytes.subarray(0, taken), this.#frameBytes);
-    this.#frameBytes += taken;
-    if (this.#frameBytes < slice.bytes.length) return taken;
+    const taken = fill(frame, bytes);
+    if (frame.filled < frame.slice.bytes.length) return taken;
     this.#frame = null;
     frame.cameInTime = this.#wasReadInTime;
     this.#queue(frame);
@@ -519,7 +496,8 @@ export class Connection implements ListedConnection {
   }
 
   #followLogin(): void {
-    const { failure } = this.#session;
+    const { failure, caller } = this.#session;
+    if (caller.principal !== anonymous.principal) this.#parts.userAddresses.add(this.address);
     this.#parts.crowd.take(this);
     if (failure === null) return;
     this.#say("warn", "A login at the Kafka port failed", { detail: failure.detail });

@@ -1,10 +1,15 @@
 // The bytes of one request, from its first to its answer (connection.ts). A write lies in a slab, which the disk's thread sees.
 
-import type { Slice } from "../bytes/slab.ts";
+import { int16At, int32At } from "../bytes/big-endian.ts";
+import { privateSlice } from "../bytes/slab-pool.ts";
+import type { SlabPool, Slice } from "../bytes/slab.ts";
+import { produce } from "./apis/00-produce.ts";
 import type { Claim } from "./request-room.ts";
 
 export interface Frame {
   slice: Slice;
+  /** Of its bytes, so many have come. */
+  filled: number;
   readonly isWrite: boolean;
   /** null: it takes no room. */
   claim: Claim | null;
@@ -14,6 +19,70 @@ export interface Frame {
   cameInTime: boolean;
   /** It has waited for a quota, or behind a request that did. */
   wasMuted: boolean;
+}
+
+/** The length, and the API, which is the frame's first field. */
+const [lengthBytes, apiBytes] = [4, 2];
+
+/** What tells how much room the next frame needs, and where it is to lie. */
+export class FrameStart {
+  readonly bytes = new Uint8Array(lengthBytes + apiBytes);
+  #filled = 0;
+
+  get isEmpty(): boolean {
+    return this.#filled === 0;
+  }
+
+  get isWhole(): boolean {
+    return this.#filled === this.bytes.length;
+  }
+
+  /** As the client says it; null: it has not yet. */
+  get length(): number | null {
+    return this.#filled < lengthBytes ? null : int32At(this.bytes, 0);
+  }
+
+  /** Once it is whole. */
+  get isWrite(): boolean {
+    return int16At(this.bytes, lengthBytes) === produce.key;
+  }
+
+  /** Returns how many of the bytes it has copied. */
+  fill(bytes: Uint8Array): number {
+    const taken = copy(bytes, this.bytes, this.#filled);
+    this.#filled += taken;
+    return taken;
+  }
+
+  /** It must be whole and its length checked. It is empty afterwards. */
+  begin(slabs: SlabPool, claim: Claim | null): Frame {
+    const [length, isWrite] = [this.length!, this.isWrite];
+    const slice = isWrite ? slabs.allocate(length) : privateSlice(new Uint8Array(length));
+    slice.bytes.set(this.bytes.subarray(lengthBytes));
+    this.#filled = 0;
+    return {
+      slice,
+      filled: apiBytes,
+      isWrite,
+      claim,
+      mutedUntil: Infinity,
+      cameInTime: false,
+      wasMuted: false,
+    };
+  }
+}
+
+/** Returns how many of the bytes it has copied. */
+export function fill(frame: Frame, bytes: Uint8Array): number {
+  const taken = copy(bytes, frame.slice.bytes, frame.filled);
+  frame.filled += taken;
+  return taken;
+}
+
+function copy(from: Uint8Array, to: Uint8Array, at: number): number {
+  const count = Math.min(to.length - at, from.length);
+  to.set(count === from.length ? from : from.subarray(0, count), at);
+  return count;
 }
 
 export const isInSlab = ({ slice }: Frame): boolean => slice.slab >= 0;

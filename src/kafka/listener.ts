@@ -11,6 +11,7 @@ import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
 import type { ServerTls } from "../sockets/tls.ts";
 import { costsMax } from "../sockets/turn-costs.ts";
 import { offendersBudget } from "../sockets/duty-cycle.ts";
+import { UserAddresses } from "../sockets/user-addresses.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import { AnswerRoom } from "./answer-room.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
@@ -61,6 +62,8 @@ export class Listener {
       incoming: new Crowd(() => incomingBytesMax(world, rooms), { world }),
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
       newcomers: new TurnBudget(deferDear, costsMax.dear),
+      likelyUsers: new TurnBudget(deferDear, costsMax.dear),
+      userAddresses: new UserAddresses(),
       largeReads: new TurnBudget((work) => world.defer(work), costsMax.steady),
       sentAhead: new TurnBudget((work) => world.defer(work), costsMax.dear),
       offendersBudget: offendersBudget(world),

@@ -22,6 +22,7 @@ import { Security } from "../../src/security/security.ts";
 import { Crowd, takeDropped } from "../../src/sockets/crowd.ts";
 import { offendersBudget } from "../../src/sockets/duty-cycle.ts";
 import { costsMax } from "../../src/sockets/turn-costs.ts";
+import { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
 import { until } from "../node/cluster-processes.ts";
@@ -68,6 +69,8 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = 
     incoming: new Crowd(() => (limitsIncoming ? incomingBytesMax(world, [room]) : Infinity)),
     roomFor: () => room,
     newcomers: new TurnBudget(defer, turnCost),
+    likelyUsers: new TurnBudget(defer, turnCost),
+    userAddresses: new UserAddresses(),
     largeReads: new TurnBudget(defer, turnCost),
     offendersBudget: offendersBudget(Object.assign(clock, { isOffender })),
     sentAhead: new TurnBudget(defer, 4),
@@ -92,6 +95,7 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = 
     dropped,
     slabs: parts.slabs,
     incoming: parts.incoming,
+    userAddresses: parts.userAddresses,
     timers,
     answers,
     call(address: string, bytes: Uint8Array): Connection {
@@ -157,6 +161,13 @@ for (const asked of wide)
     await met("all are answered", () => port.answers.length === 41);
     expect(port.answers.findIndex(({ address }) => address === "other")).toBeLessThan(12);
   }, 30_000);
+
+test("a new connection from where a user has logged in is read before a flood of others", () => {
+  using port = openPort({ turnCost: 12 });
+  port.userAddresses.add("user");
+  for (const address of ["a", "b", "c", "d", "user"]) port.call(address, new Uint8Array(1));
+  expect([...port.paused]).toEqual([2, 3]);
+});
 
 const timesOf = (count: number, asked: Asked): Buffer =>
   Buffer.concat(Array.from({ length: count }, () => requestBytes(asked)));

@@ -14,6 +14,7 @@ import { Security } from "../../src/security/security.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import { costsMax } from "../../src/sockets/turn-costs.ts";
+import { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { bearerMessage, handshake } from "./sasl-client.ts";
@@ -71,6 +72,8 @@ async function open(tokenMs = Infinity) {
       incoming,
       roomFor: () => room,
       newcomers: new TurnBudget((work) => world.defer(work), costsMax.steady),
+      likelyUsers: new TurnBudget(ignore, Infinity),
+      userAddresses: new UserAddresses(),
       largeReads: new TurnBudget(ignore, Infinity),
       offendersBudget: () => null,
       sentAhead: new TurnBudget(ignore, Infinity),

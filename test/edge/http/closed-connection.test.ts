@@ -8,6 +8,7 @@ import { RefusedSenders } from "../../../edge/http/refused-senders.ts";
 import { Rounds } from "../../../src/rounds.ts";
 import { Crowd } from "../../../src/sockets/crowd.ts";
 import type { Wire } from "../../../src/sockets/listen.ts";
+import { UserAddresses } from "../../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../../src/turn-budget.ts";
 import { nextTurn, systemWorld } from "../../../src/world.ts";
 
@@ -30,6 +31,7 @@ test("a closed connection keeps neither its request nor the reader of its body",
     crowdingBudget: budget,
     offendersBudget: () => null,
     refused: new RefusedSenders(() => 0),
+    userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const wire = { remoteAddress: "a", terminate: ignore } as unknown as Wire;
   const connections = Array.from({ length: 20 }, () => new Connection(parts, wire));
@@ -55,6 +57,7 @@ test("a closed connection leaves the queues of the budgets", () => {
     crowdingBudget: budget,
     offendersBudget: () => null,
     refused: new RefusedSenders(() => 0),
+    userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const wire = { remoteAddress: "a", pause: ignore, terminate: ignore } as unknown as Wire;
   using queued = spyOn(Rounds.prototype, "add");
@@ -79,6 +82,7 @@ test("an offender's new connections wait for a budget of their own", () => {
     dearBudget: budget,
     offendersBudget: (address: string) => (address === "offender" ? slowBudget : null),
     refused: new RefusedSenders(() => 0),
+    userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const paused: string[] = [];
   for (const remoteAddress of ["offender", "other"]) {
@@ -100,6 +104,7 @@ test("the addresses of one IPv6 network have one share, and each is known by its
     dearBudget: budget,
     offendersBudget: () => null,
     refused: new RefusedSenders(() => 0),
+    userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const callers = ["2001:db8:0:1::1", "2001:db8::1", "2001:db8::2", "2001:db8::3"];
   const dropped: string[] = [];
@@ -124,6 +129,7 @@ test("an upload that has begun does not wait behind those who connect", () => {
     uploadBudget: new TurnBudget(ignore, Infinity),
     offendersBudget: () => null,
     refused: new RefusedSenders(() => 0),
+    userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const paused: string[] = [];
   const connect = (remoteAddress: string): Connection => {
@@ -143,7 +149,7 @@ const budgets = (costMax: number) => {
   return { budget, dearBudget: budget, uploadBudget: budget };
 };
 
-test("who has logged in does not wait behind strangers", () => {
+test("who has logged in does not wait behind strangers, nor does the next connection from there", () => {
   const asked: string[] = [];
   const parts = {
     answer({ address }: HttpRequest) {
@@ -155,14 +161,18 @@ test("who has logged in does not wait behind strangers", () => {
     now: () => 0,
     ...budgets(100),
     ofUsers: budgets(Infinity),
+    ofLikelyUsers: budgets(Infinity),
     offendersBudget: () => null,
     refused: new RefusedSenders(() => 0),
+    userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const [user, stranger] = ["user", "stranger"].map(
     (remoteAddress) => new Connection(parts, { remoteAddress } as Wire),
   );
   user.loggedIn();
   parts.budget.spend(100);
-  for (const one of [stranger, user]) one.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
-  expect(asked).toEqual(["user"]);
+  const next = new Connection(parts, { remoteAddress: "user" } as Wire);
+  for (const one of [stranger, user, next])
+    one.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  expect(asked).toEqual(["user", "user"]);
 });
