@@ -30,7 +30,10 @@ const joinFields = {
     description:
       "RE2: topics whose whole name matches, those to come too; none whose name begins with __",
   },
-  token: { ...text, description: "Of the answer before; none: a new member" },
+  token: {
+    type: ["string", "null"],
+    description: "Of the answer before; none or null: a new member",
+  },
   done: {
     type: ["boolean", "array"],
     description:
@@ -60,6 +63,7 @@ const joinFields = {
 } as const satisfies Readonly<Record<string, Schema>>;
 
 const assignment = listOf(answer({ topic: text, partitions: listOf(partitionSchema) }));
+const lastToken: Schema = { ...text, description: "Of the answer before" };
 const token: Schema = { ...text, description: "For the next request, to any node" };
 const heartbeatMs: Schema = {
   type: "integer",
@@ -124,12 +128,12 @@ export const groupShapes = {
   GroupJoin: request(joinFields),
   GroupHeartbeat: request(
     {
-      token: joinFields.token,
+      token: lastToken,
       done: { ...donePlaces, description: "How far the work has got: committed" },
     },
     ["token"],
   ),
-  GroupLeave: request({ token: joinFields.token, done: joinFields.done }, ["token"]),
+  GroupLeave: request({ token: lastToken, done: joinFields.done }, ["token"]),
   GroupMembership: answer({
     ...membership,
     positions: {
@@ -164,7 +168,7 @@ export const groupShapes = {
         maxItems: limits.recordsPerRequestMax,
       },
       token: {
-        ...joinFields.token,
+        ...text,
         description: "Of a member; without one the group must be empty",
       },
     },
@@ -288,7 +292,7 @@ export const groupShapes = {
 interface GroupJoin {
   readonly topics?: readonly string[];
   readonly pattern?: string;
-  readonly token?: string;
+  readonly token?: string | null;
   readonly done?: boolean | readonly PartitionOffset[];
   readonly instanceId?: string;
   readonly from?: "earliest" | "latest" | "none";

@@ -2,7 +2,7 @@
 //
 //   size in hex [;extension] CRLF  that many bytes CRLF  ...  0 CRLF  [trailer lines] CRLF
 //
-// Promise: the sizes and line ends are held to the letter; a size line and all trailers have 4 KB at the most; trailers are
+// Promise: the sizes and line ends are held to the letter, but for blanks behind a size, which some devices pad; a size line and all trailers have 4 KB at the most; trailers are
 // passed over. Bytes are given out as views of what came in.
 
 const lineBytesMax = 4_096;
@@ -58,7 +58,7 @@ export class ChunkedDecoder {
       if (line === "") this.#stage = "over";
       return this.#trailerBytes <= lineBytesMax;
     }
-    const size = /^([\da-f]{1,12})(?:[ \t]*;.*)?$/i.exec(line)?.[1];
+    const size = /^([\da-f]{1,12})[ \t]*(?:;.*)?$/i.exec(line)?.[1];
     if (size === undefined) return false;
     this.#left = parseInt(size, 16);
     this.#stage = this.#left === 0 ? "trailers" : "data";

@@ -62,7 +62,7 @@ export async function decode(
   const pieces: Uint8Array[] = [];
   let [start, length] = [0, 0];
   for (const end of ends) {
-    const decoder = decoderOf(encoding, bytesMax);
+    const decoder = decoderOf(encoding, bytes, bytesMax > 4 * 1_048_576 ? 65_536 : 16_384);
     const outcome = await new Promise<"more" | "fault" | "end">((resolve) => {
       decoder.on("data", (piece: Buffer) => {
         pieces.push(piece);
@@ -81,11 +81,14 @@ export async function decode(
   return plain(await joinInSteps(pieces, step));
 }
 
-function decoderOf(encoding: BodyEncoding, bytesMax: number) {
-  const { createGunzip, createInflate, createZstdDecompress } = zlib();
-  const create = { gzip: createGunzip, deflate: createInflate, zstd: createZstdDecompress };
-  return create[encoding]({ chunkSize: bytesMax > 4 * 1_048_576 ? 65_536 : 16_384 });
+function decoderOf(encoding: BodyEncoding, bytes: Uint8Array, chunkSize: number) {
+  const { createGunzip, createInflate, createInflateRaw, createZstdDecompress } = zlib();
+  const deflate = isRawDeflate(bytes) ? createInflateRaw : createInflate;
+  return { gzip: createGunzip, deflate, zstd: createZstdDecompress }[encoding]({ chunkSize });
 }
+
+/** .NET and PHP send deflate without zlib's wrapper, whose first byte names method 8. No encoder begins a raw block so. */
+export const isRawDeflate = (start: Uint8Array): boolean => (start[0] & 0x0f) !== 8;
 
 function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, byteLength);

@@ -70,7 +70,7 @@ export class GroupMember {
   /** The member of the request's token, or a new one. */
   static async of(call: RouteContext, wants: Wants): Promise<GroupMember | Refusal> {
     const { services, group, caller } = call;
-    if (wants.token === undefined) {
+    if (typeof wants.token !== "string") {
       const fault = subscriptionFault(call, wants);
       const id = Buffer.from(services.world.randomBytes(16)).toString("hex");
       return fault ?? new GroupMember(call, wants, { memberId: `fetch-${id}`, epoch: 0, held: [] });

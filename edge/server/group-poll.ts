@@ -35,7 +35,7 @@ export async function memberOf(
   wants: BodyTypes["GroupJoin"],
 ): Promise<GroupMember | Refusal> {
   // A join assigns every partition.
-  if (wants.token === undefined && weightOfJoin(call, wants) > 0) await call.step();
+  if (typeof wants.token !== "string" && weightOfJoin(call, wants) > 0) await call.step();
   const member = await GroupMember.of(call, wants);
   if ("ok" in member) return member;
   const { topics } = call.services.broker;

@@ -14,7 +14,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpBody, HttpRequest } from "../http/message.ts";
 import type { Deadline } from "./deadlines.ts";
-import { zlib, type BodyEncoding } from "./content-encoding.ts";
+import { isRawDeflate, zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin, type StepKind } from "./steps.ts";
 import { ZstdPieces } from "./zstd-pieces.ts";
@@ -291,10 +291,13 @@ async function* decoded(
   read: Progress,
 ): AsyncGenerator<Uint8Array> {
   const { pipeline, Readable } = process.getBuiltinModule("node:stream");
-  const decoder = encoding === "zstd" ? zstdDecoder() : zlib().createUnzip({ chunkSize });
-  // What goes wrong on either side ends the iteration below.
   const source = counting(body, read);
+  const first = encoding === "deflate" ? (await source.next()).value : undefined;
+  const inflater = first && isRawDeflate(first) ? zlib().createInflateRaw : zlib().createUnzip;
+  const decoder = encoding === "zstd" ? zstdDecoder() : inflater({ chunkSize });
+  if (first) decoder.write(first);
   const pieces = encoding === "zstd" ? framesOf(source, read) : source;
+  // What goes wrong on either side ends the iteration below.
   pipeline(Readable.from(pieces), decoder, () => undefined);
   for await (const chunk of decoder as AsyncIterable<Buffer>) {
     read.decoded += chunk.length;
@@ -330,7 +333,10 @@ async function* framesOf(
   if (!pieces.whole) throw new NotWhole();
 }
 
-async function* counting(body: HttpBody | null, read: Progress): AsyncGenerator<Uint8Array> {
+async function* counting(
+  body: HttpBody | null,
+  read: Progress,
+): AsyncGenerator<Uint8Array, undefined> {
   for await (const chunk of chunksOf(body)) {
     read.sent += chunk.length;
     read.received();

@@ -103,6 +103,10 @@ describe("a member of which one topic is deleted", () => {
   });
 });
 
+test("a token of null, as a loop's first round has it, makes a new member", async () => {
+  expect(await join({ token: null })).toMatchObject({ token: expect.any(String), records: [] });
+});
+
 test("a change whose first answer was lost is not refused as if nothing had happened", async () => {
   await ask("offsets", { offsets: [{ ...place(0), offset: 0 }] });
   const { groups } = node.broker;

@@ -1,7 +1,7 @@
 // What common tools and webhook senders send by default is stored as they meant it, or refused with the reason.
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
+import { deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { limits } from "../../src/limits.ts";
 import { EventReader } from "./events.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
@@ -29,6 +29,8 @@ test.each([
   ["application/json", "identity", Buffer.from(`\uFEFF${json}`, "utf16le")],
   ["application/json", "deflate", deflateSync(json)],
   ["application/ndjson", "deflate", deflateSync(line)],
+  ["application/json", "deflate", deflateRawSync(json)],
+  ["application/ndjson", "deflate", deflateRawSync(line)],
   ["application/jsonl", "identity", Buffer.from(line)],
 ])("%s with Content-Encoding %j is written", async (type, encoding, body) => {
   await node.ask(write, body, { "content-type": type, "content-encoding": encoding });

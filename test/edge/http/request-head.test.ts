@@ -89,7 +89,7 @@ function decode(
 
 describe("ChunkedDecoder", () => {
   test("gives the same however the body is cut, and leaves what follows it", () => {
-    const body = bytes("5\r\nhello\r\nA;x=y\r\n, world!!!\r\n0\r\nTrailer: a\r\n\r\nGET ");
+    const body = bytes("5  \r\nhello\r\nA;x=y\r\n, world!!!\r\n0\r\nTrailer: a\r\n\r\nGET ");
     fc.assert(
       fc.property(fc.array(fc.nat(body.length), { maxLength: 12 }), (cuts) => {
         const at = [0, ...cuts.sort((a, b) => a - b), body.length];
@@ -102,6 +102,7 @@ describe("ChunkedDecoder", () => {
   test.each([
     "x\r\n",
     "-1\r\n",
+    "5 5\r\nhello\r\n",
     "0x5\r\nhello\r\n",
     "5\nhello\r\n",
     "5\r\nhelloX\r\n",
