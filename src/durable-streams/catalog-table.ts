@@ -13,7 +13,7 @@ import { matches } from "./names.ts";
 export interface Stream {
   readonly path: string;
   readonly topicId: string;
-  /** "creating": its first content is not written yet. "deleted": it stays while forks read its records. */
+  /** "creating": its first content may not be written yet. "deleted": it stays while forks read its records. */
   readonly state: "creating" | "live" | "deleted";
   readonly contentType: string;
   /** Stream-TTL and Stream-Expires-At; at most one of both is set. */

@@ -3,7 +3,7 @@
 //   an empty topic --> the row "creating" --> the first content --> the row "live"
 //
 // Promise: nobody sees a stream without its first content. After a crash the empty topic is taken by the next try, and a row
-// that stays "creating" expires. A topic that has records and no row is somebody else's, and is never touched.
+// that stays "creating" expires, unless that content is there. A topic that has records and no row is somebody else's, and is never touched.
 
 import { granted } from "../errors.ts";
 import { sleep } from "../world.ts";

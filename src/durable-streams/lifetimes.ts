@@ -4,7 +4,7 @@
 //
 // Promise: nobody hears that a stream is over before the catalog says so, so it never comes back at a node with another clock.
 // Whoever meets a stream on that way takes it further; a crash leaves nothing behind. A deadline from before a loss in the catalog
-// ends no stream: the lost records may have renewed it.
+// ends no stream: the lost records may have renewed it. Nor does a row "creating" end one that has content: they may have made it live.
 
 import type { Fold } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
@@ -55,6 +55,7 @@ export class Lifetimes {
       // Its topic may only seem to be gone.
       granted(await this.#broker.cluster.catchUp());
       if (stream.state === "deleted") await this.#remove(stream);
+      else if (await this.#isMade(stream)) await this.#makeLive(stream);
       else await this.#mark(stream, (current) => this.#isOver(current));
     }
   }
@@ -86,6 +87,24 @@ export class Lifetimes {
     if (deadline === null || deadline > this.#world.now()) return false;
     const own = cluster.nodes().find(({ nodeId }) => nodeId === forJobs.nodeId);
     return (own?.clockAheadMs ?? 0) <= limits.clockMsMax;
+  }
+
+  /** Its row says "creating", but its first content, which is one batch, is there. */
+  async #isMade({ state, topicId }: Stream): Promise<boolean> {
+    const { topics, records } = this.#broker;
+    const topic = topics.withId(topicId);
+    if (state !== "creating" || topic === null) return false;
+    const [bounds] = granted(await records.currentBounds(topic.name, [0], "linearizable"));
+    return bounds.highWatermark > 0;
+  }
+
+  #makeLive({ path, topicId }: Stream): Promise<boolean> {
+    return this.#catalog.change(({ streams }) => {
+      const current = streams.get(path);
+      if (current?.topicId !== topicId || current.state !== "creating") return [];
+      const deadline = deadlineOf(current, this.#world.now());
+      return [rows.stream(path, { ...current, state: "live", deadline })];
+    });
   }
 
   #mark({ path, topicId }: Stream, isWanted: (current: Stream) => boolean): Promise<boolean> {

@@ -1,7 +1,8 @@
-// A catalog that `cluster recover` took from a replica that was behind lacks the renewals since.
+// A catalog that `cluster recover` took from a replica that was behind lacks the rows since.
 
 import { expect, test } from "bun:test";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
+import { rows } from "../../src/durable-streams/catalog-table.ts";
 import { Catalog } from "../../src/durable-streams/catalog.ts";
 import { create } from "../../src/durable-streams/creation.ts";
 import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
@@ -46,4 +47,22 @@ test("a stream whose renewals may be lost gets its TTL anew, once", () => {
   expect(found?.state).toBe("live");
   site.run(70_000);
   expect(site.await(at(1).lifetimes.settled("s"))).toBeUndefined();
+}, 60_000);
+
+test("a stream whose row says that it is being made lives if it has content, and else expires", () => {
+  using site = new Site(1);
+  const parts = partsAt(site, formed(site, 3, [1, 2, 3]).node(1).broker!);
+  const settings = { ttlSeconds: null, expiresAt: null, contentType: null, fork: null };
+  const leftCreating = (path: string, content: typeof valuesFor) => {
+    const wish = { ...settings, path, closes: false, valuesFor: content };
+    const { stream } = site.await(create(parts, wish))!;
+    const row = rows.stream(path, { ...stream, state: "creating", deadline: 0 });
+    site.await(parts.catalog.change(() => [row]));
+    return site.await(parts.lifetimes.settled(path));
+  };
+  expect(leftCreating("full", valuesFor)).toMatchObject({ state: "live", deadline: null });
+  expect(
+    site.await(parts.streams.find("full").then((one) => parts.streams.extentOf(one)))?.tail,
+  ).toBe(1);
+  expect(leftCreating("empty", async () => [])).toBeUndefined();
 }, 60_000);
