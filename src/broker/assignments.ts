@@ -128,6 +128,14 @@ export class Assignments {
     return this.of(logId).length === 0 || this.#survivor?.keeps(logId) !== true;
   }
 
+  /** Whether a replica has a successor, or is from before its node's quarantine. */
+  isInDoubt(logId: string, { nodeId, incarnation }: ReplicaIdentity): boolean {
+    const node = this.#metadata.state.nodes.get(nodeId);
+    // Both come from one counter.
+    if (node?.quarantined === true && incarnation < node.controllerIncarnation) return true;
+    return this.of(logId).some((one) => one.nodeId === nodeId && one.incarnation > incarnation);
+  }
+
   /** Without its zone; "" when it told none. */
   regionOf(nodeId: number): string {
     return regionOf(this.#metadata.state.nodes.get(nodeId)?.region ?? null) ?? "";

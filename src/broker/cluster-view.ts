@@ -10,11 +10,11 @@ import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import type { NodeState } from "../cluster/cluster-state.ts";
-import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
+import type { Assignments } from "./assignments.ts";
 import type {
   ClusterNode,
   ClusterStatus,
@@ -62,6 +62,7 @@ export interface ClusterViewParts {
   readonly controller: Controller;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
+  readonly assignments: Pick<Assignments, "isInDoubt">;
   readonly nodeId: number;
   /** replica.lag.time.max.ms. */
   readonly lagMsMax: number;
@@ -289,11 +290,10 @@ export class ClusterView {
       leader: report?.leader ?? (of.local === true ? this.#reachedLeader(logId) : null),
       term: report?.term ?? this.#parts.logs.termOf(logId) ?? bounds.leaderEpoch,
       joint: report?.joint ?? false,
-      members: (report?.members ?? []).map((member) =>
-        isInDoubt(member, assigned, state.nodes.get(member.nodeId))
-          ? { ...member, voter: false, inSync: false }
-          : member,
-      ),
+      members: (report?.members ?? []).map((member) => ({
+        ...member,
+        voter: member.voter && !this.#parts.assignments.isInDoubt(logId, member),
+      })),
     };
     return {
       topic: topic.name,
@@ -305,18 +305,6 @@ export class ClusterView {
       ...status,
     };
   }
-}
-
-/** Whether a replica has a successor, or is from before its node's quarantine. Its leader still remembers how far it had come,
- *  but nobody may count on it: told as a voter in sync, it would let an operator go on to the next node. */
-function isInDoubt(
-  { nodeId, incarnation }: ReplicaIdentity,
-  assigned: readonly ReplicaIdentity[],
-  node: NodeState | undefined,
-): boolean {
-  // Both come from one counter.
-  if (node?.quarantined === true && incarnation < node.controllerIncarnation) return true;
-  return assigned.some((one) => one.nodeId === nodeId && one.incarnation > incarnation);
 }
 
 function shownOf(node: NodeState) {

@@ -327,9 +327,9 @@ async function build(needs: BuildNeeds): Promise<{
   const reachable = (other: number): boolean =>
     other === nodeId || (access !== null && access.reachable(other));
   const lagMsMax = settings.replicaLagMsMax;
-  const { host } = needs;
+  const { host, assignments } = needs;
   const seen = { controller, topics, logs, nodeId, lagMsMax, reachable, clock: host.clock };
-  const cluster = new ClusterView({ ...seen, trips: host, boots: host, health: host });
+  const cluster = new ClusterView({ ...seen, assignments, trips: host, boots: host, health: host });
   const { calls } = access ?? { calls: alone };
   const stats = new Stats({ ...seen, world, calls, partitions: needs.partitions });
   const shutdown = new Shutdown();

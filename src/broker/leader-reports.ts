@@ -40,10 +40,19 @@ export async function askLeaders(
       }),
     );
     const found = answers.filter((answer) => answer.ok);
-    for (const { reports } of found) for (const [logId, report] of reports) told.set(logId, report);
+    for (const { reports } of found) for (const [logId, report] of reports) told.set(logId, withDoubts(parts.assignments, logId, report));
     wanted = new Map(found.flatMap(({ elsewhere }) => elsewhere));
   }
   return told;
+}
+
+/** A leader still remembers how far a replica in doubt had come, but nobody may count on it: told as in sync, it would let an
+ *  operator go on to the next node. It stays a voter: a move that is cancelled goes back to the nodes of those. */
+export function withDoubts(assignments: Assignments, logId: string, report: PartitionReport): PartitionReport {
+  const members = report.members.map((member) =>
+    assignments.isInDoubt(logId, member) ? { ...member, inSync: false } : member,
+  );
+  return { ...report, members };
 }
 
 /** Logs by the node that is to be asked of them, at most describedMax a call; nobody is asked twice of one. */

@@ -22,7 +22,7 @@ import type { Partitions } from "../partition/partitions.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import { SecondVoter } from "./second-voter.ts";
 import { Shutdown } from "./shutdown.ts";
-import { askLeaders, type PartitionReports } from "./leader-reports.ts";
+import { askLeaders, withDoubts, type PartitionReports } from "./leader-reports.ts";
 import type { LogParts } from "./log-parts.ts";
 import { PartitionLog } from "./partition-log.ts";
 import { PeerCalls } from "./peer-calls.ts";
@@ -246,7 +246,7 @@ export class PartitionLogs {
     const told = new Map<string, PartitionReport>();
     for (const logId of logIds) {
       const here = partitions.opened(logId);
-      if (here?.isConfirmedLeader === true) told.set(logId, here.report());
+      if (here?.isConfirmedLeader === true) told.set(logId, withDoubts(assignments, logId, here.report()));
       else if (here === null && assignments.isAlone) told.set(logId, this.#reportAlone(logId));
     }
     return told;

@@ -21,7 +21,13 @@ test("a replica that a restored folder lacks is told as neither voter nor in syn
   const told = async () => {
     const status = await cluster.until(cluster.broker(1).cluster.status({ topic: "t" }));
     if ("ok" in status) throw new Error(status.detail);
-    return status.partitions[0].members.filter(({ nodeId }) => nodeId === 3);
+    const { members } = status.partitions[0];
+    for (const nodeId of [1, 2]) {
+      const { logs } = cluster.node(nodeId).broker.forMonitoring;
+      const [report] = (await cluster.until(Promise.resolve(logs.reports(logs.logIds())))).values();
+      expect(report.members.map(({ inSync }) => inSync)).toEqual(members.map(({ inSync }) => inSync));
+    }
+    return members.filter(({ nodeId }) => nodeId === 3);
   };
   expect(await told()).toMatchObject([{ voter: true, inSync: true }]);
 
