@@ -11,7 +11,7 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
-import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
+import { isJump } from "../cluster/sole-survivor.ts";
 import { faultOf } from "../errors.ts";
 import { committedBatches } from "../mirror/committed-batches.ts";
 import {
@@ -51,9 +51,6 @@ interface Range {
   readonly from: number;
   readonly end: number;
 }
-
-/** What is left of a jump behind the offsets that were lost. */
-const jumpMin = jumpOffsetsMin / 2;
 
 export class PartitionCopy {
   /** Compaction has been at what was read, perhaps for the sake of a record beyond the cut, which this copy lacks. */
@@ -108,13 +105,13 @@ export class PartitionCopy {
 
   /** A jump has passed over the last offset that was saved: the log has lost it, and has no other record there to compare. */
   async #endsInJump({ stable }: SavedPartition): Promise<boolean> {
-    if (stable <= this.#start || this.#cut.stable - stable < jumpMin) return false;
+    if (stable <= this.#start || !isJump(this.#cut.stable - stable)) return false;
     const last = { ...this.#place, offset: stable - 1, isolation: "uncommitted" } as const;
     const { batches } = await this.#parts.cluster.ask("read", last);
     if (batches.length === 0) return false;
     // Compaction may have removed the jump's empty batch.
     const holeEnd = (recordCountAt(batches, 0) === 0 ? nextOffsetAt : baseOffsetAt)(batches, 0);
-    return holeEnd - stable >= jumpMin;
+    return isJump(holeEnd - stable);
   }
 
   /** Not a log that has lost its end, nor one that compaction has made much smaller than its objects. */

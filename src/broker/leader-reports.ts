@@ -40,7 +40,9 @@ export async function askLeaders(
       }),
     );
     const found = answers.filter((answer) => answer.ok);
-    for (const { reports } of found) for (const [logId, report] of reports) told.set(logId, withDoubts(parts.assignments, logId, report));
+    for (const { reports } of found)
+      for (const [logId, report] of reports)
+        told.set(logId, withDoubts(parts.assignments, logId, report));
     wanted = new Map(found.flatMap(({ elsewhere }) => elsewhere));
   }
   return told;
@@ -48,7 +50,11 @@ export async function askLeaders(
 
 /** A leader still remembers how far a replica in doubt had come, but nobody may count on it: told as in sync, it would let an
  *  operator go on to the next node. It stays a voter: a move that is cancelled goes back to the nodes of those. */
-export function withDoubts(assignments: Assignments, logId: string, report: PartitionReport): PartitionReport {
+export function withDoubts(
+  assignments: Assignments,
+  logId: string,
+  report: PartitionReport,
+): PartitionReport {
   const members = report.members.map((member) =>
     assignments.isInDoubt(logId, member) ? { ...member, inSync: false } : member,
   );

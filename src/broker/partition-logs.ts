@@ -246,7 +246,8 @@ export class PartitionLogs {
     const told = new Map<string, PartitionReport>();
     for (const logId of logIds) {
       const here = partitions.opened(logId);
-      if (here?.isConfirmedLeader === true) told.set(logId, withDoubts(assignments, logId, here.report()));
+      if (here?.isConfirmedLeader === true)
+        told.set(logId, withDoubts(assignments, logId, here.report()));
       else if (here === null && assignments.isAlone) told.set(logId, this.#reportAlone(logId));
     }
     return told;

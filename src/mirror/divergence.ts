@@ -3,7 +3,7 @@
 // Promise: no false alarm. The timestamp of one of the copy's last records is compared, which compaction does not change. Where
 // the source has no record at that offset, only a jump over it tells of a loss. Left to others: changes of owner (history.ts).
 
-import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
+import { isJump } from "../cluster/sole-survivor.ts";
 import { granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
@@ -25,8 +25,6 @@ export const sourceHasLost =
 
 /** A copy may end in holes. */
 const stepsBack = [1, 2, 16, 1_024];
-/** Compaction leaves batches without records too, but none that spans more than a producer has written at once. */
-const jumpMin = jumpOffsetsMin / 2;
 
 /** A record shortly before `end`; null: there is none. Throws refusals. */
 export async function sampleBefore(
@@ -76,7 +74,7 @@ async function isInJump(
     const batch = granted(page).batches.at(0);
     if (batch === undefined || recordCountAt(batch, 0) > 0) return false;
     const baseOffset = baseOffsetAt(batch, 0);
-    return baseOffset <= offset && nextOffsetAt(batch, 0) - baseOffset >= jumpMin;
+    return baseOffset <= offset && isJump(nextOffsetAt(batch, 0) - baseOffset);
   } finally {
     read.release();
   }

@@ -25,7 +25,9 @@ test("a replica that a restored folder lacks is told as neither voter nor in syn
     for (const nodeId of [1, 2]) {
       const { logs } = cluster.node(nodeId).broker.forMonitoring;
       const [report] = (await cluster.until(Promise.resolve(logs.reports(logs.logIds())))).values();
-      expect(report.members.map(({ inSync }) => inSync)).toEqual(members.map(({ inSync }) => inSync));
+      expect(report.members.map(({ inSync }) => inSync)).toEqual(
+        members.map(({ inSync }) => inSync),
+      );
     }
     return members.filter(({ nodeId }) => nodeId === 3);
   };
