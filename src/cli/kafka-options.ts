@@ -5,7 +5,7 @@ import { parseAddress } from "../address.ts";
 import type { KafkaOptions } from "../node/kafka-options.ts";
 import { Fault } from "../errors.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure, WrongUsage } from "./failure.ts";
+import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 
 /** null: nowhere. Throws WrongUsage. */
 export function kafkaOptions({ options, origins }: Invocation): KafkaOptions | null {
@@ -31,9 +31,12 @@ export async function kafkaPortTaken(
   // A node may remember another port than the usual one.
   const { host, port } = fault.members["listen"] as KafkaOptions["listen"];
   const { cause } = fault;
-  const code = cause instanceof Error && "code" in cause ? cause.code : null;
-  if (code !== "EADDRINUSE")
-    return new Failure(`Cannot listen for Kafka's clients on ${host}:${port}: ${String(code)}`);
+  const code = cause instanceof Error && "code" in cause ? String(cause.code) : null;
+  if (code !== "EADDRINUSE") {
+    // Bun gives no code when the descriptors are used up.
+    const reason = code ?? `${reasonOf(cause)}. The process may lack file descriptors: ulimit -n`;
+    return new Failure(`Cannot listen for Kafka's clients on ${host}:${port}: ${reason}`);
+  }
   const { portOwner } = await import("../node/port-owner.ts");
   const owner = (await portOwner(host, port)) ?? "another process";
   const why =

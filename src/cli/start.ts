@@ -216,7 +216,9 @@ async function startOrExplain(
       (await kafkaPortTaken(kafka, fault)) ??
       (await peerPortTaken(peer, fault)) ??
       (await portTaken(address, fault)) ??
-      fault
+      (fault instanceof Error && "syscall" in fault
+        ? new Failure(`Cannot start: ${fault.message}`, { cause: fault })
+        : fault)
     );
   }
 }

@@ -108,7 +108,12 @@ export class MemberService {
       );
     const sole = request.holds === true ? this.#soleNames(nodeId) : null;
     if (sole !== null) {
-      const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else, so delete nothing. Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and go on with what is left: rivulet cluster recover shows it. Records that it does not show are printed by rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss`;
+      // A folder without an identity names no cluster, and --accept-loss salvages only what is known to be the node's own.
+      const advice =
+        request.clusterId === null
+          ? `It has no readable identity.json: restore that from a copy; or move all that the folder holds into DIR/set-aside/old, start once with --replace ${nodeId} --join URL, and go on without these records: rivulet cluster recover. They are printed by rivulet consume TOPIC --file DIR/set-aside/old --accept-loss`
+          : `Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and go on with what is left: rivulet cluster recover shows it. Records that it does not show are printed by rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss`;
+      const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else, so delete nothing. ${advice}`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
     if (!isCurrent)

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { serve } from "../../edge/serve.ts";
 import { kafkaPortTaken } from "../../src/cli/kafka-options.ts";
+import { Fault } from "../../src/errors.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { sparePort } from "../world/spare-port.ts";
 import { startNode } from "../../src/node/node.ts";
@@ -45,6 +46,14 @@ test("a node does not leave its known port to another that speaks Kafka", async 
   expect(await portOfStart(dir, known)).toBe(known);
   rmSync(dir, { recursive: true });
 }, 20_000);
+
+test("a failure to listen that has no code is told in the runtime's words", async () => {
+  const listen = { host: "127.0.0.1", port: 9092 };
+  const parts = { cause: new Error("Failed to listen"), members: { port: "kafka", listen } };
+  const fault = new Fault("unknown_server_error", "", parts);
+  const told = await kafkaPortTaken({ listen, advertise: null, isMovable: false }, fault);
+  expect(told?.message).toMatch(/9092: Failed to listen.*ulimit -n/);
+});
 
 test("a node keeps the Kafka port that it found at its first start", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-port-"));

@@ -1,7 +1,7 @@
 // A node as a process: what it says, how it ends, what keeps it from starting.
 
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawn } from "node:child_process";
@@ -103,6 +103,14 @@ describe("rivulet start", () => {
     expect(err).toContain("it has format version 99");
     expect(code).toBe(1);
     expect(existsSync(join(data, "journal"))).toBe(false);
+  }, 20_000);
+
+  test("tells in one line of a journal folder that cannot be listed", async () => {
+    mkdirSync(join(data, "journal"), { recursive: true });
+    symlinkSync("segments", join(data, "journal", "segments"));
+    const { code, err } = await run("start", "--data", data, "--http", "127.0.0.1:0");
+    expect(err).toMatch(/^rivulet: Cannot start: ELOOP.*segments'\n$/);
+    expect(code).toBe(1);
   }, 20_000);
 
   test("refuses a setting that there is not, and names the nearest", async () => {
