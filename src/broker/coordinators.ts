@@ -11,6 +11,7 @@ import { Coordinator, type CoordinatorParts } from "../coordinator/coordinator.t
 import { refuse, type Refusal } from "../errors.ts";
 import { askInPortions } from "../groups/portions.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../groups/requests.ts";
+import { loadLate } from "../late-load.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
 import type { StateAnswer, StateRequest } from "../shares/state-machine.ts";
 import type { Transactions } from "../transactions/machine.ts";
@@ -64,7 +65,7 @@ export function recordMachineOf(
 async function groupCoordinator(
   parts: Parameters<typeof recordMachineOf>[1],
 ): Promise<RecordMachine> {
-  const { groupMachine } = await import("../groups/machine.ts");
+  const { groupMachine } = await loadLate(parts.world, () => import("../groups/machine.ts"));
   const machine = groupMachine({
     topics: parts.topics,
     settings: parts.settings.groups,
@@ -76,7 +77,10 @@ async function groupCoordinator(
 async function transactionCoordinator(
   parts: Parameters<typeof recordMachineOf>[1],
 ): Promise<RecordMachine> {
-  const { transactionMachine } = await import("../transactions/machine.ts");
+  const { transactionMachine } = await loadLate(
+    parts.world,
+    () => import("../transactions/machine.ts"),
+  );
   const machine = transactionMachine({
     newProducerId: () => newProducerId(parts.world),
     settings: parts.settings.transactions,
@@ -89,7 +93,10 @@ async function transactionCoordinator(
 async function shareCoordinator(
   parts: Parameters<typeof recordMachineOf>[1],
 ): Promise<RecordMachine> {
-  const { shareStateMachine } = await import("../shares/state-machine.ts");
+  const { shareStateMachine } = await loadLate(
+    parts.world,
+    () => import("../shares/state-machine.ts"),
+  );
   const machine = shareStateMachine((topicId) => parts.topics.withId(topicId) !== null);
   return new Coordinator({ ...parts, machine });
 }

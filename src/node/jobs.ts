@@ -18,6 +18,8 @@ import { jobVerb } from "../jobs/messages.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import { jobOptions } from "../job-options.ts";
+import { topicUse } from "./lazy-parts.ts";
+import { Lazy } from "./lazy.ts";
 import type { Parts } from "./node.ts";
 
 /** As job-options.ts describes them. */
@@ -42,12 +44,16 @@ export class NodeJobs {
   readonly #parts: JobParts;
   readonly #broker: LocalBroker;
   readonly #door = Promise.withResolvers<ServeOptions["door"]>();
-  #jobs: Promise<ClusterJobs> | null = null;
-  #isStopping = false;
+  readonly #jobs: Lazy<ClusterJobs>;
 
   constructor(parts: JobParts, broker: LocalBroker) {
     this.#parts = parts;
     this.#broker = broker;
+    this.#jobs = new Lazy(parts.world, {
+      load: () => this.#load(),
+      use: topicUse(broker, jobsTopic),
+      close: (jobs, graceMs) => jobs.close(graceMs),
+    });
     broker.forJobs.calls.serve(jobVerb, async (call) => await (await this.open()).answer(call));
   }
 
@@ -65,24 +71,16 @@ export class NodeJobs {
       throw fault;
     }
     this.#door.resolve(door);
-    const look = (): void => {
-      if (this.#jobs === null && !this.#isStopping && this.#broker.topics.named(jobsTopic) !== null)
-        void this.open();
-    };
-    this.#broker.controller.onChange(look);
-    look();
+    this.#jobs.start();
     const stop: Served["stop"] = async (how) => {
-      this.#isStopping = true;
-      if (this.#jobs !== null) await (await this.#jobs).close(how.graceMs);
+      await this.#jobs.close(how.graceMs);
       await Promise.all([ports, ...own].map((port) => port.stop(how)));
     };
     return { ...ports, stop, jobs: () => this.open() };
   }
 
   open(): Promise<ClusterJobs> {
-    if (this.#jobs === null && this.#isStopping)
-      return Promise.reject(new Fault("shutting_down", "The node is stopping"));
-    return (this.#jobs ??= this.#load());
+    return this.#jobs.open();
   }
 
   async #load(): Promise<ClusterJobs> {

@@ -24,32 +24,35 @@ export function lazyParts(parts: Parts, needs: Needs) {
   const { world, broker, security } = site;
   const { allowPrivate = [] } = parts.options.jobs ?? {};
   const lazy = {
-    mirrors: new Lazy({
+    mirrors: new Lazy(world, {
       load: async (closed) => new (await import("../mirror/mirrors.ts")).Mirrors(site, closed),
       use: {
         exists: () => security.rows(mirrorTable).size > 0,
         onChange: (look) => security.onChange(look),
       },
     }),
-    durableStreams: new Lazy({
+    durableStreams: new Lazy(world, {
       async load(closed) {
         const { DurableStreams } = await import("../durable-streams/durable-streams.ts");
         return new DurableStreams({ ...site, allowPrivate }, closed);
       },
       use: topicUse(broker, durableStreamsTopic),
     }),
-    s2: new Lazy({
+    s2: new Lazy(world, {
       load: async () => new (await import("../s2/s2.ts")).S2(world, broker),
       use: topicUse(broker, s2Topic),
       close: (s2) => s2.close(),
     }),
-    push: new Lazy({
+    push: new Lazy(world, {
       load: () => loadPush(parts, needs),
       use: topicUse(broker, subscriptionsTopic),
       close: (push, graceMs) => push.close(graceMs),
     }),
-    views: new Lazy({ load: () => loadViews(parts, broker), close: (views) => views.close() }),
-    instances: new Lazy({
+    views: new Lazy(world, {
+      load: () => loadViews(parts, broker),
+      close: (views) => views.close(),
+    }),
+    instances: new Lazy(world, {
       async load() {
         const { Instances } = await import("../../edge/server/compat/kafka-rest/instances.ts");
         return new Instances(world, broker);
@@ -67,7 +70,8 @@ export function lazyParts(parts: Parts, needs: Needs) {
   return lazy;
 }
 
-function topicUse(broker: LocalBroker, name: string): Loader<unknown>["use"] {
+/** A part is in use once the cluster has that topic. */
+export function topicUse(broker: LocalBroker, name: string): Loader<unknown>["use"] {
   return {
     exists: () => broker.topics.named(name) !== null,
     onChange: (look) => broker.controller.onChange(look),

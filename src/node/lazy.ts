@@ -3,6 +3,8 @@
 // Promise: it is loaded once, and not after close(); until then it has no topic, file, socket or timer.
 
 import { Fault } from "../errors.ts";
+import { loadLate } from "../late-load.ts";
+import type { World } from "../world.ts";
 
 export interface Loader<Part> {
   /** `closed` is aborted by close(). */
@@ -13,11 +15,13 @@ export interface Loader<Part> {
 }
 
 export class Lazy<Part> {
+  readonly #world: World;
   readonly #loader: Loader<Part>;
   readonly #closing = new AbortController();
   #loading: Promise<Part> | null = null;
 
-  constructor(loader: Loader<Part>) {
+  constructor(world: World, loader: Loader<Part>) {
+    this.#world = world;
     this.#loader = loader;
   }
 
@@ -26,12 +30,13 @@ export class Lazy<Part> {
     return this.#loading;
   }
 
-  /** Rejects as loading does, and the next call tries again; with shutting_down when it is too late to load. */
+  /** Waits for file descriptors. Rejects as loading does, and the next call tries again; with shutting_down when it is too late to load. */
   readonly open = (): Promise<Part> => {
     const { signal } = this.#closing;
     if (this.#loading === null && signal.aborted)
       return Promise.reject(new Fault("shutting_down", "The node is stopping"));
-    return (this.#loading ??= this.#loader.load(signal).catch((fault: unknown) => {
+    const load = (): Promise<Part> => this.#loader.load(signal);
+    return (this.#loading ??= loadLate(this.#world, load, signal).catch((fault: unknown) => {
       this.#loading = null;
       throw fault;
     }));
@@ -41,8 +46,13 @@ export class Lazy<Part> {
   start(): void {
     const { use } = this.#loader;
     if (use === undefined) return;
+    const { signal } = this.#closing;
     const look = (): void => {
-      if (this.#loading === null && !this.#closing.signal.aborted && use.exists()) void this.open();
+      if (this.#loading !== null || signal.aborted || !use.exists()) return;
+      void this.open().catch((fault: unknown) => {
+        // Nobody waits for it, so only a new process can make up for it.
+        if (!signal.aborted) throw fault;
+      });
     };
     use.onChange(look);
     look();

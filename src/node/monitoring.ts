@@ -13,7 +13,7 @@ import type { Monitor, MonitorParts } from "../monitoring/monitor.ts";
 import type { Tracer } from "../monitoring/tracer.ts";
 import type { Push } from "../push/push.ts";
 import type { Security } from "../security/security.ts";
-import type { Lazy } from "./lazy.ts";
+import { Lazy } from "./lazy.ts";
 import type { Parts } from "./node.ts";
 
 export interface MonitoringOptions {
@@ -41,12 +41,16 @@ export class NodeMonitoring {
   readonly #broker: LocalBroker;
   readonly #sources: MonitorParts["sources"];
   readonly #reports: JsonCall<NodeReport>;
+  readonly #monitor: Lazy<Monitor>;
   #url = "";
-  #monitor: Promise<Monitor> | null = null;
 
   constructor(parts: Parts, broker: LocalBroker, { tls, push, security }: Watched) {
     this.#parts = parts;
     this.#broker = broker;
+    this.#monitor = new Lazy(parts.world, {
+      load: () => this.#load(),
+      close: (monitor) => monitor.watch.close(),
+    });
     this.#sources = [
       () => certificateSamples(tls, parts.world.now()),
       async () => (await push.loading)?.samples() ?? [],
@@ -67,12 +71,11 @@ export class NodeMonitoring {
   }
 
   open(): Promise<Monitor> {
-    this.#monitor ??= this.#load();
-    return this.#monitor;
+    return this.#monitor.open();
   }
 
   async close(): Promise<void> {
-    (await this.#monitor)?.watch.close();
+    await this.#monitor.close(0);
   }
 
   async #load(): Promise<Monitor> {

@@ -82,11 +82,14 @@ export async function processNetwork(
   { listen, secret, tls, invitation, join: urls, fetch, advertisePeer }: PeerOptions,
   { world, log }: { readonly world: World; readonly log: Log },
 ): Promise<PeerNetwork> {
-  const [{ createHttp2Transport }, { askToJoin }, { peerBindRefusal }] = await Promise.all([
-    import("../transport/http2-transport.ts"),
-    import("../transport/ask-to-join.ts"),
-    import("../transport/peer-security.ts"),
-  ]);
+  const [{ createHttp2Transport }, { askToJoin }, { peerBindRefusal }, { discover }] =
+    await Promise.all([
+      import("../transport/http2-transport.ts"),
+      import("../transport/ask-to-join.ts"),
+      import("../transport/peer-security.ts"),
+      // Not at its first use: a node without descriptors loses its peers, and then looks for them.
+      import("./discovery.ts"),
+    ]);
   const { host, port, loopback } = listen;
   const refused = peerBindRefusal({ host, loopback, secret, tls });
   if (refused !== null) throw new Fault(refused.code, refused.detail);
@@ -101,10 +104,7 @@ export async function processNetwork(
         ...self,
         invitations: invitations && { ...invitations, check },
       }),
-    discover: async () =>
-      await (
-        await import("./discovery.ts")
-      ).discover({ world, log, urls, fetch }, advertisePeer?.port ?? port),
+    discover: () => discover({ world, log, urls, fetch }, advertisePeer?.port ?? port),
     // They try again each 2 s at the latest (defaultPace), and connect.
     callMsMax: 2_500,
     join: (address, request, key) =>

@@ -1,6 +1,7 @@
 // The schema registry of a broker, loaded at its first use: a node without schemas pays nothing for it.
 
 import type { SlabPool } from "../../bytes/slab.ts";
+import { loadLate } from "../../late-load.ts";
 import type { FormatPort } from "../../registry/format-jobs.ts";
 import type { Calls } from "../../transport/calls.ts";
 import type { World } from "../../world.ts";
@@ -32,7 +33,9 @@ export class LazyRegistry {
   }
 
   open(): Promise<Registry> {
-    this.#registry ??= import("./registry.ts").then((loaded) => new loaded.Registry(this.#parts));
+    this.#registry ??= loadLate(this.#parts.world, () => import("./registry.ts")).then(
+      (loaded) => new loaded.Registry(this.#parts),
+    );
     return this.#registry;
   }
 

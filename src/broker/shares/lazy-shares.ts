@@ -1,6 +1,7 @@
 // Share groups, loaded at their first use here or by another node: a node without any does not pay for them.
 
 import { refusalOf, type Refusal } from "../../errors.ts";
+import { loadLate } from "../../late-load.ts";
 import { groupVerbs, shareStateTopic } from "../coordinators.ts";
 import type { AnswerOf, GroupVerbs, RequestKind, RequestOf } from "../groups.ts";
 import type { BrokerParts } from "../local-broker.ts";
@@ -43,7 +44,7 @@ export class LazyShares {
   }
 
   open(): Promise<ShareService> {
-    this.#service ??= import("./share-service.ts").then(
+    this.#service ??= loadLate(this.#parts.world, () => import("./share-service.ts")).then(
       (loaded) =>
         (this.#loaded = new loaded.ShareService({
           ...this.#parts,

@@ -1,0 +1,30 @@
+// Needs code for the first time while the process has no file descriptor left. Prints what came of it once there are some.
+
+import { closeSync, openSync } from "node:fs";
+import { Lazy } from "../../src/node/lazy.ts";
+import { silentLog } from "../../src/node/logs.ts";
+import { processNetwork, type PeerOptions } from "../../src/node/peering.ts";
+import { systemWorld as world } from "../../src/world.ts";
+
+const listen = { host: "127.0.0.1", port: 1, loopback: true };
+const options = { listen, join: [] } as unknown as PeerOptions;
+const network = await processNetwork(options, { world, log: silentLog });
+const usedPart = (): Lazy<object> =>
+  new Lazy(world, {
+    load: () => import("../../src/s2/s2.ts"),
+    use: { exists: () => true, onChange: () => undefined },
+  });
+const [kept, closed] = [usedPart(), usedPart()];
+
+const taken: number[] = [];
+try {
+  for (;;) taken.push(openSync("/dev/null", "r"));
+} catch {
+  // None is left.
+}
+const discovered = await network.discover?.();
+kept.start();
+closed.start();
+await closed.close(0);
+for (const fd of taken) closeSync(fd);
+console.log(JSON.stringify({ discovered, loaded: Object.keys((await kept.loading) ?? {}) }));
