@@ -10,7 +10,8 @@ import { sleep, type World } from "./world.ts";
 
 /** Several modules are read at once. */
 const spareMin = 8;
-const pauseMs = 250;
+/** Between two looks at the descriptors. */
+export const shortagePauseMs = 250;
 
 /** Calls `load` as soon as there are descriptors for it, and again if it fails while there are none. Rejects as `load` does
  *  otherwise; with the Fault shutting_down if `closed` aborts during the wait. */
@@ -26,12 +27,13 @@ export async function loadLate<Loaded>(
       // The error does not tell: a folder that cannot be listed is "module not found".
       if (!lacksDescriptors()) throw fault;
     }
-    await sleep(world, pauseMs);
+    await sleep(world, shortagePauseMs);
     if (closed?.aborted) throw new Fault("shutting_down", "The node is stopping");
   }
 }
 
-function lacksDescriptors(): boolean {
+/** Too few are left to load modules, or to start a thread: Bun would end the process. Cost: a few files opened and closed. */
+export function lacksDescriptors(): boolean {
   const taken: number[] = [];
   try {
     while (taken.length < spareMin) taken.push(openSync(devNull, "r"));

@@ -7,6 +7,7 @@
 
 import type { Change, ClusterData, ClusterState } from "./cluster-state.ts";
 import type { Timer, World } from "../world.ts";
+import { lacksDescriptors, shortagePauseMs } from "../late-load.ts";
 import { workerUrl } from "../program-files.ts";
 
 export type ReadModelMessage =
@@ -101,6 +102,10 @@ export class ReadModel {
     this.#rest?.cancel();
     if (!this.#dirty) {
       this.#rest = this.#options.world.setTimer(restMsMax, () => void this.#end());
+      return;
+    }
+    if (this.#worker === null && lacksDescriptors()) {
+      this.#rest = this.#options.world.setTimer(shortagePauseMs, () => this.#send());
       return;
     }
     this.#dirty = false;

@@ -6,7 +6,9 @@
 
 import { Bug } from "../assert.ts";
 import { Fault } from "../errors.ts";
+import { lacksDescriptors, shortagePauseMs } from "../late-load.ts";
 import { workerUrl, type WorkerName } from "../program-files.ts";
+import { systemWorld } from "../world.ts";
 import { errnoOf, storageFault } from "./disk.ts";
 
 /** An object whose methods are called from elsewhere: in a Worker (WorkerPort) or in this thread (localPort). */
@@ -16,7 +18,7 @@ export interface Port<V> {
   /** Calls under way. */
   readonly pending: number;
   call<K extends keyof V & string>(verb: K, ...args: Arguments<V[K]>): Promise<Answer<V[K]>>;
-  /** Ends the thread, after the calls under way. */
+  /** Ends the thread, after the calls under way; they reject if it still waits to be started. */
   close(): Promise<void>;
 }
 
@@ -59,15 +61,25 @@ export function collectInWorkers(): void {
 
 /** The caller's end. */
 export class WorkerPort<V> implements Port<V> {
-  readonly #worker: Worker;
+  /** null until there are descriptors to start it. */
+  #worker: Worker | null = null;
+  readonly #unsent: Message[] = [];
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
   #nextId = 1;
   #dead: Fault | null = null;
 
   /** `setup`: what the Worker makes its verbs from (serveVerbs). */
   constructor(name: WorkerName, setup?: unknown) {
+    this.#start(name);
+    this.#post({ setup });
+  }
+
+  #start(name: WorkerName): void {
+    if (this.dead) return;
+    if (lacksDescriptors())
+      return void systemWorld.setTimer(shortagePauseMs, () => this.#start(name));
     this.#worker = new Worker(workerUrl(name), { type: "module" });
-    this.#worker.postMessage({ setup }, []);
+    for (const message of this.#unsent.splice(0)) this.#post(message);
     running.add(this.#worker);
     this.#worker.addEventListener("message", (event: MessageEvent<Reply>) => {
       this.#settle(event.data);
@@ -92,6 +104,7 @@ export class WorkerPort<V> implements Port<V> {
   }
 
   async close(): Promise<void> {
+    if (this.#worker === null) return this.terminate();
     running.delete(this.#worker);
     // This answer comes behind the work that has none: onSent, and collections.
     do await this.#send(null, []).catch(() => undefined);
@@ -102,16 +115,22 @@ export class WorkerPort<V> implements Port<V> {
   /** Ends the Worker at once; calls under way reject. One that is ended inside a libSQL statement takes the process with it. */
   terminate(): void {
     this.#die("The Worker was ended");
-    this.#worker.terminate();
+    this.#worker?.terminate();
   }
 
   #send(verb: string | null, args: unknown[]): Promise<unknown> {
     if (this.#dead !== null) return Promise.reject(this.#dead);
     const id = this.#nextId++;
-    this.#worker.postMessage({ id, verb, args } satisfies Message, []);
+    this.#post({ id, verb, args });
     const waiter = Promise.withResolvers();
     this.#waiting.set(id, waiter);
     return waiter.promise;
+  }
+
+  #post(message: Message): void {
+    // Copied as if it were sent: the caller may use its buffers again.
+    if (this.#worker === null) this.#unsent.push(structuredClone(message));
+    else this.#worker.postMessage(message, []);
   }
 
   #settle(reply: Reply): void {
@@ -122,7 +141,7 @@ export class WorkerPort<V> implements Port<V> {
   }
 
   #die(detail: string): void {
-    running.delete(this.#worker);
+    if (this.#worker !== null) running.delete(this.#worker);
     this.#dead ??= new Fault("storage_failed", detail, { sideEffects: "unknown" });
     for (const waiter of this.#waiting.values()) waiter.reject(this.#dead);
     this.#waiting.clear();

@@ -1,6 +1,7 @@
 // Needs code for the first time while the process has no file descriptor left. Prints what came of it once there are some.
 
 import { closeSync, openSync } from "node:fs";
+import { WorkerPort } from "../../src/journal/worker-port.ts";
 import { Lazy } from "../../src/node/lazy.ts";
 import { silentLog } from "../../src/node/logs.ts";
 import { processNetwork, type PeerOptions } from "../../src/node/peering.ts";
@@ -25,6 +26,13 @@ try {
 const discovered = await network.discover?.();
 kept.start();
 closed.start();
+const port = new WorkerPort<{ readonly missing: () => void }>("large-batch-worker");
+const called = port.call("missing").catch(() => (port.dead ? "died" : "answered"));
+await new WorkerPort("large-batch-worker").close();
 await closed.close(0);
 for (const fd of taken) closeSync(fd);
-console.log(JSON.stringify({ discovered, loaded: Object.keys((await kept.loading) ?? {}) }));
+const thread = await called;
+await port.close();
+console.log(
+  JSON.stringify({ discovered, thread, loaded: Object.keys((await kept.loading) ?? {}) }),
+);
