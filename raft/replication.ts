@@ -229,7 +229,8 @@ function appendBehindCommitted<P>(
 }
 
 /** Follower: the leader lives. It never tells more than was acknowledged here: a commit index beyond the log means that
- *  this log was shortened, which the leader is told where that does no harm. */
+ *  this log was shortened, which the leader is told where that does no harm. Unlike in etcd, the index counts only for a log that ends
+ *  in the leader's term: one from an older copy may have other entries than it acknowledged, and only an append compares them. */
 export function handleHeartbeat<P>(core: Core<P>, message: Message<P>): void {
   const last = core.log.lastIndex();
   if (message.commit > last && core.tracker.isExpendable(core.id)) {
@@ -241,7 +242,7 @@ export function handleHeartbeat<P>(core: Core<P>, message: Message<P>): void {
     core.send(refusal);
     return;
   }
-  core.log.commitTo(message.commit);
+  if (message.commit > last || core.log.lastTerm() === core.term) core.log.commitTo(message.commit);
   const response = core.draft("MsgHeartbeatResp", message.from);
   response.context = message.context;
   core.send(response);

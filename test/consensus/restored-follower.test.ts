@@ -52,3 +52,39 @@ test("a replica that has begun to follow goes on when an unknown member calls", 
   await cluster.world.run(500);
   expect(cluster.on(3).machine.said).toEqual(["a", "b"]);
 });
+
+test("a restored learner does not commit, on a heartbeat's word, a tail that was overwritten since", async () => {
+  const id = (nodeId: number, incarnation = 1) => ({ nodeId, incarnation });
+  const cluster = await TestCluster.of(4, 13);
+  const [first, learner] = [cluster.node(1), cluster.node(4)];
+  cluster.group("g", cluster.nodes.slice(0, 3));
+  const old = cluster.on(1).replica;
+  await cluster.until(old.lead());
+  learner.create("g", { incarnation: 2, voters: [] });
+  await cluster.until(old.changeMembers({ voters: [id(1), id(2), id(3)], learners: [id(4, 2)] }));
+  await cluster.say(first, ["a"]);
+  await cluster.heard(["a"]);
+  for (const one of [1, 4]) for (const other of [2, 3]) cluster.network.cut(one, other);
+  for (let i = 0; i < 6; i += 1) old.propose(command(old, "never"), old.role.term);
+  await cluster.world.run(300);
+  const copy = learner.store.copy();
+  const next = await cluster.eventually("a leader", () =>
+    cluster.nodes.slice(1, 3).find(({ nodeId }) => cluster.on(nodeId).replica.ready),
+  );
+  await cluster.say(next, ["x"]);
+  cluster.network.heal();
+  await cluster.heard(["a", "x"]);
+  await cluster.world.run(1_000);
+  learner.crash();
+  learner.store = copy;
+  // So far away that a heartbeat comes before the first append.
+  for (const other of [1, 2, 3]) {
+    cluster.network.delay(other, 4, { minMs: 60, maxMs: 60 });
+    cluster.network.delay(4, other, { minMs: 60, maxMs: 60 });
+  }
+  await learner.start();
+  await cluster.world.run(5_000);
+  expect(cluster.on(4).machine.said).not.toContain("never");
+  await cluster.say(next, ["y"]);
+  await cluster.heard(["a", "x", "y"]);
+});

@@ -218,6 +218,13 @@ export const interruptionMutants: readonly Mutant[] = [
     test: "test/consensus/full-followers.test.ts",
   },
   {
+    id: "a heartbeat's commit index counts for the tail of a former term",
+    file: "raft/replication.ts",
+    find: " || core.log.lastTerm() === core.term",
+    replace: " || true",
+    test: "test/consensus/restored-follower.test.ts",
+  },
+  {
     id: "a probe's commit index counts for the tail of a former term",
     file: "raft/replication.ts",
     find: "Math.min(commit, index)",
