@@ -39,6 +39,8 @@ import { isSameAnswer, latestAcknowledgements, mergedAppends } from "./wire/mess
 const seedRange = 2 ** 31;
 /** Snapshots on their way from this node at a time: each is one replica's whole state in memory. */
 const snapshotsMax = 8;
+/** As many again are kept for the metadata, and for logs that have committed nothing for so long: the others may be copies that take hours. */
+const stuckMs = 1_000;
 /** Appends under way to one follower: a flush each millisecond over the longest link, and a far lane's window. */
 const inflight = { maxInflightMessages: 512, maxInflightBytes: limits.laneWindowBytesMax };
 
@@ -71,6 +73,8 @@ export class RaftDriver {
   readonly #parts: DriverParts;
   #acks: Acknowledgements | null = null;
   #snapshots: SnapshotSource | null = null;
+  /** Entries have waited behind this commit index since then; monotonic ms. */
+  #stuck: { readonly index: number; readonly since: number } | null = null;
   #routes: RelayRoutes | null = null;
   #run: { readonly node: RawNode<Payload>; readonly storage: ReplicaStorage } | null = null;
   /** Changes of configuration are being read before the core can start. */
@@ -282,8 +286,19 @@ export class RaftDriver {
 
   #takeSnapshot(): Snapshot | "unavailable" {
     const { context, number, log } = this.#parts;
-    if (context.counters.snapshotsUnderWay >= snapshotsMax) return "unavailable";
+    const underWay = context.counters.snapshotsUnderWay;
+    if (underWay >= snapshotsMax && (!this.#isUrgent() || underWay >= 2 * snapshotsMax))
+      return "unavailable";
     return (this.#snapshots ??= new SnapshotSource(context.journal, number, log)).take();
+  }
+
+  /** Asked each time that a snapshot finds no place. */
+  #isUrgent(): boolean {
+    const { log } = this.node!.core;
+    const now = this.#parts.context.world.monotonic();
+    if (this.#stuck?.index !== log.committed || log.committed === log.lastIndex())
+      this.#stuck = { index: log.committed, since: now };
+    return this.#parts.logId === controllerLogId || now >= this.#stuck.since + stuckMs;
   }
 
   #ownData({ type }: OwnEntry): Payload {

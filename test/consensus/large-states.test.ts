@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from "bun:test";
 
 import { limits } from "../../src/limits.ts";
 import { logIndex, offset } from "../../src/quantities.ts";
-import { record, TestCluster, type TestNode } from "./cluster.ts";
+import { command, record, TestCluster, type TestNode } from "./cluster.ts";
 
 const MiB = 1024 * 1024;
 let cluster = new TestCluster();
@@ -141,3 +141,34 @@ test("a state that is stored already is not written over itself when a snapshot 
   await cluster.heard(said);
   expect(partsAt(3)).toBe(100);
 }, 30_000);
+
+test("a voter that the commit needs gets its state while eight long transfers are under way", async () => {
+  await cluster.add(5);
+  const far = Array.from({ length: 8 }, (_, i) => `far${i}`);
+  for (const logId of far)
+    cluster.group(
+      logId,
+      [1, 5, 4].map((nodeId) => cluster.node(nodeId)),
+    );
+  cluster.group("g", cluster.nodes.slice(0, 3));
+  for (const logId of [...far, "g"]) await cluster.until(cluster.on(1, logId).replica.lead());
+  for (const nodeId of [3, 4]) cluster.node(nodeId).crash();
+  for (const logId of [...far, "g"]) {
+    const { replica, machine } = cluster.on(1, logId);
+    if (logId !== "g") machine.padding = Array<Uint8Array>(300).fill(new Uint8Array(10));
+    await cluster.say(cluster.node(1), ["a", "b"], logId);
+    const prevTerm = cluster.node(1).journal.term(replica.number, replica.commitIndex)!;
+    const index = logIndex(replica.commitIndex + 1);
+    await cluster.until(replica.advanceLogStart({ index, prevTerm, offset: offset(0) }));
+  }
+  cluster.network.delay(1, 4, { minMs: 100, maxMs: 100 });
+  cluster.network.delay(4, 1, { minMs: 100, maxMs: 100 });
+  await cluster.node(4).start();
+  await cluster.world.run(2_000);
+  cluster.node(2).crash();
+  await cluster.node(3).start();
+  const { replica, machine } = cluster.on(1);
+  replica.propose(command(replica, "z"), replica.role.term);
+  await cluster.world.run(5_000);
+  expect(machine.said).toContain("z");
+});
