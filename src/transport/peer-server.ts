@@ -21,6 +21,7 @@ import type { Readable, Writable } from "node:stream";
 import { networkOf } from "../hosts.ts";
 import { limits } from "../limits.ts";
 import { Crowd, type Member } from "../sockets/crowd.ts";
+import { DutyCycle } from "../sockets/duty-cycle.ts";
 import { createTlsServer, nameOf } from "../sockets/tls.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import type { Timer, World } from "../world.ts";
@@ -64,6 +65,7 @@ const isDeno = "Deno" in globalThis;
 const streamsMax = 16;
 /** The work that a connection may make without a proof. One read can hold 10,000 requests, or 50,000 frames. */
 const unprovenMax = 512;
+const floodersMax = 16_384;
 const work = { request: 16, frame: 2, line: 1 } as const;
 /** Of HTTP/1.1 without a proof, so much is parsed at once. */
 const sliceBytes = 1_024;
@@ -73,6 +75,10 @@ export class PeerServer {
   readonly #strangerMsMax: number;
   readonly #strangers: Crowd;
   readonly #newcomers: TurnBudget;
+  /** In its place for `#flooders`. */
+  readonly #slowNewcomers: TurnBudget;
+  /** Addresses of connections that made too much work, until a member proves itself from there. */
+  readonly #flooders = new Set<string>();
   readonly #server: Server;
   /** By the caller's address and port: over TLS a request's socket is another object than the one that was accepted. */
   readonly #connections = new Map<string, Connection>();
@@ -83,6 +89,7 @@ export class PeerServer {
     this.#strangerMsMax = options.strangerMsMax ?? defaultStrangerMsMax;
     this.#strangers = new Crowd(options.strangersMax, { isOfCallers: false });
     this.#newcomers = new TurnBudget((renew) => options.world.defer(renew), 1);
+    this.#slowNewcomers = new TurnBudget(new DutyCycle(options.world).defer, 1);
     const speak = this.#protocols();
     const { tls, world } = options;
     this.#server =
@@ -133,6 +140,10 @@ export class PeerServer {
       connection.isClosed = true;
       this.#strangers.leave(connection);
       this.#connections.delete(key);
+      // Streams beyond `streamsMax` are refused by the runtime, and cannot be counted.
+      if (connection.unproven < streamsMax * work.request) return;
+      if (this.#flooders.size >= floodersMax) this.#flooders.clear();
+      this.#flooders.add(connection.address);
     });
     this.#timer ??= world.setTimer(sweepMs, this.#sweep);
   }
@@ -172,7 +183,8 @@ export class PeerServer {
       socket.once("close", () => closed.abort());
       socket.pause();
       socket.unshift(first);
-      await this.#newcomers.take(connection.address, 1, closed.signal);
+      const budget = this.#flooders.has(connection.address) ? this.#slowNewcomers : this.#newcomers;
+      await budget.take(connection.address, 1, closed.signal);
       if (socket.destroyed) return;
       const isHttp2 = first.toString("latin1", 0, 3) === "PRI";
       if (!isHttp2) parseInSlices(socket, connection);
@@ -214,6 +226,7 @@ export class PeerServer {
   #trust(connection: Connection, response: ServerResponse): void {
     const { world } = this.#options;
     this.#strangers.leave(connection);
+    this.#flooders.delete(connection.address);
     connection.underWay += 1;
     connection.unproven = 0;
     connection.dueAt = Infinity;

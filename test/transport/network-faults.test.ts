@@ -243,6 +243,38 @@ describe("a peer port", () => {
     await line.until(() => line.closed);
   });
 
+  test("lets the connections of an address that has flooded it begin only behind rests", async () => {
+    const world = new StillWorld();
+    // Each look at the clock is a millisecond later: whatever is done owes a rest.
+    let looks = 0;
+    const monotonic = world.monotonic.bind(world);
+    Object.assign(world, { monotonic: () => monotonic() + looks++, defer: setImmediate });
+    const own = await port({ world, strangerMsMax: Infinity });
+    const request = "GET / HTTP/1.1\r\nHost: h\r\n\r\n";
+    const call = (localAddress: string, text: string) => {
+      const socket = connectSocket({ port: own, host: "127.0.0.1", localAddress });
+      ends.push(() => Promise.resolve(void socket.destroy()));
+      socket
+        .on("error", () => undefined)
+        .resume()
+        .write(text);
+      return socket;
+    };
+    const flood = call("127.0.0.2", request.repeat(100));
+    await new Promise((resolve) => flood.once("close", resolve));
+    await settle();
+    const again = [1, 2, 3, 4].map(() => call("127.0.0.2", request));
+    for (const other of ["127.0.0.3", "127.0.0.4"]) {
+      const socket = call(other, request);
+      await until(() => socket.bytesRead > 0, "another address to be answered");
+    }
+    expect(again.some(({ bytesRead }) => bytesRead === 0)).toBe(true);
+    await until(() => {
+      world.advance(1_000);
+      return again.every(({ bytesRead }) => bytesRead > 0);
+    }, "all to be answered");
+  });
+
   test("takes any number of lines and requests from a member", async () => {
     const line = new Line(
       await port({
