@@ -190,7 +190,7 @@ export class MemberService {
         "Cannot join: this node is no member of a cluster yet",
       );
     if (clusterId !== null && clusterId !== state.clusterId) {
-      const detail = `Cannot join cluster ${state.clusterId}: the node's data folder belongs to cluster ${clusterId}. Start with an empty one`;
+      const detail = `Cannot join cluster ${state.clusterId}: the node's data folder belongs to cluster ${clusterId}. Move that folder aside and keep it. Start with an empty one`;
       return refuse("policy_violation", detail);
     }
     const mute = [...state.nodes.values()].find(({ peer }) => peer === null);

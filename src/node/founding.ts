@@ -8,7 +8,7 @@
 // second cluster and acknowledged writes that the old one never saw. Why by waiting: an empty folder knows nobody to ask.
 // Why topics and members alone: without a topic nothing can be written, and a person needs longer than this to begin.
 // Promise: nothing is acknowledged before it is sure, but for callers who need longer than listenMs; those end the node too,
-// as long as no other has joined it in this life. Only callers count that have the secret or a certificate.
+// as long as no other has joined it (after a restart: peer-side.ts). Only callers count that have the secret or a certificate.
 // Left to others: hearing hellos (transport), ending the process (cli/start.ts).
 
 import { Fault, refusalOf, type Refusal } from "../errors.ts";
@@ -61,7 +61,8 @@ export class Founding {
     const detail =
       `This address is known to cluster ${clusterId}: its node ${from} calls this node a member, but ${folder} was new. ` +
       "A cluster of its own would take writes that the others never see.\n" +
-      "If the disk was lost, start it with --join URL, the URL of another node of that cluster: it takes everything from them.\n" +
+      "If the disk was lost, start it with --join URL, the URL of another node of that cluster: it takes everything from them. " +
+      "What was written here meanwhile is then only in set-aside/ of its folder.\n" +
       "If a new cluster is meant, give it an empty folder and another --peer HOST:PORT.";
     this.#fault = new Fault("policy_violation", detail, { members: { clusterId } });
     this.#sure.resolve();

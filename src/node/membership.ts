@@ -127,7 +127,10 @@ async function checkJoin(joining: Joining, { clusterId }: Identity, others: numb
   if (others === 0) {
     const other = await asked;
     if (other === null) return;
-    throw new Fault("policy_violation", `Cannot join: ${words(other)}. Start with an empty one`);
+    throw new Fault(
+      "policy_violation",
+      `Cannot join: ${words(other)}. Move that folder aside and keep it, for its records are in no other. Start with an empty one`,
+    );
   }
   // Nobody waits for a word that changes nothing.
   void tellPassedOver(asked, (other) =>

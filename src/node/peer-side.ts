@@ -47,6 +47,7 @@ import {
   readRefusal,
   removedReason,
   runsElsewhere,
+  secondCluster,
   secondProcess,
   unlessKeyLost,
   writeRefusal,
@@ -204,8 +205,12 @@ export class PeerSide {
       await this.#listen();
       throw refusal;
     }
-    if (isFounder(this.#identity)) this.founding = this.#found();
-    void this.founding?.refuted.then((why) => this.refuseFolder(why));
+    if (isFounder(this.#identity)) {
+      const isAlone = (): boolean => (this.#owner?.state().nodes.size ?? 1) === 1;
+      const listenMs = this.#network.callMsMax ?? 0;
+      this.founding = new Founding({ world: this.#world, listenMs, dir: this.#dir, isAlone });
+      void this.founding.refuted.then((why) => this.refuseFolder(why));
+    }
     this.transport.setPeers(peers);
     this.#first = peers;
   }
@@ -248,6 +253,9 @@ export class PeerSide {
   #onStranger(from: number, cluster: string, asker: Asker): void {
     if (this.#memberOf(asker) === null && asker.unproven !== null) return;
     const recovery = recoveryIn(cluster, this.#identity);
+    const wasAlwaysAlone = this.#knowsNobody && this.#owner?.state().removedNodes.size === 0;
+    if (recovery === null && this.founding === null && wasAlwaysAlone)
+      return this.refuseFolder(secondCluster(from, cluster));
     if (recovery === null) return this.founding?.called(from, cluster);
     if (recovery <= (this.#identity.recovery ?? 0)) return;
     if (this.survivor?.follow(recovery, from) === true) return;
@@ -333,15 +341,6 @@ export class PeerSide {
     const ending = await Promise.race([this.ended, silence.promise]);
     timer.cancel();
     return ending;
-  }
-
-  #found(): Founding {
-    return new Founding({
-      world: this.#world,
-      listenMs: this.#network.callMsMax ?? 0,
-      dir: this.#dir,
-      isAlone: () => (this.#owner?.state().nodes.size ?? 1) === 1,
-    });
   }
 
   /** The cluster's metadata is known, and who takes in new nodes. */

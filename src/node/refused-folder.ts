@@ -39,6 +39,16 @@ export const unlessKeyLost =
 export const runsElsewhere =
   ". Another machine has started as this node while this one was running, as after a restore of its folder there";
 
+/** The folder is a cluster of one, which may have begun on a member's new disk while the other members were off (founding.ts). */
+export function secondCluster(nodeId: number, clusterId: string): Fault {
+  const detail =
+    `This address is known to cluster ${clusterId}: its node ${nodeId} calls this node a member, but this folder is a cluster of its own. ` +
+    "Did it begin on a new disk while the others were off? Move the folder aside and keep it: what was written here is in no other. " +
+    "Then start with an empty folder and --join URL.\n" +
+    "If two clusters are meant, delete refused.txt in the folder, and give it another --peer HOST:PORT";
+  return new Fault("policy_violation", detail);
+}
+
 export function secondProcess(nodeId: number, peerId: number): Fault {
   const detail =
     `Another process runs as node ${nodeId} (node ${peerId} hears it). Is this folder a copy? To add a node, start with an empty folder and --join. ` +

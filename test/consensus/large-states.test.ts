@@ -155,7 +155,7 @@ test("a voter that the commit needs gets its state while eight long transfers ar
   for (const nodeId of [3, 4]) cluster.node(nodeId).crash();
   for (const logId of [...far, "g"]) {
     const { replica, machine } = cluster.on(1, logId);
-    if (logId !== "g") machine.padding = Array<Uint8Array>(300).fill(new Uint8Array(10));
+    if (logId !== "g") machine.padding = Array.from({ length: 300 }, () => new Uint8Array(10));
     await cluster.say(cluster.node(1), ["a", "b"], logId);
     const prevTerm = cluster.node(1).journal.term(replica.number, replica.commitIndex)!;
     const index = logIndex(replica.commitIndex + 1);

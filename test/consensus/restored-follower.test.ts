@@ -53,8 +53,9 @@ test("a replica that has begun to follow goes on when an unknown member calls", 
   expect(cluster.on(3).machine.said).toEqual(["a", "b"]);
 });
 
+const id = (nodeId: number, incarnation = 1) => ({ nodeId, incarnation });
+
 test("a restored learner does not commit, on a heartbeat's word, a tail that was overwritten since", async () => {
-  const id = (nodeId: number, incarnation = 1) => ({ nodeId, incarnation });
   const cluster = await TestCluster.of(4, 13);
   const [first, learner] = [cluster.node(1), cluster.node(4)];
   cluster.group("g", cluster.nodes.slice(0, 3));

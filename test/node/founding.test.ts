@@ -72,6 +72,22 @@ test("a first node that lost its disk says how to come back, and comes back", as
   expect(nodes.map(({ nodeId }) => nodeId)).toEqual([1, 2, 3]);
 }, 60_000);
 
+test("a first node that lost its disk and was restarted while the others were off stops when they return", async () => {
+  await using cluster = await threeNodes();
+  const [first, second] = cluster.members;
+  for (const { process } of cluster.members) await process.killHard();
+  rmSync(first.data, { recursive: true });
+  await cluster.restart(first);
+  expect((await post(first.url, "alone")).status).toBe(200);
+  await first.process.stop();
+  await cluster.restart(first);
+
+  // It has no majority, and is never ready.
+  void cluster.restart(second).catch(() => undefined);
+  await first.process.exited;
+  expect(first.process.output()).toContain("Move the folder aside");
+}, 90_000);
+
 test("a first node whose folder is from before the others joined stops before it serves", async () => {
   await using cluster = new ClusterProcesses();
   const first = await cluster.add();

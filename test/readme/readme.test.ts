@@ -155,7 +155,9 @@ for (const [i, code] of blocks("ts").entries()) {
 
 test("the README's Worker is the example that the client's tests run", () => {
   const [worker] = blocks("js");
-  expect(worker).toBe(readFileSync(join(root, "edge/client/examples/worker.js"), "utf8"));
+  const example = readFileSync(join(root, "edge/client/examples/worker.js"), "utf8");
+  // The client's own README is that of the package which holds nothing else.
+  expect(worker).toBe(example.replace("@rivulet/client", "rivulet/client"));
 });
 
 test("the README's scripts are in package.json", async () => {

@@ -218,6 +218,13 @@ export const interruptionMutants: readonly Mutant[] = [
     test: "test/consensus/full-followers.test.ts",
   },
   {
+    id: "a second cluster goes on once it was restarted",
+    file: "src/node/peer-side.ts",
+    find: "this.founding === null && wasAlwaysAlone",
+    replace: "false",
+    test: "test/node/founding.test.ts",
+  },
+  {
     id: "a heartbeat's commit index counts for the tail of a former term",
     file: "raft/replication.ts",
     find: " || core.log.lastTerm() === core.term",
