@@ -52,3 +52,5 @@ export const mediaTypes = {
 
 /** Cadence of the tail, ms. A filtered tail tells where it is at most each `checkpointMs` while it passes records over. */
 export const tailTimes = { commentMs: 15_000, retryMs: 1_000, checkpointMs: 1_000 } as const;
+/** How server-sent events begin. No empty line behind it, nor behind a comment: httpx-sse and others would make a message without data of it. */
+export const retryLine = (): string => `retry: ${tailTimes.retryMs}\n`;

@@ -10,13 +10,13 @@ import { Buffer } from "node:buffer";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import type { Timer } from "../../src/world.ts";
-import { tailTimes } from "../contract/names.ts";
+import { retryLine } from "../contract/names.ts";
 import type { LiveLine, LiveSource } from "../http/message.ts";
 import type { Services } from "./services.ts";
 import { topicsNow } from "./stats.ts";
 
 const periodMs = 1_000;
-const greeting = encodeUtf8(`retry: ${tailTimes.retryMs}\n`);
+const greeting = encodeUtf8(retryLine());
 
 /** What is followed. */
 export interface StatsSubject {

@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { refuse } from "../../src/errors.ts";
 import type { HttpAnswer, LiveBody, LiveLine, LiveSource } from "../http/message.ts";
 import { problemOf } from "./problem.ts";
-import { headerNames, mediaTypes, tailTimes } from "../contract/names.ts";
+import { headerNames, mediaTypes, retryLine } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { readCursor } from "../../src/records/cursor.ts";
@@ -145,8 +145,7 @@ export function respondWithEvents(call: RouteContext, body: LiveBody): HttpAnswe
   return respond(call.context, { status: 200, type: mediaTypes.events }, body);
 }
 
-/** No empty line behind it, nor behind a comment: httpx-sse and others would make a message without data of it. */
-const greeting = Buffer.from(`retry: ${tailTimes.retryMs}\n`);
+const greeting = Buffer.from(retryLine());
 
 function follow({ services, context }: TailCall, to: LiveLine, start: TailStart): LiveSource {
   const { requestId } = context;

@@ -6,7 +6,7 @@ import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refusalOf } from "../../src/errors.ts";
 import type { TailEvent } from "../../src/views/tail.ts";
 import { pause } from "../../src/world.ts";
-import { tailTimes } from "../contract/names.ts";
+import { retryLine, tailTimes } from "../contract/names.ts";
 import type { LiveBody } from "../http/message.ts";
 import { problemOf } from "./problem.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -39,7 +39,7 @@ export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
       if (debtMs > 0) await pause(world, debtMs, signal);
     };
     const run = async (): Promise<void> => {
-      await write(`retry: ${tailTimes.retryMs}\n`);
+      await write(retryLine());
       let writtenAt = world.monotonic();
       for await (const event of follow(signal)) {
         if (event === null && world.monotonic() - writtenAt < tailTimes.commentMs) continue;

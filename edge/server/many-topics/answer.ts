@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { codes, Fault, granted, type Refusal } from "../../../src/errors.ts";
-import { tailTimes } from "../../contract/names.ts";
+import { retryLine, tailTimes } from "../../contract/names.ts";
 import type { HttpAnswer, LiveLine, LiveSource } from "../../http/message.ts";
 import {
   acceptWebSocket,
@@ -46,7 +46,7 @@ export async function answerManyTopics(call: ManyTopicsCall): Promise<HttpAnswer
 }
 
 function asEvents(call: ManyTopicsCall, line: LiveLine, beginning: Beginning): LiveSource {
-  let before = `retry: ${tailTimes.retryMs}\n`;
+  let before = retryLine();
   const channel = {
     hasRoom: true,
     send({ members, records, cursor }: Message) {
