@@ -60,6 +60,7 @@ async function open(tokenMs = Infinity) {
   const table = new ConnectionTable<Connection>(world, 1);
   const [unsent, incoming] = [new Crowd(1e6), new Crowd(1e6)];
   const room = new RequestRoom(world, 1);
+  const userAddresses = new UserAddresses();
   const close = (): void => connection.disconnected(() => table.closed(connection));
   const connection = new Connection(
     {
@@ -73,7 +74,7 @@ async function open(tokenMs = Infinity) {
       roomFor: () => room,
       newcomers: new TurnBudget((work) => world.defer(work), costsMax.steady),
       likelyUsers: new TurnBudget(ignore, Infinity),
-      userAddresses: new UserAddresses(),
+      userAddresses,
       largeReads: new TurnBudget(ignore, Infinity),
       offendersBudget: () => null,
       sentAhead: new TurnBudget(ignore, Infinity),
@@ -107,11 +108,16 @@ async function open(tokenMs = Infinity) {
     token,
     room,
     served,
+    isOfUser: () => userAddresses.has(connection.address),
     send,
     close,
     held: () => table.size + table.crowd.taken + incoming.taken,
   };
 }
+
+test("the address of a login is remembered", async () => {
+  expect((await open()).isOfUser()).toBe(true);
+});
 
 test("whole writes with acks=0 outlive their client, at the quota's pace", async () => {
   const { world, table, served, send, close, held } = await open();
