@@ -15,7 +15,7 @@ import { mergeSessions, parseSession, sessionSchema, type Session } from "../con
 import { openRoute, type RouteContext } from "./route-context.ts";
 import type { Route } from "./route.ts";
 import type { Services } from "./services.ts";
-import { faultsOf } from "./validate.ts";
+import { faultsOf, shown } from "./validate.ts";
 import { setAgeHeader, type RequestContext } from "./request-context.ts";
 import { metadataAgeMs, partitionsOf, readsWholeTopic } from "./whole-topic.ts";
 
@@ -130,8 +130,10 @@ function showsMetadata({ method, action, resource }: Route): boolean {
 function sessionsOf({ headers }: RequestContext): readonly Session[] | Refusal {
   const text = headers[headerNames.session];
   if (text === undefined) return [];
-  const [fault] = faultsOf(sessionSchema, text, headerNames.session);
-  return fault === undefined ? text.split(",").map(parseSession) : refuse("invalid_request", fault);
+  if (faultsOf(sessionSchema, text, headerNames.session).length === 0)
+    return text.split(",").map(parseSession);
+  const detail = `Rivulet-Session must be that of an earlier answer, unchanged, or several joined by commas; got ${shown(text)}`;
+  return refuse("invalid_request", detail);
 }
 
 function knows({ broker }: Services, { topicId, offsets }: Session): boolean {

@@ -104,6 +104,7 @@ function faultsOf(status: MaintenanceStatus): readonly string[] {
       ? [
           `Replicas that stay on node ${nodeId} until another machine can take them: ${replicas}.`,
           ...obstacleLines(status, "stays"),
+          "The drain goes on by itself as soon as it can; the same command waits for it again.",
         ]
       : []),
     ...(neededBy > 0
