@@ -37,9 +37,10 @@ import { StateSendings } from "./state-sending.ts";
 import { isSameAnswer, latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts";
 
 const seedRange = 2 ** 31;
-/** Snapshots on their way from this node at a time: each is one replica's whole state in memory. */
+/** With so many on their way from this node no further snapshot is taken: each is one replica's whole state in memory. Those
+ *  that are taken in one turn do not count for each other. */
 const snapshotsMax = 8;
-/** As many again are kept for the metadata, and for logs that have committed nothing for so long: the others may be copies that take hours. */
+/** The metadata does not wait for those, nor does a log that has committed nothing for so long: they may be copies that take hours. */
 const stuckMs = 1_000;
 /** Appends under way to one follower: a flush each millisecond over the longest link, and a far lane's window. */
 const inflight = { maxInflightMessages: 512, maxInflightBytes: limits.laneWindowBytesMax };
@@ -286,8 +287,7 @@ export class RaftDriver {
 
   #takeSnapshot(): Snapshot | "unavailable" {
     const { context, number, log } = this.#parts;
-    const underWay = context.counters.snapshotsUnderWay;
-    if (underWay >= snapshotsMax && (!this.#isUrgent() || underWay >= 2 * snapshotsMax))
+    if (context.counters.snapshotsUnderWay >= snapshotsMax && !this.#isUrgent())
       return "unavailable";
     return (this.#snapshots ??= new SnapshotSource(context.journal, number, log)).take();
   }

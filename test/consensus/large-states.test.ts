@@ -142,9 +142,9 @@ test("a state that is stored already is not written over itself when a snapshot 
   expect(partsAt(3)).toBe(100);
 }, 30_000);
 
-test("a voter that the commit needs gets its state while eight long transfers are under way", async () => {
+test("a voter that the commit needs gets its state while twenty long transfers are under way", async () => {
   await cluster.add(5);
-  const far = Array.from({ length: 8 }, (_, i) => `far${i}`);
+  const far = Array.from({ length: 20 }, (_, i) => `far${i}`);
   for (const logId of far)
     cluster.group(
       logId,
