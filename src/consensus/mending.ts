@@ -65,10 +65,12 @@ export class Mending {
   readonly #leaderlessAt = new WeakMap<OpenLog, number>();
   /** By the number of their question. */
   readonly #waiting = new Map<number, (page: Uint8Array | null) => void>();
-  #questions = 0;
+  /** Not from 0: an answer to the process before must fit no question of this one. */
+  #questions: number;
 
   constructor(parts: MendingParts) {
     this.#parts = parts;
+    this.#questions = Math.floor(parts.world.now());
   }
 
   /** Why the replica must be replaced. Null: it is whole, or being mended, which this call begins. */
