@@ -114,6 +114,8 @@ export interface PeerAccess
   readonly metrics?: () => Readonly<Record<string, number>>;
   /** Asked when the controller has no leader: why this node may be cut off, in words; null: nothing is known. */
   readonly disconnectReason?: () => string | null;
+  /** For /readyz. */
+  readonly warnings?: () => readonly string[];
   /** How the controller's replica of a node that has just joined begins; left out: it is there, or this is the first.
    *  */
   readonly initialMembers?: InitialMembers;
@@ -347,7 +349,11 @@ async function build(needs: BuildNeeds): Promise<{
     shutdown,
     topics,
     ...startCleanup({ ...cleaning, purged: tier?.purged }),
-    cleanupWarnings: () => [...holdWarnings({ controller, isHeld }), ...needs.defaults.warnings()],
+    warnings: () => [
+      ...holdWarnings({ controller, isHeld }),
+      ...needs.defaults.warnings(),
+      ...(access?.warnings?.() ?? []),
+    ],
     cluster,
     stats,
     calls,

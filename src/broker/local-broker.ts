@@ -73,8 +73,8 @@ export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"
   readonly idempotentPlacement: IdempotentPlacement;
   readonly retention: Retention;
   readonly compaction: Compaction;
-  /** Why records are not deleted by configs. */
-  readonly cleanupWarnings: () => readonly string[];
+  /** Of cleanup that is held back, and of the peer port. */
+  readonly warnings: () => readonly string[];
   readonly cluster: ClusterView;
   readonly stats: Stats;
   readonly members: MemberService;
@@ -282,7 +282,7 @@ export class LocalBroker implements Broker {
       ...damageWarning(journal, this.#parts.nodeId),
       ...(journal.outdated === null ? [] : [journal.outdated]),
       ...lostStateWarning(journal, logs),
-      ...this.#parts.cleanupWarnings(),
+      ...this.#parts.warnings(),
       ...awaitedWarning(host.awaitedLearners(), logs),
       ...leaderlessWarning(logs.leaderless()),
       ...votersWarnings(controller.state),

@@ -1,7 +1,7 @@
 // The first node of a cluster makes sure that it is the first.
 //
 //   a new folder, --peer, no --join --> a cluster of its own, ready at once
-//       members of an older one call this address "node 1" within seconds, if there are any: its disk was lost
+//       members of an older one call this address within seconds, if there are any: its disk was lost
 //   nobody has called --> it takes topics and members        somebody has --> it takes neither, and ends with words
 //
 // Without this a node that came back on a new disk, by the very command that the README gives for the first one, formed a
@@ -67,5 +67,32 @@ export class Founding {
     this.#fault = new Fault("policy_violation", detail, { members: { clusterId } });
     this.#sure.resolve();
     this.#called.resolve(this.#fault);
+  }
+}
+
+/** Its members call again every few seconds. */
+const warnsMs = 60_000;
+
+/** A cluster that others have joined cannot tell whether it is the second one, or has merely got an old one's address. It goes on, and warns. */
+export class OtherCluster {
+  readonly #now: () => number;
+  #warning = "";
+  #calledAt = -Infinity;
+
+  /** `now`: monotonic ms. */
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  /** A node of another cluster takes this one for one of its own. */
+  called(from: number, clusterId: string): void {
+    this.#warning =
+      `Node ${from} of another cluster, ${clusterId}, calls this node a member. If this node began on a new disk without --join, there are two ` +
+      "clusters, each with writes that the other lacks: keep this one's folders, and join its nodes to the other with empty ones";
+    this.#calledAt = this.#now();
+  }
+
+  warnings(): readonly string[] {
+    return this.#now() < this.#calledAt + warnsMs ? [this.#warning] : [];
   }
 }

@@ -68,13 +68,19 @@ export async function findAuthority(joining: Joining): Promise<string> {
   throw new Fault("invalid_config", "Cannot join with --secure: that cluster runs without it");
 }
 
-/** Id of a cluster that answers at one of the URLs and is not this one; null: none does now. Never rejects. */
+/** Id of a cluster that answers at one of the URLs and is not this one; null: none does now. Rejects with Fault policy_violation if there is
+ *  none but a certificate was refused: with --secure, that is all that another cluster shows. */
 export async function otherCluster(joining: Joining, clusterId: string): Promise<string | null> {
+  const faults: Fault[] = [];
   for (const url of joining.urls) {
-    const found = (await askForCluster(joining, url).catch(() => null))?.clusterId;
+    const told = await askForCluster(joining, url).catch((fault: Fault) => void faults.push(fault));
+    const found = told?.clusterId;
     if (typeof found === "string" && found !== "" && found !== clusterId) return found;
   }
-  return null;
+  const untrusted = faults.find(({ cause }) => cause instanceof RivuletError && isUntrusted(cause));
+  if (untrusted === undefined) return null;
+  const detail = `Cannot tell whether --join names this folder's cluster. ${untrusted.message}`;
+  throw new Fault("policy_violation", detail);
 }
 
 /** Peer addresses of that cluster's members, as far as the URLs tell them now. Never rejects. */

@@ -142,7 +142,7 @@ async function tellPassedOver(
   asked: Promise<string | null>,
   tell: (clusterId: string) => void,
 ): Promise<void> {
-  const other = await asked;
+  const other = await asked.catch(() => null);
   if (other !== null) tell(other);
 }
 

@@ -72,6 +72,7 @@ import { silentLog, type Log } from "./logs.ts";
 import { isRenewable, placesToJoin, settleMembership, type Membership } from "./membership.ts";
 import type { MonitoringOptions } from "./monitoring.ts";
 import { ownerOf } from "./peer-owner.ts";
+import { peerMetrics } from "./peer-metrics.ts";
 import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
@@ -514,7 +515,8 @@ function seatOf(
     givenUp: order?.othersStay === true ? (order.used ?? 0) : 0,
     onOlderFolder: (why) => peers.refuseFolder(why),
     disconnectReason: () => peers.disconnectReason,
-    metrics: () => peers.metrics(),
+    metrics: () => peerMetrics(transport, calls),
+    warnings: () => peers.otherCluster.warnings(),
     doubt: () => peers.founding?.doubt() ?? Promise.resolve(null),
     recovery: identity.recovery ?? 0,
     survivor: peers.survivor,

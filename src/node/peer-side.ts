@@ -10,6 +10,7 @@
 import type { NodeKey } from "../node-key.ts";
 import type { CertificateRequest } from "../tls/x509.ts";
 import { Dismissal } from "../transport/dismissal.ts";
+import type { StrangersCall } from "../transport/peer-routes.ts";
 import { MemberKeys } from "../transport/member-keys.ts";
 import type { Asker } from "../transport/peer-auth.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
@@ -25,7 +26,7 @@ import type { World } from "../world.ts";
 import { AuthorityHandover } from "./authority-handover.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 import { isFounder, isMember, nameOfCluster, recoveryIn, type Identity } from "./data-folder.ts";
-import { Founding } from "./founding.ts";
+import { Founding, OtherCluster } from "./founding.ts";
 import { writePeers } from "./known-peers.ts";
 import {
   isAddressChange,
@@ -37,7 +38,6 @@ import {
 } from "./address-change.ts";
 import type { Log } from "./logs.ts";
 import { PeerEventRouter } from "./peer-event-router.ts";
-import { peerMetrics } from "./peer-metrics.ts";
 import { starting, type Owner } from "./peer-owner.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
@@ -86,6 +86,7 @@ export class PeerSide {
   readonly survivor: SurvivingNode | null;
   /** Once open; null: the cluster was there before this start. */
   founding: Founding | null = null;
+  readonly otherCluster = new OtherCluster(() => this.#world.monotonic());
   readonly wantedIncarnation = new WantedIncarnation();
   /** Set once it is known that the cluster has gone on without this node. */
   leftBehind: Fault | null = null;
@@ -158,9 +159,9 @@ export class PeerSide {
           : tls.checkInvitation(this.#owner.state(), secret),
       admit: (other) => this.#admit(other),
       onRefused: (peerId, why) => this.#onRefused(peerId, why),
-      onStranger: (from, cluster, asker) => {
-        this.#onStranger(from, cluster, asker);
-        return this.#isGivenUp(from, cluster, asker);
+      onStranger: (call) => {
+        this.#onStranger(call);
+        return call.to === nodeId && this.#isGivenUp(call);
       },
     });
     this.calls = createCalls({ world, transport: this.transport, nodeId, log });
@@ -184,11 +185,6 @@ export class PeerSide {
     for (const [peerId, { message }] of this.#refusals)
       return `node ${peerId} refuses this node: ${message}`;
     return this.survivor?.haltReason ?? null;
-  }
-
-  /** Under the names that /metrics shows. */
-  metrics(): Readonly<Record<string, number>> {
-    return peerMetrics(this.transport, this.calls);
   }
 
   /** Opens the peer port; from now on packets come in. Rejects with Fault policy_violation if an earlier start refused the
@@ -250,14 +246,16 @@ export class PeerSide {
   }
 
   /** The members that went on without this node call it by the cluster's new name. */
-  #onStranger(from: number, cluster: string, asker: Asker): void {
+  #onStranger({ from, to, clusterId: cluster, asker }: StrangersCall): void {
     if (this.#memberOf(asker) === null && asker.unproven !== null) return;
     const recovery = recoveryIn(cluster, this.#identity);
-    const wasAlwaysAlone = this.#knowsNobody && this.#owner?.state().removedNodes.size === 0;
-    if (recovery === null && this.founding === null && wasAlwaysAlone)
-      return this.refuseFolder(secondCluster(from, cluster));
-    if (recovery === null) return this.founding?.called(from, cluster);
-    if (recovery <= (this.#identity.recovery ?? 0)) return;
+    if (recovery === null) {
+      this.otherCluster.called(from, cluster);
+      if (this.founding !== null) return this.founding.called(from, cluster);
+      const wasAlwaysAlone = this.#knowsNobody && this.#owner?.state().removedNodes.size === 0;
+      return wasAlwaysAlone ? this.refuseFolder(secondCluster(from, cluster)) : undefined;
+    }
+    if (to !== this.#nodeId || recovery <= (this.#identity.recovery ?? 0)) return;
     if (this.survivor?.follow(recovery, from) === true) return;
     const why = leftBehind(recovery, `node ${from} says so`);
     this.leftBehind = why;
@@ -265,7 +263,7 @@ export class PeerSide {
   }
 
   /** The caller is from before a recovery, and nobody will call it: it was removed or replaced since, or is not known at all. */
-  #isGivenUp(from: number, cluster: string, { key }: Asker): boolean {
+  #isGivenUp({ from, clusterId: cluster, asker: { key } }: StrangersCall): boolean {
     const isEarlier =
       (recoveryIn(cluster, this.#identity) ?? Infinity) < (this.#identity.recovery ?? 0);
     // Until then the metadata here may be older than a survivor.

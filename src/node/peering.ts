@@ -10,6 +10,7 @@ import type { Invitation } from "../tls/invitation.ts";
 import type { MemberKeys } from "../transport/member-keys.ts";
 import type { Asker, PeerTls } from "../transport/peer-auth.ts";
 import type { Transport } from "../transport/transport.ts";
+import type { StrangersCall } from "../transport/peer-routes.ts";
 import type { World } from "../world.ts";
 import type { Identity } from "./data-folder.ts";
 import type { PeerPlace } from "./joining.ts";
@@ -71,7 +72,7 @@ export interface PeerSelf {
   /** A peer refuses this node for a reason that lasts; what it says is not proven, unless it is a Dismissal. */
   readonly onRefused: (peerId: number, why: Fault) => void;
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
-  readonly onStranger: (from: number, clusterId: string, asker: Asker) => boolean;
+  readonly onStranger: (call: StrangersCall) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
   readonly onUnknown: (from: number, certificate: string) => void;
 }

@@ -44,7 +44,7 @@ export function secondCluster(nodeId: number, clusterId: string): Fault {
   const detail =
     `This address is known to cluster ${clusterId}: its node ${nodeId} calls this node a member, but this folder is a cluster of its own. ` +
     "Did it begin on a new disk while the others were off? Move the folder aside and keep it: what was written here is in no other. " +
-    "Then start with an empty folder and --join URL.\n" +
+    "Then start with an empty folder and --join URL. Put into set-aside/ of that one, it can be read by rivulet consume TOPIC --file.\n" +
     "If two clusters are meant, delete refused.txt in the folder, and give it another --peer HOST:PORT";
   return new Fault("policy_violation", detail);
 }

@@ -18,7 +18,7 @@ import { ChunkPool } from "./chunk-pool.ts";
 import { checkedBytesOf } from "./packet.ts";
 import { type Asker, PeerAuth, type PeerAuthOptions, type PeerTls } from "./peer-auth.ts";
 import { defaultTimings, type Timings, type Protocol, type Self } from "./peer-connection.ts";
-import { PeerRoutes } from "./peer-routes.ts";
+import { PeerRoutes, type StrangersCall } from "./peer-routes.ts";
 import { PeerLink } from "./peer-link.ts";
 import type { PeerLog } from "./peer-log.ts";
 import { peerBindRefusal } from "./peer-security.ts";
@@ -52,7 +52,7 @@ export interface Http2TransportOptions extends PeerAuthOptions {
    *  precondition_failed: it has heard another process of this node for twice takeoverMs. */
   readonly onRefused?: (peerId: number, why: Fault) => void;
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
-  readonly onStranger?: (from: number, clusterId: string, asker: Asker) => boolean;
+  readonly onStranger?: (call: StrangersCall) => boolean;
   /** A node that setPeers() did not name has the secret or a certificate, and calls itself a member. */
   readonly onUnknown?: (from: number, certificate: string) => void;
   readonly timings?: Partial<Timings>;

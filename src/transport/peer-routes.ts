@@ -36,6 +36,14 @@ import { type InPacket, type Lane, lanes, lanesByConnection } from "./transport.
 export const sessionHeader = "rivulet-session";
 export const proofHeader = "rivulet-proof";
 
+export interface StrangersCall {
+  readonly from: number;
+  /** The node that it expects at this address. */
+  readonly to: number;
+  readonly clusterId: string;
+  readonly asker: Asker;
+}
+
 export interface PeerRoutesOptions {
   readonly world: World;
   readonly nodeId: number;
@@ -53,7 +61,7 @@ export interface PeerRoutesOptions {
   /** Whether a node may connect; null: yes. */
   readonly admit: (nodeId: number) => Refusal | null;
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
-  readonly onStranger: (from: number, clusterId: string, asker: Asker) => boolean;
+  readonly onStranger: (call: StrangersCall) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
   readonly onUnknown: (from: number, certificate: string) => void;
   /** Answers one who may join, has a member's key, or only a certificate (see `unproven`); null: this node does not take such questions. */
@@ -189,8 +197,8 @@ export class PeerRoutes {
 
   /** The news can stop this node, so it comes with what the caller has proven. */
   #tellStranger({ from, to, clusterId }: HelloRequest, shown: Shown): boolean {
-    const { nodeId, auth, onStranger } = this.#options;
-    return to === nodeId && onStranger(from, clusterId, auth.askerOf(shown));
+    const { auth, onStranger } = this.#options;
+    return onStranger({ from, to, clusterId, asker: auth.askerOf(shown) });
   }
 
   #dismissal(refused: Refusal, hello: Uint8Array): Refusal {

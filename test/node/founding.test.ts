@@ -88,6 +88,29 @@ test("a first node that lost its disk and was restarted while the others were of
   expect(first.process.output()).toContain("Move the folder aside");
 }, 90_000);
 
+test("any other member that lost its disk, and has no --join, stops too", async () => {
+  await using cluster = await threeNodes();
+  const second = cluster.members[1];
+  await second.process.killHard();
+  rmSync(second.data, { recursive: true });
+  expect(await cluster.lastWords(second)).toContain("start it with --join URL");
+}, 60_000);
+
+test("a second cluster that somebody has joined warns while the first one calls", async () => {
+  await using cluster = await threeNodes();
+  const [first, second, third] = cluster.members;
+  for (const { process } of cluster.members) await process.killHard();
+  for (const { data } of [first, third]) rmSync(data, { recursive: true });
+  await cluster.restart(first);
+  await cluster.restart(third, "--join", first.url);
+
+  void cluster.restart(second).catch(() => undefined);
+  await until("the warning", async () => {
+    const told = await (await fetch(`${first.url}/readyz`)).text();
+    return told.includes("Node 2 of another cluster");
+  });
+}, 90_000);
+
 test("a first node whose folder is from before the others joined stops before it serves", async () => {
   await using cluster = new ClusterProcesses();
   const first = await cluster.add();

@@ -154,6 +154,14 @@ describe("placesToJoin() for a member that begins anew", () => {
 });
 
 describe("otherCluster()", () => {
+  test("does not take a refused certificate for silence", async () => {
+    const { joining, world } = setting(() => {
+      throw new Error("unable to verify the first certificate");
+    });
+    const told = otherCluster(joining, "mine").catch(String);
+    expect(await settle(world, told)).toContain("Cannot tell whether --join");
+  });
+
   test("tells an id that is not one's own, and nothing where nobody answers", async () => {
     for (const [answer, found] of [
       [cluster("a:1"), "c"],

@@ -220,8 +220,8 @@ export const interruptionMutants: readonly Mutant[] = [
   {
     id: "a second cluster goes on once it was restarted",
     file: "src/node/peer-side.ts",
-    find: "this.founding === null && wasAlwaysAlone",
-    replace: "false",
+    find: "return wasAlwaysAlone ?",
+    replace: "return false ?",
     test: "test/node/founding.test.ts",
   },
   {

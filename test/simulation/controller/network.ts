@@ -72,7 +72,7 @@ export class Network extends MemoryNetwork {
       return false;
     }
     world.act(() => {
-      if (isStranger && !self.onStranger(from, clusterId, proven)) return;
+      if (isStranger && !self.onStranger({ from, to, clusterId, asker: proven })) return;
       caller.world.act(() => caller.self.onRefused(to, new Dismissal("policy_violation", "Gone")));
     });
     return false;
