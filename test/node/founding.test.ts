@@ -83,7 +83,8 @@ test("a first node that lost its disk and was restarted while the others were of
   await cluster.restart(first);
 
   // It has no majority, and is never ready.
-  void cluster.restart(second).catch(() => undefined);
+  cluster.program = { until: "/livez" };
+  await cluster.restart(second);
   await first.process.exited;
   expect(first.process.output()).toContain("Move the folder aside");
 }, 90_000);
@@ -104,7 +105,8 @@ test("a second cluster that somebody has joined warns while the first one calls"
   await cluster.restart(first);
   await cluster.restart(third, "--join", first.url);
 
-  void cluster.restart(second).catch(() => undefined);
+  cluster.program = { until: "/livez" };
+  await cluster.restart(second);
   await until("the warning", async () => {
     const told = await (await fetch(`${first.url}/readyz`)).text();
     return told.includes("Node 2 of another cluster");
