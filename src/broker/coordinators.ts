@@ -49,6 +49,8 @@ export function recordMachineOf(
   topic: string,
   parts: {
     readonly world: World;
+    /** Ends the wait for file descriptors. */
+    readonly closing: AbortSignal;
     readonly slabs: SlabPool;
     readonly topics: KnownTopics;
     readonly settings: BrokerSettings;
@@ -65,7 +67,11 @@ export function recordMachineOf(
 async function groupCoordinator(
   parts: Parameters<typeof recordMachineOf>[1],
 ): Promise<RecordMachine> {
-  const { groupMachine } = await loadLate(parts.world, () => import("../groups/machine.ts"));
+  const { groupMachine } = await loadLate(
+    parts.world,
+    () => import("../groups/machine.ts"),
+    parts.closing,
+  );
   const machine = groupMachine({
     topics: parts.topics,
     settings: parts.settings.groups,
@@ -80,6 +86,7 @@ async function transactionCoordinator(
   const { transactionMachine } = await loadLate(
     parts.world,
     () => import("../transactions/machine.ts"),
+    parts.closing,
   );
   const machine = transactionMachine({
     newProducerId: () => newProducerId(parts.world),
@@ -96,6 +103,7 @@ async function shareCoordinator(
   const { shareStateMachine } = await loadLate(
     parts.world,
     () => import("../shares/state-machine.ts"),
+    parts.closing,
   );
   const machine = shareStateMachine((topicId) => parts.topics.withId(topicId) !== null);
   return new Coordinator({ ...parts, machine });

@@ -185,8 +185,9 @@ export async function startBroker(
   const reachable = (other: number): boolean => access?.reachable(other) === true;
   const { levels } = needs.host;
   const defaults = new CleanupDefaults({ ...starting, controller, levels, reachable, settings });
-  const recordMachine = (topic: string) =>
+  const recordMachine = (topic: string, closing: AbortSignal) =>
     recordMachineOf(topic, {
+      closing,
       world,
       slabs,
       topics: known,

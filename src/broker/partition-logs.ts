@@ -41,7 +41,10 @@ export interface PartitionLogsParts extends RegionsParts {
   readonly clock: LogParts["clock"];
   readonly settings: Pick<BrokerSettings, "secondVoter">;
   /** What the records of a topic's partition mean to this node; undefined: nothing. Left out: no topic's do. */
-  readonly recordMachine?: (topic: string) => Promise<RecordMachine> | undefined;
+  readonly recordMachine?: (
+    topic: string,
+    closing: AbortSignal,
+  ) => Promise<RecordMachine> | undefined;
 }
 
 export class PartitionLogs {
@@ -55,6 +58,7 @@ export class PartitionLogs {
   readonly #budget = { bytes: 0 };
   readonly #logs = new Map<string, PartitionLog>();
   /** Replicas that are being opened. */
+  readonly #closing = new AbortController();
   readonly #opening = new Map<string, Promise<Partition | null>>();
 
   constructor(parts: PartitionLogsParts) {
@@ -279,6 +283,7 @@ export class PartitionLogs {
   /** Ends every wait for a leader, behind the replicas that are being opened: whoever waits for one is answered by it.
    *  What is under way to other nodes is given up soon. */
   async close(): Promise<void> {
+    this.#closing.abort();
     await Promise.allSettled(this.#opening.values());
     this.#shutdown.close();
     this.regions.marks.close();
@@ -319,7 +324,7 @@ export class PartitionLogs {
 
   async #host(logId: string): Promise<Partition | null> {
     const { partitions, assignments, recordMachine } = this.#parts;
-    const coming = recordMachine?.(assignments.topicOf(logId));
+    const coming = recordMachine?.(assignments.topicOf(logId), this.#closing.signal);
     // An ordinary partition opens without a wait.
     const records = coming === undefined ? undefined : await coming;
     const initialMembers = assignments.initialMembersHere(logId);
