@@ -40,8 +40,6 @@ const seedRange = 2 ** 31;
 /** With so many on their way from this node no further snapshot is taken: each is one replica's whole state in memory. Those
  *  that are taken in one turn do not count for each other. */
 const snapshotsMax = 8;
-/** The metadata does not wait for those, nor does a log that has committed nothing for so long: they may be copies that take hours. */
-const stuckMs = 1_000;
 /** Appends under way to one follower: a flush each millisecond over the longest link, and a far lane's window. */
 const inflight = { maxInflightMessages: 512, maxInflightBytes: limits.laneWindowBytesMax };
 
@@ -74,8 +72,6 @@ export class RaftDriver {
   readonly #parts: DriverParts;
   #acks: Acknowledgements | null = null;
   #snapshots: SnapshotSource | null = null;
-  /** Entries have waited behind this commit index since then; monotonic ms. */
-  #stuck: { readonly index: number; readonly since: number } | null = null;
   #routes: RelayRoutes | null = null;
   #run: { readonly node: RawNode<Payload>; readonly storage: ReplicaStorage } | null = null;
   /** Changes of configuration are being read before the core can start. */
@@ -292,13 +288,13 @@ export class RaftDriver {
     return (this.#snapshots ??= new SnapshotSource(context.journal, number, log)).take();
   }
 
-  /** Asked each time that a snapshot finds no place. */
+  /** The metadata, and a log that can commit nothing until a follower has caught up, wait for no copies: those may take hours. */
   #isUrgent(): boolean {
-    const { log } = this.node!.core;
-    const now = this.#parts.context.world.monotonic();
-    if (this.#stuck?.index !== log.committed || log.committed === log.lastIndex())
-      this.#stuck = { index: log.committed, since: now };
-    return this.#parts.logId === controllerLogId || now >= this.#stuck.since + stuckMs;
+    const { logId, log } = this.#parts;
+    const { tracker } = this.node!.core;
+    const { voters } = log.configurations.state;
+    const following = voters.filter((id) => tracker.progress(id)?.state === "replicate");
+    return logId === controllerLogId || 2 * following.length <= voters.length;
   }
 
   #ownData({ type }: OwnEntry): Payload {

@@ -167,8 +167,10 @@ test("a voter that the commit needs gets its state while twenty long transfers a
   await cluster.world.run(2_000);
   cluster.node(2).crash();
   await cluster.node(3).start();
+  // No entry waits meanwhile: below min.insync.replicas none is taken.
+  await cluster.world.run(5_000);
   const { replica, machine } = cluster.on(1);
   replica.propose(command(replica, "z"), replica.role.term);
-  await cluster.world.run(5_000);
+  await cluster.world.run(500);
   expect(machine.said).toContain("z");
 });
