@@ -119,13 +119,18 @@ export async function placesToJoin(
 
 /** A member passes --join over. But whoever is alone in its cluster and names another one believes that it joins that:
  *  it would take writes that nobody there sees. */
-async function checkJoin(joining: Joining, { clusterId }: Identity, others: number): Promise<void> {
+async function checkJoin(
+  joining: Joining,
+  { nodeId, clusterId }: Identity,
+  others: number,
+): Promise<void> {
   if (joining.urls.length === 0 || clusterId === null) return;
   const words = (other: string): string =>
     `--join names cluster ${other}, and this node's data folder belongs to cluster ${clusterId}`;
   const asked = otherCluster(joining, clusterId);
   if (others === 0) {
-    const other = await asked;
+    // Any other node has joined a cluster, though it may have lost its list of peers.
+    const other = await (nodeId === 1 ? asked : asked.catch(() => null));
     if (other === null) return;
     throw new Fault(
       "policy_violation",
