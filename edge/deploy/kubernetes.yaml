@@ -8,7 +8,8 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: rivulet
-# One a pod. The first founds the cluster: should it lose its volume, give it the others' line and a new invitation.
+# One a pod. The first founds the cluster: once that stands, give it the others' line too, or on a new volume
+# it would found another. A pod that has lost its volume needs a new invitation.
 data:
   rivulet-0.toml: ""
   rivulet-1.toml: invite-file = "/etc/rivulet-invite/invite"

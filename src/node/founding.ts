@@ -8,7 +8,7 @@
 // second cluster and acknowledged writes that the old one never saw. Why by waiting: an empty folder knows nobody to ask.
 // Why topics and members alone: without a topic nothing can be written, and a person needs longer than this to begin.
 // Promise: nothing is acknowledged before it is sure, but for callers who need longer than listenMs; those end the node too,
-// as long as no other has joined it (after a restart: peer-side.ts). Only callers count that have the secret or a certificate.
+// as long as no other has joined it (after a restart: peer-side.ts). Those count only with the secret or a certificate.
 // Left to others: hearing hellos (transport), ending the process (cli/start.ts).
 
 import { Fault, refusalOf, type Refusal } from "../errors.ts";
@@ -24,15 +24,21 @@ export interface FoundingNeeds {
   readonly isAlone: () => boolean;
 }
 
+const ifMeant =
+  "If a new cluster is meant, delete refused.txt in the folder, and give it another --peer HOST:PORT.";
+
 export class Founding {
   readonly #needs: FoundingNeeds;
   readonly #sure = Promise.withResolvers<void>();
   readonly #called = Promise.withResolvers<Fault>();
   #fault: Fault | null = null;
+  /** Monotonic ms. */
+  readonly #sureAt: number;
 
   constructor(needs: FoundingNeeds) {
     this.#needs = needs;
     const { world, listenMs } = needs;
+    this.#sureAt = world.monotonic() + listenMs;
     if (listenMs === 0) this.#sure.resolve();
     else world.setTimer(listenMs, this.#sure.resolve);
   }
@@ -63,10 +69,26 @@ export class Founding {
       "A cluster of its own would take writes that the others never see.\n" +
       "If the disk was lost, start it with --join URL, the URL of another node of that cluster: it takes everything from them. " +
       "What was written here meanwhile is then only in set-aside/ of its folder.\n" +
-      "If a new cluster is meant, give it an empty folder and another --peer HOST:PORT.";
-    this.#fault = new Fault("policy_violation", detail, { members: { clusterId } });
+      ifMeant;
+    this.#refute(new Fault("policy_violation", detail, { members: { clusterId } }));
+  }
+
+  /** With --secure a new folder has a new authority, and members of an older cluster get no further than to refuse its certificate.
+   *  Anybody can do that, so it counts only while nothing has been taken. */
+  distrusted(): void {
+    if (this.#fault !== null || this.#needs.world.monotonic() >= this.#sureAt) return;
+    const detail =
+      "This folder was new, and at once somebody has called the peer port and refused its certificate, as the members of an older cluster do. " +
+      "A cluster of its own would take writes that they never see.\n" +
+      "If the disk was lost, empty the folder again, and start it with an invitation of another node (rivulet cluster invite).\n" +
+      ifMeant;
+    this.#refute(new Fault("policy_violation", detail));
+  }
+
+  #refute(fault: Fault): void {
+    this.#fault = fault;
     this.#sure.resolve();
-    this.#called.resolve(this.#fault);
+    this.#called.resolve(fault);
   }
 }
 

@@ -159,6 +159,7 @@ export class PeerSide {
           : tls.checkInvitation(this.#owner.state(), secret),
       admit: (other) => this.#admit(other),
       onRefused: (peerId, why) => this.#onRefused(peerId, why),
+      onDistrusted: isFounder(identity) ? () => this.founding?.distrusted() : undefined,
       onStranger: (call) => {
         this.#onStranger(call);
         return call.to === nodeId && this.#isGivenUp(call);

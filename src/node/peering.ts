@@ -75,6 +75,8 @@ export interface PeerSelf {
   readonly onStranger: (call: StrangersCall) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
   readonly onUnknown: (from: number, certificate: string) => void;
+  /** A caller has refused this node's certificate; nothing is proven. */
+  readonly onDistrusted?: (() => void) | undefined;
 }
 
 /** Nodes in processes of their own. Throws Fault invalid_config for a peer port that must not be opened so, or

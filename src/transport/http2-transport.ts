@@ -55,6 +55,8 @@ export interface Http2TransportOptions extends PeerAuthOptions {
   readonly onStranger?: (call: StrangersCall) => boolean;
   /** A node that setPeers() did not name has the secret or a certificate, and calls itself a member. */
   readonly onUnknown?: (from: number, certificate: string) => void;
+  /** As in PeerServerOptions. */
+  readonly onDistrusted?: (() => void) | undefined;
   readonly timings?: Partial<Timings>;
   /** auto: HTTP/1.1 where HTTP/2 does not get through. */
   readonly protocol?: Protocol;
@@ -138,6 +140,7 @@ class Http2Transport implements Transport {
       ...listen,
       tls: this.#tls,
       strangersMax: Math.min(strangersMax, connectionsMax(1 / 16)),
+      onDistrusted: this.#options.onDistrusted,
       answer: (request) => this.#answer(request),
     });
     this.#server = server;

@@ -54,6 +54,8 @@ export interface PeerServerOptions {
   readonly strangersMax: number;
   /** Default 10,000: twice what a member takes at the most, for a machine that pauses. */
   readonly strangerMsMax?: number;
+  /** Somebody has seen the certificate and broken off, as a node of another authority does. Anybody can. */
+  readonly onDistrusted?: (() => void) | undefined;
   /** Never rejects. */
   readonly answer: (request: PeerRequest) => Promise<PeerAnswer>;
 }
@@ -99,6 +101,7 @@ export class PeerServer {
             "secureConnection",
             speak,
           );
+    if (options.onDistrusted !== undefined) watchDistrust(this.#server, options.onDistrusted);
     this.#server.on("connection", (socket) => this.#accept(socket));
   }
 
@@ -240,6 +243,13 @@ export class PeerServer {
     response.on("finish", over);
     response.on("close", over);
   }
+}
+
+/** Bun's client sends no alert, so its error is that of a probe which only connects. But only a real hello makes keys, which are not looked at. */
+function watchDistrust(server: Server, tell: () => void): void {
+  const greeted = new WeakSet<Socket>();
+  server.on("keylog", (_: Buffer, socket: Socket) => greeted.add(socket));
+  server.on("tlsClientError", (_: Error, socket: Socket) => greeted.has(socket) && tell());
 }
 
 /** Counts work without a proof. false: it was too much, and the connection is dropped. */

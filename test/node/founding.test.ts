@@ -41,6 +41,18 @@ describe("a new cluster", () => {
     }
   });
 
+  test("is none when its certificate is refused at once, and takes no stranger's word later", async () => {
+    for (const [waitMs, isRefuted] of [
+      [10, true],
+      [2_600, false],
+    ] as const) {
+      const { world, founding } = found();
+      await world.run(waitMs);
+      founding.distrusted();
+      expect((await founding.doubt()) !== null).toBe(isRefuted);
+    }
+  });
+
   test("stays one when it has other members already", async () => {
     const { founding } = found(2, 0);
     founding.called(2, "c-1");

@@ -106,6 +106,10 @@ test("three nodes by invitation outlive a kill, a lost key and a lost disk; a re
   await a.process.killHard();
   await b.cli("produce t", { input: "2\n" });
   rmSync(a.data, { recursive: true });
+  const stopped = () => a.process.exited.then(() => a.process.output());
+  const told = await a.start("--peer PEER --secure").then(stopped, String);
+  expect(told).toContain("start it with an invitation of another node");
+  rmSync(a.data, { recursive: true });
   await a.start("--peer PEER", { env: { RIVULET_INVITE: await b.cli("cluster invite") } });
   await untilWhole(a);
   await c.process.killHard();
