@@ -102,7 +102,8 @@ test.each([0, 2])(
     const held = nodeOf(3, [1, 1, 1]);
     const { node } = held;
     const probe = from(2, "MsgApp", { term: 2, index: 1, logTerm: 1 });
-    node.step(from(2, "MsgHeartbeat", { term: 2, commit }));
+    node.step(from(2, "MsgApp", { term: 2, index: Math.max(1, commit), logTerm: 1, commit }));
+    settle(held);
     node.step(probe);
     expect(settle(held).sent).toMatchObject([{ index: Math.max(1, commit), reject: false }]);
     node.step(from(2, "MsgApp", { term: 2, index: 3, logTerm: 1, entries: [entry(4, 2)] }));
@@ -115,7 +116,7 @@ test.each([0, 2])(
 test.each([0, 2])("a probe commits as far as its answer reaches: commit index %d", (commit) => {
   const { node } = nodeOf(3, [1, 1, 1]);
   const probe = from(2, "MsgApp", { term: 2, index: 1, logTerm: 1, commit: 9 });
-  node.step(from(2, "MsgHeartbeat", { term: 2, commit }));
+  node.step(from(2, "MsgApp", { term: 2, index: Math.max(1, commit), logTerm: 1, commit }));
   node.step(probe);
   expect(node.core.log.committed).toBe(Math.max(1, commit));
   node.step(from(2, "MsgApp", { term: 2, index: 3, logTerm: 1, entries: [entry(4, 2)] }));

@@ -363,9 +363,9 @@ describe("a peer port", () => {
       nonce: new Uint8Array(16),
       certificate: "",
     });
-    for (let sent = 0; sent < limits.hellosWaitingMax + 50; sent += 15) {
+    for (let sent = 0; sent < limits.hellosWaitingMax + 50; sent += 10) {
       const session = connect(`http://127.0.0.1:${port}`);
-      const answers = Array.from({ length: 15 }, () => post(session, "hello", {}, hello));
+      const answers = Array.from({ length: 10 }, () => post(session, "hello", {}, hello));
       for (const { status } of await Promise.all(answers)) expect(status).toBe(200);
       session.destroy();
     }
