@@ -279,7 +279,7 @@ export class LocalBroker implements Broker {
     const clock = fault === null ? [] : [`${fault}: nothing expires by it`];
     return [
       ...clock,
-      ...damageWarning(journal, this.#parts.nodeId),
+      ...damageWarning(journal, logs, this.#parts.nodeId),
       ...(journal.outdated === null ? [] : [journal.outdated]),
       ...lostStateWarning(journal, logs),
       ...this.#parts.warnings(),
@@ -346,7 +346,7 @@ const flushesLost =
   "this start found that the disk has lost writes. Those that no other node has are gone: see to the disk, and check topics, configs, keys, ACLs and the last records. A restart ends this warning";
 
 /** What is damaged on this disk and not replaced yet. Cost: every replica, once there was some. */
-function damageWarning(journal: Journal, nodeId: number): readonly string[] {
+function damageWarning(journal: Journal, logs: PartitionLogs, nodeId: number): readonly string[] {
   if ((journal.metrics().damage ?? 0) === 0) return [];
   const marked = [...journal.replicas()].filter(({ damage }) => damage.length > 0);
   const isKept = marked.some((state) => harmIn(state, nodeId).length < state.damage.length);
@@ -355,9 +355,10 @@ function damageWarning(journal: Journal, nodeId: number): readonly string[] {
     [...harmIn(state, nodeId), ...missingTailOf(state)].slice(0, 1),
   );
   if (damaged.length === 0) return lost;
-  const [{ logId, detail }] = damaged;
+  const [{ logId, baseOffset, detail }] = damaged;
+  const at = baseOffset === null ? "" : `, at offset ${baseOffset}`;
   return [
-    `stored data of ${damaged.length} partitions are damaged on this node, the first is ${logId}: ${detail}`,
+    `stored data of ${damaged.length} partitions are damaged on this node, the first is ${logs.nameOf(logId!)}${at}: ${detail}`,
     ...lost,
   ];
 }

@@ -253,7 +253,12 @@ export async function clusterRemove({
     await terminal.pause(drainPauseMs);
   }
   if (options.json) await terminal.out(`${JSON.stringify({ removed: node })}\n`);
-  else terminal.say(`Removed node ${node}. To add another one: rivulet cluster add`);
+  else {
+    const kept = options.force
+      ? " Keep its folder, if there is one: it may have records that no other node has."
+      : "";
+    terminal.say(`Removed node ${node}.${kept} To add another one: rivulet cluster add`);
+  }
   return 0;
 }
 

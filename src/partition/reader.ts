@@ -114,7 +114,11 @@ export class Reader {
     if (refusal.code !== "storage_damaged" || typeof first !== "number") return refusal;
     const { place, replica } = this.#parts;
     const name = place === undefined ? replica.logId : `${place.topic}-${place.partition}`;
-    const advice = Number(nextOffset) > first ? `. Go on from offset ${Number(nextOffset)}` : "";
+    const go =
+      replica.members.voters.length > 1
+        ? "Another replica most likely has it: ask again in a few seconds. Only if it stays so, go"
+        : "Go";
+    const advice = Number(nextOffset) > first ? `. ${go} on from offset ${Number(nextOffset)}` : "";
     const detail = `Cannot read offset ${first} of ${name}: it is damaged (${refusal.detail})${advice}`;
     return { ...refusal, detail };
   }

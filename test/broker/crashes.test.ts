@@ -162,7 +162,9 @@ test("a damaged row is named, never served, and what is whole around it is", asy
   expect(await values(0, 3)).toEqual(["d"]);
   expect(await values(1, 0)).toEqual(["other"]);
   expect(after.status().warnings).toEqual([
-    expect.stringMatching(/^stored data of 1 partitions are damaged on this node/),
+    expect.stringMatching(
+      /^stored data of 1 partitions are damaged on this node, the first is t-0, at offset 2:/,
+    ),
   ]);
   expect(await after.records.produce(produce("t", batchOf("e")))).toMatchObject([
     { baseOffset: 4 },

@@ -128,7 +128,7 @@ export const rules: readonly Rule[] = [
     meaning:
       "Damaged records are never served. A node fetches them again from another replica; here it could not, so this may be the only copy.",
     steps: [
-      "`rivulet status` with its `--url` names the partition, and its log the offsets.",
+      "`rivulet status` with its `--url` names the first such partition and offset.",
       "If other replicas are down, start their nodes: the damage is then mended by itself.",
       "If there is no other replica, stop the node, copy its folder, and run `rivulet verify` on it. What it names must come from a backup.",
     ],
