@@ -72,6 +72,8 @@ function foreignOrigin(
     context.ownHeaders["access-control-expose-headers"] = "*, Authorization";
     return null;
   }
+  // Some senders name themselves so. A page can neither sign a delivery nor read its answer.
+  if (routeOf(context.request.method, context.path)?.id === "deliverWebhook") return null;
   const detail = `Origin ${clipped(origin)} may not call this node; list it with --cors-origin ('*' is only for reading, without a credential, what an ACL gives User:ANONYMOUS)`;
   return refuse("origin_not_allowed", detail);
 }

@@ -81,6 +81,10 @@ test.each(["github", "stripe", "slack", "standard"] as const)(
       (await deliver(scheme, sent, signers[scheme](id, body, at))).status;
     for (const tries of [0, 1, 2]) expect(await status("a", bodyOf("a", tries))).toBe(200);
     expect(await status("b", bodyOf("b"))).toBe(200);
+    const named = { ...signers[scheme]("b", bodyOf("b"), now()), origin: "https://sender.example" };
+    const fromOrigin = await deliver(scheme, bodyOf("b"), named);
+    expect(fromOrigin.status).toBe(200);
+    expect(fromOrigin.headers.has("access-control-allow-origin")).toBe(false);
     expect(await status("c", bodyOf("c"), { sent: bodyOf("d") })).toBe(401);
     expect((await deliver(scheme, bodyOf("c"), {})).status).toBe(401);
     for (const at of scheme === "github" ? [] : [now() - 400, now() + 400, Number.NaN])
