@@ -57,8 +57,8 @@ export class PartitionLogs {
   readonly #stop = new AbortController();
   readonly #budget = { bytes: 0 };
   readonly #logs = new Map<string, PartitionLog>();
-  /** Replicas that are being opened. */
   readonly #closing = new AbortController();
+  /** Replicas that are being opened. */
   readonly #opening = new Map<string, Promise<Partition | null>>();
 
   constructor(parts: PartitionLogsParts) {

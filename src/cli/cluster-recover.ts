@@ -116,7 +116,7 @@ function scopeOf({ nodes, controller, partitions }: Plan): string {
 }
 
 function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly string[] {
-  const head = ["", "best copy", "offsets up to", "last entry", "answered writes may be missing"];
+  const head = ["", "best copy", "offsets below", "last entry", "answered writes may be missing"];
   const metadata = controller === null ? [] : [rowOf("nodes and topics", controller).with(2, "-")];
   const { whole = [], damaged = [] } = Object.groupBy(
     partitions.toSorted(internalLast),
