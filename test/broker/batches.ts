@@ -27,6 +27,16 @@ export function batchOf(...samples: readonly (string | Sample)[]): Slice {
   return privateSlice(bytes);
 }
 
+/** One record of an idempotent producer. */
+export function sequenced(value: string, baseSequence: number): Slice {
+  const records = [
+    { key: null, value: utf8.encode(value), headers: [], timestamp: 1_700_000_000_000 },
+  ];
+  const bytes = new Uint8Array(batchBytes(records));
+  buildBatch(bytes, records, { producer: { id: 7, epoch: 0, baseSequence } });
+  return privateSlice(bytes);
+}
+
 /** Values from `offset` on in one batch. */
 export function valuesIn(batch: Uint8Array, fromOffset = 0): readonly string[] {
   const cursor = openRecords(batch, 0, { decodedBytesMax: 1 << 26, fromOffset });
