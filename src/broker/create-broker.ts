@@ -449,7 +449,7 @@ function moversOf(
   { reads, rebalancer }: { reads: ReadSurvey; rebalancer: Rebalancer },
 ) {
   const { world, controller, host, journal, options, logs, quarantine } = needs;
-  const rise = new LevelRise({ world, controller });
+  const rise = new LevelRise({ world, controller, clock: host.clock });
   if (quarantine === null) return [rise, reads];
   const { nodeId } = options;
   const damaged = damagedPartitions(journal);

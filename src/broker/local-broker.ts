@@ -161,6 +161,11 @@ export class LocalBroker implements Broker {
     return this.#parts;
   }
 
+  /** Nothing may expire by this node's clock for now (agreed-clock.ts). */
+  get isClockOff(): boolean {
+    return this.#parts.host.clock.fault !== null;
+  }
+
   /** The mark of a lost vote that does no harm is none. Cost: every replica, once there was some. */
   get replicasWithDamage(): number {
     const { journal, nodeId } = this.#parts;

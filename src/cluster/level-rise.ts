@@ -4,6 +4,7 @@
 // Promise: by itself silent while there is nothing to raise, while a person holds the level, and where this node does
 // not lead; a refused rise is tried again. Left to others: whether it may rise (committed-level.ts, in the state).
 
+import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Timer, World } from "../world.ts";
 import type { Refusal } from "../errors.ts";
 import { upgradeOf, type Upgrade } from "./committed-level.ts";
@@ -12,14 +13,23 @@ import type { Controller } from "./controller.ts";
 /** A rise that waits for a day may be late by this. */
 const lookMs = 60_000;
 
+interface LevelRiseParts {
+  readonly world: World;
+  readonly controller: Controller;
+  /** No day passes by one that is off: a rise cannot be taken back. */
+  readonly clock: Pick<ReplicaHost["clock"], "fault">;
+}
+
 export class LevelRise {
   readonly #world: World;
   readonly #controller: Controller;
+  readonly #clock: LevelRiseParts["clock"];
   #timer: Timer;
 
-  constructor({ world, controller }: { readonly world: World; readonly controller: Controller }) {
+  constructor({ world, controller, clock }: LevelRiseParts) {
     this.#world = world;
     this.#controller = controller;
+    this.#clock = clock;
     this.#timer = world.setTimer(lookMs, () => this.#look());
   }
 
@@ -32,6 +42,7 @@ export class LevelRise {
     const { leads } = this.#controller;
     const { next, risesAt } = upgradeHere(this.#controller);
     if (!leads || next === null || risesAt === null || risesAt > this.#world.now()) return;
+    if (this.#clock.fault !== null) return;
     void this.#controller.submit({ kind: "raiseLevel", ...next, without: [] });
   }
 }

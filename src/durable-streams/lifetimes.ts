@@ -10,7 +10,6 @@ import type { Fold } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
 import { faultOf, granted } from "../errors.ts";
-import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
 import { rows, type CatalogTable, type Stream } from "./catalog-table.ts";
 import type { Catalog } from "./catalog.ts";
@@ -82,11 +81,8 @@ export class Lifetimes {
   }
 
   #isOver({ topicId, deadline }: Stream): boolean {
-    const { topics, cluster, forJobs } = this.#broker;
-    if (topics.withId(topicId) === null) return true;
-    if (deadline === null || deadline > this.#world.now()) return false;
-    const own = cluster.nodes().find(({ nodeId }) => nodeId === forJobs.nodeId);
-    return (own?.clockAheadMs ?? 0) <= limits.clockMsMax;
+    if (this.#broker.topics.withId(topicId) === null) return true;
+    return deadline !== null && deadline <= this.#world.now() && !this.#broker.isClockOff;
   }
 
   /** Its row says "creating", but its first content, which is one batch, is there. */

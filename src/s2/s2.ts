@@ -72,6 +72,7 @@ export class S2 {
     if (ageMsMin === 0) return;
     const { log, appender } = streams.open(stream);
     const { start, end } = await log.bounds();
+    if (this.#broker.isClockOff) return;
     const now = this.#world.now();
     if (start === end && stream.empty?.end !== end)
       return await this.catalog.change((table) => {

@@ -151,6 +151,7 @@ const unknownKey = refuse("resource_not_found", "No API key has this id: see riv
 const expiredListedMs = 7 * 24 * 3_600_000;
 
 function longExpired(security: Security): readonly RowChange[] {
+  if (security.isClockOff()) return [];
   const before = security.world.now() - expiredListedMs;
   return [...security.rows(keys)]
     .filter(([, { expiresAt }]) => expiresAt !== null && expiresAt < before)

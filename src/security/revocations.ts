@@ -36,7 +36,7 @@ export async function revokeSubject(
   const [rows, key, now] = [security.rows(revocations), revocationKey(who), security.world.now()];
   // The issuer's clock may be ahead.
   const issuedUntil = Math.max(rows.get(key) ?? 0, now + tokenTimes.skewMs);
-  const outdated = [...rows]
+  const outdated = (security.isClockOff() ? [] : [...rows])
     .filter(([, until]) => until + tokenTimes.ttlMsMax + tokenTimes.sessionMs < now)
     .slice(0, 100)
     .map(([old, until]) => revocations.replace(old, until, null));

@@ -59,6 +59,8 @@ export class Security {
   freshness: Freshness | null = null;
   /** About the certificates of --secure; null: all is well. */
   tlsWarning: () => string | null = () => null;
+  /** While it is, no row is removed for its age. */
+  isClockOff: () => boolean = () => false;
 
   readonly #auth: AuthOptions;
   readonly #store: SecurityStore;

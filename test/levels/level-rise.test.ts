@@ -53,10 +53,15 @@ test("a day after the last node could do more the cluster does, by its leader", 
   node.program = newer;
   await cluster.world.until(node.start());
   const { world } = cluster;
-  const rise = new LevelRise({ world, controller: node.controller });
+  const clock: { fault: string | null } = { fault: null };
+  const rise = new LevelRise({ world, controller: node.controller, clock });
   await world.run(120_000);
   expect(node.state.level.level).toBe(2);
   world.clock.offsetMs += settleMs;
+  clock.fault = "it leapt";
+  await world.run(120_000);
+  expect(node.state.level.level).toBe(2);
+  clock.fault = null;
   await world.run(120_000);
   expect(node.state.level).toMatchObject({ level: 3, version: "0.2.0" });
   rise.close();
