@@ -171,6 +171,11 @@ export class JsonReader {
 
   /** The next character that is no white space, not eaten; 0 at the end. */
   #peek(): number {
+    const unit = unitAt(this.text, this.at);
+    return unit > 0x20 ? unit : this.#passSpace();
+  }
+
+  #passSpace(): number {
     for (;;) {
       const unit = unitAt(this.text, this.at);
       if (unit !== 0x20 && unit !== 0x0a && unit !== 0x0d && unit !== 0x09) return unit;
@@ -241,9 +246,15 @@ export class JsonReader {
         this.at++;
         if (this.#peek() !== end) continue;
       } else this.#skipScalar(unit);
-      for (; end !== 0 && this.#peek() === end; this.at++) end = outer.pop()!;
-      if (end === 0) return;
-      this.#take(0x2c, end === closeBrace ? '"," or "}"' : '"," or "]"');
+      for (;;) {
+        if (end === 0) return;
+        const next = this.#peek();
+        if (next !== 0x2c && next !== end)
+          this.fail(end === closeBrace ? '"," or "}"' : '"," or "]"');
+        this.at++;
+        if (next === 0x2c) break;
+        end = outer.pop()!;
+      }
     }
   }
 
