@@ -14,6 +14,7 @@ import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 import { nodeOf } from "./identity.ts";
+import { UrgentSnapshots } from "./urgent-snapshots.ts";
 
 /** Disk reads for followers at a time: a few overlap reading with sending, more would only take memory. */
 const readsMax = 4;
@@ -40,6 +41,7 @@ interface Waiting {
 
 /** The node's budget. */
 export class CatchUp {
+  readonly urgentSnapshots = new UrgentSnapshots();
   #reading = 0;
   /** Toward each node: bytes in the lane, and a page for each read. */
   readonly #bytes = new Map<number, number>();

@@ -27,6 +27,7 @@ import { Acknowledgements } from "./acknowledgements.ts";
 import { CatchUpReads } from "./catch-up.ts";
 import type { DurableLog } from "./durable-log.ts";
 import { controllerLogId, nodeOf, replicaOf } from "./identity.ts";
+import { isMajority } from "./liveness/quiescence.ts";
 import { decodeChange, leaveJoint } from "./membership-change.ts";
 import { changePayload, draftBytes, noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import { RelayRoutes } from "./relay-routes.ts";
@@ -37,7 +38,7 @@ import { StateSendings } from "./state-sending.ts";
 import { isSameAnswer, latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts";
 
 const seedRange = 2 ** 31;
-/** With so many on their way from this node no further snapshot is taken: each is one replica's whole state in memory. Those
+/** With so many on their way from this node only urgent snapshots are taken: each is one replica's whole state in memory. Those
  *  that are taken in one turn do not count for each other. */
 const snapshotsMax = 8;
 /** Appends under way to one follower: a flush each millisecond over the longest link, and a far lane's window. */
@@ -247,7 +248,7 @@ export class RaftDriver {
       ),
       refusesRecords: (to, lastIndex) => this.#refusesRecords(to, lastIndex),
       isProbed: (to) => this.node?.core.tracker.progress(to)?.state === "probe",
-      snapshot: () => this.#takeSnapshot(),
+      snapshot: (to) => this.#takeSnapshot(to),
     });
     const seed = Math.floor(world.random() * seedRange);
     this.#termsToSkip ??=
@@ -281,20 +282,26 @@ export class RaftDriver {
     return !liveness.fullDisks.needsFull(this.#parts.log.configurations.state, leader);
   }
 
-  #takeSnapshot(): Snapshot | "unavailable" {
-    const { context, number, log } = this.#parts;
-    if (context.counters.snapshotsUnderWay >= snapshotsMax && !this.#isUrgent())
-      return "unavailable";
-    return (this.#snapshots ??= new SnapshotSource(context.journal, number, log)).take();
+  /** The metadata waits for no other snapshot, an urgent one only for its like: copies may take hours. */
+  #takeSnapshot(to: number): Snapshot | "unavailable" {
+    const { context, number, logId, log } = this.#parts;
+    const source = (this.#snapshots ??= new SnapshotSource(context.journal, number, log));
+    if (logId === controllerLogId) return source.take();
+    if (!this.#isUrgent(to))
+      return context.counters.snapshotsUnderWay < snapshotsMax ? source.take() : "unavailable";
+    const wanted = {
+      isHeard: () => context.liveness?.live(nodeOf(to)) !== false,
+      isUnderWay: () => this.node?.core.tracker.progress(to)?.state === "snapshot",
+    };
+    return context.catchUp.urgentSnapshots.take(wanted, () => source.take());
   }
 
-  /** The metadata, and a log that can commit nothing until a follower has caught up, wait for no copies: those may take hours. */
-  #isUrgent(): boolean {
-    const { logId, log } = this.#parts;
+  /** It votes in a half of the configuration that has no majority to commit with until a follower has caught up. */
+  #isUrgent(to: number): boolean {
     const { tracker } = this.node!.core;
-    const { voters } = log.configurations.state;
-    const following = voters.filter((id) => tracker.progress(id)?.state === "replicate");
-    return logId === controllerLogId || 2 * following.length <= voters.length;
+    const { voters, votersOutgoing } = this.#parts.log.configurations.state;
+    const follows = (id: number): boolean => tracker.progress(id)?.state === "replicate";
+    return [voters, votersOutgoing].some((half) => half.includes(to) && !isMajority(half, follows));
   }
 
   #ownData({ type }: OwnEntry): Payload {

@@ -38,7 +38,7 @@ export interface ReplicaStorageParts {
   /** The leader has yet to find out where the follower's log ends. */
   readonly isProbed: (to: NodeId) => boolean;
   /** A leader's snapshot for a follower; "unavailable" while it is being made. */
-  readonly snapshot: () => Snapshot | "unavailable";
+  readonly snapshot: (to: NodeId) => Snapshot | "unavailable";
 }
 
 /** A batch or a page. */
@@ -106,8 +106,8 @@ export class ReplicaStorage implements Storage<Payload> {
     return given;
   }
 
-  snapshot(): Snapshot | "unavailable" {
-    return this.#parts.snapshot();
+  snapshot(to: NodeId): Snapshot | "unavailable" {
+    return this.#parts.snapshot(to);
   }
 
   /** A read for the follower is over. A core that leads no longer, or has given the follower up, never asks for the page. */
