@@ -38,6 +38,7 @@ import {
 import { Rebalancer } from "../cluster/rebalancer.ts";
 import { Recovery, type Survivor } from "../cluster/recovery.ts";
 import { Reconciler } from "../cluster/reconciler.ts";
+import { clockOf } from "../cluster/regions.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -239,6 +240,7 @@ async function openMetadata(
   }
   const { listen, controller } = await openController({ ...starting, host, access, options });
   host.ignoreCandidates((logId, candidate) => isGone(controller.state, logId, candidate));
+  host.clock.countBy((peerId) => clockOf(controller.state.nodes, nodeId, peerId));
   const isRecovering = () => access?.survivor?.isRecovering === true;
   const guarded = { ...starting, host, controller, isRecovering };
   const quarantine = access && (await Quarantine.open(guarded));

@@ -44,6 +44,18 @@ export function machineOf(node: {
   return node.machine ?? `node ${node.nodeId}`;
 }
 
+/** Whose clock a peer tells: its machine's; null: that of node `ownId`. Where all share one machine, each counts by itself, or
+ *  they would wait at every start for a clock that never comes. */
+export function clockOf(
+  nodes: ReadonlyMap<number, Parameters<typeof machineOf>[0]>,
+  ownId: number,
+  peerId: number,
+): string | null {
+  const at = (nodeId: number) => machineOf(nodes.get(nodeId) ?? { nodeId, machine: null });
+  if (at(peerId) !== at(ownId)) return at(peerId);
+  return [...nodes.keys()].every((nodeId) => at(nodeId) === at(ownId)) ? `node ${peerId}` : null;
+}
+
 /** A sentence for each node whose missing label keeps placement from using the regions of the others (layout.ts). */
 export function missingRegions(
   nodes: readonly { readonly nodeId: number; readonly region: string | null }[],

@@ -30,6 +30,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   /** From its next start on. */
   tier: BrokerTier | undefined;
   readonly region: string | null;
+  readonly machine: string | null;
   /** What it would have logged. */
   readonly abortedAtLoss: OutcomeAtLoss[] = [];
   /** Likewise: nodes whose learners it began to wait for. */
@@ -42,6 +43,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   constructor(cluster: BrokerCluster, nodeId: number, initialMembers: InitialMembers | null) {
     super(cluster, nodeId);
     this.region = cluster.regions[nodeId - 1] ?? null;
+    this.machine = cluster.machines[nodeId - 1] ?? null;
     cluster.network.locate(nodeId, this.region);
     this.settings = cluster.settings;
     this.#initialMembers = initialMembers;
@@ -92,7 +94,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
 
   protected async boot(process: Process): Promise<LocalBroker> {
     const { world, journal, host, slabs, calls, reachable } = process;
-    const { nodeId, order, region } = this;
+    const { nodeId, order, region, machine } = this;
     const isBorn = host.logIds().includes("controller");
     const initialMembers = isBorn ? null : this.#initialMembers;
     const survivor = {
@@ -121,7 +123,12 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       options: {
         nodeId,
         version: "0.1.0",
-        told: { http: `http://node-${nodeId}`, peer: { host: "memory", port: nodeId }, region },
+        told: {
+          http: `http://node-${nodeId}`,
+          peer: { host: "memory", port: nodeId },
+          region,
+          machine,
+        },
         settings: this.settings,
         tier: this.tier,
         openFormats: () => BrokerNode.formats!,
@@ -147,6 +154,8 @@ interface BrokerClusterOptions {
   readonly seed?: number | VirtualWorld;
   readonly settings?: ConfigValues;
   readonly regions?: readonly string[];
+  /** Likewise; left out: each is a machine of its own. */
+  readonly machines?: readonly string[];
   readonly roundTripMs?: RoundTrips;
 }
 
@@ -154,6 +163,7 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
   readonly settings: ConfigValues;
   /** Of node 1, 2 and so on, also of those that join later. */
   regions: readonly string[] = [];
+  machines: readonly string[] = [];
 
   private constructor(seed: number | VirtualWorld, settings: ConfigValues) {
     super(seed, { fileBytesMax: 2_000_000, fileRowsMax: 5_000 });
@@ -163,10 +173,17 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
   /** The first node forms the cluster, the others join through it, one after the other. */
   static async of(
     count: number,
-    { seed = 7, settings = {}, regions = [], roundTripMs = 0 }: BrokerClusterOptions = {},
+    {
+      seed = 7,
+      settings = {},
+      regions = [],
+      machines = [],
+      roundTripMs = 0,
+    }: BrokerClusterOptions = {},
   ): Promise<BrokerCluster> {
     const cluster = new BrokerCluster(seed, settings);
     cluster.regions = regions;
+    cluster.machines = machines;
     cluster.network.roundTripMs = roundTripMs;
     const first = new BrokerNode(cluster, 1, null);
     cluster.nodes.push(first);
@@ -197,6 +214,7 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
         levels: thisProgram.levels,
         peer: { host: "memory", port },
         region: this.regions[port - 1] ?? null,
+        machine: this.machines[port - 1] ?? null,
         clusterId: null,
       }),
     );

@@ -143,6 +143,7 @@ export class ScriptedHost implements ReplicaHost {
     wall: () => this.now(),
     aheadMs: 0,
     peerAheadMs: () => null,
+    countBy: () => undefined,
     isCompared: true,
     defers: () => false,
     defersForOthers: () => false,

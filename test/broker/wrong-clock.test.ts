@@ -272,3 +272,17 @@ test("a member alone keeps its right clock, though one node once stamped a log o
   expect(await write(cluster, "before")).toMatchObject({ duplicate: true, baseOffset: 0 });
   expect((await write(cluster, "after")).logAppendTime).toBeLessThan(cluster.world.now() + 60_000);
 });
+
+test.each([
+  [40, [3]],
+  [-40, [3]],
+  [40, [2, 3]],
+])("two nodes of one machine, %d days ahead, do not confirm each other", async (days, down) => {
+  const cluster = await BrokerCluster.of(4, { machines: ["a", "b", "c", "a"] });
+  for (const nodeId of down) cluster.node(nodeId).crash();
+  await cluster.world.run(5_000);
+  for (const nodeId of [1, 4]) cluster.node(nodeId).clockAheadMs = days * day;
+  await cluster.world.run(5_000);
+  const off = cluster.living.filter(({ broker }) => broker.isClockOff);
+  expect(off.map(({ nodeId }) => nodeId)).toEqual([1, 4]);
+});

@@ -573,8 +573,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "two differently wrong clocks outvote the third",
     file: "src/consensus/liveness/agreed-clock.ts",
-    find: "near.length > 1",
-    replace: "near.length > 0",
+    find: "backers(clock) < backers(median)",
+    replace: "backers(clock) <= backers(median)",
     test: "test/consensus/liveness/agreed-clock.test.ts",
   },
   {

@@ -1,6 +1,6 @@
 // The time by which this node stamps entries and lets records expire: its own wall clock, as long as that can be right.
 //
-//   clocks agree          the time is their median, the lower one of two
+//   clocks agree          the time is their median, the lower one of two; a machine has one vote, and a tie is no agreement
 //   they do not           time goes on from where they last did; if they have not yet, it is that of the earliest clock
 //                         that is not behind an entry which several nodes have accepted
 //   nobody is heard       a clock that leaps is believed when it has stayed there for ten minutes; sleep is no leap
@@ -52,6 +52,9 @@ export interface AgreedClockOptions {
   readonly onFault?: ((fault: string | null) => void) | undefined;
 }
 
+/** Whose clock a peer tells; null: this node's own, which confirms nothing. */
+export type ClockOf = (nodeId: number) => string | null;
+
 /** A leap of the own clock that nobody has confirmed, between two offsets. */
 interface Leap {
   readonly from: number;
@@ -68,6 +71,7 @@ export class AgreedClock {
   readonly #onFault: (fault: string | null) => void;
   readonly #hasPeers: AgreedClockOptions["hasPeers"];
   readonly #peers = new Map<number, number>();
+  #clockOf: ClockOf = String;
   /** The own offset when it was judged last ... */
   #own: number;
   /** ... and the one that was found right. */
@@ -76,10 +80,14 @@ export class AgreedClock {
   #steady: number;
   /** The offset on which several clocks last agreed. */
   #confirmed = -Infinity;
+  /** How many they were. */
+  #confirmedBy = 0;
   /** The highest offset that was witnessed since then. */
   #written = -Infinity;
   /** Time of the newest entry at the start, ms; 0: there was none. */
   readonly #newest: number;
+  /** Likewise, of the newest that several nodes have accepted. */
+  readonly #proven: number;
   /** The earliest offset that the start allows: that entry's, or else the own clock's. */
   #floor: number;
   #hasHeard = false;
@@ -110,6 +118,7 @@ export class AgreedClock {
     this.#slept = this.#asleep();
     const now = world.monotonic();
     this.#newest = newest;
+    this.#proven = proven;
     this.#floor = newest === 0 ? this.#own : newest - now;
     this.#greetedAt = newest === 0 || hasPeers === undefined ? -Infinity : now + greetingMsMax;
     const isRestartedMember = newest > 0 && hasPeers !== undefined;
@@ -175,8 +184,10 @@ export class AgreedClock {
 
   #wall(): number {
     const agreed = this.now();
-    if (this.#fault === null || this.#peers.size > 1) return agreed;
-    const isSteady = this.#peers.size === 0 || isNear(this.#offset(), this.#steady);
+    if (this.#fault === null) return agreed;
+    const votes = this.#votes().length;
+    if (votes > 1) return agreed;
+    const isSteady = votes === 0 || isNear(this.#offset(), this.#steady);
     return isSteady ? Math.max(this.#world.now(), agreed) : agreed;
   }
 
@@ -194,12 +205,19 @@ export class AgreedClock {
 
   /** How far a peer's clock is ahead of the agreed time, ms; null: it has not told. */
   peerAheadMs(nodeId: number): number | null {
+    if (this.#clockOf(nodeId) === null) return this.aheadMs;
     const offset = this.#peers.get(nodeId);
     return offset === undefined ? null : Math.round(offset - this.#agreed);
   }
 
+  /** From now on peers that tell the same clock have one vote. Until then each has its own. */
+  countBy(clockOf: ClockOf): void {
+    this.#clockOf = clockOf;
+  }
+
   /** A peer's wall clock said so, a moment ago. */
   hear(nodeId: number, time: number): void {
+    if (this.#clockOf(nodeId) === null) return this.forget(nodeId);
     this.#peers.set(nodeId, time - this.#world.monotonic());
     this.#hasHeard = true;
     this.#endGreeting();
@@ -273,14 +291,27 @@ export class AgreedClock {
     for (const [nodeId, offset] of this.#peers) this.#peers.set(nodeId, offset + slept);
   }
 
+  /** An offset for each other clock that is heard. */
+  #votes(): readonly number[] {
+    const byClock = new Map<string | null, number>();
+    for (const [nodeId, offset] of this.#peers) byClock.set(this.#clockOf(nodeId), offset);
+    return [...byClock.values()];
+  }
+
   #voted(own: number): number {
     this.#leap = null;
-    const clocks = [own, ...this.#peers.values()].sort((a, b) => a - b);
+    const clocks = [own, ...this.#votes()].sort((a, b) => a - b);
     const median = clocks[(clocks.length - 1) >> 1];
-    const near = clocks.filter((clock) => isNear(clock, median));
-    if (near.length > 1) {
+    const backers = (offset: number) => clocks.filter((clock) => isNear(clock, offset)).length;
+    if (clocks.every((clock) => isNear(clock, median) || backers(clock) < backers(median))) {
       this.#confirmed = this.#written = median;
+      this.#confirmedBy = backers(median);
       return median;
+    }
+    if (this.#confirmedBy > 1 && this.#confirmedBy <= backers(median)) {
+      // Those who agreed were only one side of this tie, heard first.
+      const proven = this.#proven - this.#world.monotonic();
+      return clocks.find((clock) => backers(clock) > 1 && !isBehind(clock, proven)) ?? median;
     }
     const isOutdated = isBehind(this.#confirmed, this.#written);
     const first = isOutdated ? clocks.find((clock) => !isBehind(clock, this.#written)) : undefined;

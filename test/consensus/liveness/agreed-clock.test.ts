@@ -16,7 +16,7 @@ class Machine {
   readonly faults: (string | null)[] = [];
   readonly clock: AgreedClock;
 
-  constructor({ ahead = 0, newest = 0, uptime = day } = {}) {
+  constructor({ ahead = 0, newest = 0, proven = 0, uptime = day } = {}) {
     this.ahead = ahead;
     this.clock = new AgreedClock({
       world: {
@@ -26,6 +26,7 @@ class Machine {
         setTimer,
       },
       newest,
+      proven,
       onFault: (fault) => void this.faults.push(fault),
     });
   }
@@ -140,6 +141,20 @@ describe("a node among others", () => {
       expect(machine.error).toBe(0);
     },
   );
+
+  test.each([
+    [0, [0, -40, -40]],
+    [-40, [-40, 0, 0]],
+  ])("takes a tie for no agreement when it is %d days ahead", (own, others) => {
+    const machine = new Machine().hear(0, 0, 0);
+    machine.ahead = own * day;
+    expect(machine.hear(...others.map((days) => days * day)).error).toBe(0);
+    expect(machine.clock.fault !== null).toBe(own !== 0);
+  });
+
+  test("settles a tie after its start by its log", () => {
+    expect(new Machine({ proven: birth - day }).hear(0, -40 * day, -40 * day).error).toBe(0);
+  });
 
   test("learns from an entry that its machine stood still", () => {
     const machine = new Machine().hear(0, 0);
