@@ -112,6 +112,9 @@ test("any other member that lost its disk, and has no --join, stops too", async 
 test("a second cluster that somebody has joined warns while the first one calls", async () => {
   await using cluster = await threeNodes();
   const [first, second, third] = cluster.members;
+  // The two have joined at once, so either may be node 2.
+  const { nodes } = await json(`${first.url}/v1/cluster`);
+  const { nodeId } = nodes.find((node) => (node as { http?: string }).http === second.url)!;
   for (const { process } of cluster.members) await process.killHard();
   for (const { data } of [first, third]) rmSync(data, { recursive: true });
   await cluster.restart(first);
@@ -121,7 +124,7 @@ test("a second cluster that somebody has joined warns while the first one calls"
   await cluster.restart(second);
   await until("the warning", async () => {
     const told = await (await fetch(`${first.url}/readyz`)).text();
-    return told.includes("Node 2 of another cluster");
+    return told.includes(`Node ${nodeId} of another cluster`);
   });
 }, 90_000);
 
