@@ -34,7 +34,7 @@ function farFromFirst(nodeId: number): void {
 }
 
 const members = (...nodeIds: number[]) => nodeIds.map((nodeId) => ({ nodeId, incarnation: 1 }));
-const sent = (): number => cluster.node(1).host.metrics().consensus_state_sent_total!;
+const sent = (): number => cluster.node(1).host.metrics().consensus_state_sent_total;
 const hasState = (nodeId: number, logId: string): boolean =>
   cluster.on(nodeId, logId).machine.padding.length > 0;
 
