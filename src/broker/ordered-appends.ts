@@ -233,8 +233,6 @@ export class OrderedAppends {
   #end(waiting: Waiting, outcome: AppendOutcome): void {
     const { append, isInDoubt, answer } = waiting;
     if (waiting.isCounted) this.#parts.budget.bytes -= append.batch.bytes.length;
-    if (append.where === "here" && !outcome.ok && outcome.code === "not_leader_or_follower")
-      this.#parts.finder.here?.awaitRetry(append, behindRefused);
     append.batch.release();
     answer(isInDoubt && !outcome.ok ? { ...outcome, sideEffects: "unknown" } : outcome);
   }
@@ -284,12 +282,6 @@ const wronglyStamped = refuse(
   "not_leader_or_follower",
   "Cannot append: this node stamped the records before the other nodes corrected its time; send them again",
   { sideEffects: "none" },
-);
-
-/** This node may lead a moment after it refused a batch. Not that refusal again: the line would look for another leader. */
-const behindRefused = refuse(
-  "overloaded",
-  "Cannot append: an earlier batch of the producer came before this node led; send both again",
 );
 
 function tooMuch(): Refusal {

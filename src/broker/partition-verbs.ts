@@ -319,6 +319,7 @@ export const appendCall: CallShape<AppendQuestion, AppendedBatch> = {
         expectedOffset: optional(offset),
         fence: optional(text),
         copiedIn: optional(offset),
+        followsAnother: optional(flag),
       }),
     ),
     idempotency: optional(

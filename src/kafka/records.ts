@@ -10,7 +10,6 @@ import type {
   FoundOffset,
   Isolation,
   OffsetSpec,
-  PartitionAppend,
   ProduceRequest,
   Where,
 } from "../broker/broker.ts";
@@ -21,7 +20,6 @@ export interface Place {
   readonly topic: string;
   readonly partition: number;
 }
-export type Append = PartitionAppend;
 export type Position = FetchPosition;
 export type RefusedAt = Refusal & { readonly partition: number };
 

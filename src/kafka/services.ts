@@ -8,6 +8,7 @@ import type { World } from "../world.ts";
 import type { Addresses, BrokerAddress, HostPort } from "./addresses.ts";
 import { ClosestReplica } from "./closest-replica.ts";
 import { FetchSessions } from "./fetch-sessions.ts";
+import { BatchOrder } from "./batch-order.ts";
 import { Groups, Records } from "./records.ts";
 import { ShareSessions } from "./share-sessions.ts";
 
@@ -25,6 +26,7 @@ export class Services {
   /** Behind a gateway any node answers for all. */
   readonly where: Where;
   readonly records: Records;
+  readonly batchOrder: BatchOrder;
   readonly groups: Groups;
   readonly addresses: Addresses;
   /** null at a gateway: the next connection may meet another node. */
@@ -49,6 +51,7 @@ export class Services {
     this.groups = new Groups(given.broker, this.where);
     this.addresses = given.addresses;
     const { world } = given;
+    this.batchOrder = new BatchOrder(world);
     this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);
     this.shareSessions = new ShareSessions({
       newHolder: () => Buffer.from(world.randomBytes(12)).toString("hex"),

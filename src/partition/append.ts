@@ -18,6 +18,7 @@ import {
   type TransactionMarker,
   type Verification,
 } from "./transaction-rules.ts";
+import { behindEarlier } from "./refused-batches.ts";
 import { refuseSealed } from "./seal.ts";
 
 /** all: at commit; leader: when durable at the leader; none: at once; all-regions: as all, and the broker then waits for a
@@ -32,6 +33,8 @@ export interface Conditions {
   readonly fence?: string;
   /** A mirror's batch: the log must be sealed in this owner epoch (seal.ts). */
   readonly copiedIn?: number;
+  /** The batch must not be the first that is known of its producer (kafka/batch-order.ts). */
+  readonly followsAnother?: boolean;
 }
 
 export interface Idempotency {
@@ -209,11 +212,16 @@ function decideByKey(
 
 function decideBySequence(
   pending: PendingState,
-  { producer, refusedBefore, verification }: Candidate,
+  { producer, refusedBefore, verification, conditions }: Candidate,
 ): Decision | null {
   if (producer === null) return null;
   const state = stateFor(pending.producer(producer.producerId), producer);
-  const verdict = checkSequence(state, producer, refusedBefore);
+  const overtakes = state === undefined && conditions?.followsAnother === true;
+  const verdict = checkSequence(
+    state,
+    producer,
+    refusedBefore ?? (overtakes ? behindEarlier : null),
+  );
   if (verdict.kind === "refused") return verdict;
   if (verdict.kind === "append") {
     const refusal = refuseBatch(state, producer, verification);

@@ -252,11 +252,6 @@ export class Partition {
     else void this.#appendWhenReady(request, answer);
   }
 
-  /** The batch was refused on its way here: the producer's later ones hear `refusal` until it is written (refused-batches.ts). */
-  awaitRetry(request: AppendRequest, refusal: Refusal): void {
-    this.#appender.turnAway(request, refusal, () => undefined);
-  }
-
   /** This replica leads, and takes the producer's next batch without a verification. */
   isInTransaction(producerId: number, producerEpoch: number): boolean {
     return this.replica.ready && isOpenIn(this.#appender.producer(producerId), producerEpoch);

@@ -7,8 +7,8 @@
 // raises its epoch or gives up. Promise: a batch is held against those behind it until it or a newer epoch has come, for a
 // minute at most (its producer may have given it up). Left to others: what is in order (producers.ts).
 
-import { codes, type Refusal } from "../errors.ts";
-import { precedes, type ProducerBatch } from "./producers.ts";
+import { codes, refuse, type Refusal } from "../errors.ts";
+import { precedes } from "./producers.ts";
 
 /** How long an earlier batch is waited for, ms. */
 const heldMsMax = 60_000;
@@ -16,6 +16,20 @@ const heldMsMax = 60_000;
 const inFlightMax = 5;
 /** The longest ago are forgotten first. */
 const producersMax = 10_000;
+
+/** What a batch hears that would overtake an earlier one whose refusal is not known. */
+export const behindEarlier = refuse(
+  "overloaded",
+  "Cannot append: an earlier batch of the producer is not written yet; send them again in order",
+  { sideEffects: "none" },
+);
+
+export interface Sequenced {
+  /** A text that names the partition too, where one table serves many. */
+  readonly producerId: number | string;
+  readonly producerEpoch: number;
+  readonly baseSequence: number;
+}
 
 interface RefusedBatch {
   readonly epoch: number;
@@ -26,15 +40,15 @@ interface RefusedBatch {
 
 export class RefusedBatches {
   /** By producer id, the longest ago first; of one epoch each. */
-  readonly #refused = new Map<number, readonly RefusedBatch[]>();
+  readonly #refused = new Map<number | string, readonly RefusedBatch[]>();
 
   /** A batch was refused at `now`, ms, perhaps for the sake of an earlier one, whose minute it shares: else a producer
    *  that never sends again would be refused for ever. Nothing is kept of one that nobody sends again. */
-  refused(batch: ProducerBatch, refusal: Refusal, now: number): void {
-    if (!codes[refusal.code].retryable || batch.baseSequence < 0) return;
+  refused(batch: Sequenced, refusal: Refusal, now: number): void {
+    if (!codes[refusal.code].retryable || batch.baseSequence < 0 || this.#isOutdated(batch)) return;
     const { producerId, producerEpoch: epoch, baseSequence } = batch;
     const others = this.#of(batch).filter((one) => one.baseSequence !== baseSequence);
-    const until = this.#earlier(batch, now)?.until ?? now + heldMsMax;
+    const until = this.earlier(batch, now).at(0)?.until ?? now + heldMsMax;
     this.#refused.delete(producerId);
     const kept = [...others, { epoch, baseSequence, refusal, until }].slice(-inFlightMax);
     this.#refused.set(producerId, kept);
@@ -42,27 +56,43 @@ export class RefusedBatches {
   }
 
   /** A batch got in: it, and what should have come before it, is held against nobody any more. */
-  appended(batch: ProducerBatch): void {
-    if (!this.#refused.has(batch.producerId)) return;
-    const later = this.#of(batch).filter((one) => precedes(batch.baseSequence, one.baseSequence));
-    if (later.length === 0) this.#refused.delete(batch.producerId);
-    else this.#refused.set(batch.producerId, later);
+  appended(batch: Sequenced): void {
+    if (this.#refused.has(batch.producerId))
+      this.#keep(batch, (one) => precedes(batch.baseSequence, one.baseSequence));
+  }
+
+  /** A batch was refused for good: it is held against nobody any more. */
+  givenUp(batch: Sequenced): void {
+    this.#keep(batch, (one) => one.baseSequence !== batch.baseSequence);
+  }
+
+  /** The batches of the same epoch before this one that are waited for. */
+  earlier(batch: Sequenced, now: number): readonly RefusedBatch[] {
+    const all = this.#of(batch);
+    if (all === none) return none;
+    return all.filter((one) => one.until > now && precedes(one.baseSequence, batch.baseSequence));
   }
 
   /** What an earlier batch of the same epoch was refused with; null: none is waited for. */
-  before(batch: ProducerBatch, now: number): Refusal | null {
-    const earlier = this.#earlier(batch, now);
+  before(batch: Sequenced, now: number): Refusal | null {
+    const earlier = this.earlier(batch, now).at(0);
     return earlier === undefined ? null : { ...earlier.refusal, sideEffects: "none" };
   }
 
-  #earlier(batch: ProducerBatch, now: number): RefusedBatch | undefined {
-    return this.#of(batch).find(
-      (one) => one.until > now && precedes(one.baseSequence, batch.baseSequence),
-    );
+  #keep(batch: Sequenced, stays: (one: RefusedBatch) => boolean): void {
+    if (this.#isOutdated(batch)) return;
+    const kept = this.#of(batch).filter(stays);
+    if (kept.length === 0) this.#refused.delete(batch.producerId);
+    else this.#refused.set(batch.producerId, kept);
+  }
+
+  /** The late end of a batch must not undo what is known of a newer epoch. */
+  #isOutdated({ producerId, producerEpoch }: Sequenced): boolean {
+    return producerEpoch < (this.#refused.get(producerId)?.[0].epoch ?? -1);
   }
 
   /** Of the batch's own epoch. */
-  #of({ producerId, producerEpoch }: ProducerBatch): readonly RefusedBatch[] {
+  #of({ producerId, producerEpoch }: Sequenced): readonly RefusedBatch[] {
     const refused = this.#refused.get(producerId) ?? none;
     return refused[0]?.epoch === producerEpoch ? refused : none;
   }

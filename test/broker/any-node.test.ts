@@ -3,7 +3,7 @@ import type { Broker } from "../../src/broker/broker.ts";
 import { PartitionServer } from "../../src/broker/partition-server.ts";
 import { refusalOf, reportUnexpected } from "../../src/errors.ts";
 import type { CallHandler, Calls } from "../../src/transport/calls.ts";
-import { batchOf, sequenced, valuesOf } from "./batches.ts";
+import { batchOf, valuesOf } from "./batches.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 import { at, fetchOf, produce } from "./requests.ts";
@@ -190,21 +190,6 @@ describe("a node that does not lead", () => {
       expect(await run(broker.records.currentBounds(topic))).toMatchObject([
         { logStartOffset: 4, highWatermark: 6, logEndOffset: 6 },
       ]);
-  });
-
-  test("takes no second batch of a producer whose first it refused before it led", async () => {
-    const { topic, led, followed } = await topicOf();
-    const send = async (baseSequence: number) => {
-      const batch = sequenced(`#${baseSequence}`, baseSequence);
-      return (await run(followed.records.produce(produce(topic, batch, { where: "here" }))))[0];
-    };
-    must((await run(followed.records.produce(produce(topic, batchOf("awake")))))[0]);
-    expect(await send(0)).toMatchObject({ code: "not_leader_or_follower" });
-    const { nodeId } = followed.status();
-    must(await run(led.cluster.transferLeadership({ topic, partition: 0 }, nodeId)));
-    // librdkafka would take its success for that of the first, too.
-    expect(await send(1)).toMatchObject({ code: "overloaded", sideEffects: "none" });
-    expect([await send(0), await send(1)]).toMatchObject([{ baseOffset: 1 }, { baseOffset: 2 }]);
   });
 
   test("names the leader to those who ask for its own answer alone, and tries nothing", async () => {

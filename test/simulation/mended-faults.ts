@@ -49,6 +49,11 @@ export const mendedFaults: readonly MendedFault[] = [
     ],
   },
   {
+    fault: "a second batch overtakes the first",
+    test: ["kafka/batch-order", "does not overtake"],
+    undoneBy: ["a batch behind an unwritten one begins its producer"],
+  },
+  {
     fault: "a stranger takes a producer's id",
     test: ["broker/broker-edges", "producer ids are drawn from all numbers"],
     undoneBy: ["producer ids can be guessed"],
@@ -198,6 +203,13 @@ export const mendedMutants: readonly Mutant[] = [
     find: "{ replica, entries, hardState, configuration, usesReserve: true }",
     replace: "{ replica, entries, hardState, usesReserve: true }",
     episodes: ["loseMajority"],
+  },
+  {
+    id: "a batch behind an unwritten one begins its producer",
+    file: "src/partition/append.ts",
+    find: "state === undefined && conditions?.followsAnother === true",
+    replace: "false",
+    test: "test/kafka/batch-order.test.ts",
   },
   {
     id: "the door passes over a session",

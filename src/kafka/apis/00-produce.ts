@@ -1,10 +1,11 @@
 // Record batches into partitions, as the clients made them.
 
-import type { Acks, Appended } from "../../broker/broker.ts";
+import type { Acks, Appended, PartitionAppend } from "../../broker/broker.ts";
+import type { Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import { stepsPerCall, stepsPerTurn } from "../budget.ts";
-import type { Append, RefusedAt } from "../records.ts";
+import type { BatchUnderWay } from "../batch-order.ts";
 import { currentLeader, errorCodes, produceErrorCode } from "../errors.ts";
 import { refuseWriter, writeRefusal } from "../transaction-requests.ts";
 import { array, int16, int32, int64, records, string, struct, uuid } from "../../schema/field.ts";
@@ -88,8 +89,9 @@ interface Request {
   }[];
 }
 
+type Append = PartitionAppend & { readonly underWay: BatchUnderWay | null };
 type Denied = { readonly error: number; readonly detail: string };
-type Outcome = Appended | RefusedAt | Denied;
+type Outcome = Appended | Refusal | Denied;
 
 const acksOf = new Map<number, Acks>([
   [-1, "all"],
@@ -133,7 +135,7 @@ async function write(
   call: Call,
 ): Promise<readonly Outcome[]> {
   const version = call.version >= 12 ? 2 : 1;
-  const { world } = call.services;
+  const { world, batchOrder } = call.services;
   const dueAt = world.monotonic() + timeoutMs;
   let leftMs = timeoutMs;
   const written = [];
@@ -157,7 +159,11 @@ async function write(
   call.handedOver();
   const settled = written.length === 1 ? await written[0] : (await Promise.all(written)).flat();
   let next = 0;
-  return judged.map((one) => ("batch" in one ? settled[next++] : one));
+  return judged.map((one) => {
+    if (!("batch" in one)) return one;
+    const outcome = settled[next++];
+    return one.underWay === null ? outcome : batchOrder.end<Appended>(one.underWay, outcome);
+  });
 }
 
 function portionsOf(judged: readonly (Append | Denied)[]) {
@@ -202,7 +208,13 @@ function judge(
   const { name, topicId, index: partition, records } = one;
   if (acks === undefined)
     return { error: errorCodes.invalidRequiredAcks, detail: "acks must be -1, 0 or 1" };
-  if (name === null) return { error: errorCodes.unknownTopicId, detail: "No topic has this id" };
+  const { batchOrder } = call.services;
+  const place = { topic: topicId ?? name!, partition };
+  if (name === null) {
+    // This node may learn of the topic before the next batch.
+    if (records !== null) batchOrder.begin(place, records);
+    return { error: errorCodes.unknownTopicId, detail: "No topic has this id" };
+  }
   if (!call.may("write", { type: "topic", name }))
     return { error: errorCodes.topicAuthorizationFailed, detail: "Not authorized for the topic" };
   if (records === null)
@@ -210,7 +222,9 @@ function judge(
   // Clients that ask in older versions could not read it.
   if (call.version < 7 && (records[attributesAt] & 7) === zstd)
     return { error: errorCodes.unsupportedCompressionType, detail: "zstd needs Produce 7" };
-  return { topic: name, topicId, partition, batch: call.sliceOf(records) };
+  const underWay = batchOrder.begin(place, records);
+  const conditions = underWay?.followsAnother === true ? { followsAnother: true } : undefined;
+  return { topic: name, topicId, partition, batch: call.sliceOf(records), conditions, underWay };
 }
 
 function told(index: number, outcome: Outcome, call: Call) {
@@ -230,7 +244,7 @@ function told(index: number, outcome: Outcome, call: Call) {
 }
 
 /** What is wrong with single records (KIP-467). */
-function recordErrors({ members }: RefusedAt) {
+function recordErrors({ members }: Refusal) {
   const errors = members?.["recordErrors"];
   if (!Array.isArray(errors)) return [];
   return (errors as readonly { index: number; detail: string }[]).map(({ index, detail }) => ({
