@@ -128,12 +128,8 @@ export class Assignments {
     return this.of(logId).length === 0 || this.#survivor?.keeps(logId) !== true;
   }
 
-  /** Whether a replica has a successor, or is from before its node's quarantine. */
-  isInDoubt(logId: string, { nodeId, incarnation }: ReplicaIdentity): boolean {
-    const node = this.#metadata.state.nodes.get(nodeId);
-    // Both come from one counter.
-    if (node?.quarantined === true && incarnation < node.controllerIncarnation) return true;
-    return this.of(logId).some((one) => one.nodeId === nodeId && one.incarnation > incarnation);
+  isInDoubt(logId: string, replica: ReplicaIdentity): boolean {
+    return isInDoubt(replica, this.of(logId), this.#metadata.state.nodes);
   }
 
   /** Without its zone; "" when it told none. */
@@ -145,4 +141,16 @@ export class Assignments {
   httpOf(nodeId: number): string | null {
     return this.#metadata.state.nodes.get(nodeId)?.http ?? null;
   }
+}
+
+/** Whether a replica has a successor among those that are assigned, or is from before its node's quarantine. */
+export function isInDoubt(
+  { nodeId, incarnation }: ReplicaIdentity,
+  assigned: readonly ReplicaIdentity[],
+  nodes: ReadonlyMap<number, NodeState>,
+): boolean {
+  const node = nodes.get(nodeId);
+  // Both come from one counter.
+  if (node?.quarantined === true && incarnation < node.controllerIncarnation) return true;
+  return assigned.some((one) => one.nodeId === nodeId && one.incarnation > incarnation);
 }

@@ -215,6 +215,8 @@ export interface PartitionLeadership {
   readonly leaderEpoch: number;
   /** Node ids, the preferred leader first. */
   readonly replicas: readonly number[];
+  /** Nodes whose replica was lost, damaged or restored, and is not replaced yet. */
+  readonly inDoubt: readonly number[];
   /** Learners, for the readers of their regions. */
   readonly readers: readonly number[];
 }

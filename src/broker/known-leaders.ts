@@ -8,6 +8,7 @@ import type { Change } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { readersOf } from "../cluster/topic-state.ts";
 import { sleep, type World } from "../world.ts";
+import { isInDoubt } from "./assignments.ts";
 import type { PartitionLeadership } from "./broker.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import type { Topic } from "./topics.ts";
@@ -41,7 +42,7 @@ export class KnownLeaders {
 
   /** In order of partition. */
   of(topic: Topic): readonly PartitionLeadership[] {
-    const { world, logs } = this.#parts;
+    const { world, logs, controller } = this.#parts;
     const isReused = world.monotonic() < (this.#reusedUntil.get(topic.name) ?? 0);
     return topic.state.assignments.map((replicas, partition) => {
       const logId = topic.logId(partition);
@@ -52,6 +53,9 @@ export class KnownLeaders {
         leader: logs.leaderOf(logId),
         leaderEpoch: isFollowed && !isReused ? logs.bounds(logId).leaderEpoch : -1,
         replicas: replicas.map(({ nodeId }) => nodeId),
+        inDoubt: [...replicas, ...(topic.state.moves.get(partition)?.removing ?? [])]
+          .filter((one) => isInDoubt(one, replicas, controller.state.nodes))
+          .map(({ nodeId }) => nodeId),
         readers: readersOf(topic.state, partition).map(({ nodeId }) => nodeId),
       };
     });

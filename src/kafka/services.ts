@@ -12,7 +12,7 @@ import { BatchOrder } from "./batch-order.ts";
 import { Groups, Records } from "./records.ts";
 import { ShareSessions } from "./share-sessions.ts";
 
-export interface ShownLeadership extends PartitionLeadership {
+export interface ShownLeadership extends Omit<PartitionLeadership, "inDoubt"> {
   readonly inSyncReplicas: readonly number[];
 }
 
@@ -86,7 +86,7 @@ export class Services {
   }
 
   /** As clients are told: a partition that nobody leads yet is elected by its first request, at whichever node. In sync are
-   *  those whose node lives. */
+   *  those whose node lives, unless they are in doubt. */
   leaders(topic: string): readonly ShownLeadership[] {
     const found = this.broker.topics.leaders(topic);
     if ("ok" in found) return [];
@@ -102,7 +102,7 @@ export class Services {
         inSyncReplicas: all,
       }));
     const isUp = (node: number): boolean => this.broker.cluster.reaches(node);
-    return found.map(({ partition, leader, leaderEpoch, replicas, readers }) => ({
+    return found.map(({ partition, leader, leaderEpoch, replicas, inDoubt, readers }) => ({
       partition,
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
       ...(leader !== null && isUp(leader)
@@ -110,7 +110,7 @@ export class Services {
         : { leader: this.broker.cluster.likelyLeader(replicas), leaderEpoch: -1 }),
       replicas,
       readers: readers.filter(isUp),
-      inSyncReplicas: replicas.filter(isUp),
+      inSyncReplicas: replicas.filter((node) => isUp(node) && !inDoubt.includes(node)),
     }));
   }
 

@@ -6,6 +6,7 @@ import { expect, spyOn, test } from "bun:test";
 import { Controller } from "../../src/cluster/controller.ts";
 import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { refuse } from "../../src/errors.ts";
+import { Services } from "../../src/kafka/services.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -29,6 +30,10 @@ test("a replica that a restored folder lacks is told as neither voter nor in syn
         members.map(({ inSync }) => inSync),
       );
     }
+    const given = { broker: cluster.broker(2), world: cluster.world, addresses: {}, settings: {} };
+    const [forKafka] = new Services(given as never).leaders("t");
+    const inSync = members.filter((one) => one.inSync).map(({ nodeId }) => nodeId);
+    expect(forKafka.inSyncReplicas).toEqual(inSync);
     return members.filter(({ nodeId }) => nodeId === 3);
   };
   expect(await told()).toMatchObject([{ voter: true, inSync: true }]);
