@@ -304,9 +304,8 @@ export class HostedReplica implements Replica, LivenessListener {
   /** What was sent to replicas on the node may be lost. */
   unreachable(nodeId: number): void {
     if (this.#driver.node?.core.role !== "leader") return;
-    for (const id of this.#log.configurations.peersOf(this.raftId)) {
+    for (const id of this.#log.configurations.peersOf(this.raftId))
       if (nodeOf(id) === nodeId) this.#driver.reportUnreachable(id);
-    }
   }
 
   /** The role follows at once: a late message of that leader would hide that it was gone. */
@@ -417,6 +416,7 @@ export class HostedReplica implements Replica, LivenessListener {
       changed: () => this.#context.changed(this),
       mayStart: () => this.#takesPart,
       mayLead: () => this.#damage === null || this.#elections.standIn.isDue,
+      progress: () => this.progress(),
       onStarted: (node) => this.#elections.onStarted(node),
       onReady: (node, reads) => {
         this.#followRole(node);

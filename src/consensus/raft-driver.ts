@@ -26,13 +26,15 @@ import type { LocalReplicaId, LogIndex, Term } from "../quantities.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { CatchUpReads } from "./catch-up.ts";
 import type { DurableLog } from "./durable-log.ts";
-import { controllerLogId, nodeOf, replicaOf } from "./identity.ts";
+import { controllerLogId, nodeOf, raftIdOf, replicaOf } from "./identity.ts";
+import { flushMsMax } from "./liveness/node-health.ts";
 import { isMajority } from "./liveness/quiescence.ts";
 import { decodeChange, leaveJoint } from "./membership-change.ts";
 import { changePayload, draftBytes, noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import { RelayRoutes } from "./relay-routes.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { ReplicaStorage } from "./replica-storage.ts";
+import type { Replica } from "./replica.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { StateSendings } from "./state-sending.ts";
 import { isSameAnswer, latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts";
@@ -55,6 +57,7 @@ export interface DriverParts {
   readonly mayStart: () => boolean;
   /** Asked before each campaign. */
   readonly mayLead: () => boolean;
+  readonly progress: Replica["progress"];
   readonly onStarted: (node: RawNode<Payload>) => void;
   /** A Ready was taken, nothing of it is done: the role may be another. */
   readonly onReady: (node: RawNode<Payload>, reads: readonly ReadState[]) => void;
@@ -298,9 +301,12 @@ export class RaftDriver {
 
   /** It votes in a half of the configuration that has no majority to commit with until a follower has caught up. */
   #isUrgent(to: number): boolean {
-    const { tracker } = this.node!.core;
+    // One that is silent, full or damaged, or whose disk hangs, is still being sent appends.
+    const following = this.#parts
+      .progress()
+      .filter((one) => one.follows && one.behindMs <= flushMsMax);
     const { voters, votersOutgoing } = this.#parts.log.configurations.state;
-    const follows = (id: number): boolean => tracker.progress(id)?.state === "replicate";
+    const follows = (id: number): boolean => following.some((one) => raftIdOf(one.identity) === id);
     return [voters, votersOutgoing].some((half) => half.includes(to) && !isMajority(half, follows));
   }
 

@@ -3,7 +3,7 @@
 import { beforeEach, expect, test } from "bun:test";
 
 import { logIndex, offset } from "../../src/quantities.ts";
-import { TestCluster } from "./cluster.ts";
+import { command, TestCluster } from "./cluster.ts";
 
 let cluster = new TestCluster();
 
@@ -98,3 +98,29 @@ test("a voter that only the outgoing half of a joint configuration needs passes 
   await cluster.world.run(5_000);
   expect(isJoint()).toBe(false);
 }, 30_000);
+
+test.each([
+  ["is silent", () => cluster.network.delay(2, 1, { minMs: 60_000, maxMs: 60_000 })],
+  ["has a disk that hangs", () => void (cluster.node(2).diskMs.append = 600_000)],
+])(
+  "a voter passes long transfers when the other one, still connected, %s",
+  async (_, fail) => {
+    await cluster.add(5);
+    const far = await led("far", 10, [1, 5, 4]);
+    const [logId] = await led("g", 1, [1, 2, 3]);
+    for (const nodeId of [3, 4]) cluster.node(nodeId).crash();
+    await cut(far, 600);
+    await cut([logId], 1);
+    farFromFirst(4);
+    await cluster.node(4).start();
+    await cluster.world.run(2_000);
+    await cluster.node(3).start();
+    await cluster.world.run(1_000);
+    fail();
+    const { replica, machine } = cluster.on(1, logId);
+    replica.propose(command(replica, "z"), replica.role.term);
+    await cluster.world.run(15_000);
+    expect(machine.said).toContain("z");
+  },
+  30_000,
+);
