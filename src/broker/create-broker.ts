@@ -38,7 +38,6 @@ import {
 import { Rebalancer } from "../cluster/rebalancer.ts";
 import { Recovery, type Survivor } from "../cluster/recovery.ts";
 import { Reconciler } from "../cluster/reconciler.ts";
-import { clockOf } from "../cluster/regions.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -240,7 +239,8 @@ async function openMetadata(
   }
   const { listen, controller } = await openController({ ...starting, host, access, options });
   host.ignoreCandidates((logId, candidate) => isGone(controller.state, logId, candidate));
-  host.clock.countBy((peerId) => clockOf(controller.state.nodes, nodeId, peerId));
+  // Not only at the next heartbeat: a node that has just joined would stamp by its own clock until then.
+  host.clock.compare();
   const isRecovering = () => access?.survivor?.isRecovering === true;
   const guarded = { ...starting, host, controller, isRecovering };
   const quarantine = access && (await Quarantine.open(guarded));

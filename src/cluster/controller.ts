@@ -36,6 +36,7 @@ import {
 import { behindCommit, type MetadataCopy } from "./damaged-metadata.ts";
 import { learnPeers } from "./peer-list.ts";
 import { RecentlyApplied } from "./recently-applied.ts";
+import { clockOf } from "./regions.ts";
 import { Successions } from "./successions.ts";
 import { isSame } from "./topic-state.ts";
 import { WantedIncarnation } from "./wanted-incarnation.ts";
@@ -126,6 +127,7 @@ export class Controller implements StateMachine {
       ? await host.open(controllerLogId, controller)
       : host.create(controllerLogId, controller, access?.initialMembers);
     controller.#replica = replica;
+    host.clock.countBy((id) => clockOf(controller.#state.nodes, replica.identity.nodeId, id));
     if (access !== null) controller.#openRoute(access);
     if (!replica.damaged) {
       if (controller.alone) await replica.lead();
@@ -168,8 +170,7 @@ export class Controller implements StateMachine {
 
   /** Changes can be submitted: this node leads, or knows who does. */
   get ready(): boolean {
-    const replica = this.replica;
-    return replica.ready || (!this.alone && replica.role.leaderId !== 0);
+    return this.leads || (!this.alone && this.leaderId !== 0);
   }
 
   /** This node leads the controller, and its state holds everything that was ever acknowledged. */

@@ -44,16 +44,15 @@ export function machineOf(node: {
   return node.machine ?? `node ${node.nodeId}`;
 }
 
-/** Whose clock a peer tells: its machine's; null: that of node `ownId`. Where all share one machine, each counts by itself, or
- *  they would wait at every start for a clock that never comes. */
+/** Whose clock a peer tells: its machine's; null: that of node `ownId`. Undefined while either node is not known. */
 export function clockOf(
   nodes: ReadonlyMap<number, Parameters<typeof machineOf>[0]>,
   ownId: number,
   peerId: number,
-): string | null {
-  const at = (nodeId: number) => machineOf(nodes.get(nodeId) ?? { nodeId, machine: null });
-  if (at(peerId) !== at(ownId)) return at(peerId);
-  return [...nodes.keys()].every((nodeId) => at(nodeId) === at(ownId)) ? `node ${peerId}` : null;
+): string | null | undefined {
+  const [own, peer] = [nodes.get(ownId), nodes.get(peerId)];
+  if (own === undefined || peer === undefined) return undefined;
+  return machineOf(peer) === machineOf(own) ? null : machineOf(peer);
 }
 
 /** A sentence for each node whose missing label keeps placement from using the regions of the others (layout.ts). */

@@ -146,8 +146,8 @@ export class Host implements ReplicaHost {
     this.#incarnation = options.incarnation ?? 1;
     const catchUp = new CatchUp(new CopyThrottle(options));
     const times = entryTimesOf(journal.replicas());
-    const hasPeers = transport && (() => transport.links().length > 0);
-    const clock = new AgreedClock({ world, ...times, hasPeers, onFault: options.onClock });
+    const peerIds = transport && (() => transport.links().map((link) => link.nodeId));
+    const clock = new AgreedClock({ world, ...times, peerIds, onFault: options.onClock });
     this.#damage = new DamageReports(journal, options.keep ?? null);
     const sender = new MessageSender(transport ?? null, catchUp);
     const onEnd = (mended: LocalReplicaId) => this.#replicas.get(mended)?.lookForDamage();

@@ -81,6 +81,7 @@ async function start(network: MemoryNetwork, dir: string, nodeId: number): Promi
   const journal = await openJournal({ world, store, slabs, freeBytesMin: 0 });
   const transport = network.transport(nodeId);
   const host = createReplicaHost({ world, journal, nodeId, transport, slabs });
+  host.clock.countBy(String);
   await transport.open(host);
   return { host, journal, transport, slabs };
 }

@@ -144,6 +144,7 @@ export class ScriptedHost implements ReplicaHost {
     aheadMs: 0,
     peerAheadMs: () => null,
     countBy: () => undefined,
+    compare: () => undefined,
     isCompared: true,
     defers: () => false,
     defersForOthers: () => false,

@@ -1,11 +1,11 @@
 // A node whose clock is wrong for a while must not delete for all, nor make the others forget what was written. Nor
 // must anything be stamped too early: it would expire when time catches up.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 import { leapMsMin } from "../../src/consensus/liveness/agreed-clock.ts";
 import { granted } from "../../src/errors.ts";
-import { BrokerCluster } from "./broker-cluster.ts";
+import { BrokerCluster, BrokerNode } from "./broker-cluster.ts";
 import { batchOf } from "./batches.ts";
 
 const day = 86_400_000;
@@ -285,4 +285,61 @@ test.each([
   await cluster.world.run(5_000);
   const off = cluster.living.filter(({ broker }) => broker.isClockOff);
   expect(off.map(({ nodeId }) => nodeId)).toEqual([1, 4]);
+});
+
+/** Nodes on these machines, each with some records, and a keyed one that node 1 alone holds. */
+async function writtenOn(machines: readonly string[]): Promise<BrokerCluster> {
+  const cluster = await BrokerCluster.of(machines.length, { machines });
+  await createStamped(cluster, [1]);
+  granted(await cluster.until(cluster.broker(1).topics.create({ name: "all", partitions: 4 })));
+  for (const partition of [0, 1, 2, 3])
+    granted(await cluster.until(cluster.append(1, "all", ["a"], { partition })));
+  await write(cluster, "before");
+  await cluster.world.run(5_000);
+  return cluster;
+}
+
+test.each([
+  [40, [1, 4]],
+  [-40, [1, 4]],
+  [40, [2]],
+])("a machine that is %d days ahead has one vote while nodes %j start", async (days, ids) => {
+  const cluster = await writtenOn(["a", "b", "c", "a"]);
+  for (const nodeId of [3, ...ids]) cluster.node(nodeId).crash();
+  for (const nodeId of [1, 4]) cluster.node(nodeId).clockAheadMs = days * day;
+  await cluster.until(Promise.all(ids.map((nodeId) => cluster.node(nodeId).start())));
+
+  await expectKept(cluster, "before", 0);
+  for (const { host } of cluster.living)
+    expect(Math.abs(host.clock.now() - cluster.world.now())).toBeLessThan(60_000);
+});
+
+test("a cluster on one machine deletes nothing for a leap of its clock", async () => {
+  const cluster = await writtenOn(["a", "a", "a"]);
+  for (const node of cluster.nodes) node.clockAheadMs = 40 * day;
+  await expectKept(cluster, "before", 0);
+});
+
+test("a cluster on one machine waits for no other clock after 8 days of downtime", async () => {
+  const cluster = await writtenOn(["a", "a", "a"]);
+  for (const node of cluster.nodes) node.crash();
+  for (const node of cluster.nodes) node.clockAheadMs = 8 * day;
+  const began = cluster.world.now();
+  await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+  granted(await cluster.until(cluster.append(1, "all", ["b"])));
+  expect((await write(cluster, "new")).logAppendTime).toBeGreaterThan(began + 8 * day);
+  expect(cluster.world.now() - began).toBeLessThan(3_000);
+});
+
+test("a node that joins with a slow clock has the others' time as soon as it is up", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const start = Reflect.get(BrokerNode.prototype, "start");
+  using _start = spyOn(BrokerNode.prototype, "start").mockImplementation(function (
+    this: BrokerNode,
+  ) {
+    this.clockAheadMs = -40 * day;
+    return start.call(this);
+  });
+  const { host } = await cluster.join();
+  expect(host.clock.wall()).toBeGreaterThan(cluster.world.now() - 60_000);
 });

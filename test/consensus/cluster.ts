@@ -105,6 +105,7 @@ export class TestNode extends VirtualNode<true> {
   }
 
   protected async boot({ host }: Process): Promise<true> {
+    host.clock.countBy(String);
     host.onDamage(({ fault }) => void this.damage.push(fault.message));
     for (const logId of host.logIds()) await this.#open(logId);
     return true;

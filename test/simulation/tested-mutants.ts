@@ -349,7 +349,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a member stamps by the clock with which it boots",
     file: "src/consensus/liveness/agreed-clock.ts",
-    find: "hasPeers !== undefined && !isNear(this.#floor, this.#own)",
+    find: "peerIds !== undefined && !isNear(this.#floor, this.#own)",
     replace: "false",
     test: "test/consensus/liveness/agreed-clock.test.ts",
   },

@@ -10,6 +10,8 @@
 //   others are back       what needs them waits until two clocks agree, for three seconds at most; timestamps that were
 //                         given out before, and prove wrong, are disowned
 //
+// A node of this machine is nobody, and so is one whose machine the metadata has not told yet.
+//
 // Why here: a leader's stamp is the only clock that state machines know, and entry time never runs back. A leader two days ahead
 // for three seconds would make every replica forget its idempotency keys and producers, and hold all later stamps two days
 // ahead. To depose such a leader would be no help: between its first wrong stamp and its end it has written. A time that is too
@@ -46,14 +48,14 @@ export interface AgreedClockOptions {
   readonly newest?: number;
   /** Likewise, of the newest that is fit for witness(). */
   readonly proven?: number;
-  /** Whether there is anybody to wait for; left out: there never is. */
-  readonly hasPeers?: (() => boolean) | undefined;
+  /** The other members, heard or not; left out: there never are any. */
+  readonly peerIds?: (() => readonly number[]) | undefined;
   /** The own clock is off, in words; null: it is right again. */
   readonly onFault?: ((fault: string | null) => void) | undefined;
 }
 
-/** Whose clock a peer tells; null: this node's own, which confirms nothing. */
-export type ClockOf = (nodeId: number) => string | null;
+/** Whose clock a peer tells; null: this node's own; undefined: not known yet. Neither confirms anything. */
+export type ClockOf = (nodeId: number) => string | null | undefined;
 
 /** A leap of the own clock that nobody has confirmed, between two offsets. */
 interface Leap {
@@ -69,9 +71,9 @@ interface Leap {
 export class AgreedClock {
   readonly #world: AgreedClockOptions["world"];
   readonly #onFault: (fault: string | null) => void;
-  readonly #hasPeers: AgreedClockOptions["hasPeers"];
+  readonly #hasOtherClocks: () => boolean;
   readonly #peers = new Map<number, number>();
-  #clockOf: ClockOf = String;
+  #clockOf: ClockOf = () => undefined;
   /** The own offset when it was judged last ... */
   #own: number;
   /** ... and the one that was found right. */
@@ -80,7 +82,7 @@ export class AgreedClock {
   #steady: number;
   /** The offset on which several clocks last agreed. */
   #confirmed = -Infinity;
-  /** How many they were. */
+  /** The most that have agreed on it. */
   #confirmedBy = 0;
   /** The highest offset that was witnessed since then. */
   #written = -Infinity;
@@ -110,22 +112,23 @@ export class AgreedClock {
   readonly #greetedAt: number;
 
   constructor(options: AgreedClockOptions) {
-    const { world, newest = 0, proven = 0, hasPeers, onFault = () => undefined } = options;
+    const { world, newest = 0, proven = 0, peerIds, onFault = () => undefined } = options;
     this.#world = world;
     this.#onFault = onFault;
-    this.#hasPeers = hasPeers;
+    this.#hasOtherClocks = () =>
+      peerIds?.().some((nodeId) => this.#clockOf(nodeId) !== null) === true;
     this.#own = this.#agreed = this.#steady = this.#offset();
     this.#slept = this.#asleep();
     const now = world.monotonic();
     this.#newest = newest;
     this.#proven = proven;
     this.#floor = newest === 0 ? this.#own : newest - now;
-    this.#greetedAt = newest === 0 || hasPeers === undefined ? -Infinity : now + greetingMsMax;
-    const isRestartedMember = newest > 0 && hasPeers !== undefined;
+    this.#greetedAt = newest === 0 || peerIds === undefined ? -Infinity : now + greetingMsMax;
+    const isRestartedMember = newest > 0 && peerIds !== undefined;
     this.#comparedAt = isRestartedMember ? null : now;
     this.#early = isRestartedMember ? new EarlyStamps() : null;
     if (proven > 0) this.witness(proven);
-    this.#isGreeting = hasPeers !== undefined && !isNear(this.#floor, this.#own);
+    this.#isGreeting = peerIds !== undefined && !isNear(this.#floor, this.#own);
     this.#judge();
   }
 
@@ -133,7 +136,7 @@ export class AgreedClock {
   defers(resume: () => void): boolean {
     if (!this.#isGreeting) return false;
     const leftMs = this.#greetedAt - this.#world.monotonic();
-    if (leftMs <= 0 || this.#hasPeers?.() !== true) {
+    if (leftMs <= 0 || !this.#hasOtherClocks()) {
       this.#endGreeting();
       return false;
     }
@@ -199,7 +202,7 @@ export class AgreedClock {
 
   /** How far the own clock is ahead of the agreed time, ms. 0 while a start has only its newest entry to compare with. */
   get aheadMs(): number {
-    if (this.#peers.size === 0 && this.#world.monotonic() < this.#greetedAt) return 0;
+    if (this.#votes().length === 0 && this.#world.monotonic() < this.#greetedAt) return 0;
     return Math.round(this.#offset() - this.#agreed);
   }
 
@@ -210,19 +213,24 @@ export class AgreedClock {
     return offset === undefined ? null : Math.round(offset - this.#agreed);
   }
 
-  /** From now on peers that tell the same clock have one vote. Until then each has its own. */
+  /** From now on peers that tell the same clock have one vote. Until then none has any. */
   countBy(clockOf: ClockOf): void {
     this.#clockOf = clockOf;
   }
 
   /** A peer's wall clock said so, a moment ago. */
   hear(nodeId: number, time: number): void {
-    if (this.#clockOf(nodeId) === null) return this.forget(nodeId);
     this.#peers.set(nodeId, time - this.#world.monotonic());
-    this.#hasHeard = true;
+    this.compare();
+  }
+
+  /** Goes by the peers that are heard, also those whose clocks have become known since their last word. */
+  compare(): void {
+    if (this.#votes().length > 0) this.#hasHeard = true;
+    else if (this.#peers.size === 0 || this.#hasOtherClocks()) return;
     this.#endGreeting();
     if (this.isCompared) return;
-    if (this.#confirmed > -Infinity) this.#endComparison();
+    if (this.#confirmed > -Infinity || !this.#hasOtherClocks()) this.#endComparison();
     else this.#beginComparison();
   }
 
@@ -260,7 +268,8 @@ export class AgreedClock {
     this.#wake();
     const own = this.#offset();
     this.#own = own;
-    const agreed = this.#peers.size > 0 ? this.#voted(own) : this.#believed(own);
+    const votes = this.#votes();
+    const agreed = votes.length > 0 ? this.#voted([own, ...votes]) : this.#believed(own);
     const isOff = !isNear(own, agreed);
     // A clock that is right is followed: it is nearer to the truth than a median of times that travelled.
     this.#agreed = isOff ? agreed : own;
@@ -269,7 +278,7 @@ export class AgreedClock {
       this.#isGreeting || this.#isContradicted(own)
         ? "its last write, and no other node has confirmed that yet"
         : "where it was until it leapt";
-    const others = this.#peers.size > 0 ? "the other nodes' clocks" : before;
+    const others = votes.length > 0 ? "the other nodes' clocks" : before;
     const trusted = this.#leap?.from ?? agreed;
     const isTrusted = isNear(own, trusted);
     this.#tell(isTrusted ? null : `this node's clock is ${distanceText(own - trusted)} ${others}`);
@@ -293,19 +302,23 @@ export class AgreedClock {
 
   /** An offset for each other clock that is heard. */
   #votes(): readonly number[] {
-    const byClock = new Map<string | null, number>();
-    for (const [nodeId, offset] of this.#peers) byClock.set(this.#clockOf(nodeId), offset);
+    const byClock = new Map<string, number>();
+    for (const [nodeId, offset] of this.#peers) {
+      const clock = this.#clockOf(nodeId);
+      if (typeof clock === "string") byClock.set(clock, offset);
+    }
     return [...byClock.values()];
   }
 
-  #voted(own: number): number {
+  #voted(offsets: readonly number[]): number {
     this.#leap = null;
-    const clocks = [own, ...this.#votes()].sort((a, b) => a - b);
+    const clocks = offsets.toSorted((a, b) => a - b);
     const median = clocks[(clocks.length - 1) >> 1];
     const backers = (offset: number) => clocks.filter((clock) => isNear(clock, offset)).length;
     if (clocks.every((clock) => isNear(clock, median) || backers(clock) < backers(median))) {
+      const before = isNear(median, this.#confirmed) ? this.#confirmedBy : 0;
+      this.#confirmedBy = Math.max(before, backers(median));
       this.#confirmed = this.#written = median;
-      this.#confirmedBy = backers(median);
       return median;
     }
     if (this.#confirmedBy > 1 && this.#confirmedBy <= backers(median)) {
@@ -339,7 +352,7 @@ export class AgreedClock {
   #isContradicted(own: number): boolean {
     const passed = this.#written > -Infinity ? this.#written : this.#floor;
     if (this.#hasHeard || !isBehind(Math.max(own, this.#steady), passed)) return false;
-    return this.#isGreeting || this.#hasPeers?.() === true;
+    return this.#isGreeting || this.#hasOtherClocks();
   }
 
   /** Whether a leap to that offset looks like the setting of a wrong clock: back to a time that the entries allow; ahead soon after

@@ -29,6 +29,7 @@ class Machine {
       proven,
       onFault: (fault) => void this.faults.push(fault),
     });
+    this.clock.countBy(String);
   }
 
   get truth(): number {
@@ -58,10 +59,11 @@ test("a member that boots with a wrong clock goes on from its newest entry until
     new AgreedClock({
       world,
       newest: birth,
-      hasPeers: () => true,
+      peerIds: () => [2, 3],
       onFault: (fault) => void faults.push(fault),
     });
   const [alone, member] = [start(), start()];
+  member.countBy(String);
   awake += 500;
   expect([alone.now(), member.now()]).toEqual([birth + 500, birth + 500]);
   // Every clock is ahead of the newest entry: that is nothing to show in a status.
@@ -152,6 +154,12 @@ describe("a node among others", () => {
     expect(machine.clock.fault !== null).toBe(own !== 0);
   });
 
+  test("keeps the time of all four when two were away, and come back behind", () => {
+    const machine = new Machine().hear(0, 0, 0);
+    for (const peer of [3, 4]) machine.clock.forget(peer);
+    expect(machine.hear(0, -40 * day, -40 * day).error).toBe(0);
+  });
+
   test("settles a tie after its start by its log", () => {
     expect(new Machine({ proven: birth - day }).hear(0, -40 * day, -40 * day).error).toBe(0);
   });
@@ -201,6 +209,14 @@ describe("a node alone", () => {
     machine.awake += leapMsMin;
     expect(machine.clock.now()).toBe(machine.truth + 2 * day);
     expect(machine.clock.fault).toBeNull();
+  });
+
+  test.each([40, -40])("dates records by the later time after a leap of %d days", (days) => {
+    // Either may be right, and records that are dated too early expire too early.
+    const machine = new Machine();
+    machine.ahead = days * day;
+    expect(machine.clock.wall() - machine.truth).toBe(Math.max(days, 0) * day);
+    expect(machine.error).toBe(0);
   });
 
   test("takes sleep for what it is", () => {
@@ -258,10 +274,20 @@ test("of two nodes the one whose clock is right gives records no timestamps by t
   const clock = new AgreedClock({
     world: { now: () => now, monotonic: () => 0, uptime: () => 0, setTimer },
   });
+  clock.countBy(String);
   clock.hear(2, right - days40);
   expect(clock.wall()).toBe(right);
   expect(clock.fault).not.toBeNull();
   clock.hear(2, right);
   now += days40;
   expect(clock.wall()).toBe(right);
+});
+
+test("peers that are heard before their machines are known confirm nothing", () => {
+  const world = { now: () => birth, monotonic: () => 0, uptime: () => 0, setTimer };
+  const clock = new AgreedClock({ world });
+  for (const peer of [2, 3]) clock.hear(peer, birth + 40 * day);
+  clock.countBy(() => "one machine");
+  clock.compare();
+  expect(clock.now()).toBe(birth);
 });

@@ -320,6 +320,7 @@ export class SimulatedNode {
         watchCore(raw, logs.get(logId)!.invariants);
       },
     });
+    host.clock.countBy(String);
     // Of other nodes, too: a leader notices who has lost what it had acknowledged.
     host.onDamage(({ logId, identity, fault }) => this.#renew(logId, identity, fault.message));
     life.host = host;
