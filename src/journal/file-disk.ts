@@ -35,6 +35,8 @@ import type { AppendBody, WriteVerbs } from "./write-worker.ts";
 export interface FileDiskOptions {
   /** Folder of the journal's files; made when missing. */
   readonly dir: string;
+  /** What the caller has locked by its first write (folder-lock.ts). Writes fail while another file has that path. */
+  readonly lockFile?: string;
   /** Whose slices the appends borrow. */
   readonly slabs: SlabPool;
 }
@@ -55,7 +57,7 @@ export class FileDisk implements Disk {
 
   constructor(options: FileDiskOptions) {
     this.#options = options;
-    this.#writer = new WorkerPort("write-worker", options.dir);
+    this.#writer = new WorkerPort("write-worker", { dir: options.dir, lockFile: options.lockFile });
   }
 
   async list(): Promise<readonly FoundFile[]> {

@@ -2,7 +2,8 @@
 //
 // A descriptor with O_DSYNC spares the second call of a commit. Where an earlier append was not synced (durability "os") that
 // is not enough, for it waits for its own bytes alone: then fdatasync follows. Promise: messages run in order; a write that
-// took fewer bytes than it was given has found no room; a file that was deleted takes appends for a second at most.
+// took fewer bytes than it was given has found no room; a file that was deleted takes appends for a second at most; nothing
+// succeeds once another process has taken the folder.
 
 import * as fs from "node:fs";
 import { join } from "node:path";
@@ -42,10 +43,13 @@ const checkMs = 1_000;
 
 const slabs = new Map<number, Uint8Array>([[0, zeroBytes]]);
 let open: OpenFile | null = null;
+/** Of the lock's file, at the first write. */
+let lockInode: bigint | undefined;
 
-const verbs = (folder: string) => ({
+const verbs = ({ dir: folder, lockFile }: { dir: string; lockFile: string | undefined }) => ({
   create: (name: string): void =>
     faulted(`create ${name}`, () => {
+      checkLock(lockFile);
       if (open?.path === join(folder, name)) closeFile();
       fs.closeSync(fs.openSync(join(folder, name), "w"));
       syncFolder(folder);
@@ -54,7 +58,10 @@ const verbs = (folder: string) => ({
     faulted(`write ${body.file}`, () => {
       for (const slab of body.forgetSlabs) slabs.delete(slab);
       for (const [slab, buffer] of body.slabs) slabs.set(slab, new Uint8Array(buffer));
+      checkLock(lockFile);
       append(fileAt(join(folder, body.file)), body);
+      // Whoever comes after this look finds the write.
+      checkLock(lockFile);
     }),
   close: closeFile,
 });
@@ -78,6 +85,16 @@ function checkLinked(file: OpenFile): void {
   if (now < file.checkAt) return;
   if (fs.fstatSync(file.plain).nlink === 0) throw new Error("the file was deleted");
   file.checkAt = now + checkMs;
+}
+
+/** Where the lock was deleted, a second start makes a new one and begins the next flat file, also if it then fails at its port.
+ *  All that this process wrote afterwards would be void. */
+function checkLock(path: string | undefined): void {
+  if (path === undefined) return;
+  const found = fs.statSync(path, { bigint: true, throwIfNoEntry: false })?.ino;
+  lockInode ??= found;
+  if (found !== undefined && found !== lockInode)
+    throw new Error(`${path} was replaced, so another process may have taken the folder`);
 }
 
 function piecesAt(places: Float64Array, own: readonly Uint8Array[]): Uint8Array[] {

@@ -14,6 +14,7 @@ import {
   isFounder,
   isMember,
   journalFolder,
+  lockFile,
   newcomer,
   readIdentity,
   type Identity,
@@ -87,7 +88,7 @@ export async function openStorage(
   if (journal !== undefined) return { store: journal, lock: null, ...who(dir), dir };
   // First of all: its Workers come up while this thread loads libSQL for the lock (-7 to -20 ms).
   const { folderStore } = await import("../journal/folder-store.ts");
-  const store = through(folderStore({ dir: journalFolder(dir), slabs }));
+  const store = through(folderStore({ dir: journalFolder(dir), lockFile: lockFile(dir), slabs }));
   let lock: FolderLock | null = null;
   try {
     const { lockFolder } = await import("../journal/folder-lock.ts");

@@ -9,7 +9,10 @@ import { FileDisk } from "../../src/journal/file-disk.ts";
 import { recover } from "../../src/journal/recovery.ts";
 import { Unreadable } from "../../src/journal/segment-file.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
+import { closeStore } from "../../src/journal/store.ts";
 import { walName } from "../../src/journal/wal.ts";
+import { openStorage } from "../../src/node/storage.ts";
+import { systemWorld } from "../../src/world.ts";
 
 const root = mkdtempSync(join(tmpdir(), "rivulet-missing-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -30,6 +33,29 @@ test("appends to a file that was deleted fail within a second", async () => {
   const [end, fault] = [performance.now() + 1_000, { code: "storage_failed" }];
   while (performance.now() <= end) await own.disk.append(append).catch(() => undefined);
   expect(await own.disk.append(append).catch((thrown: unknown) => thrown)).toMatchObject(fault);
+}, 30_000);
+
+async function storageIn(dir: string) {
+  const opened = await openStorage({ dir }, createSlabPool(), systemWorld);
+  if ("heldBy" in opened) throw new Error("expected a lock");
+  const { store, lock } = opened;
+  await store.disk.list();
+  const close = () => closeStore(store).then(() => lock?.release());
+  return { disk: store.disk, [Symbol.asyncDispose]: close };
+}
+
+test("a node whose lock was deleted writes until another one takes the folder, and no longer", async () => {
+  const dir = join(root, "unlocked");
+  await using first = await storageIn(dir);
+  const append = (position: number) =>
+    first.disk.append({ file: "wal", position, pieces: [Uint8Array.of(7)], sync: true });
+  await first.disk.create("wal");
+  rmSync(join(dir, "lock.db"));
+  await append(0);
+  await using second = await storageIn(dir);
+  for (const write of await Promise.allSettled([append(1), first.disk.create("wal")]))
+    expect(write).toMatchObject({ reason: { code: "storage_failed" } });
+  expect(await second.disk.read("wal", 0, 2)).toEqual(Uint8Array.of(7));
 }, 30_000);
 
 test("a file is not gone while its folder is out of sight", async () => {

@@ -597,4 +597,11 @@ export const journalMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/broker/manifest-after-loss.test.ts",
   },
+  {
+    id: "a node writes on in a folder that another has taken",
+    file: "src/node/storage.ts",
+    find: " lockFile: lockFile(dir),",
+    replace: "",
+    test: "test/journal/missing-files.test.ts",
+  },
 ];
