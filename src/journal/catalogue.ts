@@ -7,7 +7,8 @@
 // last hours, costs time and no record: open() compares it with the folder (segment-keeper.ts). Damage that is met here is thrown
 // as the catalogue's own, never as that of records. Left to others: the files, opening it again after such a fault (segments.ts).
 
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
 import { Fault } from "../errors.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
@@ -71,6 +72,12 @@ export function openCatalogue(path: string): Catalogue {
   }
   for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
   return catalogueOf(openSqlite(path, "rw"));
+}
+
+/** Opens it for a thread that reads. One that was deleted counts as damaged, unless its folder is out of sight too. */
+export function readCatalogue(path: string): Catalogue {
+  if (!existsSync(path) && existsSync(dirname(path))) throw damagedCatalogue("it was deleted");
+  return new Catalogue(openSqlite(path, "ro"));
 }
 
 const isWhole = (db: Queries): boolean =>

@@ -1,16 +1,15 @@
 // A reader of segments: one Worker of a few, that answers questions to sealed data (segment-reading.ts).
 
 import { join } from "node:path";
-import { openSqlite } from "./sqlite.ts";
 import { serveVerbs, Transferred } from "./worker-port.ts";
-import { Catalogue } from "./catalogue.ts";
+import { readCatalogue } from "./catalogue.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 import { SegmentReading, type BlockPage } from "./segment-reading.ts";
 import type { SegmentRead } from "./segments.ts";
 
 serveVerbs((dir: string) => {
-  const catalogue = new Catalogue(openSqlite(join(dir, "catalogue.db"), "ro"));
+  const catalogue = readCatalogue(join(dir, "catalogue.db"));
   const reading = new SegmentReading(new LibsqlFiles(join(dir, "segments")), catalogue);
   const pages = new ReadAhead({
     read: reading.read.bind(reading),

@@ -13,6 +13,7 @@ import { closeStore } from "../../src/journal/store.ts";
 import { walName } from "../../src/journal/wal.ts";
 import { openStorage } from "../../src/node/storage.ts";
 import { systemWorld } from "../../src/world.ts";
+import { FolderJournal, until } from "./folder-journal.ts";
 
 const root = mkdtempSync(join(tmpdir(), "rivulet-missing-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -57,6 +58,25 @@ test("a node whose lock was deleted writes until another one takes the folder, a
     expect(write).toMatchObject({ reason: { code: "storage_failed" } });
   expect(await second.disk.read("wal", 0, 2)).toEqual(Uint8Array.of(7));
 }, 30_000);
+
+test.each([[["", "-wal", "-shm"]], [[""]]])(
+  "a running journal makes its deleted catalogue again: %j",
+  async (suffixes) => {
+    await using bench = new FolderJournal({ fileRowsMax: 20 });
+    const journal = await bench.open();
+    const replica = bench.create("a/0");
+    await bench.append(replica, { count: 40 });
+    await bench.sealed();
+    for (const suffix of suffixes) rmSync(join(bench.dir, `catalogue.db${suffix}`));
+    expect(await bench.read(replica, 1)).toEqual(["storage_failed"]);
+    await until(() => journal.metrics()["compactor_deaths"] === 1);
+    const sealedBefore = journal.metrics()["files_sealed"];
+    await bench.append(replica, { count: 40 });
+    await until(() => journal.metrics()["files_sealed"] > sealedBefore);
+    expect(await bench.read(replica, 1)).toEqual(Array.from({ length: 80 }, (_, i) => i + 1));
+  },
+  30_000,
+);
 
 test("a file is not gone while its folder is out of sight", async () => {
   await using own = await diskIn("renamed");

@@ -604,4 +604,11 @@ export const journalMutants: readonly Mutant[] = [
     replace: "",
     test: "test/journal/missing-files.test.ts",
   },
+  {
+    id: "a deleted catalogue fails reads until a restart",
+    file: "src/journal/catalogue.ts",
+    find: "!existsSync(path) && existsSync(dirname(path))",
+    replace: "false",
+    test: "test/journal/missing-files.test.ts",
+  },
 ];
