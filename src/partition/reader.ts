@@ -147,10 +147,19 @@ export class Reader {
       }
       const endIndex = logIndex(replica.commitIndex + 1);
       const found = await journal.findTimestamp(replica.number, sought.timestamp, endIndex);
-      return found === null ? null : await this.#scan(found, { offset: start, ...sought });
+      const record = found && (await this.#scan(found, { offset: start, ...sought }));
+      await this.#checkBefore(record?.offset ?? replica.highWatermark);
+      return record;
     } catch (thrown) {
       return refusalOf(thrown);
     }
+  }
+
+  /** Throws if the record before that offset is lost: its time is lost with it, so a search may have passed over what it sought. */
+  async #checkBefore(end: number): Promise<void> {
+    const { replica, journal } = this.#parts;
+    if (end <= replica.logStart.offset || journal.state(replica.number).damage.length === 0) return;
+    (await this.#read({ offset: offset(end - 1) }, 1)).release();
   }
 
   /** The log start that makes `before` (at most the high watermark) the first readable offset. */

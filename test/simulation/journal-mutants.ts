@@ -611,4 +611,11 @@ export const journalMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/journal/missing-files.test.ts",
   },
+  {
+    id: "a search by time passes over a lost segment",
+    file: "src/partition/reader.ts",
+    find: "await this.#checkBefore(record?.offset ?? replica.highWatermark);",
+    replace: "",
+    test: "test/node/lost-segment.test.ts",
+  },
 ];
