@@ -166,4 +166,25 @@ export const lostWriteMutants: readonly Mutant[] = [
     replace: "{}",
     test,
   },
+  {
+    id: "a node writes on in a folder that another has taken",
+    file: "src/node/storage.ts",
+    find: " lockFile: lockFile(dir),",
+    replace: "",
+    test: "test/journal/missing-files.test.ts",
+  },
+  {
+    id: "a deleted catalogue fails reads until a restart",
+    file: "src/journal/catalogue.ts",
+    find: "!existsSync(path) && existsSync(dirname(path))",
+    replace: "false",
+    test: "test/journal/missing-files.test.ts",
+  },
+  {
+    id: "a search by time passes over a lost segment",
+    file: "src/partition/reader.ts",
+    find: "await this.#checkBefore(record?.offset ?? replica.highWatermark);",
+    replace: "",
+    test: "test/node/lost-segment.test.ts",
+  },
 ];
