@@ -5,6 +5,7 @@ import { mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { readCatalogue } from "../../src/journal/catalogue.ts";
 import { FileDisk } from "../../src/journal/file-disk.ts";
 import { recover } from "../../src/journal/recovery.ts";
 import { Unreadable } from "../../src/journal/segment-file.ts";
@@ -77,6 +78,11 @@ test.each([[["", "-wal", "-shm"]], [[""]]])(
   },
   30_000,
 );
+
+test("a catalogue counts as deleted only where its folder is in sight", () => {
+  expect(() => readCatalogue(join(root, "catalogue.db"))).toThrow("it was deleted");
+  expect(() => readCatalogue(join(root, "away", "catalogue.db"))).toThrow("Cannot open");
+});
 
 test("a file is not gone while its folder is out of sight", async () => {
   await using own = await diskIn("renamed");
