@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { Writer } from "../transactions/writer.ts";
 import { WireClient } from "./wire-client.ts";
 
 test("a producer that outlives the leader loses nothing and writes nothing twice", async () => {
@@ -76,4 +77,32 @@ test("a consumer with the epoch of a former topic reads on", async () => {
   const fetch = () => client.ask({ name: "Fetch", version: 11, body });
   const outOfRange = { responses: [{ partitions: [{ errorCode: 1 }] }] };
   expect(await fetch()).toMatchObject(outOfRange);
+}, 30_000);
+
+async function askEnd(client: WireClient, leaderEpoch: number) {
+  const body = { topics: [{ topic: "t", partitions: [{ partition: 0, leaderEpoch }] }] };
+  const answer = await client.ask({ name: "OffsetForLeaderEpoch", version: 3, body });
+  return (answer["topics"] as { partitions: unknown[] }[])[0].partitions[0];
+}
+
+test("a leader that is cut off tells no end of its epoch: its successor may commit more of it (redpanda 15112)", async () => {
+  await using cluster = await startCluster();
+  await cluster.send("t", { value: "first" });
+  const leader = await cluster.leaderOf("t", 0);
+  await using client = await WireClient.connect(cluster.node(leader).kafka);
+  expect(await askEnd(client, 1)).toMatchObject({ errorCode: 0, endOffset: 1 });
+  cluster.isolate(leader);
+  expect(await askEnd(client, 1)).toMatchObject({ endOffset: -1 });
+}, 30_000);
+
+test("an open transaction does not shorten an epoch", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await cluster.createTopic("t");
+  const { broker } = cluster.node(1).running!;
+  const writer = new Writer((ask) => ask(broker), { transactionalId: "open", version: 2 });
+  await writer.init();
+  await writer.send("read uncommitted");
+  await using client = await WireClient.connect(cluster.kafka);
+  for (const epoch of [1, 99])
+    expect(await askEnd(client, epoch)).toMatchObject({ errorCode: 0, endOffset: 1 });
 }, 30_000);

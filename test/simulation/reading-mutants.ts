@@ -171,4 +171,18 @@ export const readingMutants: readonly Mutant[] = [
     find: "this.#wantsMetadata = true;",
     replace: "",
   },
+  {
+    id: "a deposed leader tells the end of its epoch",
+    file: "src/kafka/apis/23-offset-for-leader-epoch.ts",
+    test: "test/kafka/leader-change.test.ts",
+    find: '"linearizable"',
+    replace: '"leader"',
+  },
+  {
+    id: "an epoch ends at an open transaction",
+    file: "src/kafka/apis/23-offset-for-leader-epoch.ts",
+    test: "test/kafka/leader-change.test.ts",
+    find: '"uncommitted"',
+    replace: '"committed"',
+  },
 ];

@@ -1,8 +1,8 @@
 // Where an epoch ends: a consumer asks after a change of leaders, to learn whether what it has read was cut off.
 //
-// Nothing that a consumer has read is ever cut off, for it is committed: so every epoch up to today's ends at the high
-// watermark. One from the future means that this leader is out of date, or is of a former topic of that name: then it ends
-// where a majority says that the log does.
+// Nothing that a consumer has read is ever cut off, for it is committed: so every epoch ends at the high watermark, also one of
+// a former topic of that name. A majority must confirm it: the successor of a deposed leader may have committed more of that
+// leader's epoch, and a consumer that hears of an end before its position goes back there.
 
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
@@ -47,11 +47,9 @@ export const offsetForLeaderEpoch = api({
         partitions: await call.budget.each(partitions, async ({ partition, leaderEpoch }) => {
           if (!mayRead) return { partition, errorCode: errorCodes.topicAuthorizationFailed };
           const wanted = [{ topic, partition, at: "latest" as const }];
-          const { records, broker, addresses } = call.services;
-          let [found] = await records.listOffsets(wanted);
-          // A gateway tells no epochs, but clients find them in batches and committed offsets.
-          if (found.ok && !addresses.isGateway && leaderEpoch > found.leaderEpoch)
-            [found] = await broker.records.listOffsets(wanted, { consistency: "linearizable" });
+          const { broker, where } = call.services;
+          const how = { where, consistency: "linearizable", isolation: "uncommitted" } as const;
+          const [found] = await broker.records.listOffsets(wanted, how);
           if (!found.ok) return { partition, errorCode: errorCode(found) };
           return { partition, errorCode: 0, leaderEpoch, endOffset: found.offset };
         }),
