@@ -7,6 +7,7 @@ import type { Refusal } from "../errors.ts";
 import { AtomicCommits } from "./atomic/atomic-commits.ts";
 import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { SlabPool } from "../bytes/slab.ts";
+import type { ClusterState } from "../cluster/cluster-state.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import type { MemberService } from "../cluster/member-service.ts";
 import type { Rebalancer } from "../cluster/rebalancer.ts";
@@ -290,6 +291,7 @@ export class LocalBroker implements Broker {
       ...this.#parts.warnings(),
       ...awaitedWarning(host.awaitedLearners(), logs),
       ...leaderlessWarning(logs.leaderless()),
+      ...soleVoterWarning(controller.state),
       ...votersWarnings(controller.state),
       ...this.#shares.warnings(),
     ];
@@ -325,6 +327,25 @@ function leaderlessWarning([first, ...more]: readonly string[]): readonly string
   const named = more.length === 0 ? first : `${first} and ${more.length} more partitions`;
   return [
     `${named} ${more.length === 0 ? "has" : "have"} no leader. If this node reaches the nodes of all replicas (rivulet cluster status) and their disks have room, too many are damaged: rivulet cluster recover shows what is left`,
+  ];
+}
+
+/** Partitions that are to have several voters and have one, as after a recovery. Cost: every topic, while any replica moves. */
+function soleVoterWarning(state: ClusterState): readonly string[] {
+  if (state.unsettled === 0) return [];
+  let [count, first] = [0, ""];
+  for (const name of state.names) {
+    const { moves, assignments } = state.topic(name)!;
+    for (const [partition, { sole }] of moves) {
+      if (sole.length === 0 || assignments[partition].length === 1) continue;
+      count += 1;
+      first ||= `${name}-${partition} on node ${sole[0].nodeId}`;
+    }
+  }
+  if (count === 0) return [];
+  const named = count === 1 ? first : `${count} partitions, the first is ${first}`;
+  return [
+    `one disk alone acknowledges the writes of ${named}. The other replicas vote when they all have caught up: start the nodes that are down, or give them up (rivulet cluster remove NODE)`,
   ];
 }
 

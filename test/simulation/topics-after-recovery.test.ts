@@ -105,3 +105,18 @@ test("no node deletes by the recovered configs until the one that had them has s
   demand(site, "retention goes on", () => logStartOf(node(2), "t") > 0);
   expect(warnings(2)).not.toContain("delete nothing");
 }, 60_000);
+
+test("every node warns that one disk acknowledges alone, until the third node is back", () => {
+  using site = new Site(1);
+  const { node, check } = recovered(site);
+  const warns = (id: number) =>
+    node(id)
+      .broker!.status()
+      .warnings.some((text) => text.includes("t-0 on node 1"));
+  expect(warns(1)).toBe(true);
+  node(2).start();
+  site.run(10_000);
+  expect([1, 2].map(warns)).toEqual([true, true]);
+  check();
+  demand(site, "nobody warns", () => ![1, 2, 3].some(warns));
+}, 60_000);
