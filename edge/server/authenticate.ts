@@ -10,7 +10,7 @@ import { certificateCredential } from "../../src/security/principals.ts";
 import type { Authenticated } from "../../src/security/security.ts";
 import type { TokenUse } from "../../src/security/tokens.ts";
 import { cookieOf } from "./cookies.ts";
-import { isOwnPage } from "./gate.ts";
+import { isOfSender, isOwnPage } from "./gate.ts";
 import type { Route } from "./route.ts";
 import { traceparentOf, type RequestContext } from "./request-context.ts";
 import type { Services } from "./services.ts";
@@ -23,7 +23,7 @@ export function authenticate(
 ): Refusal | null | Promise<Refusal | null> {
   const request = { id: context.requestId, traceparent: traceparentOf(context) };
   // Amazon SNS and Twilio give their password only when asked. Asked by GET, a browser would open a dialog.
-  if (takesBasic(context, route) && route.method !== "GET")
+  if (takesBasic(services, context, route) && route.method !== "GET")
     context.ownHeaders["www-authenticate"] = 'Basic realm="rivulet"';
   const admit = (found: Authenticated): Refusal | null => {
     if ("ok" in found && services.security.mode === "on") return found;
@@ -52,7 +52,7 @@ function credentialOf(
     const session = check(cookie, "session");
     return session instanceof Promise ? session.then(orLoggedOut) : orLoggedOut(session);
   }
-  const password = takesBasic(context, route) ? passwordOf(authorization) : null;
+  const password = takesBasic(services, context, route) ? passwordOf(authorization) : null;
   if (password !== null) return check(password, "bearer");
   if (!/^bearer /i.test(authorization)) return notBearer;
   const text = authorization.slice("bearer ".length).trimStart();
@@ -60,8 +60,9 @@ function credentialOf(
 }
 
 /** Not from a page: a browser would ask its user for the key, remember it, and add it to the forms of every listed origin. */
-const takesBasic = ({ headers }: RequestContext, route: Route): boolean =>
-  route.takesBasic === true && headers["origin"] === undefined;
+const takesBasic = (services: Services, context: RequestContext, route: Route): boolean =>
+  route.takesBasic === true &&
+  (context.headers["origin"] === undefined || isOfSender(services, context));
 
 /** Of Basic credentials, whose user name does not matter; null for another scheme. */
 export function passwordOf(authorization = ""): string | null {

@@ -74,8 +74,20 @@ function foreignOrigin(
   }
   // Some senders name themselves so. A page can neither sign a delivery nor read its answer.
   if (routeOf(context.request.method, context.path)?.id === "deliverWebhook") return null;
+  if (routeOf("POST", context.path)?.takesBasic && isOfSender(services, context)) return null;
   const detail = `Origin ${clipped(origin)} may not call this node; list it with --cors-origin ('*' is only for reading, without a credential, what an ACL gives User:ANONYMOUS)`;
   return refuse("origin_not_allowed", detail);
+}
+
+/** A request with an Origin that no page can have sent. Browsers name a scheme or "null", CloudEvents' senders a bare host (HTTP
+ *  webhooks 1.0, section 4.1). And a page sends a Bearer token or JSON only after a preflight, which fails unless it is listed. */
+export function isOfSender({ security, options }: Services, context: RequestContext): boolean {
+  const { origin = "", authorization, "content-type": type = "" } = context.headers;
+  if ("sec-fetch-site" in context.headers) return false;
+  if (/^[\w-]+\.[\w.-]+$/.test(origin)) return true;
+  if (security.mode !== "on" || authorization === undefined) return false;
+  if (isOwnPage(context) || options.corsOrigins.includes(origin)) return false;
+  return /^bearer /i.test(authorization) || /^application\/[\w.+-]*json(?:;[^,]*)?$/i.test(type);
 }
 
 /** Records of a topic that an ACL opens to strangers, asked for as a stranger. */

@@ -7,6 +7,7 @@ import { claimOf, isSigned, keyOf } from "../../edge/server/webhook-schemes.ts";
 import { table } from "../../src/cluster/security-state.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
+import { startBroker } from "../../src/testing/index.ts";
 import { aclOf } from "./secure-node.ts";
 import { startShop } from "./shop.ts";
 
@@ -146,4 +147,46 @@ test("a sender that has only a URL for its credentials gives its key as a passwo
   const elsewhere = await post("records", node.admin);
   expect(elsewhere.status).toBe(401);
   expect(elsewhere.headers.get("www-authenticate")).toStartWith("Bearer ");
+});
+
+test("a sender with a key may name any origin, unless a browser could have added the key unasked", async () => {
+  const status = async (headers: Record<string, string>, path = "webhook", method = "POST") => {
+    const answer = await fetch(`${node.url}/v1/topics/origins/${path}`, {
+      method,
+      body: "{}",
+      headers: { origin: "https://sender.example", ...headers },
+    });
+    expect(answer.headers.has("access-control-allow-origin")).toBe(false);
+    return answer.status;
+  };
+  const bearer = { authorization: `Bearer ${node.admin}` };
+  const basic = { authorization: `Basic ${btoa(`any:${node.admin}`)}` };
+  const json = { "content-type": "application/json; charset=utf-8" };
+  const named = { origin: "eventgrid.azure.net" };
+  for (const headers of [bearer, { ...basic, ...json }, { ...basic, ...named }])
+    for (const method of ["POST", "PUT"])
+      expect(await status(headers, "webhook", method)).toBe(200);
+  for (const headers of [named, { authorization: "Bearer wrong" }])
+    expect(await status(headers)).toBe(401);
+  for (const headers of [
+    json,
+    basic,
+    { ...basic, origin: "null" },
+    { ...basic, "content-type": "text/plain; application/json" },
+    { ...bearer, "sec-fetch-site": "cross-site" },
+  ])
+    expect(await status(headers)).toBe(403);
+  expect(await status(bearer, "records")).toBe(403);
+});
+
+test("an open node takes a webhook from a bare host name, and from no page whatever it sends", async () => {
+  await using open = await startBroker();
+  const status = async (method: string, origin: string) => {
+    const headers = { origin, authorization: "Bearer any" };
+    return (await open.fetch("/v1/topics/t/webhook", { method, headers })).status;
+  };
+  expect(await status("OPTIONS", "eventgrid.azure.net")).toBe(204);
+  expect(await status("POST", "eventgrid.azure.net")).toBe(200);
+  for (const origin of ["https://evil.example", "null"])
+    for (const method of ["OPTIONS", "POST"]) expect(await status(method, origin)).toBe(403);
 });
