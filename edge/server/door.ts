@@ -228,7 +228,9 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
   const context = openRequest(services, request);
   const refused = refusedAtGate(services, context, routeOf);
   if (refused !== null) return finish(services, context, { id: "gate", startedAt: 0 }, { refused });
-  const route = routeOf(request.method, context.path);
+  const route = isHealthCheck(context)
+    ? routeOf("GET", "/readyz")
+    : routeOf(request.method, context.path);
   if (route !== undefined) return answerCaller(services, context, route);
   const api = otherApis.find(({ path }) => context.path.startsWith(path));
   if (api !== undefined) return answerOtherApi(services, context, api);
@@ -238,6 +240,13 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
   return answerConsole(context).then(
     (response) => finish(services, context, started, { response }),
     (thrown: unknown) => finish(services, context, started, { thrown }),
+  );
+}
+
+/** HAProxy's `option httpchk` asks by OPTIONS, and for / unless it is given a path. A preflight has an Origin. */
+function isHealthCheck({ request, path, headers }: RequestContext): boolean {
+  return (
+    request.method === "OPTIONS" && (path === "/" || path === "/readyz") && !("origin" in headers)
   );
 }
 

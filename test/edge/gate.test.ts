@@ -401,3 +401,16 @@ describe("sizes", () => {
     expect((await door.ask("POST /v1/topics", spaces)).status).toBe(413);
   });
 });
+
+test.each(["/", "/readyz", "/readyz?for=reads"])(
+  "HAProxy's OPTIONS %s tells whether the node is ready",
+  async (path) => {
+    const origin = "https://app.example";
+    const door = await open({ corsOrigins: [origin] });
+    const status = async (headers = {}) => (await door.send(`OPTIONS ${path}`, { headers })).status;
+    expect(await status()).toBe(200);
+    door.door.close();
+    expect(await status()).toBe(503);
+    expect(await status({ origin, "access-control-request-method": "GET" })).toBe(204);
+  },
+);
