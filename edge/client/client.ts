@@ -33,7 +33,14 @@ import {
 import type { ConsumeOptions } from "./tail-follower.ts";
 import type { TokenSource } from "./tokens.ts";
 import { segment, Transport, type Ask } from "./transport.ts";
-import { conditionHeaders, newIdempotencyKey, placesOf, writeAsk, type Acks } from "./writing.ts";
+import {
+  conditionHeaders,
+  newIdempotencyKey,
+  placesOf,
+  warnOfExpiredOnce,
+  writeAsk,
+  type Acks,
+} from "./writing.ts";
 
 export type {
   Admin,
@@ -91,6 +98,9 @@ export interface ConnectOptions {
   readonly retryMsMax?: number;
   /** Told before each wait for another attempt. */
   readonly onRetry?: (error: RivuletError, delayMs: number) => void;
+  /** Told when so many records of a write to these topics have a timestamp older than `retention.ms`: they are written, and deleted
+   *  within minutes. Default: console.warn, once. */
+  readonly onExpired?: (count: number, topics: readonly string[]) => void;
 }
 
 export interface SendOptions {
@@ -134,6 +144,7 @@ export class Client {
         token,
         signal,
         onRetry,
+        onExpired: options.onExpired ?? warnOfExpiredOnce(),
         attemptMsMax,
         retryMsMax,
       },

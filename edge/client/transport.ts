@@ -31,6 +31,7 @@ export interface TransportOptions {
   /** Time for all attempts of one request, ms. */
   readonly retryMsMax: number;
   readonly onRetry: ((error: RivuletError, delayMs: number) => void) | undefined;
+  readonly onExpired: (count: number, topics: readonly string[]) => void;
 }
 
 export interface Ask {
@@ -98,7 +99,10 @@ export class Transport {
     try {
       for (let before = 0; ; before++) {
         try {
-          return await this.#hedged(ask, patience);
+          const answer = await this.#hedged(ask, patience);
+          const expired = Number(answer.headers.get(headerNames.recordsExpired));
+          if (expired > 0) this.#options.onExpired(expired, ask.topics ?? []);
+          return answer;
         } catch (thrown) {
           if (!(thrown instanceof RivuletError)) throw thrown;
           if (thrown.code === "attempt_timed_out" && isLong(ask)) patience *= 2;

@@ -32,6 +32,7 @@ export function writeAsk(parts: WriteParts): Ask {
     headers: { [headerNames.contentType]: mediaTypes.json, ...headers },
     body,
     repeatable: true,
+    topics: [topic],
     signal,
     judge: judgeWrite,
     query: queryOf({ acks }),
@@ -80,6 +81,18 @@ export function fenceToken(option: string, token: string): string {
 function refuse(why: string, found: unknown): never {
   const got = found === undefined ? "" : `, got ${JSON.stringify(found)}`;
   throw new RivuletError(`Cannot write: ${why}${got}`, { code: "invalid_option" });
+}
+
+/** Once: whoever copies an old log would have a line for each batch. */
+export function warnOfExpiredOnce(): (count: number, topics: readonly string[]) => void {
+  let hasWarned = false;
+  return (_, topics) => {
+    if (!hasWarned)
+      console.warn(
+        `Rivulet: records written to ${topics.join(" or ")} are older than retention.ms, and will be deleted`,
+      );
+    hasWarned = true;
+  };
 }
 
 /** A key that nobody else has. */

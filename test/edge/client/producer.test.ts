@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { connect, RivuletError, type Receipt } from "../../../edge/client/client.ts";
 import { startBroker } from "../../../src/testing/index.ts";
 import { json, overloaded, problem, receipts, scripted } from "./scripted-node.ts";
@@ -274,5 +274,35 @@ describe("against a node", () => {
       ["1", "1"],
       ["2", "0"],
     ]);
+  });
+});
+
+describe("records that are older than their topic's retention", () => {
+  const old = { value: "a", timestamp: 1 };
+
+  test("are told to onExpired by every way of writing", async () => {
+    await using broker = await startBroker();
+    const told: unknown[] = [];
+    const client = connect(broker.url, { onExpired: (...what) => told.push(what) });
+    await client.send("t", { value: "new" });
+    await client.send("t", [old, old, { value: "new" }]);
+    await client.producer().send("u", old);
+    await client.atomically([
+      { topic: "t", ...old },
+      { topic: "u", value: "new" },
+    ]);
+    expect(told).toEqual([
+      [2, ["t"]],
+      [1, ["u"]],
+      [1, ["t", "u"]],
+    ]);
+  });
+
+  test("are otherwise warned of once", async () => {
+    await using broker = await startBroker();
+    using warn = spyOn(console, "warn").mockReturnValue();
+    const client = connect(broker.url);
+    for (let i = 0; i < 2; i++) await client.send("orders", old);
+    expect(warn.mock.calls).toEqual([[expect.stringMatching(/orders.*retention.ms/)]]);
   });
 });
