@@ -13,6 +13,7 @@ import { appendPiece } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpBody, HttpRequest } from "../http/message.ts";
+import type { Utf16Chunks } from "./charset.ts";
 import type { Deadline } from "./deadlines.ts";
 import { isRawDeflate, zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
@@ -33,6 +34,11 @@ const hasLineEnd = (chunk: Uint8Array): boolean => chunk.includes(newline);
 
 /** Bytes of whole lines, the last one with or without its line end; null at the end of the body. */
 export type Lines = Uint8Array | null | Refusal;
+
+interface LineSource extends Pick<HttpRequest, "address" | "body"> {
+  /** Left out: nothing is converted. */
+  readonly utf16?: Utf16Chunks | undefined;
+}
 
 export class LineIntake {
   readonly #services: Services;
@@ -63,7 +69,7 @@ export class LineIntake {
 
   constructor(
     services: Services,
-    { address, body }: Pick<HttpRequest, "address" | "body">,
+    { address, body, utf16 }: LineSource,
     encoding: BodyEncoding | null,
   ) {
     this.#services = services;
@@ -72,7 +78,7 @@ export class LineIntake {
     this.#chunks = encoding === null ? chunksOf(body) : decoded(body, encoding, this.#progress);
     this.#silence = { dueAt: 0, expire: () => this.stop(tooQuiet()) };
     body?.onGone(() => this.#forget());
-    void this.#run(encoding);
+    void this.#run(encoding, utf16);
   }
 
   /** Whole lines, as many as are here; waits for one. Many come in a step of their own. */
@@ -123,7 +129,7 @@ export class LineIntake {
     return this.#aheadBytes > 0 && this.#aheadBytes + this.#heldBytes >= aheadBytesMax;
   }
 
-  async #run(encoding: BodyEncoding | null): Promise<void> {
+  async #run(encoding: BodyEncoding | null, utf16?: Utf16Chunks): Promise<void> {
     const { deadlines } = this.#services;
     let inStep = 0;
     try {
@@ -134,10 +140,9 @@ export class LineIntake {
       for await (const chunk of this.#chunks) {
         if (this.#leaving.signal.aborted) return;
         deadlines.remove(this.#silence);
-        appendPiece(this.#ahead, chunk);
-        this.#aheadBytes += chunk.length;
         this.#newest = chunk.buffer;
         inStep += encoding === null ? 0 : chunk.length;
+        this.#addAhead(utf16?.convert(chunk) ?? chunk);
         this.#tellKept();
         this.#arrived();
         while (this.#isFull && this.#over === "no") {
@@ -153,10 +158,16 @@ export class LineIntake {
         if (this.#over !== "no") return;
         this.#listen();
       }
+      if (utf16 !== undefined && this.#over === "no") this.#addAhead(utf16.end());
       this.#end("end");
     } catch (thrown) {
       this.#end(whyBroken(thrown, encoding));
     }
+  }
+
+  #addAhead(chunk: Uint8Array): void {
+    if (chunk.length > 0) appendPiece(this.#ahead, chunk);
+    this.#aheadBytes += chunk.length;
   }
 
   #nextStep(kind?: StepKind): Promise<void> {

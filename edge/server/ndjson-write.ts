@@ -27,6 +27,7 @@ import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/ba
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
+import type { Utf16Chunks } from "./charset.ts";
 import { bodyEncoding } from "./content-encoding.ts";
 import type { Deadline } from "./deadlines.ts";
 import { streamed } from "./streamed.ts";
@@ -52,6 +53,8 @@ export interface LinePlan {
   readonly producer: BatchProducer | undefined;
   /** What a line becomes; left out: it holds a record as JSON. */
   readonly parse?: ParseLine;
+  /** Left out: the body is cut into lines as it is. */
+  readonly utf16?: Utf16Chunks;
   /** Answer when all is over, and by the status how: for senders that read nothing else. */
   readonly atEnd?: boolean;
 }
@@ -62,7 +65,7 @@ export async function writeLines(call: RouteContext, plan: LinePlan): Promise<Ht
   if (encoding !== null && typeof encoding === "object") return call.refuse(encoding);
   const { request, headers } = call.context;
   const backlog = new ReceiptBacklog(request.body);
-  const source = { address: request.address, body: backlog.body };
+  const source = { address: request.address, body: backlog.body, utf16: plan.utf16 };
   const intake = new LineIntake(call.services, source, encoding);
   const writer = new LineWriter(call, plan, { intake, backlog });
   const first = await writer.begin();

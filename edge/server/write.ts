@@ -27,7 +27,7 @@ import { headerNames, mediaTypes } from "../contract/names.ts";
 import { fenceSchema, offsetSchema, timestampSchema } from "../contract/schemas.ts";
 import { setReachedHeader } from "./reached.ts";
 import { wrongMediaType, type RouteContext } from "./route-context.ts";
-import { asUtf8 } from "./charset.ts";
+import { asUtf8, Utf16Chunks } from "./charset.ts";
 import { writeLines, type LinePlan } from "./ndjson-write.ts";
 import {
   placeRecords,
@@ -241,7 +241,8 @@ async function handleWebhook(call: WriteCall, eachLine: boolean): Promise<HttpAn
   if (!eachLine) return await writeWebhookBody(call, await call.body());
   const parse = webhookLine(call);
   if ("ok" in parse) return call.refuse(parse);
-  return writeLines(call, { ...planOf(call), receipts: "summary", parse, atEnd: true });
+  const utf16 = new Utf16Chunks(call.context.headers[headerNames.contentType]);
+  return writeLines(call, { ...planOf(call), receipts: "summary", parse, utf16, atEnd: true });
 }
 
 /** As one record; a challenge is echoed instead. `routed` is of the route writeWebhook. */

@@ -209,3 +209,35 @@ test("a shipper's line that is not UTF-8 is a record as it came, and so are thos
   const odd = { valueBase64: "6Q==" };
   expect([status, await stored()]).toMatchObject([200, [{ value: "a" }, odd, { value: "b" }, odd]]);
 });
+
+// U+010A holds the byte of a line feed.
+const wideLines = ["café", "\u010A😀", "end"];
+const utf16 = (mark: string) => Buffer.from(mark + wideLines.join("\r\n"), "utf16le");
+
+test.each([
+  ["text/plain", "identity", utf16("\uFEFF"), 1_000],
+  ["text/plain", "identity", utf16("\uFEFF").swap16(), 1],
+  ["text/plain", "gzip", gzipSync(utf16("\uFEFF")), 7],
+  ["text/plain; charset=UTF-16", "identity", utf16(""), 3],
+  ["text/plain; charset=UTF-16", "identity", utf16("\uFEFF").swap16(), 1],
+  ["text/plain; charset=utf-16be", "identity", utf16("").swap16(), 1],
+])(
+  "a webhook's lines in UTF-16 are stored as UTF-8: %s, %s (%#)",
+  async (type, encoding, sent, step) => {
+    const bytes = [...sent];
+    const body = new ReadableStream<Uint8Array>({
+      pull(controller) {
+        controller.enqueue(Uint8Array.from(bytes.splice(0, step)));
+        if (bytes.length === 0) controller.close();
+      },
+    });
+    const headers = { "content-type": type, "content-encoding": encoding };
+    await node.send(`${webhook}?each=line`, { headers, body });
+    expect(await stored()).toMatchObject(wideLines.map((value) => ({ value })));
+  },
+);
+
+test("a webhook's line of one byte is not lost to the search for a byte order mark", async () => {
+  await node.ask(`${webhook}?each=line`, Uint8Array.of(0xff));
+  expect(await stored()).toMatchObject([{ valueBase64: "/w==" }]);
+});
