@@ -5,9 +5,13 @@
 // Promise: an address opens a form at most (`do`); it changes nothing in the cluster.
 
 import { computed, signal } from "@preact/signals";
+import { prefix } from "./prefix.ts";
 
-const root = "/console/";
+const root = `${prefix}/console/`;
 const address = signal(new URL(location.href));
+// Its link is relative, and a browser resolves it anew at each change of address.
+const icon = document.querySelector<HTMLLinkElement>("link[rel=icon]");
+icon?.setAttribute("href", icon.href);
 addEventListener("popstate", () => (address.value = new URL(location.href)));
 
 /** ["topics", "orders", "3", "18234"] */

@@ -26,6 +26,7 @@ import { isPaletteOpen, Palette, sections } from "./parts/palette.tsx";
 import { isAnonymous, isChecked, session, useSession } from "./session.ts";
 import { restoreTheme } from "./theme.ts";
 import { visible } from "./visible-text.ts";
+import { prefix } from "./prefix.ts";
 
 function Console() {
   const [section = "topics", name] = path.value;
@@ -53,7 +54,7 @@ function Console() {
               <Icon name={id} /> {title}
             </a>
           ))}
-          <a href="/docs">
+          <a href={`${prefix}/docs`}>
             <Icon name="api" /> API
           </a>
         </div>

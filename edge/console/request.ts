@@ -5,6 +5,7 @@
 import { signal } from "@preact/signals";
 import { invisible } from "./visible-text.ts";
 import { reasonsIn } from "../contract/schema-text.ts";
+import { prefix } from "./prefix.ts";
 
 export interface ApiRequest {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
@@ -69,7 +70,7 @@ export async function send<T>(
     init.body = JSON.stringify(body);
   }
   try {
-    const answer = await fetch(path, init);
+    const answer = await fetch(prefix + path, init);
     if (answer.ok) return JSON.parse((await answer.text()) || "null") as T;
     // Anything else is a proxy's answer for a node that is gone.
     if (answer.headers.get("content-type")?.includes("problem+json"))
@@ -101,7 +102,7 @@ export const wantsCredential = signal(false);
 
 /** One line for a POSIX shell, without a quote or a control character inside its quotes. */
 export function curlOf({ method, path, body }: ApiRequest, origin: string): string {
-  const words = ["curl", `'${origin}${path.replaceAll("'", "%27")}'`];
+  const words = ["curl", `'${origin}${prefix}${path.replaceAll("'", "%27")}'`];
   if (wantsCredential.value) words.push("-H", '"Authorization: Bearer $RIVULET_TOKEN"');
   if (method !== "GET" && method !== "POST") words.push("-X", method);
   if (body !== undefined) {

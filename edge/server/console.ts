@@ -40,8 +40,9 @@ let files: Files | null = null;
 
 export const isConsolePath = (path: string): boolean => `${path}/`.startsWith(root);
 
+/** From / or /console. Relative, so that a proxy's prefix stays. */
 export function redirectToConsole(context: RequestContext): HttpAnswer {
-  context.ownHeaders["location"] = root;
+  context.ownHeaders["location"] = `.${root}`;
   return respond(context, { status: 302, type: null }, null);
 }
 
@@ -56,12 +57,20 @@ export async function answerConsole(context: RequestContext): Promise<HttpAnswer
   const file = files.get(name);
   if (file === undefined) return problemResponse(noSuchFile, context);
   const headers = Object.assign(context.ownHeaders, policyHeaders);
+  const head = { status: 200, type: file.type };
+  if (name === "index.html") return respond(context, head, pageAt(rest, file.gzip));
   // These names hold a hash of their contents.
   if (name.includes("-")) headers["cache-control"] = "public, max-age=31536000, immutable";
   const takesGzip = /\bgzip\s*(?:,|$)/.test(context.headers["accept-encoding"] ?? "");
   if (takesGzip) headers["content-encoding"] = "gzip";
   const body = takesGzip ? file.gzip : zlib().gunzipSync(file.gzip);
-  return respond(context, { status: 200, type: file.type }, body);
+  return respond(context, head, body);
+}
+
+/** The page with its links relative to this address below /console/, so that a proxy's prefix stays. */
+function pageAt(address: string, gzip: Uint8Array): string {
+  const up = "../".repeat(address.split("/").length);
+  return zlib().gunzipSync(gzip).toString().replaceAll('="/', `="${up}`);
 }
 
 const notBuilt = refuse(

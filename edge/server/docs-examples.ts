@@ -110,7 +110,7 @@ for (const example of examples) {
 async function run({ path, body }, answer, signal) {
   const headers = { "content-type": "application/json" };
   const post = body && { method: "POST", headers, body: body.replace("TOKEN", token) };
-  const response = await fetch(path, { ...post, signal });
+  const response = await fetch("." + path, { ...post, signal });
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let text = "";
   for (let read = await reader.read(); !read.done; read = await reader.read()) {

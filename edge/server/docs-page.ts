@@ -70,14 +70,14 @@ function pageOf(document: ShownDocument): string {
 <title>${escape(info.title)} ${escape(info.version)}: HTTP</title><style>${style}</style></head>
 <body><nav><h2>First steps</h2>${examples.map((one) => `<a href="#${idOf(one)}">${escape(one.title)}</a>`).join("")}<h2>Routes</h2>${shown.map(link).join("")}<h2>Shapes</h2>${schemas.map(([name]) => `<a href="#${escape(name)}">${escape(name)}</a>`).join("")}</nav>
 <main><h1>${escape(info.title)} <small>${escape(info.version)}</small></h1>
-<p>${escape(info.summary)}. The <a href="/console/">console</a> shows what is in it.</p>
+<p>${escape(info.summary)}. The <a href="console/">console</a> shows what is in it.</p>
 <h2>First steps</h2>
 <p>Paste a line into a terminal, or run it here. They create a real topic and group, both named <code>docs-example</code>.</p>
 ${examples.map(exampleSection).join("\n")}
 <p>Whole programs, from log aggregation to a work queue: <code>npm run example</code> in a clone of Rivulet lists them, and <code>docs/examples.md</code> shows them.</p>
 <p>Code for other products needs only a URL: <code>/compat/durable-streams/v1/stream/PATH</code>, <code>/compat/upstash</code>, <code>/compat/rest-proxy</code> and <code>/compat/s2/v1</code> (<code>docs/compat.md</code>).</p>
 <h2>Routes</h2>
-<p>This is <a href="/v1/openapi.json">/v1/openapi.json</a> in words.
+<p>This is <a href="v1/openapi.json">/v1/openapi.json</a> in words.
 Every route under <code>/v1/topics/{topic}</code> exists a second time under <code>/v1/topic-ids/{topicId}</code>.</p>
 <p>Every route takes ${everywhere(shown)
     .map((name) => `<code>${escape(name)}</code>`)

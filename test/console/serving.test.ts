@@ -10,7 +10,10 @@ test("a browser at / is sent to the console, and anybody at /console", async () 
     ["/console", "*/*"],
   ]) {
     const answer = await fetch(broker.url + path, { headers: { accept }, redirect: "manual" });
-    expect([answer.status, answer.headers.get("location")]).toEqual([302, "/console/"]);
+    for (const base of [broker.url, "https://proxy.example/log"]) {
+      const { href } = new URL(answer.headers.get("location")!, base + path);
+      expect([answer.status, href]).toEqual([302, `${base}/console/`]);
+    }
   }
   expect(await (await broker.fetch("/")).json()).toMatchObject({ console: "/console/" });
 });
@@ -54,3 +57,16 @@ test("all of it is under 120 KB gzipped, and all but the page is cached for a ye
   }
   expect(bytes).toBeLessThan(120_000);
 });
+
+test.each(["/console/", "/console/topics/t/0/1", "/docs"])(
+  "nothing that %s names leaves a proxy's prefix",
+  async (path) => {
+    const page = await (await broker.fetch(path)).text();
+    const links = page.match(/(?<=(?:href|src)=")(?!#|data:)[^"]+/g)!;
+    for (const link of links) {
+      const { pathname } = new URL(link, `https://proxy.example/log${path}`);
+      expect(pathname).toStartWith("/log/");
+      expect((await broker.fetch(pathname.slice("/log".length))).status).toBe(200);
+    }
+  },
+);

@@ -29,6 +29,7 @@ import {
 } from "../parts/layout.tsx";
 import { Icon } from "../parts/marks.tsx";
 import { useAnswer, useDebounced } from "../polling.ts";
+import { prefix } from "../prefix.ts";
 import { registryPath } from "../request.ts";
 import { may } from "../session.ts";
 
@@ -62,7 +63,7 @@ export function SchemasPage() {
       {latest.value?.length === 0 && (
         <p class="empty">
           {find === ""
-            ? `No schema yet. Register one here, or give your serializers ${location.origin}/compat/registry as their registry.`
+            ? `No schema yet. Register one here, or give your serializers ${location.origin}${prefix}/compat/registry as their registry.`
             : "No subject begins so."}
         </p>
       )}

@@ -10,6 +10,7 @@ import { param } from "../address.ts";
 import { counted } from "../format.ts";
 import { Icon } from "../parts/marks.tsx";
 import { pause } from "../polling.ts";
+import { prefix } from "../prefix.ts";
 
 const rowsMax = 500;
 const paintMs = 100;
@@ -158,7 +159,7 @@ function take(results: Result[], line: SqlLine): void {
 function sessionOf(tell: (problem: string) => void): SqlSession {
   return new SqlSession({
     post: (request, signal) =>
-      fetch("/v1/sql", {
+      fetch(`${prefix}/v1/sql`, {
         method: "POST",
         headers: { "content-type": "application/json" },
         body: JSON.stringify(request),

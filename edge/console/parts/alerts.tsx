@@ -5,6 +5,7 @@ import { useEffect } from "preact/hooks";
 import { href } from "../address.ts";
 import { counted, duration } from "../format.ts";
 import { useAnswer } from "../polling.ts";
+import { prefix } from "../prefix.ts";
 import { v1 } from "../request.ts";
 import { may } from "../session.ts";
 
@@ -75,7 +76,7 @@ function RuleAlerts({ ofRule }: { readonly ofRule: readonly Alert[] }) {
           </li>
         ))}
       </ol>
-      <a class="link" href={`/docs/alerts#${name.toLowerCase()}`}>
+      <a class="link" href={`${prefix}/docs/alerts#${name.toLowerCase()}`}>
         {name} in the runbook
       </a>
     </details>

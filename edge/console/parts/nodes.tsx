@@ -6,6 +6,7 @@ import { cutOffRegion } from "../../client/region-view.ts";
 import { href, withParams } from "../address.ts";
 import { dateTime } from "../format.ts";
 import { pause, useAnswer } from "../polling.ts";
+import { prefix } from "../prefix.ts";
 import { get, v1 } from "../request.ts";
 import type { Cluster } from "../shapes.ts";
 import { toggleTheme } from "../theme.ts";
@@ -88,7 +89,7 @@ function CutOffBanner() {
 function linksTo(nodes: Cluster["nodes"]) {
   const others = nodes.filter(({ http }) => /^https?:\/\//.test(http ?? ""));
   return others.slice(0, 3).map(({ nodeId, http }) => (
-    <a key={nodeId} href={new URL(withParams({}), http!).href}>
+    <a key={nodeId} href={new URL(withParams({}).slice(prefix.length), http!).href}>
       Open on {nodeName(nodeId)}
     </a>
   ));

@@ -5,6 +5,7 @@ import { href } from "../address.ts";
 import { bytes, dateTime, exact } from "../format.ts";
 import { linesOf, type Token } from "../json-tokens.ts";
 import { useAnswer, type Answer } from "../polling.ts";
+import { prefix } from "../prefix.ts";
 import { curlOf, v1 } from "../request.ts";
 import type { Header, LogRecord, RecordPage } from "../shapes.ts";
 import { actionHref } from "./action-dialog.tsx";
@@ -111,7 +112,7 @@ function Contents({ place, record }: { readonly place: RecordPlace; readonly rec
         <h2>Value</h2>
         {value !== null && shown === size && <Copy text={value}>Copy</Copy>}
         {lines !== null && (
-          <a class="quiet" href={recordPath(place, "raw")} download>
+          <a class="quiet" href={prefix + recordPath(place, "raw")} download>
             <Icon name="down" /> Download
           </a>
         )}

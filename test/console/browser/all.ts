@@ -23,6 +23,7 @@ if (chromiumPath === null) {
   await import("./push.ts");
   await import("./access.ts");
   await import("./docs.ts");
+  await import("./prefix.ts");
   await import("./hostile.ts");
   await import("./failures.ts");
   await import("./alerts.ts");
