@@ -5,6 +5,7 @@ import { refuse } from "../../src/errors.ts";
 import type { HttpAnswer, LiveBody, LiveLine, LiveSource } from "../http/message.ts";
 import { problemOf } from "./problem.ts";
 import { headerNames, mediaTypes, retryLine } from "../contract/names.ts";
+import { withCommentsIfImpatient } from "./impatient-readers.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { readCursor } from "../../src/records/cursor.ts";
@@ -142,7 +143,11 @@ export function respondWithEvents(call: RouteContext, body: LiveBody): HttpAnswe
   call.setHeader("cache-control", "no-cache, no-transform");
   // Proxies that hold back what is small would hold back the tail.
   call.setHeader("x-accel-buffering", "no");
-  return respond(call.context, { status: 200, type: mediaTypes.events }, body);
+  return respond(
+    call.context,
+    { status: 200, type: mediaTypes.events },
+    withCommentsIfImpatient(call, body),
+  );
 }
 
 const greeting = Buffer.from(retryLine());

@@ -8,10 +8,10 @@ import { topicOfView, usualRowsMax, viewTopicPrefix } from "../../src/views/tabl
 import type { Views } from "../../src/views/views.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { HttpAnswer } from "../http/message.ts";
-import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { listFields } from "./topics.ts";
+import { respondWithEvents } from "./tail.ts";
 import { viewEvents } from "./view-events.ts";
 import { whileAllowed } from "./while-allowed.ts";
 
@@ -148,17 +148,11 @@ async function tailView(
   // What is wrong with the request is told as an answer, which stops an EventSource from coming back.
   const { principal } = call.caller;
   const tail = await views.tail(call.name, { where, order, limit, cursor, principal });
-  call.setHeader("cache-control", "no-cache, no-transform");
-  call.setHeader("x-accel-buffering", "no");
   const own = call as unknown as RouteContext;
   const events = viewEvents(own, (signal) => views.follow(call.name, tail, signal));
   const stillAllowed = (): Refusal | null =>
     call.may("read", topicOf(call)) ? null : refusalOf(call);
-  return respond(
-    call.context,
-    { status: 200, type: mediaTypes.events },
-    whileAllowed(own, events, stillAllowed),
-  );
+  return respondWithEvents(own, whileAllowed(own, events, stillAllowed));
 }
 
 const nameOf = (topic: string): string => topic.slice(viewTopicPrefix.length);

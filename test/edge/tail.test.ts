@@ -209,3 +209,19 @@ describe("GET .../tail", () => {
     expect(await events.next()).toBeNull();
   });
 });
+
+test.each(["/v1/topics/t/tail", "/v1/tail?topic=t"])(
+  "%s is never silent for the 5 s after which node:http times out",
+  async (path) => {
+    const headers = { accept: "text/event-stream" };
+    const events = new EventReader(await node.send(`GET ${path}`, { headers }));
+    open.push(events);
+    await events.next();
+    for (let i = 0; i < 3; i++) {
+      const comment = events.bytes();
+      await settle();
+      node.world.advance(4_000);
+      expect(await comment).toStartWith(":\n");
+    }
+  },
+);

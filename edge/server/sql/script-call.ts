@@ -8,8 +8,8 @@ import type { HttpAnswer } from "../../http/message.ts";
 import type { RouteContext } from "../route-context.ts";
 import { streamed } from "../streamed.ts";
 
-/** As a tail's: proxies close what is silent for longer. */
-const keepAliveMs = 15_000;
+/** Proxies close what is silent for long, and some readers on node:http after 5 s (../impatient-readers.ts). */
+const keepAliveMs = 4_000;
 
 export class ScriptCall {
   readonly call: RouteContext;

@@ -16,6 +16,7 @@ import type { HttpAnswer, LiveBody } from "../../../http/message.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { readInTurn } from "../../page.ts";
 import { respond } from "../../response-headers.ts";
+import { respondWithEvents } from "../../tail.ts";
 import { payDebt, throttle } from "../../throttling.ts";
 import { bare, demand, setEnd, type Call } from "./call.ts";
 import { bodyRender, eventRender, needsBase64, type Render } from "./content.ts";
@@ -196,9 +197,7 @@ function events(read: Read, extent: Extent, page: Page): HttpAnswer {
     };
   };
   if (needsBase64(extent.stream.contentType)) http.setHeader("stream-sse-data-encoding", "base64");
-  http.setHeader("cache-control", "no-cache, no-transform");
-  http.setHeader("x-accel-buffering", "no");
-  return respond(http.context, { status: 200, type: "text/event-stream" }, body);
+  return respondWithEvents(http, body);
 }
 
 async function* eventsOf(read: Read, poll: LongPoll, first: { extent: Extent; page: Page }) {
