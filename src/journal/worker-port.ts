@@ -51,12 +51,14 @@ export class Transferred<T> {
   }
 }
 
-const running = new Set<Worker>();
+/** Those that were called since their last collection. */
+const used = new Set<Worker>();
 
-/** Has every Worker collect its garbage after the calls that it has. Each has a collector of its own, which runs only when
- *  that Worker allocates: until then it keeps dead blocks, slabs and database handles. Bun only. */
+/** Has every Worker that has worked collect its garbage after the calls that it has. Each has a collector of its own, which runs
+ *  only when that Worker allocates: until then it keeps dead blocks, slabs and database handles. Bun only. */
 export function collectInWorkers(): void {
-  for (const worker of running) worker.postMessage({ collect: true }, []);
+  for (const worker of used) worker.postMessage({ collect: true }, []);
+  used.clear();
 }
 
 /** The caller's end. */
@@ -66,6 +68,7 @@ export class WorkerPort<V> implements Port<V> {
   readonly #unsent: Message[] = [];
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
   #nextId = 1;
+  #isClosing = false;
   #dead: Fault | null = null;
 
   /** `setup`: what the Worker makes its verbs from (serveVerbs). */
@@ -80,7 +83,6 @@ export class WorkerPort<V> implements Port<V> {
       return void systemWorld.setTimer(shortagePauseMs, () => this.#start(name));
     this.#worker = new Worker(workerUrl(name), { type: "module" });
     for (const message of this.#unsent.splice(0)) this.#post(message);
-    running.add(this.#worker);
     this.#worker.addEventListener("message", (event: MessageEvent<Reply>) => {
       this.#settle(event.data);
     });
@@ -105,7 +107,8 @@ export class WorkerPort<V> implements Port<V> {
 
   async close(): Promise<void> {
     if (this.#worker === null) return this.terminate();
-    running.delete(this.#worker);
+    this.#isClosing = true;
+    used.delete(this.#worker);
     // This answer comes behind the work that has none: onSent, and collections.
     do await this.#send(null, []).catch(() => undefined);
     while (this.pending > 0);
@@ -129,8 +132,9 @@ export class WorkerPort<V> implements Port<V> {
 
   #post(message: Message): void {
     // Copied as if it were sent: the caller may use its buffers again.
-    if (this.#worker === null) this.#unsent.push(structuredClone(message));
-    else this.#worker.postMessage(message, []);
+    if (this.#worker === null) return void this.#unsent.push(structuredClone(message));
+    this.#worker.postMessage(message, []);
+    if (!this.#isClosing) used.add(this.#worker);
   }
 
   #settle(reply: Reply): void {
@@ -141,7 +145,7 @@ export class WorkerPort<V> implements Port<V> {
   }
 
   #die(detail: string): void {
-    if (this.#worker !== null) running.delete(this.#worker);
+    if (this.#worker !== null) used.delete(this.#worker);
     this.#dead ??= new Fault("storage_failed", detail, { sideEffects: "unknown" });
     for (const waiter of this.#waiting.values()) waiter.reject(this.#dead);
     this.#waiting.clear();

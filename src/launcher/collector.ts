@@ -1,18 +1,20 @@
 // How a node's garbage is collected under Bun. JavaScriptCore reads these settings (collector.json) only from the environment
 // with which the process began.
 //
-//   forceRAMSize                 as on a machine of 256 MB. From 16 GB on it lets a heap grow to three times what lives in it,
-//                                and the journal's cache counts as living
-//   smallHeapRAMFraction         a heap may double up to 128 MB,
-//   mediumHeapGrowthFactor       and grow by 0.7 beyond. At 0.5 every second collection is a full one. In a large process
-//                                it grows by the default 0.24: 0.5 and fewer timed collections took 504 MB under a crowd (test/bench/results.md)
+//   forceRAMSize                 as on a machine of 256 MB: from 16 GB on, the growth factors are passed over
+//   gcMaxHeapSize                no limit, despite its name, but the nursery: a collection after each 16 MiB that are allocated
+//   ...HeapGrowthFactor (g)      with a fixed nursery these two only decide when a collection is a full one: once the heap is
+//   minEdenToOld...Ratio (r)     (g - 1) / r - (g - 1) = 1.8 times what the last full one left. With a small g, which bounded the heap
+//                                before, every second one was full, and their last pauses were everybody's p99
 //   minimumMutatorUtilization    the thread keeps half of its time during a collection. By default it stands still until the
 //                                end once callers have made it allocate enough
 //
-// Bun does not start with a setting that it does not know: these have been JavaScriptCore's for many years.
+// Bun does not start with a setting that it does not know: see to them when its version changes.
 
+import { Buffer } from "node:buffer";
 import process from "node:process";
 import { ownCommand } from "../program-files.ts";
+import type { World } from "../world.ts";
 import settings from "./collector.json" with { type: "json" };
 
 /** Begins this process again, with the same id and arguments, unless it has the settings (rivulet.js passes them). Those
@@ -26,3 +28,22 @@ export function restartWithCollectorSettings(): void {
   const [program, args] = ownCommand(argv.slice(2));
   process.execve?.(program, [program, ...args], { ...settings, ...env });
 }
+
+/** Begins a full collection that runs beside the program. Bun only. Cost: two collections of the nursery.
+ *
+ *  Bun has no call for it: Bun.gc(true) stops the thread for 200 ms, and Bun.gc(false) is full only if much has survived the
+ *  collection before. So a ballast survives one. Its pages are never touched, and take no memory. */
+export function beginFullCollection(world: Pick<World, "setTimer">): void {
+  const ballast = Buffer.allocUnsafeSlow(ballastBytes).buffer;
+  Bun.gc(false);
+  // Not edenGC(), which would wait for a full collection that is under way.
+  world.setTimer(nurseryMs, () => {
+    ballast.transfer(0);
+    Bun.gc(false);
+  });
+}
+
+/** Two collections of the nursery are over by then, as a rule. Else this try fails, and the caller's next one follows. */
+const nurseryMs = 40;
+/** Enough for a heap of 600 MB. */
+const ballastBytes = 256 * 1_048_576;

@@ -10,6 +10,7 @@
 // event loop. Elsewhere than on Bun nothing is done.
 
 import { collectInWorkers } from "../journal/worker-port.ts";
+import { beginFullCollection } from "../launcher/collector.ts";
 import { residentBytes } from "../resident-bytes.ts";
 import { takeDropped, type Dropped } from "../sockets/crowd.ts";
 import type { Timer, World } from "../world.ts";
@@ -20,7 +21,7 @@ const busyBytes = 250e6;
 const criticalBytes = 405e6;
 
 interface Stage {
-  readonly part: "beside" | "all";
+  readonly part: "workers" | "beside" | "all";
   readonly aboveBytes: number;
   /** Since it last ran. */
   readonly growthBytes: number;
@@ -31,14 +32,15 @@ interface Stage {
 }
 
 const stages: readonly Stage[] = [
-  // The Workers' heaps, and as much of this one as its collector finds due, while the work goes on.
-  { part: "beside", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
+  { part: "workers", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
+  // This heap too, while the work goes on: its last pause takes 40 ms.
+  { part: "beside", aboveBytes: 425e6, growthBytes: 16e6, restMs: 500, leastShortage: 1 },
   // Large work waits now, and with it the allocations that would set off the collection which it waits for.
   {
     part: "beside",
     aboveBytes: criticalBytes,
     growthBytes: -Infinity,
-    restMs: 1_000,
+    restMs: 5_000,
     leastShortage: 4,
   },
   // 60 to 300 ms in which this thread does nothing else. Without a rest they took half of its time, and freed little.
@@ -78,14 +80,15 @@ export interface Memory {
   collect(part: Stage["part"]): void;
 }
 
-const ownMemory: Memory = {
+const ownMemory = (world: World): Memory => ({
   bytes: residentBytes,
   dropped: takeDropped,
   collect(part) {
     collectInWorkers();
-    Bun.gc(part === "all");
+    if (part === "beside") beginFullCollection(world);
+    if (part === "all") Bun.gc(true);
   },
-};
+});
 
 export interface MemoryWatch extends Disposable {
   /** For World. */
@@ -94,7 +97,7 @@ export interface MemoryWatch extends Disposable {
 }
 
 /** Watches until it is disposed of. */
-export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWatch {
+export function watchMemory(world: World, memory = ownMemory(world)): MemoryWatch {
   const shortage = new Shortage();
   const offenders = new Offenders();
   let timer: Timer | null = null;

@@ -33,17 +33,33 @@ test("the thread waits for a collection only when the process has grown too far"
     world.advance(500);
   }
   expect(collected).toEqual([
-    "beside at 260",
-    "beside at 300",
-    "beside at 421",
+    "workers at 260",
+    "workers at 300",
+    "workers at 421",
     "all at 486",
-    "beside at 251",
+    "workers at 251",
   ]);
   expect(times.size).toBe(collected.length);
   watch[Symbol.dispose]();
   bytes = 900e6;
   world.advance(5_000);
   expect(collected).toHaveLength(5);
+});
+
+test("under a crowd a full collection begins beside the work, before the thread has to wait for one", () => {
+  const world = new StillWorld();
+  let bytes = 380e6;
+  const collected: string[] = [];
+  using _ = watchMemory(world, {
+    bytes: () => bytes,
+    dropped: dropsOf(() => 1),
+    collect: (part) => void (part === "workers" || collected.push(`${part} at ${bytes / 1e6}`)),
+  });
+  for (const next of [400, 430, 435, 390, 430]) {
+    bytes = next * 1e6;
+    world.advance(600);
+  }
+  expect(collected).toEqual(["beside at 430", "beside at 430"]);
 });
 
 test("what grows slowly is collected whole, once a minute at the most", () => {
@@ -108,7 +124,7 @@ test.each([
   [bytes, dropped] = [420e6, 1];
   world.advance(1_000);
   count = 0;
-  world.advance(3_000);
+  world.advance(15_000);
   expect([watch.shortage(), count]).toEqual([one.shortage, one.collections]);
 });
 
