@@ -1,11 +1,11 @@
-// Reads that wait for a turn (turns.ts), by their address and what they read: the next of that kind is likely to be large too.
+// Reads that wait for a turn (turns.ts), by their address (offenders are one) and what they read: the next of that kind is likely to be large too.
 //
 // Why: a read is known to be large only when it was fetched, and is thrown away if it must wait. From the disk each has a copy of
 // its own, so 200 callers made 800 MB of garbage in a second. The guess may be wrong, so it is made only while memory is short.
 
 import { Semaphore } from "../../src/semaphore.ts";
-import { shortageOf, within, type World } from "../../src/world.ts";
-import type { Turn, Turns } from "./turns.ts";
+import { isOffender, shortageOf, within, type World } from "../../src/world.ts";
+import type { Size, Turn, Turns } from "./turns.ts";
 
 export interface Read {
   readonly address: string;
@@ -54,17 +54,24 @@ export class LargeReads {
     );
   }
 
-  /** As few() while memory is short; or for how many bytes it had better wait(). */
-  look<T extends object>(read: Read, fetch: () => Promise<T>): Promise<T | number> {
-    return this.few(read, async ({ waiting, bytes }) => (waiting > 0 ? bytes : await fetch()));
+  /** As few() while memory is short; or for how many bytes it had better wait(). Those who have left are soon refused their
+   *  turn, so nobody waits: without their own rule each of a crowd would be fetched, and thrown away. */
+  look<T extends object>(
+    read: Read,
+    fetch: () => Promise<T>,
+    left: AbortSignal,
+  ): Promise<T | number> {
+    return this.few(read, async ({ waiting, bytes }) =>
+      waiting > 0 || (left.aborted && bytes > 0) ? bytes : await fetch(),
+    );
   }
 
-  /** A turn for a read that holds nothing meanwhile; null: its caller has left. */
-  wait(read: Read, bytes: number, signal: AbortSignal): Promise<Turn | null> {
+  /** A turn for a read that holds nothing meanwhile, unless it says so; null: its caller has left, or too much is held. */
+  wait(read: Read, { bytes, heldBytes = 0 }: Size, signal: AbortSignal): Promise<Turn | null> {
     return this.#among(read, async (kind) => {
       kind.waiting += 1;
       kind.bytes = bytes;
-      const turn = await this.#turns.take(read.address, { bytes, heldBytes: 0 }, { left: signal });
+      const turn = await this.#turns.take(read.address, { bytes, heldBytes }, { left: signal });
       kind.waiting -= 1;
       return turn;
     });
@@ -76,7 +83,7 @@ export class LargeReads {
   }
 
   async #among<T>({ address, source }: Read, work: (kind: Kind) => Promise<T>): Promise<T> {
-    const name = `${address} ${source}`;
+    const name = `${isOffender(this.#world, address) ? "offenders" : address} ${source}`;
     const kind = this.#kinds.get(name) ?? {
       looks: new Semaphore(looksMax),
       count: 0,

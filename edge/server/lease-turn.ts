@@ -19,7 +19,11 @@ export async function leaseInTurn(
   const shares = await services.broker.shares();
   if (services.largeReads.isSparing) {
     const found = await services.largeReads
-      .look(readOf(call, request), () => shares.lease({ ...request, waitMs: 0 }))
+      .look(
+        readOf(call, request),
+        () => shares.lease({ ...request, waitMs: 0 }),
+        context.request.signal,
+      )
       .then((first) =>
         typeof first === "number"
           ? leaseAfterWait(call, request, { bytes: first })
@@ -40,7 +44,13 @@ async function keepInTurn(
   const { services, context } = call;
   const bytes = leased.ok ? bytesOfLeased(leased.records) : 0;
   if (!leased.ok || bytes <= stepBytesMin) return leased;
-  context.turn = await services.pageTurns.take(context.request.address, { bytes });
+  // Among those of its kind, so that the next ones wait before they lease: else each of a crowd made its copies first.
+  const size = { bytes, heldBytes: bytes };
+  context.turn = await services.largeReads.wait(
+    readOf(call, request),
+    size,
+    context.request.signal,
+  );
   if (context.turn !== null) return await call.step().then(() => leased);
   const shares = await services.broker.shares();
   const settlements = leased.records.map(({ lease }) => ({ lease, type: "return" }) as const);
@@ -60,7 +70,7 @@ async function leaseAfterWait(
   await handedBack;
   context.turn = await services.largeReads.wait(
     readOf(call, request),
-    bytes,
+    { bytes },
     context.request.signal,
   );
   if (context.turn === null) return left;

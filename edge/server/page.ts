@@ -35,7 +35,7 @@ import {
 import { endTurn, type RequestContext } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
-import { stepBytesMin, type StepOptions } from "./steps.ts";
+import { stepBytesMin, type Steps } from "./steps.ts";
 import { largeBytesMin } from "./turns.ts";
 import { decodeAhead } from "./decode-ahead.ts";
 
@@ -229,7 +229,7 @@ async function fetchSparingly(
   { fetch, minBytes }: Wanted,
 ): Promise<FetchResponse | Refusal> {
   const found = await services.largeReads
-    .look(readOf(context), () => fetch(true))
+    .look(readOf(context), () => fetch(true), context.request.signal)
     .then((first) =>
       typeof first === "number"
         ? fetchAfterWait(services, context, { fetch, bytes: first })
@@ -260,7 +260,7 @@ async function keepInTurn(
   endTurn(context);
   context.turn = pageTurns.now(address, bytes);
   if (context.turn !== null) {
-    await steps.next(address, ofPage(bytes));
+    await stepOfPage(steps, context, bytes);
     return fetched;
   }
   // Hundreds of callers who ask for large records had 400 MB waiting.
@@ -281,7 +281,10 @@ export async function readInTurn<T>(
       minBytes: request.minBytes,
     });
   try {
-    return await read({ fetch });
+    const made = await read({ fetch });
+    // To show it is most of the work, and the step of its last large fetch may be long over.
+    if (context.turn !== null) await stepOfPage(services.steps, context, 0);
+    return made;
   } finally {
     endTurn(context);
   }
@@ -294,14 +297,22 @@ async function fetchAfterWait(
 ): Promise<FetchResponse | Refusal> {
   const { request } = context;
   endTurn(context);
-  context.turn = await largeReads.wait(readOf(context), bytes, request.signal);
+  context.turn = await largeReads.wait(readOf(context), { bytes }, request.signal);
   if (context.turn === null) return left;
   const fetched = await fetch(true);
-  await steps.next(request.address, ofPage(bytes));
+  await stepOfPage(steps, context, bytes);
   return fetched;
 }
 
-const ofPage = (bytes: number): StepOptions => ({ kind: bytes < largeBytesMin ? "page" : "large" });
+/** Nearly all who have left are gone: while memory is very short, their pages are made as slowly as large ones. */
+function stepOfPage(
+  steps: Steps,
+  { request }: PageRequest["context"],
+  bytes: number,
+): Promise<void> {
+  const kind = bytes < largeBytesMin && !request.signal.aborted ? "page" : "large";
+  return steps.next(request.address, { kind });
+}
 
 const readOf = ({ request: { address }, path }: PageRequest["context"]): Read => ({
   address,

@@ -569,7 +569,7 @@ export function emptied({ batches, aborted }: Batches): readonly Uint8Array[] {
   return batches.map((batch) => {
     if (known.of(batch) === null) return batch;
     const lastOffsetDelta = nextOffsetAt(batch, 0) - baseOffsetAt(batch, 0) - 1;
-    return plainBatch(batch, new Uint8Array(0), { lastOffsetDelta, recordCount: 0 });
+    return plainBatch(batch, [], { lastOffsetDelta, recordCount: 0 });
   });
 }
 

@@ -118,7 +118,7 @@ export class LargeBatches {
     if (!header.ok) return header;
     if (batch.length <= storedBytesMax && header.codec !== null) {
       const records = decompress(header.codec, batch.subarray(batchHeaderBytes), unpackedBytesMax);
-      if (records instanceof Uint8Array) return plainBatch(batch, records, header);
+      if (records instanceof Uint8Array) return plainBatch(batch, [records], header);
       if (records.code !== "message_too_large") return records;
     }
     const wanted = { ...seen(batch), fromOffset, bytesMax: unpackedBytesMax };

@@ -7,6 +7,7 @@
 // summed: it never leaves the process. Left to others: unpacking (compression.ts).
 
 import { int16At, putInt16, putInt32 } from "../bytes/big-endian.ts";
+import { joinBytes } from "../bytes/join.ts";
 import { VarintReader } from "../bytes/varint.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import {
@@ -20,12 +21,10 @@ import {
 /** The stored batch with these unpacked records; a copy. */
 export function plainBatch(
   stored: Uint8Array,
-  records: Uint8Array,
+  records: readonly Uint8Array[],
   of: Pick<BatchHeader, "lastOffsetDelta" | "recordCount">,
 ): Uint8Array {
-  const batch = new Uint8Array(batchHeaderBytes + records.length);
-  batch.set(stored.subarray(0, batchHeaderBytes));
-  batch.set(records, batchHeaderBytes);
+  const batch = joinBytes([stored.subarray(0, batchHeaderBytes), ...records]);
   putInt32(batch, field.length, batch.length - bytesBeforeLength);
   putInt16(batch, field.attributes, int16At(stored, field.attributes) & ~attribute.codec);
   putInt32(batch, field.lastOffsetDelta, of.lastOffsetDelta);
@@ -81,7 +80,7 @@ export class BatchInParts {
     [first, end]: readonly [number, number],
     of: Pick<BatchHeader, "lastOffsetDelta" | "recordCount">,
   ): Uint8Array {
-    return plainBatch(this.#stored, this.#records.subarray(first, end), of);
+    return plainBatch(this.#stored, [this.#records.subarray(first, end)], of);
   }
 }
 

@@ -4,10 +4,13 @@ import { LargeReads } from "../../edge/server/large-reads.ts";
 import { fetchInTurn } from "../../edge/server/page.ts";
 import { endTurn } from "../../edge/server/request-context.ts";
 import type { Services } from "../../edge/server/services.ts";
+import { leaseInTurn } from "../../edge/server/lease-turn.ts";
+import type { RouteContext } from "../../edge/server/route-context.ts";
 import { Steps } from "../../edge/server/steps.ts";
 import { Turns } from "../../edge/server/turns.ts";
 import { anonymous } from "../../src/authorize.ts";
 import type { FetchResponse } from "../../src/broker/broker.ts";
+import type { LeaseRequest } from "../../src/broker/shares.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
@@ -120,5 +123,34 @@ test.each([
     world.advance(1);
     await nextTurn(systemWorld);
     expect(begun).toBe(9);
+  },
+);
+
+test.each(["wait", "have left"])(
+  "of offenders who %s, only a few lease before their turn",
+  async (who) => {
+    let [leases, returns] = [0, 0];
+    const records = [{ key: null, value: new Uint8Array(100_000), headers: [] }];
+    const shares = {
+      lease: () => nextTurn(systemWorld).then(() => ((leases += 1), { ok: true, records })),
+      settle: async () => void (returns += 1),
+    };
+    const world = Object.assign(new StillWorld(), { isOffender: () => true });
+    const services = { ...servicesOf(1, world), broker: { shares: async () => shares } };
+    const pageTurns = new Turns(100_000_000, { world });
+    Object.assign(services, { pageTurns, largeReads: new LargeReads(world, pageTurns) });
+    while (pageTurns.now("other", 100_000) !== null) continue;
+    const leaving = new AbortController();
+    if (who === "have left") leaving.abort();
+    const asked = { topics: ["a"], waitMs: 0 } as unknown as LeaseRequest;
+    const answers = Array.from({ length: 100 }, (_, i) => {
+      const context = { request: { address: `a${i}`, signal: leaving.signal }, turn: null };
+      return leaseInTurn({ services, context } as unknown as RouteContext, asked);
+    });
+    for (let turn = 0; turn < 30; turn += 1) await nextTurn(systemWorld);
+    leaving.abort();
+    expect(leases).toBeLessThanOrEqual(16);
+    expect((await Promise.all(answers)).filter(({ ok }) => ok)).toEqual([]);
+    expect(returns).toBe(leases);
   },
 );

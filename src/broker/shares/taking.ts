@@ -3,8 +3,6 @@
 // Promise: markers, aborted records and what the log has no more are passed over, never leased; a call does a bounded amount
 // of reading; what was leased before a read failed is handed out. Left to others: which records (src/shares/acquisition.ts).
 
-import { freeBytes } from "../../bytes/free.ts";
-import { joinBytes } from "../../bytes/join.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
 import { granted, refusalOf, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
@@ -162,10 +160,7 @@ export class Taking {
     }
     if (!this.#isFull) this.#walk.pass(nextOffsetAt(batch, 0));
     const of = { lastOffsetDelta, recordCount: leased.length };
-    if (leased.length === 0) return;
-    const joined = joinBytes(leased);
-    this.#batches.push(plainBatch(batch, joined, of));
-    freeBytes(joined);
+    if (leased.length > 0) this.#batches.push(plainBatch(batch, leased, of));
   }
 }
 
