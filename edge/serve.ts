@@ -6,17 +6,18 @@
 
 import { limits } from "../src/limits.ts";
 import { doorConnectionsMax } from "../src/sockets/connections-max.ts";
+import { lessWhenShort } from "../src/sockets/crowd.ts";
 import { bind } from "../src/sockets/listen.ts";
 import type { ServerTls } from "../src/sockets/tls.ts";
-import { systemWorld, type World } from "../src/world.ts";
+import type { World } from "../src/world.ts";
 import { HttpServer } from "./http/server.ts";
 import type { Door } from "./server/door.ts";
 
 export interface ServeOptions {
   readonly door: Pick<Door, "answer" | "close"> & Partial<Pick<Door, "precedence">>;
-  /** Clock of its timeouts; the system's unless given. */
-  readonly world?: World;
-  /** Left out: limits.heldBytesMax. */
+  /** The node's: it tells when memory is short, and who the offenders are. */
+  readonly world: World;
+  /** Left out: limits.heldBytesMax, and less while memory is short. */
   readonly heldBytesMax?: () => number;
   /** Address to bind; 127.0.0.1 unless the operator decided otherwise. */
   readonly host: string;
@@ -51,7 +52,7 @@ export async function serve({
   proxies = [],
   onKafkaClient,
   http2 = false,
-  world = systemWorld,
+  world,
   heldBytesMax,
   connectionsMax = doorConnectionsMax().http,
 }: ServeOptions): Promise<Served> {
@@ -66,7 +67,7 @@ export async function serve({
     listen: await bind({ hostname: host, port, allowHalfOpen: true, tls, http2 }, world),
     world,
     connectionsMax,
-    heldBytesMax: heldBytesMax ?? limits.heldBytesMax,
+    heldBytesMax: heldBytesMax ?? lessWhenShort(world, limits.heldBytesMax),
     answer,
     deferDear: door.precedence?.defer,
     onKafkaClient,

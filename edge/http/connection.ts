@@ -160,7 +160,9 @@ export class Connection implements Member {
   /** For the request that is next, or under way. */
   get #budget(): TurnBudget {
     const isSmall = (this.#input?.length ?? 0) + this.#headBytes < smallBytesMax;
-    return isSmall && this.#knownHead !== null ? this.steadyBudget : this.#pacing.dearBudget;
+    return isSmall && this.#knownHead !== null
+      ? this.steadyBudget
+      : this.#pacing.budgets.dearBudget;
   }
 
   /** Reports the bytes held for this caller, and stops reading the socket while enough of them wait. */
@@ -235,6 +237,7 @@ export class Connection implements Member {
 
   /** Others need the room: for connections, or for bytes that wait. */
   drop(): void {
+    this.#parts.refused.add(this.address, this.#body?.heldBytes ?? 0);
     this.#wire.terminate();
     // node:net reports the close later; until then its bytes must not be counted again, or others are dropped for them.
     this.closed();
@@ -429,7 +432,8 @@ export class Connection implements Member {
     if (typeof body === "function") return this.#follow(exchange, answer, body);
     const isText = typeof body === "string";
     const length = body === null ? 0 : isText ? Buffer.byteLength(body) : body.length;
-    (length < smallBytesMax ? this.#budget : this.#pacing.dearBudget).spend(length * costs.byte);
+    const budget = length < smallBytesMax ? this.#budget : this.#pacing.budgets.dearBudget;
+    budget.spend(length * costs.byte);
     const head = headOf(answer, { framing: length, keep, date: this.#parts.date.text });
     if (exchange.method === "HEAD" || body === null) this.#outbox.write(head);
     else this.#outbox.writeAnswer(head, body, length);

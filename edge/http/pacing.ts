@@ -4,7 +4,6 @@
 // answers cost, and pausing the socket (connection.ts).
 
 import type { Crowd } from "../../src/sockets/crowd.ts";
-import type { OffendersBudget } from "../../src/sockets/duty-cycle.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import type { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
@@ -27,10 +26,9 @@ export interface PacingParts extends Budgets {
   readonly userAddresses: UserAddresses;
   /** Bytes that wait for callers. */
   readonly held: Crowd;
-  /** For first and large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
+  /** For first and large reads from an address whose bytes do not fit into `held`, that is among `refused`, or an offender. */
   readonly crowdingBudget: TurnBudget;
-  /** In place of all but `budget`. */
-  readonly offendersBudget: OffendersBudget;
+  readonly isOffender: (address: string) => boolean;
   readonly refused: RefusedSenders;
 }
 
@@ -66,11 +64,6 @@ export class Pacing {
   loggedIn(): void {
     this.budgets = this.#parts.ofUsers;
     this.#parts.userAddresses.add(this.#paced.address);
-  }
-
-  /** For a first request, and one that is not small. */
-  get dearBudget(): TurnBudget {
-    return this.#parts.offendersBudget(this.#paced.address) ?? this.budgets.dearBudget;
   }
 
   open(): void {
@@ -128,11 +121,11 @@ export class Pacing {
 
   /** For the socket's first read, and its large ones. */
   get #readBudget(): TurnBudget {
-    const { held, refused, crowdingBudget, offendersBudget } = this.#parts;
+    const { held, refused, crowdingBudget, isOffender } = this.#parts;
     const { dearBudget, uploadBudget } = this.budgets;
     const { address } = this.#paced;
-    const crowds = held.isCrowding(address) || refused.has(address);
-    const usual = this.#reads > 1 ? uploadBudget : dearBudget;
-    return offendersBudget(address) ?? (crowds ? crowdingBudget : usual);
+    if (held.isCrowding(address) || refused.has(address) || isOffender(address))
+      return crowdingBudget;
+    return this.#reads > 1 ? uploadBudget : dearBudget;
   }
 }

@@ -1,4 +1,4 @@
-// Addresses whose large body was read whole and then refused for want of room. They were told to come back in a second, and
+// Addresses whose large body was read and then refused or cut off for want of room. They should come back in a second, and
 // until then what they send is read by the clock (src/sockets/turn-costs.ts): most of it would be refused too.
 
 const refusedMs = 1_000;
@@ -14,7 +14,7 @@ export class RefusedSenders {
     this.#now = now;
   }
 
-  /** A request of this address, with a body of so many bytes, was answered with 503. */
+  /** A request of this address, with a body of so many bytes, was answered with 503 or cut off. */
   add(address: string, bodyBytes: number): void {
     if (bodyBytes < bodyBytesMin) return;
     if (this.#until.size >= addressesMax) this.#until.clear();

@@ -8,7 +8,7 @@
 // Promise: stop() lets answers under way finish. Left to others: what is answered (../server/door.ts), how many connections
 // there may be and for how long (src/sockets/connection-table.ts).
 
-import type { World } from "../../src/world.ts";
+import { isOffender, type World } from "../../src/world.ts";
 import { DateText } from "./answer-head.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
 import { Crowd, isVeryShort } from "../../src/sockets/crowd.ts";
@@ -18,7 +18,6 @@ import type { Answering, HttpRequest } from "./message.ts";
 import type { Budgets } from "./pacing.ts";
 import { RefusedSenders } from "./refused-senders.ts";
 import { costsMax, crowdingMs } from "../../src/sockets/turn-costs.ts";
-import { offendersBudget } from "../../src/sockets/duty-cycle.ts";
 import { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 
@@ -70,7 +69,7 @@ export class HttpServer {
         (work) => world.setTimer(crowdingMs * (isVeryShort(world) ? 2 : 1), work),
         costsMax.crowding,
       ),
-      offendersBudget: offendersBudget(world),
+      isOffender: (address) => isOffender(world, address),
       refused: new RefusedSenders(() => world.monotonic()),
       date: new DateText(() => world.now()),
       isStopping: () => this.#stopping,

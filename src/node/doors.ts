@@ -10,8 +10,6 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Jobs } from "../jobs/job.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import type { Security } from "../security/security.ts";
-import { limits } from "../limits.ts";
-import { lessWhenShort } from "../sockets/crowd.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import { NodeJobs } from "./jobs.ts";
 import type { KafkaPort } from "./kafka-port.ts";
@@ -104,7 +102,7 @@ async function openDoor(
     tls,
     proxies,
     connectionsMax,
-    heldBytesMax: lessWhenShort(world, limits.heldBytesMax),
+    world,
     onKafkaClient,
   });
   for (const part of Object.values(lazy)) part.start();

@@ -130,11 +130,17 @@ export class NodeJobs {
     }
   }
 
-  async #serve(place: Omit<ServeOptions, "door">, answer: Answer): Promise<Served> {
+  async #serve(place: Omit<ServeOptions, "door" | "world">, answer: Answer): Promise<Served> {
     const { serve } = await import("../../edge/serve.ts");
+    const { world, options } = this.#parts;
     // The two doors have most of the process's descriptors.
-    const connectionsMax = Math.ceil(doorConnectionsMax(this.#parts.options.settings).http / 8);
-    return await serve({ ...place, connectionsMax, door: { answer, close: () => undefined } });
+    const connectionsMax = Math.ceil(doorConnectionsMax(options.settings).http / 8);
+    return await serve({
+      ...place,
+      world,
+      connectionsMax,
+      door: { answer, close: () => undefined },
+    });
   }
 }
 

@@ -33,7 +33,7 @@ const answerMs = 2_000;
 /** Throws the Fault invalid_config when it cannot listen. */
 export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs): Promise<Served> {
   const { host, isMovable } = wanted;
-  const { dir, log, tls, proxies, connectionsMax } = needs;
+  const { dir, world, log, tls, proxies, connectionsMax } = needs;
   const file = dir !== null && isMovable ? join(dir, "registry-port.json") : null;
   const known = file === null ? null : readPort(file);
   const first = known ?? wanted.port;
@@ -43,7 +43,7 @@ export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs
   };
   for (let port = first; ; port += 1) {
     try {
-      const served = await serve({ door, host, port, tls, proxies, connectionsMax });
+      const served = await serve({ door, world, host, port, tls, proxies, connectionsMax });
       if (file !== null && known === null) writePort(file, port);
       if (port !== first)
         log.write(
@@ -59,7 +59,7 @@ export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs
         const owner = await (await import("./port-owner.ts")).portOwner(host, port);
         throw unbound({ host, port }, `it is taken by ${owner ?? "another process"}`);
       }
-      if (port === known && needs.hasSchemas && (await isRegistry(urlOf(host, port), needs.world)))
+      if (port === known && needs.hasSchemas && (await isRegistry(urlOf(host, port), world)))
         throw unbound(
           { host, port },
           "another registry has the port by which this node's clients know it",

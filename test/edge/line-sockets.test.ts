@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { once } from "node:events";
 import { serve, type Served } from "../../edge/serve.ts";
 import { limits } from "../../src/limits.ts";
+import { systemWorld } from "../../src/world.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 import { Line } from "./line.ts";
 
@@ -16,7 +17,7 @@ let line: Line;
 beforeEach(async () => {
   node = await openDoor();
   await node.ask("POST /v1/topics", { name: "t", partitions: 1 });
-  served = await serve({ door: node.door, host: "127.0.0.1", port: 0 });
+  served = await serve({ door: node.door, world: systemWorld, host: "127.0.0.1", port: 0 });
   line = new Line(served.port);
   await once(line.socket, "connect");
 });

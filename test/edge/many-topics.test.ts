@@ -4,6 +4,7 @@ import { serve, type Served } from "../../edge/serve.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
+import { systemWorld } from "../../src/world.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { startShop } from "../security/shop.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
@@ -13,7 +14,7 @@ let door: DoorUnderTest;
 let served: Served;
 beforeEach(async () => {
   door = await openDoor();
-  served = await serve({ door: door.door, host: "127.0.0.1", port: 0 });
+  served = await serve({ door: door.door, world: systemWorld, host: "127.0.0.1", port: 0 });
 });
 afterEach(async () => {
   await served.stop({ graceMs: 0 });

@@ -6,6 +6,7 @@ import { afterEach, expect, test } from "bun:test";
 import { serve, type Served } from "../../edge/serve.ts";
 import type { Door } from "../../edge/server/door.ts";
 import { limits } from "../../src/limits.ts";
+import { systemWorld } from "../../src/world.ts";
 import { until } from "../world/real-time.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 import { Line } from "./line.ts";
@@ -37,7 +38,13 @@ async function open(records: number, heldBytesMax: number = limits.heldBytesMax)
       return node.door.answer(request);
     },
   };
-  served = await serve({ door, host: "127.0.0.1", port: 0, heldBytesMax: () => heldBytesMax });
+  served = await serve({
+    door,
+    world: systemWorld,
+    host: "127.0.0.1",
+    port: 0,
+    heldBytesMax: () => heldBytesMax,
+  });
 }
 
 const write = (value: string) => node.ask("POST /v1/topics/t/records", { records: [{ value }] });

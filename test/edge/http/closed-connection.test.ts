@@ -29,7 +29,7 @@ test("a closed connection keeps neither its request nor the reader of its body",
     budget,
     dearBudget: budget,
     crowdingBudget: budget,
-    offendersBudget: () => null,
+    isOffender: () => false,
     refused: new RefusedSenders(() => 0),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
@@ -55,7 +55,7 @@ test("a closed connection leaves the queues of the budgets", () => {
     budget,
     dearBudget: budget,
     crowdingBudget: budget,
-    offendersBudget: () => null,
+    isOffender: () => false,
     refused: new RefusedSenders(() => 0),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
@@ -69,27 +69,32 @@ test("a closed connection leaves the queues of the budgets", () => {
   expect((queued.mock.contexts[0] as Rounds<unknown>).isEmpty).toBe(true);
 });
 
-test("an offender's new connections wait for a budget of their own", () => {
+test("the sockets of an offender, and of one whose large body was cut off, are read by the clock", () => {
   const [budget, slowBudget] = [new TurnBudget(ignore, Infinity), new TurnBudget(ignore, 1)];
   slowBudget.spend(1);
-  const asked: string[] = [];
   const parts = {
-    answer: ({ address }: HttpRequest) => (asked.push(address), new Promise(ignore)),
+    answer: () => new Promise(ignore),
     crowd: new Crowd(Infinity),
     held: new Crowd(Infinity),
     now: () => 0,
     budget,
     dearBudget: budget,
-    offendersBudget: (address: string) => (address === "offender" ? slowBudget : null),
+    crowdingBudget: slowBudget,
+    isOffender: (address: string) => address === "offender",
     refused: new RefusedSenders(() => 0),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const paused: string[] = [];
-  for (const remoteAddress of ["offender", "other"]) {
+  const cutOff = { remoteAddress: "cut off", pause: ignore, terminate: ignore } as unknown as Wire;
+  const upload = new Connection(parts, cutOff);
+  const head = "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 9000000\r\n\r\n";
+  upload.data(Buffer.from(head.padEnd(2_000_000)));
+  upload.drop();
+  for (const remoteAddress of ["offender", "other", "cut off"]) {
     const wire = { remoteAddress, pause: () => void paused.push(remoteAddress) } as unknown as Wire;
     new Connection(parts, wire).data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
   }
-  expect([paused, asked]).toEqual([["offender"], ["other"]]);
+  expect(paused).toEqual(["offender", "cut off"]);
 });
 
 test("the addresses of one IPv6 network have one share, and each is known by its own", () => {
@@ -102,7 +107,7 @@ test("the addresses of one IPv6 network have one share, and each is known by its
     now: () => 0,
     budget,
     dearBudget: budget,
-    offendersBudget: () => null,
+    isOffender: () => false,
     refused: new RefusedSenders(() => 0),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
@@ -127,7 +132,7 @@ test("an upload that has begun does not wait behind those who connect", () => {
     budget,
     dearBudget,
     uploadBudget: new TurnBudget(ignore, Infinity),
-    offendersBudget: () => null,
+    isOffender: () => false,
     refused: new RefusedSenders(() => 0),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
@@ -162,7 +167,7 @@ test("who has logged in does not wait behind strangers, nor does the next connec
     ...budgets(100),
     ofUsers: budgets(Infinity),
     ofLikelyUsers: budgets(Infinity),
-    offendersBudget: () => null,
+    isOffender: () => false,
     refused: new RefusedSenders(() => 0),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
