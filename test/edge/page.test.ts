@@ -116,7 +116,9 @@ test.each([
     const hang = () => ((begun += 1), new Promise<object>(() => undefined));
     const read = { address: "a", source: "t" };
     for (let i = 0; i < 9; i += 1)
-      void (how === "few" ? largeReads.few(read, hang) : largeReads.look(read, hang));
+      void (how === "few"
+        ? largeReads.few(read, hang)
+        : largeReads.look(read, hang, new AbortController().signal));
     world.advance(ms - 1);
     await nextTurn(systemWorld);
     expect(begun).toBe(8);
