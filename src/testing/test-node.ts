@@ -13,7 +13,7 @@ import type { MemoryMeeting } from "../node/memory-peers.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
 import type { Peer } from "../transport/transport.ts";
 import { version } from "../version.ts";
-import type { World } from "../world.ts";
+import { systemWorld, type World } from "../world.ts";
 import { doorOf, Life, storeOf, transportOf, worldOf } from "./life.ts";
 import type { TestJobOptions } from "./test-jobs.ts";
 import { TestClient } from "./test-client.ts";
@@ -168,7 +168,7 @@ class Port {
       answer: (request) => gate.door?.answer(request) ?? closed,
       close: () => gate.door?.close(),
     };
-    return new Port(await serve({ door, host: "127.0.0.1", port }), gate);
+    return new Port(await serve({ door, world: systemWorld, host: "127.0.0.1", port }), gate);
   }
 
   private constructor(served: Served, gate: { door: ServeOptions["door"] | null }) {

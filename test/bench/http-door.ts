@@ -33,7 +33,7 @@ const doorWorld: World = {
   setTimer: (delayMs, fn) => world.setTimer(delayMs / speed, fn),
 };
 const door = createDoor({ broker, slabs, world: doorWorld });
-const served = await serve({ door, world: systemWorld, host: "127.0.0.1", port: 0 });
+const served = await serve({ door, world, host: "127.0.0.1", port: 0 });
 console.log(served.url);
 
 process.once("SIGTERM", () => {

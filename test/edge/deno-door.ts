@@ -16,7 +16,7 @@ const host = createReplicaHost({ world, journal, nodeId: 1 });
 const options = { nodeId: 1, version: "0.1.0" };
 const broker = await createBroker({ world, journal, host, slabs, options });
 const door = createDoor({ broker, slabs, world });
-const served = await serve({ door, world: systemWorld, host: "127.0.0.1", port: 0 });
+const served = await serve({ door, world, host: "127.0.0.1", port: 0 });
 console.log(served.url);
 process.stdin.resume();
 process.stdin.on("end", () => {

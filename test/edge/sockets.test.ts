@@ -178,7 +178,12 @@ test("stop() ends tails and long polls and frees the port", async () => {
 });
 
 test("a port that is taken is told by its code", async () => {
-  const other = serve({ door: node.door, host: "127.0.0.1", port: served.port });
+  const other = serve({
+    door: node.door,
+    world: systemWorld,
+    host: "127.0.0.1",
+    port: served.port,
+  });
   expect(await other.catch((fault: { code: string }) => fault.code)).toBe("EADDRINUSE");
 });
 

@@ -13,7 +13,7 @@ async function open(bounds: Pick<ServeOptions, "connectionsMax" | "heldBytesMax"
   const secure = await startSecureNode({ kafka: null });
   const { broker, security } = secure.node;
   const door = createDoor({ broker, slabs: createSlabPool(), world, options: { security } });
-  const served = await serve({ door, world: systemWorld, host: "127.0.0.1", port: 0, ...bounds });
+  const served = await serve({ door, world, host: "127.0.0.1", port: 0, ...bounds });
   await secure.send(secure.admin, "POST /v1/topics", { name: "t" });
   const lines: Line[] = [];
   const call = (text: string, from?: string): Line => {
