@@ -28,6 +28,7 @@ const heldMsMax = 250;
 /** Latencies that always pass: p50 and p99. A large write passes through a dozen steps, between which others have theirs. */
 const latencyMsMax: Readonly<Record<Kind, readonly [number, number]>> = {
   write: [15, 100],
+  "connect and write": [15, 100],
   read: [15, 100],
   tail: [15, 100],
   "write 500 KB": [100, 1_000],

@@ -1,9 +1,10 @@
-// Honest clients beside the abuse, on a thread of their own: one that writes, one that reads what was written, one that
-// writes a large record now and then, and one that follows the topic. What they tell is how long each answer took.
+// Honest clients beside the abuse, on a thread of their own: one that writes, one that connects anew for each write, one that
+// reads what was written, one that writes a large record now and then, and one that follows the topic. What they tell is
+// how long each answer took.
 
 import { isMainThread, Worker, workerData } from "node:worker_threads";
 
-export const kinds = ["write", "read", "write 500 KB", "tail"] as const;
+export const kinds = ["write", "connect and write", "read", "write 500 KB", "tail"] as const;
 export type Kind = (typeof kinds)[number];
 
 /** What one kind of client met. */
@@ -71,11 +72,12 @@ function work({ url, key, seen }: Work): void {
     void once();
   };
   const records = `${url}/v1/topics/honest/records`;
-  const post = async (value: string): Promise<boolean> => {
+  const post = async (value: string, more: RequestInit = {}): Promise<boolean> => {
     const answer = await fetch(records, {
       method: "POST",
       headers: { "content-type": "application/json", ...key },
       body: JSON.stringify({ records: [{ value }] }),
+      ...more,
     });
     const text = await answer.text();
     if (answer.status !== 200) throw new Error(text);
@@ -83,6 +85,7 @@ function work({ url, key, seen }: Work): void {
   };
   const large = "x".repeat(500_000);
   repeat("write", 20, () => post(`at ${performance.now()}`));
+  repeat("connect and write", 100, () => post("new", { keepalive: false }));
   repeat("write 500 KB", 1_000, () => post(large));
   repeat("read", 50, async () => {
     const answer = await fetch(`${records}?last=1`, { headers: key });
