@@ -8,7 +8,7 @@ import type { World } from "../world.ts";
 import type { Addresses, BrokerAddress, HostPort } from "./addresses.ts";
 import { ClosestReplica } from "./closest-replica.ts";
 import { FetchSessions } from "./fetch-sessions.ts";
-import { BatchOrder } from "./batch-order.ts";
+import { BatchOrder } from "../broker/batch-order.ts";
 import { Groups, Records } from "./records.ts";
 import { ShareSessions } from "./share-sessions.ts";
 

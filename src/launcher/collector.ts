@@ -11,10 +11,8 @@
 //
 // Bun does not start with a setting that it does not know: see to them when its version changes.
 
-import { Buffer } from "node:buffer";
 import process from "node:process";
 import { ownCommand } from "../program-files.ts";
-import type { World } from "../world.ts";
 import settings from "./collector.json" with { type: "json" };
 
 /** Begins this process again, with the same id and arguments, unless it has the settings (rivulet.js passes them). Those
@@ -28,22 +26,3 @@ export function restartWithCollectorSettings(): void {
   const [program, args] = ownCommand(argv.slice(2));
   process.execve?.(program, [program, ...args], { ...settings, ...env });
 }
-
-/** Begins a full collection that runs beside the program. Bun only. Cost: two collections of the nursery.
- *
- *  Bun has no call for it: Bun.gc(true) stops the thread for 200 ms, and Bun.gc(false) is full only if much has survived the
- *  collection before. So a ballast survives one. Its pages are never touched, and take no memory. */
-export function beginFullCollection(world: Pick<World, "setTimer">): void {
-  const ballast = Buffer.allocUnsafeSlow(ballastBytes).buffer;
-  Bun.gc(false);
-  // Not edenGC(), which would wait for a full collection that is under way.
-  world.setTimer(nurseryMs, () => {
-    ballast.transfer(0);
-    Bun.gc(false);
-  });
-}
-
-/** Two collections of the nursery are over by then, as a rule. Else this try fails, and the caller's next one follows. */
-const nurseryMs = 40;
-/** Enough for a heap of 600 MB. */
-const ballastBytes = 256 * 1_048_576;

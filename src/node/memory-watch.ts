@@ -10,10 +10,10 @@
 // event loop. Elsewhere than on Bun nothing is done.
 
 import { collectInWorkers } from "../journal/worker-port.ts";
-import { beginFullCollection } from "../launcher/collector.ts";
 import { residentBytes } from "../resident-bytes.ts";
 import { takeDropped, type Dropped } from "../sockets/crowd.ts";
 import type { Timer, World } from "../world.ts";
+import { beginFullCollection } from "./full-collection.ts";
 import { Offenders } from "./offenders.ts";
 
 const busyBytes = 250e6;

@@ -33,7 +33,7 @@ export interface Conditions {
   readonly fence?: string;
   /** A mirror's batch: the log must be sealed in this owner epoch (seal.ts). */
   readonly copiedIn?: number;
-  /** The batch must not be the first that is known of its producer (kafka/batch-order.ts). */
+  /** The batch must not be the first that is known of its producer (broker/batch-order.ts). */
   readonly followsAnother?: boolean;
 }
 

@@ -3,7 +3,7 @@
 import { expect, test } from "bun:test";
 import settings from "../../src/launcher/collector.json" with { type: "json" };
 
-const collector = import.meta.resolve("../../src/launcher/collector.ts");
+const collector = import.meta.resolve("../../src/node/full-collection.ts");
 
 /** The kinds of the collections that `work` causes beside a heap of 100 MB, and what it prints. */
 function collectionsOf(work: string) {

@@ -5,7 +5,7 @@ import type { Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import { stepsPerCall, stepsPerTurn } from "../budget.ts";
-import type { BatchUnderWay } from "../batch-order.ts";
+import type { BatchUnderWay } from "../../broker/batch-order.ts";
 import { currentLeader, errorCodes, produceErrorCode } from "../errors.ts";
 import { refuseWriter, writeRefusal } from "../transaction-requests.ts";
 import { array, int16, int32, int64, records, string, struct, uuid } from "../../schema/field.ts";

@@ -3,7 +3,7 @@
 //   0-9 refused here (no such topic yet, not the leader yet) or lost on its way | 10-19 -> try again | 0-9 again -> appended
 //
 // Why: a leader takes any sequence of a producer that it does not know, and librdkafka takes the success of a batch for that of
-// all before it. It reported records as delivered that were never stored. Only the door sees every batch, in the client's order.
+// all before it. It reported records as delivered that were never stored. The Kafka door tells it of every batch, in order.
 //
 // Promise: while a batch is under way or will come again, no later one begins its producer's state. Behind one that will come
 // again nobody hears "out of order". Left to others: for how long, and what the leader refuses (partition/refused-batches.ts).
@@ -13,7 +13,9 @@ import { limits } from "../limits.ts";
 import { behindEarlier, RefusedBatches, type Sequenced } from "../partition/refused-batches.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
-import type { Place } from "./records.ts";
+import type { PartitionAppend } from "./broker.ts";
+
+type Place = Pick<PartitionAppend, "topic" | "partition">;
 
 export interface BatchUnderWay extends Sequenced {
   /** An earlier batch of its producer may still be written. */
