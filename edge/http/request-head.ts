@@ -138,7 +138,8 @@ function understand(read: {
   }
   if (length !== undefined && !/^\d{1,15}$/.test(length))
     return bad("Content-Length must be a number");
-  const expect = headers["expect"]?.toLowerCase();
+  // An empty list expects nothing: "Expect:" switches the header off in curl, and other libraries send it as it is.
+  const expect = headers["expect"]?.toLowerCase() || undefined;
   if (expect !== undefined && expect !== "100-continue")
     return { status: 417, detail: "Expect must be 100-continue" };
   return {

@@ -37,6 +37,7 @@ describe("parseHead()", () => {
     ["POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 12", { bodyBytes: 12 }],
     ["POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: Chunked", { bodyBytes: -1 }],
     ["POST / HTTP/1.1\r\nHost: x\r\nExpect: 100-Continue", { expectsContinue: true }],
+    ["POST / HTTP/1.1\r\nHost: x\r\nExpect: ", { expectsContinue: false }],
   ])("%j", (text, wanted) => {
     expect(parseHead(text)).toMatchObject(wanted);
   });
