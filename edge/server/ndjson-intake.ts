@@ -29,6 +29,9 @@ const aheadBytesMax = 1_048_576;
 /** What a decoder gives in one step: large enough for freeBytes(). */
 const chunkSize = 32_768;
 const ratioMax = 100;
+/** Each frame is a call to the decoder: 13 MB of empty ones took 19 s. The shortest line has more bytes, and the decoder is never
+ *  so many frames behind. */
+const [frameBytesMin, freeFrames] = [8, 8_192];
 const newline = 0x0a;
 const hasLineEnd = (chunk: Uint8Array): boolean => chunk.includes(newline);
 
@@ -260,7 +263,7 @@ function tooQuiet(): Refusal {
 
 const windowTooLarge = `A zstd stream may look back ${2 ** (windowLogMax - 20)} MiB: compress without --long and --ultra`;
 
-/** More came out of few bytes than any log holds. */
+/** More came out of few bytes than any log holds, or next to nothing out of many frames. */
 class Bomb extends Error {}
 
 function whyBroken(thrown: unknown, encoding: BodyEncoding | null): Refusal {
@@ -335,11 +338,16 @@ async function* framesOf(
   read: Progress,
 ): AsyncGenerator<Uint8Array> {
   const pieces = new ZstdPieces();
+  let frames = 0;
   for await (const chunk of chunks) {
     const cut = pieces.cut(chunk);
     if (cut === null) throw new NotWhole();
     read.windowBytes = pieces.windowBytes;
-    yield* cut;
+    for (const [at, piece] of cut.entries()) {
+      if (at > 0 && ++frames > freeFrames + read.decoded / frameBytesMin)
+        throw new Bomb(`The frames of a zstd stream must hold ${frameBytesMin} bytes on average`);
+      yield piece;
+    }
   }
   if (!pieces.whole) throw new NotWhole();
 }

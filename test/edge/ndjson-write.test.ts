@@ -270,6 +270,18 @@ describe("NDJSON in", () => {
     }
   });
 
+  test("thousands of zstd frames are taken with a line each, and refused with next to nothing", async () => {
+    const lastOf = async (text: string) => {
+      const frame = zstdCompressSync(text);
+      const body = Buffer.alloc(12_000 * frame.length, frame);
+      const answer = await node.ask(onPartition, body, { ...lines, "content-encoding": "zstd" });
+      return linesOf(answer.text).at(-1);
+    };
+    expect(await lastOf(good("a"))).toEqual({ done: true, count: 12_000 });
+    for (const text of ["", "\n"])
+      expect(await lastOf(text)).toMatchObject({ code: "body_too_large" });
+  }, 30_000);
+
   test("a failed partition ends it at its first line, and says whether later lines may be there", async () => {
     verbs.produce = async (request) => {
       const outcomes = await produce(request);
