@@ -8,7 +8,7 @@
 // Promise: while a batch is under way or will come again, no later one begins its producer's state. Behind one that will come
 // again nobody hears "out of order". Left to others: for how long, and what the leader refuses (partition/refused-batches.ts).
 
-import { codes, refuse, type Refusal } from "../errors.ts";
+import { codes, refuse, type Code, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { behindEarlier, RefusedBatches, type Sequenced } from "../partition/refused-batches.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
@@ -66,9 +66,15 @@ export class BatchOrder {
   }
 }
 
-/** Kafka's clients take an unknown topic for stale metadata. */
 function comesAgain({ code }: Refusal): boolean {
-  return (
-    codes[code].retryable || code === "unknown_topic_or_partition" || code === "unknown_topic_id"
-  );
+  return codes[code].retryable || retriedByKafka.has(code);
 }
+
+/** Final for our own clients, but retriable in Kafka's table of errors. */
+const retriedByKafka: ReadonlySet<Code> = new Set([
+  "corrupt_message",
+  "unknown_topic_or_partition",
+  "unknown_topic_id",
+  "storage_failed",
+  "storage_damaged",
+]);

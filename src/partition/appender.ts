@@ -41,7 +41,7 @@ import {
   type PendingKey,
 } from "./pending-state.ts";
 import type { ProducerBatch, ProducerState } from "./producers.ts";
-import { RefusedBatches } from "./refused-batches.ts";
+import { behindEarlier, RefusedBatches } from "./refused-batches.ts";
 import { isInSync } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
 import { logStartWith, type ManifestChange } from "./tier-manifest.ts";
@@ -117,7 +117,9 @@ export class Appender {
     const decision = decide(this.#parts.state, this.#pendingState, candidate);
     if (decision.kind === "refused")
       return this.#answerStanding(decision.refusal, (refusal) => {
-        if (producer !== null) this.#refused.refused(producer, refusal, this.#now());
+        // The door holds that one. If both did, each would begin a new minute for the other's sake, for ever.
+        if (producer !== null && decision.refusal !== behindEarlier)
+          this.#refused.refused(producer, refusal, this.#now());
         answer(refusal);
       });
     const refusal = decision.kind === "append" ? this.#refuseAppend(request, header) : null;

@@ -1,6 +1,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
-import { refuse } from "../../src/errors.ts";
+import { codes, refuse } from "../../src/errors.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { systemWorld } from "../../src/world.ts";
 import { sequenced } from "../broker/batches.ts";
 import { must } from "../broker/harness.ts";
 import { answerOf, requestBytes, WireClient } from "./wire-client.ts";
@@ -68,6 +69,20 @@ describe("a producer's batch does not overtake one that", () => {
     30_000,
   );
 
+  test.each(["storage_failed", "storage_damaged", "corrupt_message"] as const)(
+    "heard %s, after which Kafka's clients send again",
+    async (code) => {
+      await using cluster = await startCluster({ nodes: 1 });
+      await cluster.createTopic("orders");
+      const { records } = cluster.node(1).running!.broker;
+      spyOn(records, "produce").mockResolvedValueOnce([{ ...refuse(code, "No"), partition: 0 }]);
+      await using client = await WireClient.connect(cluster.node(1).kafka);
+      expect(await send(client, [0])).toEqual([codes[code].kafka]);
+      expect(await send(client, [1])).toEqual([tryAgain]);
+      expect(await send(client, [0, 1])).toEqual([0, 0]);
+    },
+  );
+
   test("a gateway is losing on its way to the leader", async () => {
     await using cluster = await startCluster();
     await cluster.createTopic("orders");
@@ -96,4 +111,21 @@ test("an unknown producer begins at any sequence, and a gap is out of order", as
   expect(await send(client, [0])).toEqual([outOfOrder]);
   expect(await send(client, [13, 14])).toEqual([outOfOrder, outOfOrder]);
   expect(await send(client, [12, 14])).toEqual([0, outOfOrder]);
+});
+
+test("a producer that sends no batch again is refused for one minute only", async () => {
+  let passedMs = 0;
+  const monotonic = systemWorld.monotonic.bind(systemWorld);
+  using _clock = spyOn(systemWorld, "monotonic").mockImplementation(() => monotonic() + passedMs);
+  await using cluster = await startCluster({ nodes: 1, now: () => Date.now() + passedMs });
+  await using client = await WireClient.connect(cluster.node(1).kafka);
+  expect(await send(client, [0])).toEqual([unknownTopic]);
+  await cluster.createTopic("orders");
+  const refused = [];
+  for (let sequence = 1; sequence <= 40; sequence++) {
+    passedMs += 22_000;
+    const [code] = await send(client, [sequence]);
+    if (code !== 0) refused.push(sequence);
+  }
+  expect(refused).toEqual([1, 2]);
 });

@@ -301,4 +301,18 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "",
     test: "test/consensus/urgent-snapshots.test.ts",
   },
+  {
+    id: "a batch overtakes one that met a failed disk",
+    file: "src/kafka/batch-order.ts",
+    find: '"storage_failed",',
+    replace: "",
+    test: "test/kafka/batch-order.test.ts",
+  },
+  {
+    id: "door and leader renew each other's wait for a batch",
+    file: "src/partition/appender.ts",
+    find: " && decision.refusal !== behindEarlier",
+    replace: "",
+    test: "test/kafka/batch-order.test.ts",
+  },
 ];
