@@ -83,7 +83,10 @@ export class Listener {
   /** Throws what the runtime throws when the port cannot be bound (`code` EADDRINUSE, EACCES). */
   static async open(options: ListenerOptions): Promise<Listener> {
     const { host, port, tls } = options;
-    return new Listener(options, await bind({ hostname: host, port, allowHalfOpen: false, tls }));
+    return new Listener(
+      options,
+      await bind({ hostname: host, port, allowHalfOpen: false, tls }, options.services.world),
+    );
   }
 
   get port(): number {

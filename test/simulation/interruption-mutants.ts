@@ -303,7 +303,7 @@ export const interruptionMutants: readonly Mutant[] = [
   },
   {
     id: "a batch overtakes one that met a failed disk",
-    file: "src/kafka/batch-order.ts",
+    file: "src/broker/batch-order.ts",
     find: '"storage_failed",',
     replace: "",
     test: "test/kafka/batch-order.test.ts",
