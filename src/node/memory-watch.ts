@@ -33,7 +33,9 @@ interface Stage {
 
 const stages: readonly Stage[] = [
   { part: "workers", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
-  // This heap too, while the work goes on: its last pause takes 40 ms.
+  // This heap too, while the work goes on: its last pause takes 40 ms. The collector counts the journal's cache as living, and by
+  // itself let 70 MB die old before it began.
+  { part: "beside", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 10_000, mostShortage: 0 },
   { part: "beside", aboveBytes: 425e6, growthBytes: 16e6, restMs: 500, leastShortage: 1 },
   // Large work waits now, and with it the allocations that would set off the collection which it waits for.
   {

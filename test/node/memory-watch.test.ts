@@ -62,21 +62,22 @@ test("under a crowd a full collection begins beside the work, before the thread 
   expect(collected).toEqual(["beside at 430", "beside at 430"]);
 });
 
-test("what grows slowly is collected whole, once a minute at the most", () => {
+test("what grows slowly is collected beside the work, and the thread waits once a minute at the most", () => {
   const world = new StillWorld();
   let bytes = 260e6;
-  const seconds: number[] = [];
+  const seconds = { workers: [] as number[], beside: [] as number[], all: [] as number[] };
   let second = 0;
   using _ = watchMemory(world, {
     bytes: () => bytes,
     dropped: dropsOf(() => 0),
-    collect: (part) => void (part === "all" && seconds.push(second)),
+    collect: (part) => void seconds[part].push(second),
   });
   for (second = 1; second <= 300; second += 1) {
     if (second < 125) bytes += 1e6;
     world.advance(1_000);
   }
-  expect(seconds).toEqual([60, 120]);
+  expect(seconds.all).toEqual([60, 120]);
+  expect(seconds.beside).toEqual([10, 27, 44, 61, 78, 95, 112]);
 });
 
 test("memory is short only while callers are cut off, and stays so for a while", () => {
