@@ -101,7 +101,7 @@ export class Transport {
         try {
           const answer = await this.#hedged(ask, patience);
           const expired = Number(answer.headers.get(headerNames.recordsExpired));
-          if (expired > 0) this.#options.onExpired(expired, ask.topics ?? []);
+          if (expired > 0) this.#tellExpired(expired, ask);
           return answer;
         } catch (thrown) {
           if (!(thrown instanceof RivuletError)) throw thrown;
@@ -115,6 +115,15 @@ export class Transport {
       }
     } finally {
       link.release();
+    }
+  }
+
+  /** Never throws: the records are written, and a caller who heard otherwise would send them again. */
+  #tellExpired(count: number, { topics = [] }: Ask): void {
+    try {
+      this.#options.onExpired(count, topics);
+    } catch (thrown) {
+      console.error(thrown);
     }
   }
 
