@@ -548,7 +548,10 @@ const hasMetadata = (journal: Journal): boolean =>
 
 function tellClock(fault: string | null, log: Log): void {
   if (fault === null) log.write("info", "The clock is right again");
-  else log.write("warn", "The clock is wrong: nothing expires by it", { detail: fault });
+  else
+    log.write("warn", "The clock is wrong: nothing expires by it. Set it before a restart", {
+      detail: fault,
+    });
 }
 
 const clusterIdOf = (broker: LocalBroker): string => broker.status().clusterId;
