@@ -108,7 +108,7 @@ export const nodeRoutes: readonly Route[] = [
     action: "describe",
     resource: "public",
     answers: { 200: { description: "OpenAPI 3.1", shape: null, mediaType: mediaTypes.json } },
-    handle: (call) => call.text(200, openApiText(call)),
+    handle: (call) => call.text(200, documentOf(call).text),
   }),
   route({
     ...none,
@@ -127,11 +127,12 @@ export const nodeRoutes: readonly Route[] = [
 async function docs(call: RouteContext): Promise<HttpAnswer> {
   const { docsPage, docsPolicy } = await import("./docs-page.ts");
   call.setHeader("content-security-policy", docsPolicy());
-  page ??= docsPage(JSON.parse(openApiText(call)) as ShownDocument);
+  const document = documentOf(call);
+  document.page ??= docsPage(JSON.parse(document.text) as ShownDocument);
   return respond(
     call.context,
     { status: 200, type: mediaTypes.html },
-    page(reachedAt(call.context)),
+    document.page(reachedAt(call.context)),
   );
 }
 
@@ -156,11 +157,14 @@ function isReady(call: RouteContext, purpose = "writes"): HttpAnswer {
   return call.json(ready ? 200 : 503, { ready, ...told, ...full });
 }
 
-let text: string | null = null;
-let page: ((url: string) => string) | null = null;
+/** Of each door: the nodes of one process may differ in their version. */
+const documents = new WeakMap<object, { readonly text: string; page?: (url: string) => string }>();
 
 /** Built when it is first asked for: a node that nobody asks pays nothing. */
-function openApiText(call: RouteContext): string {
-  text ??= `${JSON.stringify(openApiDocument(call.services.routes, call.services.broker.status().version))}\n`;
-  return text;
+function documentOf({ services }: RouteContext) {
+  if (!documents.has(services)) {
+    const document = openApiDocument(services.routes, services.broker.status().version);
+    documents.set(services, { text: `${JSON.stringify(document)}\n` });
+  }
+  return documents.get(services)!;
 }

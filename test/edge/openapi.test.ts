@@ -19,6 +19,18 @@ test("GET /v1/openapi.json is the document that the answers are held against", a
   await node.close();
 });
 
+test("each door of a process tells its own version", async () => {
+  for (const version of ["7.0.0", "8.0.0"]) {
+    const node = await openDoor({}, (broker) => {
+      const status = { ...broker.status(), version };
+      return Object.assign(broker, { status: () => status });
+    });
+    for (const path of ["/v1/openapi.json", "/docs"])
+      expect((await node.ask(`GET ${path}`)).text.includes(version)).toBe(true);
+    await node.close();
+  }
+});
+
 test("GET /docs says every route and shape of the document, and needs nothing from elsewhere", async () => {
   const node = await openDoor();
   const host = { host: "log.test:8080" };
