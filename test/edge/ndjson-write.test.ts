@@ -271,13 +271,14 @@ describe("NDJSON in", () => {
   });
 
   test("thousands of zstd frames are taken with a line each, and refused with next to nothing", async () => {
+    const count = 12_000;
     const lastOf = async (text: string) => {
       const frame = zstdCompressSync(text);
-      const body = Buffer.alloc(12_000 * frame.length, frame);
+      const body = Buffer.alloc(count * frame.length, frame);
       const answer = await node.ask(onPartition, body, { ...lines, "content-encoding": "zstd" });
       return linesOf(answer.text).at(-1);
     };
-    expect(await lastOf(good("a"))).toEqual({ done: true, count: 12_000 });
+    expect(await lastOf(good("a"))).toEqual({ done: true, count });
     for (const text of ["", "\n"])
       expect(await lastOf(text)).toMatchObject({ code: "body_too_large" });
   }, 30_000);

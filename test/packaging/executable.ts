@@ -128,8 +128,9 @@ const checks: Readonly<Record<string, () => Promise<void>>> = {
 
   async "the console and the API's pages"() {
     const page = await (await fetch(`${node.url}/console/`)).text();
-    const script = /src="(\/console\/[^"]+\.js)"/.exec(page)?.[1] ?? "/no-script";
-    for (const path of [script, "/docs", "/v1/openapi.json", "/metrics"])
+    const script = /src="([^"]+\.js)"/.exec(page)?.[1] ?? "/no-script";
+    const { pathname } = new URL(script, `${node.url}/console/`);
+    for (const path of [pathname, "/docs", "/v1/openapi.json", "/metrics"])
       assert.equal((await fetch(`${node.url}${path}`)).status, 200, path);
   },
 

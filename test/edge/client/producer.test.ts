@@ -301,8 +301,7 @@ describe("records that are older than their topic's retention", () => {
   test("are written also where onExpired throws", async () => {
     await using broker = await startBroker();
     using error = spyOn(console, "error").mockReturnValue();
-    const onExpired = () => JSON.parse("{") as void;
-    await connect(broker.url, { onExpired }).send("orders", old);
+    await connect(broker.url, { onExpired: () => void JSON.parse("{") }).send("orders", old);
     expect(error).toHaveBeenCalledTimes(1);
   });
 
