@@ -124,6 +124,11 @@ export function lastSequenceOf(batch: ProducerBatch): number {
   return (batch.baseSequence + batch.recordCount - 1) % sequenceCount;
 }
 
+/** Base sequence of the batch that follows it. */
+export function sequenceAfter(batch: ProducerBatch): number {
+  return (batch.baseSequence + batch.recordCount) % sequenceCount;
+}
+
 /** Whether a batch of an idempotent producer may follow `state` (undefined: nothing is known of the producer, then any
  *  sequence begins, because retention or expiry may have removed what came before; KIP-360). `refusedBefore` is what an
  *  earlier batch of the producer was refused with, while that one has not come again (refused-batches.ts): whoever would

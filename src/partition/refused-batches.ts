@@ -8,12 +8,12 @@
 // minute at most (its producer may have given it up). Left to others: what is in order (producers.ts).
 
 import { codes, refuse, type Refusal } from "../errors.ts";
-import { precedes } from "./producers.ts";
+import { precedes, type ProducerBatch } from "./producers.ts";
 
 /** How long an earlier batch is waited for, ms. */
-const heldMsMax = 60_000;
+export const heldMs = 60_000;
 /** As many batches as a client may have under way. */
-const inFlightMax = 5;
+export const inFlightMax = 5;
 /** The longest ago are forgotten first. */
 const producersMax = 10_000;
 
@@ -24,12 +24,7 @@ export const behindEarlier = refuse(
   { sideEffects: "none" },
 );
 
-export interface Sequenced {
-  /** A text that names the partition too, where one table serves many. */
-  readonly producerId: number | string;
-  readonly producerEpoch: number;
-  readonly baseSequence: number;
-}
+type Sequenced = Pick<ProducerBatch, "producerId" | "producerEpoch" | "baseSequence">;
 
 interface RefusedBatch {
   readonly epoch: number;
@@ -40,7 +35,7 @@ interface RefusedBatch {
 
 export class RefusedBatches {
   /** By producer id, the longest ago first; of one epoch each. */
-  readonly #refused = new Map<number | string, readonly RefusedBatch[]>();
+  readonly #refused = new Map<number, readonly RefusedBatch[]>();
 
   /** A batch was refused at `now`, ms, perhaps for the sake of an earlier one, whose minute it shares: else a producer
    *  that never sends again would be refused for ever. Nothing is kept of one that nobody sends again. */
@@ -48,7 +43,7 @@ export class RefusedBatches {
     if (!codes[refusal.code].retryable || batch.baseSequence < 0 || this.#isOutdated(batch)) return;
     const { producerId, producerEpoch: epoch, baseSequence } = batch;
     const others = this.#of(batch).filter((one) => one.baseSequence !== baseSequence);
-    const until = this.earlier(batch, now).at(0)?.until ?? now + heldMsMax;
+    const until = this.#earlier(batch, now)?.until ?? now + heldMs;
     this.#refused.delete(producerId);
     const kept = [...others, { epoch, baseSequence, refusal, until }].slice(-inFlightMax);
     this.#refused.set(producerId, kept);
@@ -57,33 +52,22 @@ export class RefusedBatches {
 
   /** A batch got in: it, and what should have come before it, is held against nobody any more. */
   appended(batch: Sequenced): void {
-    if (this.#refused.has(batch.producerId))
-      this.#keep(batch, (one) => precedes(batch.baseSequence, one.baseSequence));
-  }
-
-  /** A batch was refused for good: it is held against nobody any more. */
-  givenUp(batch: Sequenced): void {
-    this.#keep(batch, (one) => one.baseSequence !== batch.baseSequence);
-  }
-
-  /** The batches of the same epoch before this one that are waited for. */
-  earlier(batch: Sequenced, now: number): readonly RefusedBatch[] {
-    const all = this.#of(batch);
-    if (all === none) return none;
-    return all.filter((one) => one.until > now && precedes(one.baseSequence, batch.baseSequence));
+    if (!this.#refused.has(batch.producerId) || this.#isOutdated(batch)) return;
+    const kept = this.#of(batch).filter((one) => precedes(batch.baseSequence, one.baseSequence));
+    if (kept.length === 0) this.#refused.delete(batch.producerId);
+    else this.#refused.set(batch.producerId, kept);
   }
 
   /** What an earlier batch of the same epoch was refused with; null: none is waited for. */
   before(batch: Sequenced, now: number): Refusal | null {
-    const earlier = this.earlier(batch, now).at(0);
+    const earlier = this.#earlier(batch, now);
     return earlier === undefined ? null : { ...earlier.refusal, sideEffects: "none" };
   }
 
-  #keep(batch: Sequenced, stays: (one: RefusedBatch) => boolean): void {
-    if (this.#isOutdated(batch)) return;
-    const kept = this.#of(batch).filter(stays);
-    if (kept.length === 0) this.#refused.delete(batch.producerId);
-    else this.#refused.set(batch.producerId, kept);
+  #earlier(batch: Sequenced, now: number): RefusedBatch | undefined {
+    return this.#of(batch).find(
+      (one) => one.until > now && precedes(one.baseSequence, batch.baseSequence),
+    );
   }
 
   /** The late end of a batch must not undo what is known of a newer epoch. */

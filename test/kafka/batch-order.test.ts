@@ -1,4 +1,5 @@
 import { describe, expect, spyOn, test } from "bun:test";
+import { unwrittenMax } from "../../src/broker/batch-order.ts";
 import { codes, refuse } from "../../src/errors.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -8,7 +9,7 @@ import { answerOf, requestBytes, WireClient } from "./wire-client.ts";
 
 const [unknownTopic, notLeader, timedOut, tryAgain, outOfOrder, unknownId] = [3, 6, 7, 19, 45, 100];
 
-/** The error codes of batches that are all sent before the first is answered. */
+/** The error codes of batches that are all sent before the first is answered, up to the end of the connection. */
 async function send(client: WireClient, sequences: readonly number[], topicId?: string) {
   const requests = sequences.map((sequence) => {
     const partitionData = [{ index: 0, records: [sequenced(`#${sequence}`, sequence).bytes] }];
@@ -19,7 +20,9 @@ async function send(client: WireClient, sequences: readonly number[], topicId?: 
   await client.send(Buffer.concat(requests.map(requestBytes)));
   const heard = [];
   for (const asked of requests) {
-    const { responses } = answerOf(asked, (await client.frame())!) as {
+    const frame = await client.frame();
+    if (frame === null) break;
+    const { responses } = answerOf(asked, frame) as {
       responses: { partitionResponses: { errorCode: number }[] }[];
     };
     heard.push(responses[0].partitionResponses[0].errorCode);
@@ -113,7 +116,13 @@ test("an unknown producer begins at any sequence, and a gap is out of order", as
   expect(await send(client, [12, 14])).toEqual([0, outOfOrder]);
 });
 
-test("a producer that sends no batch again is refused for one minute only", async () => {
+test.each([
+  ["sends no batch again", 22_000, [1, 2, 3, 4, 5, 6, 7], [5, 6, 7]],
+  ["sends many within the minute", 9_000, [1, 2, 3, 4, 5, 6, 7], [7]],
+  ["sends all but the first again", 19_000, [1, 2, 1, 2, 1, 2], [1, 2]],
+  ["is heard minutes late", 90_000, [1, 2, 3, 4, 0, 1], [0, 1]],
+  ["has more than five under way", 0, [1, 2, 3, 4, 5, 6, 1, 0, 1], [0, 1]],
+])("behind a refused batch, a producer that %s", async (_, stepMs, sequences, expected) => {
   let passedMs = 0;
   const monotonic = systemWorld.monotonic.bind(systemWorld);
   using _clock = spyOn(systemWorld, "monotonic").mockImplementation(() => monotonic() + passedMs);
@@ -121,11 +130,30 @@ test("a producer that sends no batch again is refused for one minute only", asyn
   await using client = await WireClient.connect(cluster.node(1).kafka);
   expect(await send(client, [0])).toEqual([unknownTopic]);
   await cluster.createTopic("orders");
-  const refused = [];
-  for (let sequence = 1; sequence <= 40; sequence++) {
-    passedMs += 22_000;
+  const written = [];
+  for (const sequence of sequences) {
+    passedMs += stepMs;
     const [code] = await send(client, [sequence]);
-    if (code !== 0) refused.push(sequence);
+    if (code === 0) written.push(sequence);
   }
-  expect(refused).toEqual([1, 2]);
+  expect(written).toEqual(expected);
+});
+
+test("a stranger who fills the table makes no batch overtake another", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  expect(await send(client, [0])).toEqual([unknownTopic]);
+  await broker.createTopic("orders");
+
+  await using stranger = await WireClient.connect(broker.kafka);
+  const records = [sequenced("x", 0).bytes];
+  const partitionData = Array.from({ length: unwrittenMax }, (_, index) => ({ index, records }));
+  const topicData = [{ topicId: "B".repeat(21) + "A", partitionData }];
+  const body = { acks: -1, timeoutMs: 20_000, topicData };
+  await stranger.send(requestBytes({ name: "Produce", version: 13, body }));
+  expect(await stranger.frame()).not.toBeNull();
+
+  expect(await send(client, [1])).toEqual([]);
+  await using again = await WireClient.connect(broker.kafka);
+  expect(await send(again, [0, 1])).toEqual([0, 0]);
 });

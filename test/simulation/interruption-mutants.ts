@@ -309,6 +309,20 @@ export const interruptionMutants: readonly Mutant[] = [
     test: "test/kafka/batch-order.test.ts",
   },
   {
+    id: "a batch overtakes one that was pushed out of the table",
+    file: "src/broker/batch-order.ts",
+    find: "oldest.sender.isInDoubt = true;",
+    replace: "",
+    test: "test/kafka/batch-order.test.ts",
+  },
+  {
+    id: "a batch overtakes one that was refused a minute ago",
+    file: "src/broker/batch-order.ts",
+    find: "!hasGoneOn || ",
+    replace: "",
+    test: "test/kafka/batch-order.test.ts",
+  },
+  {
     id: "door and leader renew each other's wait for a batch",
     file: "src/partition/appender.ts",
     find: " && decision.refusal !== behindEarlier",

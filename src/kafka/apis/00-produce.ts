@@ -159,11 +159,13 @@ async function write(
   call.handedOver();
   const settled = written.length === 1 ? await written[0] : (await Promise.all(written)).flat();
   let next = 0;
-  return judged.map((one) => {
+  const outcomes = judged.map((one) => {
     if (!("batch" in one)) return one;
     const outcome = settled[next++];
     return one.underWay === null ? outcome : batchOrder.end<Appended>(one.underWay, outcome);
   });
+  if (outcomes.every((outcome) => outcome !== null)) return outcomes;
+  throw new ConnectionEnd("Too many producers have unwritten batches to keep this one's in order");
 }
 
 function portionsOf(judged: readonly (Append | Denied)[]) {
@@ -212,7 +214,7 @@ function judge(
   const place = { topic: topicId ?? name!, partition };
   if (name === null) {
     // This node may learn of the topic before the next batch.
-    if (records !== null) batchOrder.begin(place, records);
+    if (records !== null) batchOrder.begin(call.connection, place, records);
     return { error: errorCodes.unknownTopicId, detail: "No topic has this id" };
   }
   if (!call.may("write", { type: "topic", name }))
@@ -222,7 +224,7 @@ function judge(
   // Clients that ask in older versions could not read it.
   if (call.version < 7 && (records[attributesAt] & 7) === zstd)
     return { error: errorCodes.unsupportedCompressionType, detail: "zstd needs Produce 7" };
-  const underWay = batchOrder.begin(place, records);
+  const underWay = batchOrder.begin(call.connection, place, records);
   const conditions = underWay?.followsAnother === true ? { followsAnother: true } : undefined;
   return { topic: name, topicId, partition, batch: call.sliceOf(records), conditions, underWay };
 }
