@@ -29,8 +29,9 @@ const aheadBytesMax = 1_048_576;
 /** What a decoder gives in one step: large enough for freeBytes(). */
 const chunkSize = 32_768;
 const ratioMax = 100;
-/** Each frame is a call to the decoder: 13 MB of empty ones took 19 s. The shortest line has more bytes, and the decoder is never
- *  so many frames behind. */
+/** A zstd frame is work for this thread whatever it holds. The members of gzip are not: zlib goes through them in its own. */
+const framesPerStep = 128;
+/** Frames that hold less are no log: the shortest line has more bytes, and the decoder is never so many frames behind. */
 const [frameBytesMin, freeFrames] = [8, 8_192];
 const newline = 0x0a;
 const hasLineEnd = (chunk: Uint8Array): boolean => chunk.includes(newline);
@@ -54,6 +55,11 @@ export class LineIntake {
     decoded: 0,
     windowBytes: 0,
     received: () => this.#postponeSilence(),
+    step: async () => {
+      await this.#nextStep("decoding");
+      this.#leaving.signal.throwIfAborted();
+      this.#postponeSilence();
+    },
   };
   #ahead: Uint8Array[] = [];
   #aheadBytes = 0;
@@ -297,6 +303,8 @@ interface Progress {
   windowBytes: number;
   /** Bytes came. On a slow uplink minutes can pass before a zstd block is whole and any of it is decoded. */
   readonly received: () => void;
+  /** Waits until others had their turn. Rejects when the caller is gone. */
+  readonly step: () => Promise<void>;
 }
 
 async function* decoded(
@@ -338,15 +346,23 @@ async function* framesOf(
   read: Progress,
 ): AsyncGenerator<Uint8Array> {
   const pieces = new ZstdPieces();
-  let frames = 0;
-  for await (const chunk of chunks) {
-    const cut = pieces.cut(chunk);
-    if (cut === null) throw new NotWhole();
-    read.windowBytes = pieces.windowBytes;
-    for (const [at, piece] of cut.entries()) {
-      if (at > 0 && ++frames > freeFrames + read.decoded / frameBytesMin)
+  let [frames, left] = [0, framesPerStep];
+  for await (let rest of chunks) {
+    while (rest.length > 0) {
+      const cut = pieces.cut(rest, left);
+      if (cut === null) throw new NotWhole();
+      read.windowBytes = pieces.windowBytes;
+      const end = cut.reduce((sum, piece) => sum + piece.length, 0);
+      frames += end < rest.length ? cut.length : cut.length - 1;
+      if (frames > freeFrames + read.decoded / frameBytesMin)
         throw new Bomb(`The frames of a zstd stream must hold ${frameBytesMin} bytes on average`);
-      yield piece;
+      // A call to the decoder costs 40 us. Bun's takes many frames in one, Deno's would pass over all but the first.
+      yield* "Bun" in globalThis ? [rest.subarray(0, end)] : cut;
+      rest = rest.subarray(end);
+      left -= cut.length;
+      if (left > 0) continue;
+      await read.step();
+      left = framesPerStep;
     }
   }
   if (!pieces.whole) throw new NotWhole();

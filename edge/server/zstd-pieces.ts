@@ -26,8 +26,9 @@ export class ZstdPieces {
     return this.#whole;
   }
 
-  /** The chunk in pieces that each hold bytes of one frame. Null: no frame begins where one must. Cost: a step a block. */
-  cut(chunk: Uint8Array): readonly Uint8Array[] | null {
+  /** The chunk in pieces that each hold bytes of one frame; what lies behind `piecesMax` of them is left for the next call.
+   *  Null: no frame begins where one must. Cost: a step a block. */
+  cut(chunk: Uint8Array, piecesMax = Infinity): readonly Uint8Array[] | null {
     const pieces: Uint8Array[] = [];
     let start = 0;
     let at = 0;
@@ -46,6 +47,7 @@ export class ZstdPieces {
       this.#begin("head");
       this.#ends = false;
       this.#whole = true;
+      if (pieces.length === piecesMax) return pieces;
     }
     if (start < chunk.length) pieces.push(chunk.subarray(start));
     return pieces;

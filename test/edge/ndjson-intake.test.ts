@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { gzipSync } from "node:zlib";
+import { gzipSync, zstdCompressSync } from "node:zlib";
 import { IncomingBody } from "../../edge/http/incoming-body.ts";
 import { Deadlines } from "../../edge/server/deadlines.ts";
 import { LineIntake } from "../../edge/server/ndjson-intake.ts";
@@ -36,6 +36,33 @@ test("few bytes that become many are decoded a step at a time", async () => {
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
   expect(kept).toBeGreaterThan(0);
   expect(kept).toBeLessThan(400_000);
+});
+
+test.each([
+  ["", 1_000_000],
+  ["        ", 1_000_000],
+  ["        ", 170],
+  ["a whole line\n", 101],
+])("zstd frames of %j, in chunks of %i bytes, take steps by their number", async (text, size) => {
+  const world = new StillWorld();
+  const frame = zstdCompressSync(text);
+  const sent = Buffer.alloc(2_000 * frame.length, frame);
+  let [at, count] = [0, 0];
+  const steps = { next: () => Promise.resolve(void count++) };
+  const body = {
+    whole: () => null,
+    read: () => Promise.resolve(at < sent.length ? sent.subarray(at, (at += size)) : null),
+    keep: () => undefined,
+    onGone: () => undefined,
+    cancel: () => undefined,
+  };
+  const services = { world, steps, deadlines: new Deadlines(world) } as unknown as Services;
+  const intake = new LineIntake(services, { address: "a", body }, "zstd");
+  let decoded = "";
+  for (let lines = await intake.next(); lines !== null; lines = await intake.next())
+    decoded += new TextDecoder().decode(lines as Uint8Array);
+  expect(decoded).toBe(text.repeat(2_000));
+  expect(count).toBeWithin(15, 25);
 });
 
 /** Lines of a body that brings these chunks and then nothing. The first batch waits for its turn, or if it needs none, for a step. */
