@@ -60,11 +60,15 @@ export function decompress(
   return rows[codec].decompress(bytes, bytesMax);
 }
 
+/** Each block is a call to the decoder, so it counts as this much: a megabyte of tiny ones took a second. Writers put 32 KB in one. */
+const snappyBlockCostBytes = 4_096;
+
 function unsnappy(bytes: Uint8Array, bytesMax: number): Uint8Array | Refusal {
   const blocks = snappyBlocks(bytes);
   if (blocks === null) return broken("snappy", "a block is cut off or followed by other bytes");
   const size = blocks.reduce((sum, block) => sum + block.bytes, 0);
-  if (size > bytesMax) return tooLarge(bytesMax);
+  const cost = (blocks.length - 1) * snappyBlockCostBytes;
+  if (Math.max(size, cost) > bytesMax) return tooLarge(bytesMax);
   return unpackEach("snappy", blocks, (block) => snappy().uncompressSync(own(block)) as Buffer);
 }
 

@@ -40,6 +40,13 @@ describe("compress() and decompress()", () => {
     });
   }
 
+  test("count snappy's blocks against the limit, however little they hold", () => {
+    const one = compress("snappy", ascii("a"));
+    const many = join(one, ...Array.from({ length: 999 }, () => one.subarray(16)));
+    expect(decompress("snappy", many, MiB)).toMatchObject({ code: "message_too_large" });
+    expect(decompress("snappy", many, 4 * MiB)).toEqual(ascii("a".repeat(1_000)));
+  });
+
   test("read snappy as Java frames it and as librdkafka sends it", () => {
     const block = new Uint8Array(snappySync(Buffer.from(text)));
     const framed = compress("snappy", new Uint8Array(100_000).fill(7));
