@@ -14,6 +14,8 @@ import type { RequestContext } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 
 const root = "/console/";
+/** Far deeper than any address of the console. Each link of the page grows with the depth. */
+const depthMax = 16;
 
 const policyHeaders = {
   "content-security-policy": [
@@ -33,7 +35,14 @@ const policyHeaders = {
   "referrer-policy": "same-origin",
 } as const;
 
-type Files = ReadonlyMap<string, { readonly type: string; readonly gzip: Uint8Array }>;
+interface BuiltFile {
+  readonly type: string;
+  readonly gzip: Uint8Array;
+  /** Unpacked for the first who needs it. All files are text. */
+  text?: string;
+}
+
+type Files = ReadonlyMap<string, BuiltFile>;
 
 let built: Promise<void> | null = null;
 let files: Files | null = null;
@@ -55,23 +64,24 @@ export async function answerConsole(context: RequestContext): Promise<HttpAnswer
   const rest = context.path.slice(root.length);
   const name = /^[^/]+\.\w+$/.test(rest) ? rest : "index.html";
   const file = files.get(name);
-  if (file === undefined) return problemResponse(noSuchFile, context);
+  const depth = rest.split("/", depthMax + 1).length;
+  if (file === undefined || depth > depthMax) return problemResponse(noSuchFile, context);
   const headers = Object.assign(context.ownHeaders, policyHeaders);
   const head = { status: 200, type: file.type };
-  if (name === "index.html") return respond(context, head, pageAt(rest, file.gzip));
+  if (name === "index.html") return respond(context, head, pageAt(depth, file));
   // These names hold a hash of their contents.
   if (name.includes("-")) headers["cache-control"] = "public, max-age=31536000, immutable";
   const takesGzip = /\bgzip\s*(?:,|$)/.test(context.headers["accept-encoding"] ?? "");
   if (takesGzip) headers["content-encoding"] = "gzip";
-  const body = takesGzip ? file.gzip : zlib().gunzipSync(file.gzip);
-  return respond(context, head, body);
+  return respond(context, head, takesGzip ? file.gzip : textOf(file));
 }
 
-/** The page with its links relative to this address below /console/, so that a proxy's prefix stays. */
-function pageAt(address: string, gzip: Uint8Array): string {
-  const up = "../".repeat(address.split("/").length);
-  return zlib().gunzipSync(gzip).toString().replaceAll('="/', `="${up}`);
+/** The page with its links relative to an address so deep below /console/, so that a proxy's prefix stays. */
+function pageAt(depth: number, page: BuiltFile): string {
+  return textOf(page).replaceAll('="/', `="${"../".repeat(depth)}`);
 }
+
+const textOf = (file: BuiltFile): string => (file.text ??= zlib().gunzipSync(file.gzip).toString());
 
 const notBuilt = refuse(
   "not_found",

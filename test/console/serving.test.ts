@@ -1,4 +1,5 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { zlib } from "../../edge/server/content-encoding.ts";
 import { startBroker } from "../../src/testing/index.ts";
 
 const broker = await startBroker();
@@ -40,6 +41,20 @@ test("what is no file of it is not found", async () => {
   for (const path of ["/console/old.js", "/console/..%2Fpackage.json", "/consoles"])
     expect((await broker.fetch(path)).status).toBe(404);
   expect((await broker.fetch("/console/", { method: "POST" })).status).toBe(404);
+});
+
+test("a path of many slashes makes no large page", async () => {
+  expect((await broker.fetch(`/console/${"a/".repeat(2_000)}`)).status).toBe(404);
+});
+
+test("no file is unpacked twice", async () => {
+  const init = { headers: { "accept-encoding": "identity" } };
+  const textOf = async (path: string) => await (await broker.fetch(path, init)).text();
+  const paths = ["/console/topics/t", ...(await textOf("/console/")).match(/\/console\/[^"]+/g)!];
+  const first = await Promise.all(paths.map(textOf));
+  using unpack = spyOn(zlib(), "gunzipSync");
+  expect(await Promise.all(paths.map(textOf))).toEqual(first);
+  expect(unpack).toHaveBeenCalledTimes(0);
 });
 
 test("all of it is under 120 KB gzipped, and all but the page is cached for a year", async () => {
