@@ -92,6 +92,10 @@ let token = "TOKEN";
 for (const example of examples) {
   const button = example.querySelector("button");
   const answer = example.querySelector("[role=log]");
+  // Only the browser is sure to know a proxy's scheme, name and prefix.
+  const line = example.querySelector("pre");
+  const url = new URL(".", location.origin + location.pathname).href.replaceAll("'", "%27");
+  line.textContent = line.textContent.replace(/'.*?'/, () => "'" + url + example.dataset.path.slice(1) + "'");
   let running = null;
   button.hidden = false;
   button.addEventListener("click", async () => {

@@ -17,7 +17,7 @@ import { parsePath } from "./route-context.ts";
 import type { RouteFinder } from "./route.ts";
 import type { Services } from "./services.ts";
 import { clipped } from "./validate.ts";
-import { reachedAt, type RequestContext } from "./request-context.ts";
+import { originOf, type RequestContext } from "./request-context.ts";
 
 /** null: the request may go on. */
 export function refusedAtGate(
@@ -110,7 +110,7 @@ function isPublicRead(services: Services, context: RequestContext, routeOf: Rout
  *  beyond this machine. */
 export function isOwnPage(context: RequestContext): boolean {
   const { origin, "sec-fetch-site": site } = context.headers;
-  return site === undefined ? origin === reachedAt(context) : site === "same-origin";
+  return site === undefined ? origin === originOf(context) : site === "same-origin";
 }
 
 /** The answer to OPTIONS: the methods of the path, and what a listed origin may send. */

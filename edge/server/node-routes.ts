@@ -11,7 +11,7 @@ import type { ShownDocument } from "./docs-page.ts";
 import { metricsPage } from "./metrics.ts";
 import { openApiDocument } from "./openapi.ts";
 import { route, type Route } from "./route.ts";
-import { reachedAt } from "./request-context.ts";
+import { prefixOf, reachedAt } from "./request-context.ts";
 
 const none = { query: {}, headers: {} } as const;
 
@@ -31,11 +31,12 @@ export const nodeRoutes: readonly Route[] = [
     handle(call) {
       if (call.context.headers["accept"]?.includes("text/html"))
         return redirectToConsole(call.context);
+      const prefix = prefixOf(call.context);
       return call.json(200, {
         rivulet: call.services.broker.status().version,
-        console: "/console/",
-        docs: "/docs",
-        openapi: "/v1/openapi.json",
+        console: `${prefix}/console/`,
+        docs: `${prefix}/docs`,
+        openapi: `${prefix}/v1/openapi.json`,
       });
     },
   }),
@@ -108,7 +109,7 @@ export const nodeRoutes: readonly Route[] = [
     action: "describe",
     resource: "public",
     answers: { 200: { description: "OpenAPI 3.1", shape: null, mediaType: mediaTypes.json } },
-    handle: (call) => call.text(200, documentOf(call).text),
+    handle: openApi,
   }),
   route({
     ...none,
@@ -122,6 +123,14 @@ export const nodeRoutes: readonly Route[] = [
     handle: docs,
   }),
 ];
+
+function openApi(call: RouteContext): HttpAnswer {
+  const { text } = documentOf(call);
+  const prefix = prefixOf(call.context);
+  return call.text(200, prefix === "" ? text : text.replace(serversAt("/"), serversAt(prefix)));
+}
+
+const serversAt = (url: string): string => `"servers":${JSON.stringify([{ url }])}`;
 
 /** Loaded when it is first asked for: a start does not pay for it. */
 async function docs(call: RouteContext): Promise<HttpAnswer> {

@@ -11,7 +11,7 @@ import { otherLogin } from "../../src/security/oidc.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { cookieOf, setCookie } from "./cookies.ts";
 import { authOff, openSession } from "./login.ts";
-import { reachedAt, type RequestContext } from "./request-context.ts";
+import { originOf, type RequestContext } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
@@ -67,7 +67,7 @@ async function begin(call: RouteContext<typeof beginQuery>): Promise<HttpAnswer>
   if (security.tokens === null) return call.refuse(authOff);
   const { provider = "", next } = call.query;
   const secret = Buffer.from(world.randomBytes(32)).toString("base64url");
-  const redirectUrl = reachedAt(call.context) + callbackPath(provider);
+  const redirectUrl = originOf(call.context) + callbackPath(provider);
   const url = await security.tokens.oidc.authorizationUrl({ provider, secret, redirectUrl });
   if (typeof url !== "string") return call.refuse(url);
   const value = String(new URLSearchParams({ provider, secret, next: withinConsole(next) }));
@@ -85,7 +85,7 @@ async function finish(call: RouteContext<typeof callbackQuery>): Promise<HttpAns
   const refused =
     secret && provider === call.name ? security.failures.refusal(host, "oidc") : otherLogin;
   if (refused !== null) return call.refuse(refused);
-  const redirectUrl = reachedAt(call.context) + callbackPath(provider);
+  const redirectUrl = originOf(call.context) + callbackPath(provider);
   const user = await security.tokens.oidc.finish({ provider, secret, redirectUrl }, call.query);
   if ("ok" in user) {
     security.loginFailed({ host, request, mechanism: "oidc" }, "oidc");

@@ -46,8 +46,18 @@ export function traceparentOf({ headers }: RequestContext): string | null {
   return text !== undefined && saneTraceparent.test(text) ? text : null;
 }
 
-/** Where the caller found this node: for commands to paste. */
-export function reachedAt({ headers, request }: RequestContext): string {
+/** Where the caller found this node: for links, and commands to paste. */
+export const reachedAt = (context: RequestContext): string => originOf(context) + prefixOf(context);
+
+/** The path that a proxy says it has stripped, as "/log"; else "". Like Host it is anybody's word, and decides no right. It
+ *  cannot name another host, and needs no escaping in a shell, JSON or HTML. */
+export function prefixOf({ headers }: RequestContext): string {
+  const said = headers["x-forwarded-prefix"] ?? "";
+  return /^((?:\/[\w~-][\w.~:-]{0,99}){1,12})\/?$/.exec(said)?.[1] ?? "";
+}
+
+/** Scheme, host and port, as a browser names them. */
+export function originOf({ headers, request }: RequestContext): string {
   return `${request.secured === undefined ? "http" : "https"}://${headers["host"] ?? "127.0.0.1"}`;
 }
 

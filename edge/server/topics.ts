@@ -12,6 +12,7 @@ import type {
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { offsetSchema, type BodyTypes } from "../contract/schemas.ts";
+import { prefixOf } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import { unknownPartition } from "./placement.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
@@ -274,7 +275,10 @@ async function createTopic(call: RouteContext): Promise<HttpAnswer> {
 
 function created(call: RouteContext, topic: TopicDescription): HttpAnswer {
   call.charge("controller_mutation_rate", topic.partitions);
-  call.setHeader("location", `/v1/topics/${encodeURIComponent(topic.name)}`);
+  call.setHeader(
+    "location",
+    `${prefixOf(call.context)}/v1/topics/${encodeURIComponent(topic.name)}`,
+  );
   return tellTopic(call, 201, topic);
 }
 

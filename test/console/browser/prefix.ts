@@ -34,6 +34,7 @@ test("no request leaves a proxy's prefix", async () => {
   await user.page.reload();
   await user.sees("main", "rain coat");
   await user.page.locator('a[href="/log/docs"]').click();
+  await user.sees("#write .line", `${proxy.url.origin}/log/v1/topics/`);
   await user.page.locator("#write").getByRole("button", { name: "Run" }).click();
   await user.sees("#write [role=log]", '"receipts"');
   expect(outside).toEqual([]);

@@ -1,0 +1,46 @@
+// Behind a proxy that strips a prefix and says so.
+
+import { afterAll, expect, test } from "bun:test";
+import { Sessions } from "../../edge/client/sessions.ts";
+import { startBroker } from "../../src/testing/index.ts";
+
+const broker = await startBroker();
+afterAll(() => broker[Symbol.asyncDispose]());
+
+const headers = { "x-forwarded-prefix": "/log" };
+
+test.each([
+  ["/", '"console":"/log/console/","docs":"/log/docs","openapi":"/log/v1/openapi.json"'],
+  ["/v1/openapi.json", '"servers":[{"url":"/log"}]'],
+  ["/docs", "/log/v1/topics/docs-example/records"],
+  ["/v1/topics/none/records", "/log/v1/topics"],
+  ["/compat/rest-proxy/v3/clusters", "/log/compat/rest-proxy/v3/clusters"],
+])("what %s names has the prefix, for this caller alone", async (path, named) => {
+  expect(await (await broker.fetch(path, { headers })).text()).toContain(named);
+  expect(await (await broker.fetch(path)).text()).not.toContain(named);
+});
+
+test("a new topic's Location has it, and the client still knows the topic", async () => {
+  const answer = await broker.fetch("/v1/topics/t", { method: "PUT", headers });
+  expect(answer.headers.get("location")).toBe("/log/v1/topics/t");
+  const sessions = new Sessions();
+  sessions.heard({ method: "POST", path: "/v1/topics" }, answer);
+  expect(sessions.headers("/v1/topics/t/records")).not.toEqual({});
+});
+
+test("the node's own pages are still known by their origin", async () => {
+  const answer = await broker.fetch("/v1/topics/own", {
+    method: "PUT",
+    headers: { ...headers, origin: broker.url },
+  });
+  expect(answer.status).toBe(201);
+});
+
+const rootOf = async (prefix: string): Promise<unknown> =>
+  await (await broker.fetch("/", { headers: { "x-forwarded-prefix": prefix } })).json();
+
+test("only a short, plain path is a prefix", async () => {
+  expect(await rootOf("/a/v1.2/")).toMatchObject({ docs: "/a/v1.2/docs" });
+  for (const prefix of ["/", "//evil", "/\\evil", "@evil", "/..", "/$(id)", '/"', "/a".repeat(200)])
+    expect(await rootOf(prefix)).toMatchObject({ docs: "/docs" });
+});
