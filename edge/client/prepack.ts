@@ -11,14 +11,6 @@ import { extras, writeTypes } from "./pack.ts";
 const dist = join(import.meta.dirname, "../../dist");
 rmSync(dist, { recursive: true, force: true });
 await import("./prepare.ts");
-// In pieces, so that SQLite and the registry's codecs are loaded only by who runs an app, or uses them.
-await Bun.build({
-  entrypoints: [join(dist, "../src/streams/index.ts")],
-  outdir: join(dist, "streams"),
-  target: "node",
-  packages: "external",
-  splitting: true,
-});
 await writeTypes(join(dist, "types"), [
   ...["client", ...extras].map((name) => `edge/client/${name}.ts`),
   "src/connect/index.ts",

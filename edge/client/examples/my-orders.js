@@ -21,7 +21,7 @@ const page = (customer) => `<!doctype html><title>My orders</title><link rel="ic
     list.appendChild(document.createElement("li")).textContent = order.key + ": " + order.text();
 </script>`;
 
-createServer(async ({ url, headers }, response) => {
+async function answer({ url, headers }, response) {
   // In place of your login: each browser is a customer of its own.
   const login = /\blogin=([\w-]+)/.exec(headers.cookie)?.[1] ?? randomUUID();
   const customer = `c-${createHash("sha256").update(login).digest("hex").slice(0, 20)}`;
@@ -35,4 +35,11 @@ createServer(async ({ url, headers }, response) => {
   ];
   const wanted = { issuer: "shop-web", audience, subject: customer, may };
   return send("text/plain", await mintToken(privateKey, wanted));
+}
+
+createServer((request, response) => {
+  answer(request, response).catch((error) => {
+    console.error(error);
+    response.writeHead(500).end();
+  });
 }).listen(PORT, "127.0.0.1", () => console.log(`http://127.0.0.1:${PORT}`));
