@@ -23,7 +23,7 @@ import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { listenForInterrupt } from "./interrupt.ts";
-import { lineGroups } from "./lines.ts";
+import { isOneLine, lineGroups } from "./lines.ts";
 import type { RecordJson } from "../../edge/client/read-record.ts";
 import { printFormatOf } from "./schema-properties.ts";
 import { escapeControls, lineOfRecord, type PrintFormat } from "./record-line.ts";
@@ -111,6 +111,8 @@ class Printer {
   #lines: Uint8Array[] = [];
   #bytes = 0;
   #left: number;
+  /** A program may take each line for a record, and nobody was warned yet. */
+  #watchesLineEnds: boolean;
   #writing: Promise<void> = Promise.resolve();
 
   /** `failed` hears of a write that nobody awaits. */
@@ -119,6 +121,7 @@ class Printer {
     this.#call = call;
     this.#failed = failed;
     this.#format = printFormatOf(call);
+    this.#watchesLineEnds = call.terminal.screen() === null;
     this.#left = max ?? Number.POSITIVE_INFINITY;
   }
 
@@ -135,6 +138,7 @@ class Printer {
         `Partition ${record.partition}, offset ${record.offset}: ${escapeControls(Buffer.from(record.valueError))}`,
       );
     const line = lineOfRecord(record, this.#format);
+    if (this.#watchesLineEnds && !isOneLine(line)) this.#warnOfLineEnd(record);
     if (this.#lines.length === 0)
       systemWorld.setTimer(0, () => void this.flush().catch(this.#failed));
     this.#lines.push(line);
@@ -152,6 +156,13 @@ class Printer {
     const shown = terminal.screen() === null ? bytes : escapeControls(bytes);
     if (bytes.length > 0) this.#writing = this.#writing.then(() => terminal.out(shown));
     return this.#writing;
+  }
+
+  #warnOfLineEnd({ partition, offset }: RecordJson): void {
+    this.#watchesLineEnds = false;
+    this.#call.terminal.say(
+      `Partition ${partition}, offset ${offset} holds a line end, and later records may: what reads lines will split or shorten them. To keep records whole, give --format json to both consume and produce`,
+    );
   }
 }
 

@@ -37,6 +37,10 @@ export async function* lineGroups(
   if (rest.length > 0) yield [lineOf(rest, count === 0)];
 }
 
+/** Whether these bytes, which end with a line feed, hold no other line end: lineGroups() would cut at it, or drop it. */
+export const isOneLine = (bytes: Uint8Array): boolean =>
+  bytes.indexOf(lineFeed) === bytes.length - 1 && bytes.at(-2) !== carriageReturn;
+
 const carriageReturn = 0x0d;
 const byteOrderMark = [0xef, 0xbb, 0xbf] as const;
 

@@ -117,6 +117,21 @@ describe("produce and consume", () => {
     expect(await broker.read(topic)).toHaveLength(1);
   });
 
+  test.each(["a\nb", "a\r"])("say once that %j is no line, and how to copy it", async (value) => {
+    const [from, to] = [fresh(), fresh()];
+    const records = [{ value: "plain" }, { value }, { value }];
+    await broker.send(from, records);
+    const consume = `consume ${from} --until-end`;
+    const { code, out, err } = await run(consume);
+    expect([code, out]).toEqual([0, `plain\n${value}\n${value}\n`]);
+    expect(err).toMatch(/^Partition 0, offset 1 .*--format json.*$/);
+    expect((await run(consume, { screen: { columns: 80, rows: 24 } })).err).toBe("");
+    const whole = await run(`${consume} --format json`);
+    expect(whole.err).toBe("");
+    await run(`produce ${to} --format json`, { input: whole.out });
+    expect(await broker.read(to)).toMatchObject(records);
+  });
+
   test("copy whole records: consume's JSON is what produce reads", async () => {
     const [from, to] = [fresh(), fresh()];
     await broker.send(from, [
