@@ -7,9 +7,10 @@
 // last hours, costs time and no record: open() compares it with the folder (segment-keeper.ts). Damage that is met here is thrown
 // as the catalogue's own, never as that of records. Left to others: the files, opening it again after such a fault (segments.ts).
 
-import { existsSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { Fault } from "../errors.ts";
+import { isThere } from "../file-presence.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
 import type { Run } from "./block.ts";
@@ -76,7 +77,7 @@ export function openCatalogue(path: string): Catalogue {
 
 /** Opens it for a thread that reads. One that was deleted counts as damaged, unless its folder is out of sight too. */
 export function readCatalogue(path: string): Catalogue {
-  if (!existsSync(path) && existsSync(dirname(path))) throw damagedCatalogue("it was deleted");
+  if (!isThere(path) && isThere(dirname(path))) throw damagedCatalogue("it was deleted");
   return new Catalogue(openSqlite(path, "ro"));
 }
 

@@ -16,6 +16,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
+import { lockFile } from "./lock-file.ts";
 import { openSqlite, type Connection } from "./sqlite.ts";
 
 export interface LockOwner {
@@ -76,7 +77,7 @@ export function shareFolder(dir: string): { readonly release: () => void } | Hel
 
 /** A connection that holds the lock which `sql` takes. */
 function take(dir: string, mode: "ro" | "rw", sql: string): Connection | Held {
-  const connection = openSqlite(join(dir, "lock.db"), mode);
+  const connection = openSqlite(lockFile(dir), mode);
   try {
     // Who comes second is told at once.
     connection.exec("PRAGMA busy_timeout=0");

@@ -20,6 +20,7 @@ import type { FoundFile } from "./disk.ts";
 import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
+import { lockFile } from "./lock-file.ts";
 import { LogTable, nowhere as unplaced } from "./log-table.ts";
 import { lastSealed } from "./seal-mark.ts";
 import { partSum, type SegmentFiles, type Span } from "./segment-file.ts";
@@ -60,7 +61,7 @@ export function verifyFolder(
   if (!isThere(journal))
     throw new Fault("storage_failed", `Cannot verify ${dir}: there is no journal in it`);
   // A folder that no node ever locked (a copy) is not given a lock file.
-  const locked = isThere(join(dir, "lock.db")) ? shareFolder(dir) : null;
+  const locked = isThere(lockFile(dir)) ? shareFolder(dir) : null;
   if (locked !== null && "heldBy" in locked) return locked;
   try {
     return { dir, ...new Verification(journal, onProgress).run() };

@@ -58,6 +58,7 @@ const verbs = ({ dir: folder, lockFile }: { dir: string; lockFile: string | unde
     faulted(`write ${body.file}`, () => {
       for (const slab of body.forgetSlabs) slabs.delete(slab);
       for (const [slab, buffer] of body.slabs) slabs.set(slab, new Uint8Array(buffer));
+      // The look behind the write cannot undo it, and the file may be the other's by now.
       checkLock(lockFile);
       append(fileAt(join(folder, body.file)), body);
       // Whoever comes after this look finds the write.

@@ -89,7 +89,6 @@ export const newcomer: Identity = {
 };
 
 export const journalFolder = (dir: string): string => join(dir, "journal");
-export const lockFile = (dir: string): string => join(dir, "lock.db");
 export const readModelFile = (dir: string): string => join(dir, "state.db");
 export const metadataCopyFile = (dir: string): string => join(dir, "metadata-copy");
 /** There from an accepted loss until its transactions are ended (accept-loss.ts). */

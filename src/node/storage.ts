@@ -7,6 +7,7 @@ import process from "node:process";
 import type { SlabPool } from "../bytes/slab.ts";
 import { closeStore, type Store } from "../journal/store.ts";
 import type { FolderLock, LockOwner } from "../journal/folder-lock.ts";
+import { lockFile } from "../journal/lock-file.ts";
 import { Fault } from "../errors.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
@@ -14,7 +15,6 @@ import {
   isFounder,
   isMember,
   journalFolder,
-  lockFile,
   newcomer,
   readIdentity,
   type Identity,

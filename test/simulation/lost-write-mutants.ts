@@ -176,7 +176,7 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a deleted catalogue fails reads until a restart",
     file: "src/journal/catalogue.ts",
-    find: "!existsSync(path) && existsSync(dirname(path))",
+    find: "!isThere(path) && isThere(dirname(path))",
     replace: "false",
     test: "test/journal/missing-files.test.ts",
   },
