@@ -130,8 +130,12 @@ export class Compaction {
     // Two changes at once, or a new default, can make it both. A tombstone dropped here would bring back its key in the tier.
     if (isTiered(topic.settings)) return null;
     if (host.clock.fault !== null || !host.levels.writes("compaction", 2)) return null;
+    // Not taken from `now`, which also dates the tombstones that a pass finds.
+    const withDoubt = (ms: number) => (ms === 0 ? 0 : ms + host.clock.unconfirmedMs);
     return {
       ...compaction,
+      tombstoneMs: withDoubt(compaction.tombstoneMs),
+      lagMsMin: withDoubt(compaction.lagMsMin),
       now: host.clock.now(),
       // Only a partition that is open and loaded knows of open transactions.
       stableOffset: state.nextOffset,

@@ -55,6 +55,7 @@ export function recordMachineOf(
     readonly topics: KnownTopics;
     readonly settings: BrokerSettings;
     readonly defaults: Pick<CleanupDefaults, "longestMs">;
+    readonly passed: () => number;
     readonly transactionMetrics: TransactionMetrics;
     readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
   },
@@ -76,6 +77,7 @@ async function groupCoordinator(
     topics: parts.topics,
     settings: parts.settings.groups,
     retentionMs: () => parts.defaults.longestMs("offsets.retention.minutes"),
+    passed: parts.passed,
   });
   return new Coordinator({ ...parts, machine });
 }
@@ -92,6 +94,7 @@ async function transactionCoordinator(
     newProducerId: () => newProducerId(parts.world),
     settings: parts.settings.transactions,
     expirationMs: () => parts.defaults.longestMs("transactional.id.expiration.ms"),
+    passed: parts.passed,
     metrics: parts.transactionMetrics,
   });
   return new Coordinator({ ...parts, machine, perform: parts.writeMarkers });

@@ -193,6 +193,7 @@ export async function startBroker(
       topics: known,
       settings,
       defaults,
+      passed: () => needs.host.clock.passed(),
       transactionMetrics,
       writeMarkers: async (task, term) => await writeMarkers(await markers.promise, task, term),
     });

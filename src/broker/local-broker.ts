@@ -167,6 +167,11 @@ export class LocalBroker implements Broker {
     return this.#parts.host.clock.fault !== null;
   }
 
+  /** By so much of the time nothing may expire yet, ms. */
+  get unconfirmedMs(): number {
+    return this.#parts.host.clock.unconfirmedMs;
+  }
+
   /** The mark of a lost vote that does no harm is none. Cost: every replica, once there was some. */
   get replicasWithDamage(): number {
     const { journal, nodeId } = this.#parts;

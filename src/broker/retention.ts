@@ -141,13 +141,13 @@ export class Retention {
  *  everything on every replica. */
 export function keepOf(
   settings: Pick<TopicSettings, "deletes" | "retentionMs" | "retentionBytes">,
-  clock: Pick<ReplicaHost["clock"], "now" | "fault">,
+  clock: Pick<ReplicaHost["clock"], "passed" | "fault">,
 ): Keep | null {
   const { deletes, retentionBytes } = settings;
   const retentionMs = clock.fault === null ? settings.retentionMs : null;
   if (!deletes || (retentionMs === null && retentionBytes === null)) return null;
   return {
-    timestampMin: retentionMs === null ? null : clock.now() - retentionMs,
+    timestampMin: retentionMs === null ? null : clock.passed() - retentionMs,
     bytesMax: retentionBytes,
   };
 }

@@ -29,7 +29,7 @@ import { asksForVote, PendingVoteRequests } from "./pending-vote-requests.ts";
 import { hostMetrics } from "./host-metrics.ts";
 import { controllerLogId, nodeOf, replicaOf } from "./identity.ts";
 import { releaseBatches, type Payload } from "./payload.ts";
-import { AgreedClock } from "./liveness/agreed-clock.ts";
+import { AgreedClock, type AgreedClockOptions } from "./liveness/agreed-clock.ts";
 import { entryTimesOf } from "./liveness/entry-times.ts";
 import { unfitWords } from "./liveness/node-health.ts";
 import { MessageSender } from "./wire/message-sender.ts";
@@ -83,8 +83,7 @@ export interface HostOptions extends CopyRate {
   /** Another node hears this one and is heard (again), or one of both has not been so for a second, though it may be
    *  connected. */
   readonly onReach?: (nodeId: number, reached: boolean) => void;
-  /** This node's clock is off, so that nothing expires by it, in words; null: it is right again. */
-  readonly onClock?: (fault: string | null) => void;
+  readonly clock?: Pick<AgreedClockOptions, "onFault" | "note">;
   /** A wait for the learner begins. */
   readonly onAwaited?: (learner: AwaitedLearner) => void;
   /** A replay is about to pass over this entry of the metadata, which nobody has. What it throws ends the replay. */
@@ -147,7 +146,7 @@ export class Host implements ReplicaHost {
     const catchUp = new CatchUp(new CopyThrottle(options));
     const times = entryTimesOf(journal.replicas());
     const peerIds = transport && (() => transport.links().map((link) => link.nodeId));
-    const clock = new AgreedClock({ world, ...times, peerIds, onFault: options.onClock });
+    const clock = new AgreedClock({ world, ...times, peerIds, ...options.clock });
     this.#damage = new DamageReports(journal, options.keep ?? null);
     const sender = new MessageSender(transport ?? null, catchUp);
     const onEnd = (mended: LocalReplicaId) => this.#replicas.get(mended)?.lookForDamage();
@@ -574,6 +573,7 @@ export class Host implements ReplicaHost {
 
   async #close(): Promise<void> {
     this.#context.quota.close();
+    this.clock.close();
     const replicas = [...this.#replicas.values()];
     await within(this.#context.world, closeMsMax, this.#drain(replicas));
     this.#context.liveness?.stop();

@@ -80,9 +80,11 @@ export class Lifetimes {
     return stream.state === "deleted" ? !table.hasForks(stream.path) : this.#isOver(stream);
   }
 
-  #isOver({ topicId, deadline }: Stream): boolean {
+  #isOver({ topicId, state, deadline }: Stream): boolean {
     if (this.#broker.topics.withId(topicId) === null) return true;
-    return deadline !== null && deadline <= this.#world.now() && !this.#broker.isClockOff;
+    // A creation that was cut off has nothing to lose, and blocks its path.
+    const passed = this.#world.now() - (state === "creating" ? 0 : this.#broker.unconfirmedMs);
+    return deadline !== null && deadline <= passed && !this.#broker.isClockOff;
   }
 
   /** Its row says "creating", but its first content, which is one batch, is there. */

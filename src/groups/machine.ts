@@ -68,10 +68,15 @@ export function groupMachine(given: {
   readonly topics: Topics;
   readonly settings?: Partial<GroupSettings>;
   readonly retentionMs?: Surroundings["retentionMs"];
+  readonly passed?: Surroundings["passed"];
 }): Machine<Groups> {
   const settings = { ...groupDefaults, ...given.settings };
-  const { topics, retentionMs = () => settings.offsetsRetentionMs } = given;
-  const surroundings: Surroundings = { topics, settings, retentionMs };
+  const {
+    topics,
+    retentionMs = () => settings.offsetsRetentionMs,
+    passed = () => Infinity,
+  } = given;
+  const surroundings: Surroundings = { topics, settings, retentionMs, passed };
   const decided = (at: Moment<Groups>, rule: (turn: Turn) => void): Decision<Groups> => {
     const turn = new Turn(at, surroundings);
     rule(turn);

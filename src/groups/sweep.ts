@@ -22,9 +22,10 @@ export function sweep(turn: Turn): void {
   const records: GroupRecord[] = [];
   // A tombstone would take along what a transaction is about to commit.
   const inUse = new Set(pendingOffsets(turn.states).map(({ key }) => key.group));
+  const time = Math.min(turn.time, turn.passed());
   for (const groupId of groupIds(turn.states)) {
     if (inUse.has(groupId) || awaitsMetadata(turn, groupId)) continue;
-    records.push(...expired(turn, groupId));
+    records.push(...expired(turn, groupId, time));
     if (records.length >= recordsMax) break;
   }
   if (records.length > 0) turn.write(records);
@@ -33,9 +34,9 @@ export function sweep(turn: Turn): void {
   turn.remind("sweep", "", "", isDone ? turn.settings.sweepIntervalMs : 100);
 }
 
-function expired(turn: Turn, groupId: string): readonly GroupRecord[] {
+function expired(turn: Turn, groupId: string, time: number): readonly GroupRecord[] {
   const offsets = offsetsState(turn.states, groupId);
-  const gone = offsets === undefined ? [] : expiredOffsets(turn, groupId, offsets);
+  const gone = offsets === undefined ? [] : expiredOffsets(turn, offsets, { groupId, time });
   let left = -gone.length;
   for (const { columns } of offsets?.topics.values() ?? []) left += columns.length / 4;
   const isEmpty = left === 0 && !turn.memory.classic.has(groupId) && !hasMembers(turn, groupId);
@@ -49,10 +50,10 @@ function hasMembers({ states }: Turn, groupId: string): boolean {
 
 function expiredOffsets(
   turn: Turn,
-  groupId: string,
   { topics }: GroupOffsets,
+  { groupId, time }: { readonly groupId: string; readonly time: number },
 ): readonly GroupRecord[] {
-  const { time, settings } = turn;
+  const { settings } = turn;
   const read = subscribedTopics(turn, groupId);
   if (read === null) return [];
   const since = emptySince(turn, groupId);

@@ -68,6 +68,8 @@ export interface Surroundings {
   readonly settings: GroupSettings;
   /** How long offsets are kept: other nodes may want more than the settings say. */
   readonly retentionMs: () => number;
+  /** The time that has surely come, ms. A turn's own stays ahead once a wrong clock has stamped the log. */
+  readonly passed: () => number;
 }
 
 /** What a deadline is about. */
@@ -80,6 +82,7 @@ export class Turn {
   readonly topics: Topics;
   readonly settings: GroupSettings;
   readonly retentionMs: () => number;
+  readonly passed: () => number;
   readonly states: States<GroupState>;
   readonly #records: GroupRecord[] = [];
   readonly #answers: [Ticket, GroupAnswer][] = [];
@@ -87,13 +90,14 @@ export class Turn {
   #mustConfirm = false;
   #transaction: VerifiedProducer | undefined;
 
-  constructor(at: Moment<Groups>, { topics, settings, retentionMs }: Surroundings) {
+  constructor(at: Moment<Groups>, { topics, settings, retentionMs, passed }: Surroundings) {
     this.memory = at.memory;
     this.now = at.now;
     this.time = at.time;
     this.topics = topics;
     this.settings = settings;
     this.retentionMs = retentionMs;
+    this.passed = passed;
     const written = new Map<string, GroupState | undefined>();
     this.states = {
       get: (key) => (written.has(key) ? written.get(key) : at.states.get(key)),

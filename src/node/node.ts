@@ -48,6 +48,7 @@ import { cacheLimit, systemWorld, withWallClock, type World } from "../world.ts"
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
+import { clockOptions } from "./known-time.ts";
 import { tellAborted, tellAwaited, tellDamage, tellJournalEvents } from "./damage-lines.ts";
 import {
   becomeMember,
@@ -411,7 +412,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     levels,
     slabs,
     moveBytesPerSecond,
-    onClock: (fault) => tellClock(fault, log),
+    clock: clockOptions(opened.dir, log),
     onAwaited: tellAwaited(log),
     onLostCommand: (index) => loss.onLostCommand(index, journal),
     ...ways,
@@ -546,14 +547,6 @@ async function resumeJoin(journal: Journal, { identity, joined }: Membership): P
 const hasMetadata = (journal: Journal): boolean =>
   [...journal.replicas()].some(({ logId }) => logId === "controller");
 
-function tellClock(fault: string | null, log: Log): void {
-  if (fault === null) log.write("info", "The clock is right again");
-  else
-    log.write("warn", "The clock is wrong: nothing expires by it. Set it before a restart", {
-      detail: fault,
-    });
-}
-
 const clusterIdOf = (broker: LocalBroker): string => broker.status().clusterId;
 
 function endsOf(ends: Ends): Pick<RunningNode, "stop" | "kill"> {
@@ -592,7 +585,8 @@ async function stopAll(ends: Ends, graceMs: number): Promise<void> {
 }
 
 /** Sockets, files and Workers are let go as the kernel would take them; the rest is left to the garbage collector. */
-async function killAll({ served, kafka, broker, peers, opened }: Ends): Promise<void> {
+async function killAll({ served, kafka, broker, host, peers, opened }: Ends): Promise<void> {
+  host.clock.close();
   await Promise.all([peers?.close(), served.stop({ graceMs: 0 }), kafka?.stop(0)]);
   await broker.abandon();
   await closeStore(opened.store);

@@ -54,7 +54,7 @@ export async function openSecurity(
     throw modeLost(dir);
   const isVoter = () => controller.alone || controller.state.controllerVoters.includes(nodeId);
   security.tlsWarning = () => (clusterTls?.authorityKey === null && isVoter() ? keyMissing : null);
-  security.isClockOff = () => broker.isClockOff;
+  security.isClockOff = () => broker.isClockOff || broker.unconfirmedMs > 0;
   onceAuthBegins(security, () => {
     if (dir !== null) writeLocalKey(dir, security.localKey, log);
     security.tokens = new Tokens(security, tokenPartsOf(broker, key ?? newNodeKey()));

@@ -80,7 +80,7 @@ export class S2 {
         return row === undefined ? null : streamRecord(row, { ...row, empty: { since: now, end } });
       });
     // The last word is an append, so that none that is acknowledged meanwhile goes with the stream.
-    if (start === end && now - stream.empty!.since >= ageMsMin)
+    if (start === end && now - stream.empty!.since >= ageMsMin + this.#broker.unconfirmedMs)
       await appender.append({
         input: { records: [trimOfNothing], matchSeqNum: end, closes: true },
         timestamping: { mode: "arrival", uncapped: false },

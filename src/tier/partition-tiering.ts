@@ -37,7 +37,10 @@ const sweepMs = 6 * 3_600_000;
 
 export interface TieringParts {
   readonly world: World;
-  readonly host: { readonly clock: Pick<World, "now">; readonly levels: Levels };
+  readonly host: {
+    readonly clock: { now(): number; passed(): number };
+    readonly levels: Levels;
+  };
   readonly journal: Journal;
   readonly buckets: Buckets;
   readonly objectBytes: number;
@@ -215,7 +218,7 @@ export class PartitionTiering {
     const { buckets, host } = this.#parts;
     if (retentionMs === null || !object.isWhole) return false;
     const found = await buckets.describe(this.logId, object).catch(() => null);
-    return found === null || found.maxTimestamp >= host.clock.now() - retentionMs;
+    return found === null || found.maxTimestamp >= host.clock.passed() - retentionMs;
   }
 
   /** Those of the batches that are not deleted. Offsets do not tell: something may stand in the place of lost records. */

@@ -102,16 +102,19 @@ export function transactionMachine(given: {
   readonly settings?: Partial<TransactionSettings>;
   /** How long an unused id is kept: other nodes may want more than the settings say. */
   readonly expirationMs?: () => number;
+  /** The time that has surely come, ms. A turn's own stays ahead once a wrong clock has stamped the log. */
+  readonly passed?: () => number;
   readonly metrics?: TransactionMetrics;
 }): Machine<Transactions> {
   const { metrics = new TransactionMetrics() } = given;
   const settings = { ...transactionDefaults, ...given.settings };
   const { newProducerId, expirationMs = () => settings.idExpirationMs } = given;
+  const { passed = () => Infinity } = given;
   const decided = (
     at: Moment<Transactions>,
     rule: (turn: Turn) => void,
   ): Decision<Transactions> => {
-    const turn = new Turn(at, { settings, newProducerId, expirationMs });
+    const turn = new Turn(at, { settings, newProducerId, expirationMs, passed });
     rule(turn);
     return turn;
   };
@@ -157,6 +160,7 @@ class Turn implements Decision<Transactions>, Circumstances {
   readonly settings: TransactionSettings;
   readonly newProducerId: () => number;
   readonly expirationMs: () => number;
+  readonly passed: () => number;
   readonly #at: Moment<Transactions>;
 
   constructor(
@@ -165,7 +169,8 @@ class Turn implements Decision<Transactions>, Circumstances {
       settings,
       newProducerId,
       expirationMs,
-    }: Pick<Turn, "settings" | "newProducerId" | "expirationMs">,
+      passed,
+    }: Pick<Turn, "settings" | "newProducerId" | "expirationMs" | "passed">,
   ) {
     this.#at = at;
     this.memory = at.memory;
@@ -173,6 +178,7 @@ class Turn implements Decision<Transactions>, Circumstances {
     this.settings = settings;
     this.newProducerId = newProducerId;
     this.expirationMs = expirationMs;
+    this.passed = passed;
   }
 
   state(id: string): TransactionState | undefined {
@@ -448,9 +454,10 @@ function expire(turn: Turn, name: string): void {
 /** Ids that nobody has used for long go. */
 function sweep(turn: Turn): void {
   const expirationMs = turn.expirationMs();
+  const time = Math.min(turn.time, turn.passed());
   for (const [transactionalId, state] of turn.all()) {
     const lifeMs = isInternalId(transactionalId) ? limits.idempotencyKeyAgeMsMax : expirationMs;
-    if (!isAtRest(state) || turn.time - state.updateTime < lifeMs) continue;
+    if (!isAtRest(state) || time - state.updateTime < lifeMs) continue;
     if (turn.records.length === sweptMax) return turn.remind("sweep", "", 100);
     turn.records.push({ transactionalId, state: null });
     turn.memory.internal.delete(transactionalId);

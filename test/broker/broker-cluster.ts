@@ -37,6 +37,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   readonly awaited: number[] = [];
   /** From its next start on. */
   settings: ConfigValues;
+  /** Its clock.json, from its next start on; null: it keeps none, as a node in memory. */
+  clockNote: readonly number[] | null = null;
   readonly #initialMembers: InitialMembers | null;
   #death = Promise.withResolvers<null>();
 
@@ -75,7 +77,13 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   }
 
   protected override hostOptions(): Partial<HostOptions> {
+    const { store, clockNote } = this;
+    const write = (times: readonly number[]): void => {
+      // The timers of a process that has crashed run on.
+      if (this.store === store) this.clockNote = times;
+    };
     return {
+      clock: clockNote === null ? {} : { note: { read: () => clockNote, write } },
       onWanted: (logId, incarnation) => this.app?.wanted(logId, incarnation),
       onAwaited: ({ nodeId }) => void this.awaited.push(nodeId),
     };

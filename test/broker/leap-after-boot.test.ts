@@ -45,7 +45,27 @@ test("a durable stream outlives its TTL until the leap is believed", async () =>
   expect(await cluster.until(lifetimes.settled("s"))).toBeUndefined();
 });
 
-test("so does an empty stream of S2", async () => {
+test("a durable stream outlives its TTL until the clock of a start is believed", async () => {
+  const { cluster, node, world } = await justBooted();
+  const open = ({ broker } = node) => {
+    const parts = { world, broker, catalog: new Catalog(world, broker) };
+    return { ...parts, lifetimes: new Lifetimes(parts) };
+  };
+  const parts = open();
+  const settings = { ttlSeconds: 30 * 86_400, expiresAt: null, contentType: null, fork: null };
+  const stream = { ...settings, path: "s", closes: false, valuesFor: async () => [] };
+  await cluster.until(create({ ...parts, streams: new Streams(parts) }, stream));
+  node.crash();
+  node.clockNote = [];
+  node.clockAheadMs = 40 * day;
+  await cluster.until(node.start());
+  const { lifetimes } = open();
+  expect(await cluster.until(lifetimes.settled("s"))).toMatchObject({ state: "live" });
+  await cluster.world.run(leapMsMin);
+  expect(await cluster.until(lifetimes.settled("s"))).toBeUndefined();
+});
+
+test("an empty stream of S2 stays until the leap is believed", async () => {
   const { cluster, node, world, broker } = await justBooted();
   const s2 = new S2(world, broker);
   const how = { mode: "create", config: {}, requestHash: null } as const;

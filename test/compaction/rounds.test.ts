@@ -20,7 +20,10 @@ function startRounds(due: () => Promise<number | null>) {
     defaults: { compare: async () => undefined, allows: () => true },
     topics: { names: () => ["t"], byName: () => topic },
     journal: { replicas: () => [state], cleaner: { due } },
-    host: { clock: { fault: null, now: () => 0 }, levels: { writes: () => true } },
+    host: {
+      clock: { fault: null, unconfirmedMs: 0, now: () => 0 },
+      levels: { writes: () => true },
+    },
     logs: { bounds: () => ({ highWatermark: 9 }), host: (id: string) => void opened.push(id) },
   } as unknown as CompactionParts);
   compaction.start();

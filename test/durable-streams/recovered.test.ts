@@ -45,7 +45,11 @@ test("a stream whose renewals may be lost gets its TTL anew, once", () => {
   const found = site.await(at(1).lifetimes.settled("s"));
   expect(site.time.now - usedAt).toBeLessThan(60_000);
   expect(found?.state).toBe("live");
-  site.run(70_000);
+  // No other clock is left to confirm the downtime: each deadline comes later by it.
+  const { unconfirmedMs } = node(1).broker!;
+  site.run(unconfirmedMs);
+  expect(site.await(at(1).lifetimes.settled("s"))?.state).toBe("live");
+  site.run(70_000 + unconfirmedMs);
   expect(site.await(at(1).lifetimes.settled("s"))).toBeUndefined();
 }, 60_000);
 

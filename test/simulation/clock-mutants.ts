@@ -214,4 +214,32 @@ export const clockMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/levels/level-rise.test.ts",
   },
+  {
+    id: "records expire by the clock of a start that nobody confirms",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "this.now() - this.unconfirmedMs",
+    replace: "this.now()",
+    test: "test/broker/unconfirmed-start.test.ts",
+  },
+  {
+    id: "a second start believes what the first has stamped",
+    file: "src/consensus/liveness/clock-readings.ts",
+    find: "note.read()",
+    replace: "[]",
+    test: "test/broker/unconfirmed-start.test.ts",
+  },
+  {
+    id: "offsets expire by what a wrong start has stamped",
+    file: "src/groups/sweep.ts",
+    find: "Math.min(turn.time, turn.passed())",
+    replace: "turn.time",
+    test: "test/broker/unconfirmed-start.test.ts",
+  },
+  {
+    id: "a durable stream expires by the clock of a start",
+    file: "src/durable-streams/lifetimes.ts",
+    find: "this.#broker.unconfirmedMs",
+    replace: "0",
+    test: "test/broker/leap-after-boot.test.ts",
+  },
 ];

@@ -66,7 +66,7 @@ export const drawnMutants: readonly Mutant[] = [
   {
     id: "records grow old by a wrong clock",
     file: "src/broker/retention.ts",
-    find: "    timestampMin: retentionMs === null ? null : clock.now() - retentionMs,",
+    find: "    timestampMin: retentionMs === null ? null : clock.passed() - retentionMs,",
     replace: "    timestampMin: clock.now() + clock.aheadMs - settings.retentionMs,",
     faults: ["clock-leap"],
   },

@@ -46,6 +46,12 @@ test("they stay until they expire, though retention passes the jump", () => {
   survivor.kill();
   site.run(180_000);
   survivor.start();
+  site.run(20_000);
+  // No other clock is left to confirm the downtime.
+  expect([...site.eu.objects.keys()]).toEqual(keys);
+  site.run(180_000);
+  survivor.kill();
+  survivor.start();
   site.until("they have expired", () => site.keys === 0);
 });
 

@@ -7,6 +7,7 @@
 //   nobody ever was       likewise, but stamps follow at once where the leap looks like the setting of a wrong clock
 //   nobody is heard yet   a member whose clock is far from its newest entry takes no writes, for ten seconds at most;
 //                         one that is behind that entry goes on from there
+//   a start, unconfirmed  stamps follow the clock; the downtime makes nothing older until the node has run for ten minutes
 //   others are back       what needs them waits until two clocks agree, for three seconds at most; timestamps that were
 //                         given out before, and prove wrong, are disowned
 //
@@ -20,11 +21,12 @@
 //
 // Promise: O(1) for a clock that runs evenly; no record expires by a leap of over a minute unless the other clocks, or ten
 // minutes, confirm it. Not promised: a slow clock that no entry and no other two have contradicted cannot be told from a right one,
-// and what it stamps expires early; a wrong leap that looks like a setting forgets keys and producers.
+// and what it stamps expires early; a wrong start, or leap that looks like a setting, forgets keys and producers.
 // Left to others: carrying the clocks' times (heartbeat.ts), what expires (state machines, retention).
 
 import { limits } from "../../limits.ts";
 import type { Timer, World } from "../../world.ts";
+import { ClockReadings, type ClockNote } from "./clock-readings.ts";
 import { EarlyStamps } from "./early-stamps.ts";
 
 /** A leap that nobody can confirm is believed when the clock has stayed there for so long, ms. */
@@ -52,6 +54,8 @@ export interface AgreedClockOptions {
   readonly peerIds?: (() => readonly number[]) | undefined;
   /** The own clock is off, in words; null: it is right again. */
   readonly onFault?: ((fault: string | null) => void) | undefined;
+  /** Left out: the clock is believed at a start. */
+  readonly note?: ClockNote | undefined;
 }
 
 /** Whose clock a peer tells; null: this node's own; undefined: not known yet. Neither confirms anything. */
@@ -110,9 +114,10 @@ export class AgreedClock {
   #isTold = false;
   /** Monotonic: nothing is said before, for every clock is ahead of the newest entry. */
   readonly #greetedAt: number;
+  readonly #readings: ClockReadings | null;
 
   constructor(options: AgreedClockOptions) {
-    const { world, newest = 0, proven = 0, peerIds, onFault = () => undefined } = options;
+    const { world, newest = 0, proven = 0, peerIds, note, onFault = () => undefined } = options;
     this.#world = world;
     this.#onFault = onFault;
     this.#hasOtherClocks = () =>
@@ -130,6 +135,12 @@ export class AgreedClock {
     if (proven > 0) this.witness(proven);
     this.#isGreeting = peerIds !== undefined && !isNear(this.#floor, this.#own);
     this.#judge();
+    const readClock = () => (this.#confirmedBy > 0 ? this.now() : world.now());
+    this.#readings = note ? new ClockReadings({ world, note, readClock, newest }) : null;
+  }
+
+  close(): void {
+    this.#readings?.close();
   }
 
   /** True: the time is not known yet, so that nothing that expires may be stamped; `resume` is called when it is. */
@@ -167,13 +178,25 @@ export class AgreedClock {
     return this.#early?.isWrong(timestamp, { time: this.#wall(), at }) === true;
   }
 
-  /** For stamps and for what expires, integer ms since the Unix epoch. While defers() is true it may be far too early. */
+  /** For stamps, integer ms since the Unix epoch. While defers() is true it may be far too early. */
   now(): number {
     const own = this.#offset();
     if (this.#fault !== null || Math.abs(own - this.#own) > noticeMs) this.#judge();
     return this.#fault === null
       ? this.#world.now()
       : Math.floor(this.#world.monotonic() + this.#agreed);
+  }
+
+  /** For what expires: now() without its unconfirmed part. */
+  passed(): number {
+    return this.now() - this.unconfirmedMs;
+  }
+
+  /** How much of now() neither another clock nor ten minutes have confirmed, ms. No fault: mostly it is a downtime. */
+  get unconfirmedMs(): number {
+    if (this.#readings === null || this.#confirmedBy > 0) return 0;
+    const [earliest, now] = [this.#readings.earliest(), this.now()];
+    return isBehind(earliest, now) ? now - earliest : 0;
   }
 
   /** For what people read, such as the timestamps of records that came without: now(), or the own wall clock if that is later
