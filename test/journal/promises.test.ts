@@ -87,6 +87,22 @@ test("damage ends when the log's start has passed it", async () => {
   }
 });
 
+test("what was deleted before a lost entry is not named as lost with it", async () => {
+  await using rig = new FolderJournal({ fileRowsMax: 20 });
+  await rig.open();
+  const replica = rig.create("a/0");
+  for (const count of [10, 1]) await rig.append(replica, { count });
+  await rig.damage("a/0", 6);
+  await rig.journal.trim(replica, { index: logIndex(6), prevTerm: term(1), offset: offset(5) });
+  for (const count of [20, 1]) await rig.append(replica, { count });
+  await rig.sealed();
+  const bounds = { endIndex: logIndex(12), maxBytes: 1, dataOnly: true };
+  const read = rig.journal.read({ replica, from: { offset: offset(5) }, ...bounds });
+  const refusal = await Promise.resolve(read).catch((error: unknown) => error);
+  expect(refusal).toMatchObject({ members: { index: 6, offset: 5, nextOffset: 6 } });
+  expect(rig.journal.state(replica).damage).toMatchObject([{ index: 6, lastIndex: 6 }]);
+});
+
 test("segments without any flat file are not taken for an empty journal", async () => {
   await using rig = new FolderJournal({ fileRowsMax: 20 });
   await rig.open();
