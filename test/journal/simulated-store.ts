@@ -17,6 +17,8 @@ import { scanWal, type Frame } from "../../src/journal/wal-scan.ts";
 import { walName, walNumber } from "../../src/journal/wal.ts";
 import { SimulatedDisk, type DiskVerb } from "./simulated-disk.ts";
 
+export const filesPerMerge = 3;
+
 export type StoreVerb = DiskVerb | SegmentVerb;
 
 export interface SimulatedStoreOptions {
@@ -62,7 +64,7 @@ export class SimulatedStore implements Store {
       onSeal: (name) => markSealed(disk, name),
       files,
       delay: options.delay,
-      filesPerMerge: 3,
+      filesPerMerge,
     });
     disk.otherBytes = () => this.segments.files.usedBytes;
   }

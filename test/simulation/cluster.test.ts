@@ -70,6 +70,16 @@ describe("a simulated cluster", () => {
   );
 
   test(
+    "keeps it beside damage that nobody mends, and with states of megabytes",
+    () => {
+      const faults = ["lasting-damage", "large-states", "purge", "stop"] as const;
+      const result = simulateCluster({ seed: 1, loadMs: 4_000, restMsMax: 150, faults });
+      expect(result.faults.get("lasting-damage")).toBeGreaterThan(0);
+    },
+    patienceMs,
+  );
+
+  test(
     "the same seed gives the same trace",
     () => {
       const faults = ["crash", "split", "disk-full", "membership", "pause"] as const;

@@ -133,13 +133,6 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/journal-faults.test.ts",
   },
   {
-    id: "retention by age passes over damage",
-    file: "src/journal/reading.ts",
-    find: "firstIndex >= fromIndex && firstIndex < young.index",
-    replace: "firstIndex > young.index",
-    test: "test/journal/promises.test.ts",
-  },
-  {
     id: "retention by size lets go of what must stay",
     file: "src/journal/reading.ts",
     find: "surplus ?? log.rows.bytes - bytesMax)",

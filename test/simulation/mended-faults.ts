@@ -170,6 +170,7 @@ export const mendedMutants: readonly Mutant[] = [
   },
   {
     id: "nothing is merged once damage was met",
+    faults: ["lasting-damage"],
     file: "src/journal/compactor.ts",
     find: "    const { segments, freeBytes } = this.#parts;\n    try {",
     replace:
@@ -178,6 +179,7 @@ export const mendedMutants: readonly Mutant[] = [
   },
   {
     id: "a state travels in one piece",
+    faults: ["large-states", "membership"],
     file: "src/consensus/state-parts.ts",
     find: "  const parts = machine[Symbol.iterator]();",
     replace: "  const parts = [joined([...machine])][Symbol.iterator]();",

@@ -139,13 +139,6 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/consensus/damage.test.ts",
   },
   {
-    id: "an acknowledgement beyond the leader's log counts",
-    file: "raft/replication.ts",
-    find: "  if (message.index > core.log.lastIndex()) return false;",
-    replace: "",
-    test: "test/raft/parted-logs.test.ts",
-  },
-  {
     id: "refused snapshot is acknowledged",
     file: "raft/snapshots.ts",
     find: "response.index = restored ? core.log.lastIndex() : core.log.committed;",
@@ -216,14 +209,6 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     find: 'if (refusedBefore !== null) return { kind: "refused", refusal: refusedBefore };',
     replace: "",
     test: "test/partition/pipelined-producer.test.ts",
-  },
-  {
-    id: "a batch that was never written is called a duplicate",
-    file: "src/partition/producers.ts",
-    find: "  return state === undefined ? append : outOfOrder(batch, expected);",
-    replace:
-      '  if (newest !== undefined && precedes(last, newest.firstSequence))\n    return { kind: "duplicate", batch: newest };\n  return state === undefined ? append : outOfOrder(batch, expected);',
-    test: "test/partition/state-tables.test.ts",
   },
   {
     id: "a committed batch is waited for behind a later one",

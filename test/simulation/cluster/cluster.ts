@@ -15,6 +15,7 @@ import type { Lost } from "./committed-log.ts";
 import { Consumers } from "./consumers.ts";
 import { GroupInvariants } from "./group-invariants.ts";
 import { History } from "../history.ts";
+import { LoneLog } from "./lone-log.ts";
 import { Losses, type Votes } from "./losses.ts";
 import { Nemesis } from "./nemesis.ts";
 import { NodeDisk } from "./node-disk.ts";
@@ -25,6 +26,7 @@ import { needCopies, scenarioOf, type FaultKind, type Scenario } from "./scenari
 import { ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
 import { regionOfNode, roundTripsOf } from "../distances.ts";
 import { tellViolations, Violation } from "./violation.ts";
+import { summaryOf } from "./summary.ts";
 import { Table } from "./table.ts";
 import { Upgrade } from "./upgrade.ts";
 import { readAll } from "./whole-log.ts";
@@ -91,13 +93,14 @@ export class Cluster {
   readonly nodes = new Map<number, SimulatedNode>();
   readonly logs = new Map<string, Group>();
   readonly losses = new Losses(this);
-  readonly #histories: History[] = [];
+  readonly histories: History[] = [];
   readonly #clients: Client[] = [];
   readonly #nemesis: Nemesis;
   readonly #upgrade: Upgrade;
   readonly #consumers: Consumers | null;
   readonly #table: Table | null;
   readonly #mends: boolean;
+  readonly #keepsDamage: boolean;
   readonly #onTrace: ((line: string) => void) | undefined;
   #hash = 0;
   #failure: { readonly error: unknown } | null = null;
@@ -120,6 +123,7 @@ export class Cluster {
     });
     this.#onTrace = onTrace;
     this.#mends = options.compacted === true;
+    this.#keepsDamage = this.scenario.faults.includes("lasting-damage");
     const world = new ProcessWorld(this.time, this.#stream("network"));
     this.network = new MemoryNetwork(world, { delay: this.scenario.delay });
     if (options.regions === true) this.network.roundTripMs = roundTripsOf(seed);
@@ -172,7 +176,7 @@ export class Cluster {
 
   /** A bit of an entry that the others of its group have. */
   flip(node: SimulatedNode): boolean {
-    const harm = node.disk.flip((logId) => this.losses.spares(logId, node));
+    const harm = node.disk.flip((logId) => this.logs.has(logId) && this.losses.spares(logId, node));
     if (harm === null) return false;
     this.trace(`n${node.id} loses entry ${harm.firstIndex} of ${harm.logId}`);
     return true;
@@ -249,6 +253,10 @@ export class Cluster {
       fail: (error) => this.#fail(error),
       losses: this.losses,
       upgrade: this.#upgrade,
+      lone: this.#keepsDamage
+        ? new LoneLog(time, this.#stream(`lone ${id}`), scenario.loadMs)
+        : null,
+      ballastBytes: scenario.ballastBytes,
     });
     this.nodes.set(id, node);
     return node;
@@ -272,7 +280,7 @@ export class Cluster {
         onLost: (lost) => this.#onLost(history, lost),
       });
       this.logs.set(logId, { placement, invariants });
-      this.#histories.push(history);
+      this.histories.push(history);
     }
   }
 
@@ -320,7 +328,7 @@ export class Cluster {
     const { time, nodes, scenario } = this;
     const random = this.#stream(`client ${id}`);
     const trace = (line: string): void => this.trace(line);
-    const histories = this.#histories;
+    const histories = this.histories;
     return new Client({ time, random, nodes, histories, restMsMax: scenario.restMsMax, trace }, id);
   }
 
@@ -370,7 +378,7 @@ export class Cluster {
     if (!this.time.runUntil(done, healMsMax)) {
       throw new Violation(
         "liveness",
-        `${healMsMax} ms after healing: ${problem}; ${this.#summary()}`,
+        `${healMsMax} ms after healing: ${problem}; ${summaryOf(this)}`,
       );
     }
   }
@@ -383,6 +391,11 @@ export class Cluster {
     for (const logId of this.logs.keys()) {
       const problem = this.#unsettled(logId);
       if (problem !== null) return `${logId}: ${problem}`;
+    }
+    for (const { id, disk } of this.#keepsDamage ? this.nodes.values() : []) {
+      const files = disk.unmerged();
+      if (files !== null)
+        return `node ${id} does not merge ${files.length} segments, from ${files[0]} on`;
     }
     return null;
   }
@@ -457,7 +470,7 @@ export class Cluster {
   /** The log of every replica, whole, against what clients saw, and against each other's. False: one was found to be
    *  damaged. */
   #checkLogs(): boolean {
-    for (const history of this.#histories) {
+    for (const history of this.histories) {
       const { placement } = this.logs.get(history.logId)!;
       for (const { nodeId } of placement.target.voters) {
         const partition = this.nodes.get(nodeId)?.partition(history.logId);
@@ -555,22 +568,6 @@ export class Cluster {
     this.#failure ??= { error };
   }
 
-  #summary(): string {
-    const lines: string[] = [];
-    for (const logId of this.logs.keys()) {
-      for (const node of this.nodes.values()) {
-        const replica = node.replica(logId);
-        if (replica === null) continue;
-        const { role, ready, commitIndex, lastIndex, members, identity } = replica;
-        const voters = members.voters.map((one) => `${one.nodeId}.${one.incarnation}`).join();
-        lines.push(
-          `${logId}@${node.id}.${identity.incarnation}: ${role.leader ? "leads" : `follows ${role.leaderId}`} ${role.term}${ready ? " ready" : ""} commit ${commitIndex} last ${lastIndex} of ${voters}${members.joint ? " joint" : ""}`,
-        );
-      }
-    }
-    return lines.join("; ");
-  }
-
   #result(healedMs: number): ClusterResult {
     const invariants = [...this.logs.values()].map((group) => group.invariants);
     this.trace(`steps ${this.time.steps}`);
@@ -578,8 +575,8 @@ export class Cluster {
       seed: this.scenario.seed,
       virtualMs: this.time.now,
       steps: this.time.steps,
-      acknowledged: sum(this.#histories.map((history) => history.acknowledged)),
-      reads: sum(this.#histories.map((history) => history.reads)),
+      acknowledged: sum(this.histories.map((history) => history.acknowledged)),
+      reads: sum(this.histories.map((history) => history.reads)),
       elections: sum(invariants.map((one) => one.elections)),
       changes: sum(invariants.map((one) => one.changes)),
       crashes: this.#crashes,

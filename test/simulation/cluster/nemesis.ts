@@ -6,6 +6,7 @@
 
 import type { Cluster } from "./cluster.ts";
 import type { Replica } from "../../../src/consensus/replica.ts";
+import { loneLogId } from "./lone-log.ts";
 import type { SimulatedNode } from "./node.ts";
 import { forgottenElection, olderFolder, partedLogs } from "./older-folder.ts";
 import type { FaultKind } from "./scenario.ts";
@@ -97,6 +98,9 @@ export class Nemesis {
       "replace-node": () => this.#replace(),
       "crash-behind-write": () => this.#crashBehindWrite(),
       "writes-refused": () => this.#refuseWrites(),
+      "lasting-damage": () => this.#node().disk.flip((logId) => logId === loneLogId) !== null,
+      "large-states": () => this.#saveStates(),
+      purge: () => this.#purge(),
     };
     return table[kind]();
   }
@@ -378,6 +382,23 @@ export class Nemesis {
     const replica = this.#leaderOf(this.#random.pick([...this.#cluster.logs.keys()]));
     if (replica === null) return false;
     void replica.transferLeadership(this.#random.pick(replica.members.voters).nodeId);
+    return true;
+  }
+
+  #saveStates(): boolean {
+    const node = this.#victim();
+    node.saveStates();
+    return node.up;
+  }
+
+  /** Whoever applies it has no entry left to compare with a leader's. */
+  #purge(): boolean {
+    const history = this.#random.pick(this.#cluster.histories);
+    const leader = this.#leaderOf(history.logId);
+    if (leader === null) return false;
+    const { identity, logId, highWatermark } = leader;
+    history.deleting(highWatermark);
+    void this.#cluster.nodes.get(identity.nodeId)!.partition(logId)!.deleteRecords(highWatermark);
     return true;
   }
 

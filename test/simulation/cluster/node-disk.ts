@@ -8,7 +8,9 @@ import { createSlabPool } from "../../../src/bytes/slab-pool.ts";
 import type { SlabPool } from "../../../src/bytes/slab.ts";
 import { openJournal } from "../../../src/journal/open-journal.ts";
 import type { Journal, ReplicaState } from "../../../src/journal/journal.ts";
-import { SimulatedStore, type StoreVerb } from "../../journal/simulated-store.ts";
+import { wholeHead } from "../../../src/journal/segment-file.ts";
+import { isShared } from "../../../src/journal/segment-job.ts";
+import { filesPerMerge, SimulatedStore, type StoreVerb } from "../../journal/simulated-store.ts";
 import type { Stream } from "../../world/random.ts";
 import type { ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
 import type { ReplicaLog } from "../../../src/journal/replica-log.ts";
@@ -231,6 +233,27 @@ export class NodeDisk {
         }
       }
     }
+  }
+
+  /** Segments of one generation that are enough for a merge; null: there are none. Only one that holds a flipped entry is
+   *  excused. */
+  unmerged(): string[] | null {
+    const { files } = this.#store.segments;
+    const flips = this.#harms.filter(({ lastIndex }) => lastIndex !== Infinity);
+    const holdsFlip = ({ logId, firstIndex, lastIndex }: Omit<Harm, "incarnation">): boolean =>
+      flips.some(
+        (flip) =>
+          flip.logId === logId && firstIndex <= flip.firstIndex && flip.lastIndex <= lastIndex,
+      );
+    const heads = files
+      .list()
+      .filter(isShared)
+      .flatMap((name) => wholeHead(files, name) ?? []);
+    const whole = heads.filter(({ spans }) => !spans.some(holdsFlip));
+    const generations = Map.groupBy(whole, ({ merges }) => merges).values();
+    return (
+      generations.find(({ length }) => length >= filesPerMerge)?.map(({ name }) => name) ?? null
+    );
   }
 
   #delay(verb: StoreVerb): Promise<void> {

@@ -30,12 +30,13 @@ import {
   type Partition,
 } from "../../../src/partition/partition.ts";
 import type { RecordMachine } from "../../../src/partition/record-machine.ts";
-import type { World } from "../../../src/world.ts";
+import { sleep, type World } from "../../../src/world.ts";
 import type { MemoryNetwork } from "../../../src/transport/memory-network.ts";
 import type { MemoryTransport } from "../../../src/transport/memory-transport.ts";
 import type { InPacket } from "../../../src/transport/transport.ts";
 import { DurableLog } from "./durable-log.ts";
 import { Interruptions } from "./interruptions.ts";
+import { loneLogId, type LoneLog } from "./lone-log.ts";
 import type { Losses } from "./losses.ts";
 import type { GroupInvariants } from "./group-invariants.ts";
 import { NodeDisk } from "./node-disk.ts";
@@ -67,6 +68,9 @@ export interface NodeParts {
   readonly trace: (line: string) => void;
   readonly losses: Losses;
   readonly upgrade: Upgrade;
+  readonly lone: LoneLog | null;
+  /** As Scenario.ballastBytes. */
+  readonly ballastBytes: number;
   /** Something that must never happen, found where nobody could catch it. */
   readonly fail: (error: unknown) => void;
 }
@@ -284,7 +288,7 @@ export class SimulatedNode {
   }
 
   async #boot(life: Life): Promise<void> {
-    const { time, logs, disk, upgrade } = this.#parts;
+    const { time, logs, disk, upgrade, lone } = this.#parts;
     const levels = upgrade.levelsOf(this.id);
     const journal = await disk.open(life.world);
     if (!life.world.alive) return;
@@ -303,6 +307,7 @@ export class SimulatedNode {
       });
       if (disk.lostUnsynced) logs.get(logId)!.invariants.lostUnsynced(state);
     }
+    if (disk.wentBack) lone?.forget();
     disk.wentBack = false;
     disk.lostUnsynced = false;
     life.journal = journal;
@@ -316,6 +321,7 @@ export class SimulatedNode {
       levels,
       onWanted: () => void time.after(0, () => this.reconcile(), life.world),
       onCore: (logId, incarnation, raw) => {
+        if (logId === loneLogId) return;
         this.#durable(logId, incarnation)!.started(raw.core.log.committed);
         watchCore(raw, logs.get(logId)!.invariants);
       },
@@ -327,6 +333,8 @@ export class SimulatedNode {
     await life.transport.open(this.#heldWhilePaused(life, host));
     life.transport.setPeers(this.#peers());
     this.reconcile();
+    const rest = (ms: number) => sleep(life.world, ms).then(() => !life.stopping);
+    if (!life.stopping) await lone?.run({ host, journal, slabs: disk.slabs }, rest);
   }
 
   /** A process that is stopped finds its packets in the socket when it goes on. */
@@ -475,11 +483,10 @@ export class SimulatedNode {
     const initialMembers: InitialMembers = { incarnation, voters: born ? placement.born : [] };
     let noted: { machine: WatchedMachine; replica: Replica } | null = null;
     const watch = (machine: StateMachine): WatchedMachine =>
-      watchMachine(
-        `${logId} #${raftIdOf({ nodeId: this.id, incarnation })}`,
-        machine,
-        invariants.log,
-      );
+      watchMachine(`${logId} #${raftIdOf({ nodeId: this.id, incarnation })}`, machine, {
+        log: invariants.log,
+        ballastBytes: this.#parts.ballastBytes,
+      });
     const watching = {
       create: (_groupId: string, inner: StateMachine) => {
         const machine = watch(inner);

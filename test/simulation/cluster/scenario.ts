@@ -45,7 +45,16 @@ const interruptions = ["crash-behind-write", "writes-refused"] as const;
 /** Never drawn. Among other faults, and once in a thousand times by itself, the first meets a limit that docs/cluster.md tells;
  *  the second would change what known seeds mean. */
 const onRequest = ["forgotten-election", "parted-logs"] as const;
-export const faultKinds = [...commonFaults, ...interruptions, "downtime", ...onRequest] as const;
+/** Never drawn either, for a seed would cost more or mean something else: bits flip in logs that have one replica
+ *  (lone-log.ts); states have megabytes; all records of a log are deleted. */
+const extras = ["lasting-damage", "large-states", "purge"] as const;
+export const faultKinds = [
+  ...commonFaults,
+  ...interruptions,
+  "downtime",
+  ...onRequest,
+  ...extras,
+] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface Scenario {
@@ -71,6 +80,8 @@ export interface Scenario {
   readonly durability: "full" | "os";
   /** Packets that only the newer of two programs knows (upgrade.ts); none: all nodes run one program. */
   readonly newerPackets: readonly PacketName[];
+  /** By so much every saved state is larger than its machine makes it. */
+  readonly ballastBytes: number;
 }
 
 export type PacketName = keyof typeof packetKinds;
@@ -139,6 +150,7 @@ export function scenarioOf(options: {
       nodes > 1 && only === undefined && draw.chance(0.15)
         ? optionalPackets.filter(() => draw.chance(0.6))
         : [],
+    ballastBytes: possible.includes("large-states") ? draw.between(500_000, 2_500_000) : 0,
   };
   const { loadMs = scenario.loadMs, restMsMax = scenario.restMsMax } = options;
   return { ...scenario, loadMs, restMsMax };

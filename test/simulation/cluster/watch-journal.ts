@@ -4,7 +4,9 @@
 // what the notes must satisfy (durable-log.ts).
 
 import type { Journal, ReplicaWrite, WriteCompletion } from "../../../src/journal/journal.ts";
+import { limits } from "../../../src/limits.ts";
 import type { DurableLog } from "./durable-log.ts";
+import { Violation } from "./violation.ts";
 
 /** `logOf`: the note of a replica; asked with each write. */
 export function watchJournal(
@@ -13,6 +15,9 @@ export function watchJournal(
 ): void {
   const enqueue = journal.enqueue.bind(journal);
   journal.enqueue = async (write: ReplicaWrite): Promise<WriteCompletion> => {
+    const partBytes = write.state?.bytes.length ?? 0;
+    if (partBytes > limits.statePartBytesMax)
+      throw new Violation("bounded parts", `no peer would take a state's part of ${partBytes} B`);
     const log = logOf(write);
     const number = log?.begin(write) ?? 0;
     try {

@@ -4,13 +4,18 @@
 // what the whole cluster must agree on (committed-log.ts).
 
 import type { StateMachine } from "../../../src/consensus/replica.ts";
+import { partsOf } from "../../../src/consensus/state-parts.ts";
 import type { CommittedLog } from "./committed-log.ts";
 import { telling, Violation } from "./violation.ts";
 
 /** So small that most states have several parts. */
 const partBytes = 250;
 
-function* piecesOf(bytes: Uint8Array): Generator<Uint8Array, void, undefined> {
+function* piecesOf(
+  bytes: Uint8Array,
+  ballastBytes: number,
+): Generator<Uint8Array, void, undefined> {
+  if (ballastBytes > 0) yield* partsOf(new Uint8Array(ballastBytes));
   for (let at = 0; at < bytes.length; at += partBytes) yield bytes.subarray(at, at + partBytes);
 }
 
@@ -21,7 +26,7 @@ export interface WatchedMachine extends StateMachine {
 export function watchMachine(
   who: string,
   machine: StateMachine,
-  log: CommittedLog,
+  { log, ballastBytes }: { readonly log: CommittedLog; readonly ballastBytes: number },
 ): WatchedMachine {
   // -1: the host says by its first call where it begins.
   let applied = -1;
@@ -31,8 +36,12 @@ export function watchMachine(
     },
     restore(index) {
       const sink = machine.restore(index);
+      let ballastLeft = ballastBytes;
       return {
-        take: (part) => sink.take(part),
+        take(part) {
+          if (ballastLeft <= part.length) sink.take(part.subarray(ballastLeft));
+          ballastLeft = Math.max(0, ballastLeft - part.length);
+        },
         end() {
           if (index < applied) {
             throw new Violation("apply order", `${who} is restored to ${index} after ${applied}`);
@@ -57,7 +66,7 @@ export function watchMachine(
     snapshot() {
       const bytes = Buffer.concat([...machine.snapshot()]);
       if (applied >= 0) log.state(who, applied, bytes);
-      return piecesOf(bytes);
+      return piecesOf(bytes, ballastBytes);
     },
     onRole: (role) => machine.onRole(role),
     onReady: (term) => machine.onReady(term),
