@@ -237,7 +237,7 @@ export class Connection implements Member {
 
   /** Others need the room: for connections, or for bytes that wait. */
   drop(): void {
-    this.#parts.refused.add(this.address, this.#body?.heldBytes ?? 0);
+    this.#parts.slowed.refused(this.address, this.#body?.heldBytes ?? 0);
     this.#wire.terminate();
     // node:net reports the close later; until then its bytes must not be counted again, or others are dropped for them.
     this.closed();
@@ -421,7 +421,7 @@ export class Connection implements Member {
 
   #send(exchange: Exchange, answer: HttpAnswer): void {
     const { body } = answer;
-    if (answer.status === 503) this.#parts.refused.add(this.address, exchange.head.bodyBytes);
+    if (answer.status === 503) this.#parts.slowed.refused(this.address, exchange.head.bodyBytes);
     if (this.#state !== "open") {
       this.#body?.cancel();
       if (body instanceof ReadableStream) void body.cancel().catch(() => undefined);

@@ -7,7 +7,7 @@ import type { Crowd } from "../../src/sockets/crowd.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import type { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
-import type { RefusedSenders } from "./refused-senders.ts";
+import type { SlowedSenders } from "./slowed-senders.ts";
 
 export interface Budgets {
   /** For small requests of those who have asked before. */
@@ -26,10 +26,7 @@ export interface PacingParts extends Budgets {
   readonly userAddresses: UserAddresses;
   /** Bytes that wait for callers. */
   readonly held: Crowd;
-  /** For first and large reads from an address whose bytes do not fit into `held`, that is among `refused`, or an offender. */
-  readonly crowdingBudget: TurnBudget;
-  readonly isOffender: (address: string) => boolean;
-  readonly refused: RefusedSenders;
+  readonly slowed: SlowedSenders;
 }
 
 interface Paced {
@@ -46,8 +43,8 @@ export class Pacing {
   readonly #paced: Paced;
   /** null: it has never waited. */
   #queued: Map<() => void, TurnBudget> | null = null;
-  /** Its first read is still to come, and is charged to the crowding budget as a large one. */
-  #isPrepaid = false;
+  /** Its first read is still to come, and is charged to this budget as a large one. */
+  #prepaid: TurnBudget | null = null;
   #reads = 0;
   #isClosed = false;
   /** The socket is not to be read before the budget allows. */
@@ -67,24 +64,24 @@ export class Pacing {
   }
 
   open(): void {
-    const budget = this.#readBudget;
-    this.#isPrepaid = budget === this.#parts.crowdingBudget;
-    const cost = this.#isPrepaid ? costs.crowdingOpen : costs.open;
+    this.#prepaid = this.#parts.slowed.budgetOf(this.#paced.address, "first");
+    const budget = this.#prepaid ?? this.budgets.dearBudget;
+    const cost = this.#prepaid === null ? costs.open : costs.crowdingOpen;
     if (budget.isSpent) this.#holdBack(budget, cost);
     else budget.spend(cost);
   }
 
   /** So many bytes have come, and are not looked at yet. */
   received(bytes: number): void {
-    if (this.#isPrepaid && bytes < smallBytesMax && !this.isHeldBack)
-      this.#parts.crowdingBudget.refund(costs.crowdingOpen);
-    this.#isPrepaid = false;
+    if (bytes < smallBytesMax && !this.isHeldBack) this.#prepaid?.refund(costs.crowdingOpen);
+    this.#prepaid = null;
     this.#reads += 1;
   }
 
   /** After a read of `smallBytesMax` or more. */
   chargeLargeRead(bytes: number, { sendsMore }: { readonly sendsMore: boolean }): void {
-    const budget = this.#readBudget;
+    const usual = this.#reads > 1 ? this.budgets.uploadBudget : this.budgets.dearBudget;
+    const budget = this.#parts.slowed.budgetOf(this.#paced.address, "large") ?? usual;
     budget.spend(bytes * costs.byte);
     if (sendsMore && budget.isSpent) this.#holdBack(budget, bytes * costs.byte);
   }
@@ -117,15 +114,5 @@ export class Pacing {
       budget.spend(cost);
       this.#paced.counted();
     });
-  }
-
-  /** For the socket's first read, and its large ones. */
-  get #readBudget(): TurnBudget {
-    const { held, refused, crowdingBudget, isOffender } = this.#parts;
-    const { dearBudget, uploadBudget } = this.budgets;
-    const { address } = this.#paced;
-    if (held.isCrowding(address) || refused.has(address) || isOffender(address))
-      return crowdingBudget;
-    return this.#reads > 1 ? uploadBudget : dearBudget;
   }
 }

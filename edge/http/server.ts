@@ -8,16 +8,16 @@
 // Promise: stop() lets answers under way finish. Left to others: what is answered (../server/door.ts), how many connections
 // there may be and for how long (src/sockets/connection-table.ts).
 
-import { isOffender, type World } from "../../src/world.ts";
+import type { World } from "../../src/world.ts";
 import { DateText } from "./answer-head.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
-import { Crowd, isVeryShort } from "../../src/sockets/crowd.ts";
+import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
 import type { Budgets } from "./pacing.ts";
-import { RefusedSenders } from "./refused-senders.ts";
-import { costsMax, crowdingMs } from "../../src/sockets/turn-costs.ts";
+import { SlowedSenders } from "./slowed-senders.ts";
+import { costsMax } from "../../src/sockets/turn-costs.ts";
 import { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 
@@ -53,24 +53,20 @@ export class HttpServer {
       dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
       uploadBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
     });
+    const held = new Crowd(heldBytesMax, { world });
     const parts: ConnectionParts = {
       answer,
       onKafkaClient: options.onKafkaClient,
       speakHttp2: options.speakHttp2,
       crowd: table.crowd,
-      held: new Crowd(heldBytesMax, { world }),
+      held,
       now: () => world.monotonic(),
       defer,
       ...budgets(),
       ofUsers: budgets(),
       ofLikelyUsers: budgets(),
       userAddresses: new UserAddresses(),
-      crowdingBudget: new TurnBudget(
-        (work) => world.setTimer(crowdingMs * (isVeryShort(world) ? 2 : 1), work),
-        costsMax.crowding,
-      ),
-      isOffender: (address) => isOffender(world, address),
-      refused: new RefusedSenders(() => world.monotonic()),
+      slowed: new SlowedSenders(world, held),
       date: new DateText(() => world.now()),
       isStopping: () => this.#stopping,
     };

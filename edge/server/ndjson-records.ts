@@ -4,6 +4,7 @@
 // it intact; blank lines are passed over and counted. Lines that wait here count as held for their caller, and are let go when that
 // is gone. Left to others: which topic, which partition (ndjson-write.ts).
 
+import { freeBytes } from "../../src/bytes/free.ts";
 import { decodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -157,6 +158,7 @@ export class LineRecords {
     if (!(lines instanceof Uint8Array)) return lines ?? "end";
     this.#block = new Block(lines);
     this.#intake.hold(lines.length);
+    if (this.#block.isDecoded) freeBytes(lines);
     return null;
   }
 }
@@ -188,6 +190,11 @@ export class Block {
     this.#text = decodeUtf8(this.#bytes);
     this.length = bytes.length;
     this.pass();
+  }
+
+  /** It needs its bytes no more. */
+  get isDecoded(): boolean {
+    return this.#text !== null;
   }
 
   /** About how many bytes are left, `line` among them. */

@@ -64,7 +64,7 @@ const shortages = [
   { shortage: 2, aboveBytes: 345e6, sinceMs: 120_000, forMs: 3_000 },
   { shortage: 3, aboveBytes: 345e6, sinceMs: 30_000, forMs: 3_000 },
   { shortage: 3, aboveBytes: 400e6, sinceMs: 60_000, forMs: 3_000 },
-  { shortage: 4, aboveBytes: criticalBytes, sinceMs: 60_000, forMs: 50 },
+  { shortage: 4, aboveBytes: criticalBytes, sinceMs: 120_000, forMs: 50 },
 ] as const;
 
 /** A process that took more before anybody was cut off needs it for itself: to let requests wait would not bring it down. */

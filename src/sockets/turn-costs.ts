@@ -10,7 +10,7 @@ export const costsMax = {
   crowding: 128,
 } as const;
 
-/** So they get 50 MB/s at the most, and half of it while memory is very short. Each read is a new buffer, and 125 MB of those
+/** So they get 50 MB/s at the most, and less while memory is very short. Each read is a new buffer, and 125 MB of those
  *  are a full collection, however soon they are freed: a flood of unfinished bodies made two a second. */
 export const crowdingMs = 10;
 

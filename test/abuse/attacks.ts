@@ -79,10 +79,10 @@ function standing(
     async round(target, callers, isOver) {
       const same = sent.length === 0 ? sent(0) : null;
       const lateAt = performance.now() + callingMsMax;
+      const late = pause(callingMsMax);
       for (let i = 0; i < count && !isOver() && performance.now() < lateAt; i += 1) {
-        await callers.call({ port: target.port, from: nextAddress(target) }, same ?? sent(i), {
-          reads,
-        });
+        const place = { port: target.port, from: nextAddress(target) };
+        await Promise.race([callers.call(place, same ?? sent(i), { reads }), late]);
         if (i % 20 === 19) await pause(5);
       }
       for (let ms = 0; ms < holdMs && !isOver(); ms += 100) await pause(100);

@@ -4,15 +4,25 @@ import { expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { Connection, type ConnectionParts } from "../../../edge/http/connection.ts";
 import type { HttpRequest } from "../../../edge/http/message.ts";
-import { RefusedSenders } from "../../../edge/http/refused-senders.ts";
+import { SlowedSenders } from "../../../edge/http/slowed-senders.ts";
 import { Rounds } from "../../../src/rounds.ts";
 import { Crowd } from "../../../src/sockets/crowd.ts";
 import type { Wire } from "../../../src/sockets/listen.ts";
 import { UserAddresses } from "../../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../../src/turn-budget.ts";
-import { nextTurn, systemWorld } from "../../../src/world.ts";
+import { nextTurn, systemWorld, type World } from "../../../src/world.ts";
 
 const ignore = (): void => undefined;
+
+/** Their clock stands still. */
+function slowedSenders(): SlowedSenders {
+  const world = {
+    monotonic: () => 0,
+    setTimer: ignore,
+    isOffender: (address: string) => address === "offender",
+  };
+  return new SlowedSenders(world as unknown as World, new Crowd(Infinity));
+}
 
 test("a closed connection keeps neither its request nor the reader of its body", async () => {
   const requests: WeakRef<HttpRequest>[] = [];
@@ -28,9 +38,7 @@ test("a closed connection keeps neither its request nor the reader of its body",
     now: () => 0,
     budget,
     dearBudget: budget,
-    crowdingBudget: budget,
-    isOffender: () => false,
-    refused: new RefusedSenders(() => 0),
+    slowed: slowedSenders(),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const wire = { remoteAddress: "a", terminate: ignore } as unknown as Wire;
@@ -54,9 +62,7 @@ test("a closed connection leaves the queues of the budgets", () => {
     now: () => 0,
     budget,
     dearBudget: budget,
-    crowdingBudget: budget,
-    isOffender: () => false,
-    refused: new RefusedSenders(() => 0),
+    slowed: slowedSenders(),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const wire = { remoteAddress: "a", pause: ignore, terminate: ignore } as unknown as Wire;
@@ -70,8 +76,7 @@ test("a closed connection leaves the queues of the budgets", () => {
 });
 
 test("the sockets of an offender, and of one whose large body was cut off, are read by the clock", () => {
-  const [budget, slowBudget] = [new TurnBudget(ignore, Infinity), new TurnBudget(ignore, 1)];
-  slowBudget.spend(1);
+  const budget = new TurnBudget(ignore, Infinity);
   const parts = {
     answer: () => new Promise(ignore),
     crowd: new Crowd(Infinity),
@@ -79,9 +84,7 @@ test("the sockets of an offender, and of one whose large body was cut off, are r
     now: () => 0,
     budget,
     dearBudget: budget,
-    crowdingBudget: slowBudget,
-    isOffender: (address: string) => address === "offender",
-    refused: new RefusedSenders(() => 0),
+    slowed: slowedSenders(),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const paused: string[] = [];
@@ -91,10 +94,20 @@ test("the sockets of an offender, and of one whose large body was cut off, are r
   upload.data(Buffer.from(head.padEnd(2_000_000)));
   upload.drop();
   for (const remoteAddress of ["offender", "other", "cut off"]) {
+    parts.slowed.budgetOf(remoteAddress, "first")?.spend(Infinity);
     const wire = { remoteAddress, pause: () => void paused.push(remoteAddress) } as unknown as Wire;
     new Connection(parts, wire).data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
   }
   expect(paused).toEqual(["offender", "cut off"]);
+});
+
+test("offenders' uploads hold up no new connection, and offenders nobody else", () => {
+  const slowed = slowedSenders();
+  slowed.refused("cut off", 2_000_000);
+  slowed.budgetOf("offender", "large")!.spend(Infinity);
+  expect(slowed.budgetOf("offender", "first")!.isSpent).toBe(false);
+  slowed.budgetOf("offender", "first")!.spend(Infinity);
+  expect(slowed.budgetOf("cut off", "first")!.isSpent).toBe(false);
 });
 
 test("the addresses of one IPv6 network have one share, and each is known by its own", () => {
@@ -107,8 +120,7 @@ test("the addresses of one IPv6 network have one share, and each is known by its
     now: () => 0,
     budget,
     dearBudget: budget,
-    isOffender: () => false,
-    refused: new RefusedSenders(() => 0),
+    slowed: slowedSenders(),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const callers = ["2001:db8:0:1::1", "2001:db8::1", "2001:db8::2", "2001:db8::3"];
@@ -132,8 +144,7 @@ test("an upload that has begun does not wait behind those who connect", () => {
     budget,
     dearBudget,
     uploadBudget: new TurnBudget(ignore, Infinity),
-    isOffender: () => false,
-    refused: new RefusedSenders(() => 0),
+    slowed: slowedSenders(),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const paused: string[] = [];
@@ -167,8 +178,7 @@ test("who has logged in does not wait behind strangers, nor does the next connec
     ...budgets(100),
     ofUsers: budgets(Infinity),
     ofLikelyUsers: budgets(Infinity),
-    isOffender: () => false,
-    refused: new RefusedSenders(() => 0),
+    slowed: slowedSenders(),
     userAddresses: new UserAddresses(),
   } as unknown as ConnectionParts;
   const [user, stranger] = ["user", "stranger"].map(
