@@ -231,7 +231,8 @@ export class LineIntake {
 
   #tellKept(): void {
     const { decoded, windowBytes } = this.#progress;
-    const decoder = decoded === 0 ? 0 : decoderBytes + windowBytes;
+    const decoder =
+      decoded === 0 ? 0 : decoderBytes + Math.min(windowBytes, decoded, 2 ** windowLogMax);
     const lines = Math.max(this.#aheadBytes + this.#restBytes, this.#newest?.byteLength ?? 0);
     this.#body?.keep(lines + this.#heldBytes + decoder);
   }

@@ -9,6 +9,9 @@ import { frameHeaderRest, zstdMagic } from "../../src/records/zstd-frames.ts";
 /** What is being read: a frame's magic, descriptor and window, a block's header; and how many bytes of it there are. */
 const sizes = { head: 6, skippable: 8, block: 3 } as const;
 
+/** By the flag that says how many bytes its size has. */
+const segmentBytesMax = [255, 65_791, Infinity, Infinity] as const;
+
 export class ZstdPieces {
   #stage: keyof typeof sizes = "head";
   readonly #bytes = new Uint8Array(8);
@@ -18,7 +21,7 @@ export class ZstdPieces {
   #checksumBytes = 0;
   #ends = false;
   #whole = false;
-  /** What a decoder remembers of the frame under way; 0 of one that says how long it is: it is short. */
+  /** What a decoder remembers of the frame under way, at most. A single segment is its own window. */
   windowBytes = 0;
 
   /** Everything that came is a row of one or more whole frames. */
@@ -61,7 +64,8 @@ export class ZstdPieces {
     if (kind === "frame") {
       this.#checksumBytes = (bytes[4] & 0x04) === 0 ? 0 : 4;
       this.#pass = frameHeaderRest(bytes[4]) - 1;
-      this.windowBytes = (bytes[4] & 0x20) === 0 ? windowOf(bytes[5]) : 0;
+      this.windowBytes =
+        (bytes[4] & 0x20) === 0 ? windowOf(bytes[5]) : segmentBytesMax[bytes[4] >>> 6];
       this.#begin("block");
     } else if (kind === "skippable" && this.#stage === "head") {
       this.#stage = "skippable";

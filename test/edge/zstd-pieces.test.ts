@@ -60,3 +60,11 @@ test("what is no frame is told", () => {
   // Its block is of the reserved type.
   expect(endsOf([Buffer.from([0x28, 0xb5, 0x2f, 0xfd, 0x20, 0, 0x07, 0, 0])])).toBeNull();
 });
+
+test.each([200, 60_000, 2_000_000])("a single segment of %d bytes is its own window", (bytes) => {
+  const pieces = new ZstdPieces();
+  const frame = zstdCompressSync(Buffer.alloc(bytes));
+  expect(frame[4] & 0x20).not.toBe(0);
+  pieces.cut(frame);
+  expect(pieces.windowBytes).toBeGreaterThanOrEqual(bytes);
+});
