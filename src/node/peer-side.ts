@@ -237,6 +237,7 @@ export class PeerSide {
   /** See Withhold in cluster/older-metadata.ts. Never rejects. */
   async withhold(nodeId: number, compare: () => Promise<boolean>): Promise<void> {
     this.#withheld.add(nodeId);
+    this.calls.onReach(nodeId, true);
     try {
       while (!(await compare())) if (this.#closed || this.#admit(nodeId) !== null) return;
       this.#withheld.delete(nodeId);
@@ -401,7 +402,8 @@ export class PeerSide {
         if (logId === controllerLogId) this.wantedIncarnation.note(incarnation);
         this.#owner?.wanted(logId, incarnation);
       },
-      onReach: (nodeId, reached) => this.calls.onReach(nodeId, reached),
+      // One that is withheld gets no heartbeats, so it seems deaf; but only its answer to a call ends that.
+      onReach: (id, reached) => this.calls.onReach(id, reached || this.#withheld.has(id)),
     };
   }
 

@@ -79,6 +79,21 @@ test.each([0, 5])(
   60_000,
 );
 
+test("a first node leads the other when that was heard at its start, and answers only later", () => {
+  using site = new Site(1);
+  const [first, second] = [site.add(), site.add()];
+  site.run(3_000);
+  first.kill();
+  first.start();
+  site.time.runUntil(() => site.network.at(1) !== undefined, 1_000);
+  const loss = loseComparisons(site);
+  site.run(8_000);
+  loss.mockRestore();
+  site.await(first.broker!.topics.create({ name: "later", replicas: [[1]] }));
+  site.run(5_000);
+  expect(second.broker!.controller.state.names).toEqual(["later"]);
+}, 60_000);
+
 test("a first node that has merely started alone leads the other when that returns", () => {
   using site = new Site(1);
   const { first, second } = firstAlone(site, "current");

@@ -22,6 +22,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a member that is not compared yet counts as silent, and is never asked",
+    file: "src/node/peer-side.ts",
+    find: "reached || this.#withheld.has(id)",
+    replace: "reached",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
     id: "a sole voter of the metadata leads a member that it has not compared with",
     file: "src/node/peer-side.ts",
     find: "this.#withheld.add(nodeId);",
