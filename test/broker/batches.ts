@@ -28,12 +28,12 @@ export function batchOf(...samples: readonly (string | Sample)[]): Slice {
 }
 
 /** One record of an idempotent producer. */
-export function sequenced(value: string, baseSequence: number): Slice {
+export function sequenced(value: string, baseSequence: number, id = 7): Slice {
   const records = [
     { key: null, value: utf8.encode(value), headers: [], timestamp: 1_700_000_000_000 },
   ];
   const bytes = new Uint8Array(batchBytes(records));
-  buildBatch(bytes, records, { producer: { id: 7, epoch: 0, baseSequence } });
+  buildBatch(bytes, records, { producer: { id, epoch: 0, baseSequence } });
   return privateSlice(bytes);
 }
 

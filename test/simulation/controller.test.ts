@@ -31,6 +31,19 @@ test("a write is read through every door with its session", () => {
   expect(() => simulateController({ seed: 1, episodes: ["readElsewhere"] })).not.toThrow();
 }, 120_000);
 
+test.each([
+  "pipeline",
+  "ensure",
+  "blackout",
+  "loseFiles",
+  "restoreUnwarned",
+  "wrongClock",
+] as const)(
+  "a seed of the episode %s keeps every promise",
+  (episode) => expect(() => simulateController({ seed: 4, episodes: [episode] })).not.toThrow(),
+  120_000,
+);
+
 /** The first of two nodes has made a topic since its backup, and has started again while the other was down. */
 function firstAlone(site: Site, folder: "current" | "restored") {
   const [first, second] = [site.add(), site.add()];

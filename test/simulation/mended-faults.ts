@@ -187,6 +187,7 @@ export const mendedMutants: readonly Mutant[] = [
   },
   {
     id: "a node does not say that its clock is off",
+    episodes: ["wrongClock"],
     file: "src/broker/local-broker.ts",
     find: "[`${fault}: nothing expires by it`]",
     replace: "[]",
@@ -194,6 +195,7 @@ export const mendedMutants: readonly Mutant[] = [
   },
   {
     id: "a member that has lost its journal does not ask its peers",
+    episodes: ["loseFiles"],
     file: "src/node/membership.ts",
     find: "  return membership.peers.length > 0 || (peer !== null && peer.join.length > 0);",
     replace: "  return false;",
@@ -208,6 +210,7 @@ export const mendedMutants: readonly Mutant[] = [
   },
   {
     id: "a batch behind an unwritten one begins its producer",
+    episodes: ["pipeline"],
     file: "src/partition/append.ts",
     find: "state === undefined && conditions?.followsAnother === true",
     replace: "false",
@@ -230,6 +233,7 @@ export const mendedMutants: readonly Mutant[] = [
   },
   {
     id: "a PUT that loses the race is refused",
+    episodes: ["ensure"],
     file: "edge/server/topics.ts",
     find: "  const outcome = await broker.topics.create(wanted);\n",
     replace:

@@ -16,6 +16,7 @@ export const nodeMutants: readonly Mutant[] = [
   },
   {
     id: "a member whose journal is gone goes on with its old replicas",
+    episodes: ["loseFiles"],
     file: "src/node/node.ts",
     find: "if (peers !== null) await refuseEmpty(journal, identity);",
     replace: "if (peers === null) await refuseEmpty(journal, identity);",

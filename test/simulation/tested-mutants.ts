@@ -191,6 +191,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "replicas that a node has forgotten are made anew as what they were",
+    episodes: ["restore"],
     file: "src/cluster/node-registry.ts",
     find: "fresh, quarantined }",
     replace: "fresh }",
@@ -198,6 +199,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a later incarnation of itself is not heard of",
+    episodes: ["restoreUnwarned"],
     file: "src/cluster/controller.ts",
     find: "    if (this.#wanted.isAbove(this.replica.identity.incarnation))",
     replace: "    if (this.#wanted.isAbove(Infinity))",
@@ -249,6 +251,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a member may forget what it acknowledged",
+    episodes: ["blackout"],
     file: "src/node/membership.ts",
     find: 'if (durability === "os" && (peer !== null || isMember(known))) throw needsFull(dir);',
     replace: "void [durability, needsFull];",
@@ -564,6 +567,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "producer ids can be guessed",
+    episodes: ["pipeline"],
     file: "src/broker/producer-ids.ts",
     find: "world.randomBytes(7)",
     replace: "world.randomBytes(2)",

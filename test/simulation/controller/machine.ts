@@ -22,6 +22,7 @@ import { Stream } from "../../world/random.ts";
 import { ProcessWorld } from "../../world/virtual-time.ts";
 import { VirtualWorld } from "../../world/virtual-world.ts";
 import { regionOfNode } from "../distances.ts";
+import { KafkaDoor } from "./doors.ts";
 import type { Site } from "./site.ts";
 
 export interface FolderCopy {
@@ -37,12 +38,17 @@ export class Machine {
   address: number;
   /** --replace */
   replaces: number | undefined;
+  /** --durability */
+  durability: "full" | "os" = "full";
+  readonly clock = { offsetMs: 0, rate: 1 };
   /** How long it goes on running when it has asked for a restart. */
   stopMs = 20;
   /** Null while it is down or starting. */
   broker: LocalBroker | null = null;
   /** For HTTP, without a socket. Null while it is down or starting. */
   door: Pick<Door, "answer"> | null = null;
+  /** Likewise. Under even seeds all nodes are behind a gateway. */
+  kafka: KafkaDoor | null = null;
   /** Why it has stopped by itself. */
   failure: Fault | null = null;
   /** Of its last process that had one. */
@@ -95,7 +101,7 @@ export class Machine {
 
   start(lost: Fault | null = null): void {
     if (this.isOn) return;
-    const world = new ProcessWorld(this.#site.time, this.#random);
+    const world = new ProcessWorld(this.#site.time, this.#random, this.clock);
     this.#world = world;
     this.failure = null;
     this.#say("starts");
@@ -118,6 +124,7 @@ export class Machine {
     this.#world = null;
     this.broker = null;
     this.door = null;
+    this.kafka = null;
     this.nodeId = readIdentity(this.#dir)?.nodeId ?? this.nodeId;
     this.#site.network.kill(this.nodeId);
     this.#store = this.#store.crash("power");
@@ -150,6 +157,13 @@ export class Machine {
     this.#mount(copy.store.copy());
   }
 
+  /** While it is down. */
+  loseFiles(names: readonly string[]): void {
+    this.#say(`loses ${names.join()}`);
+    this.replacedAt = this.#site.time.now;
+    for (const name of names) rmSync(join(this.#dir, name), { recursive: true, force: true });
+  }
+
   /** Stands for --join, which finds the same addresses over HTTP. */
   pointAtOthers(others = this.#site.machines.filter((other) => other !== this)): void {
     writePeers(
@@ -173,10 +187,16 @@ export class Machine {
     return found;
   }
 
+  /** Of replicas(): log and incarnation. */
+  replicaNames(): readonly string[] {
+    return this.replicas().map(({ logId, incarnation }) => `${logId} ${incarnation}`);
+  }
+
   async #live(world: ProcessWorld, lost: Fault | null): Promise<void> {
     const node = (await startNode(this.#site.configure(this.#options(world)), lost)) as RunningNode;
     if (!world.alive) return;
     this.broker = node.broker;
+    this.kafka = new KafkaDoor(node, world, this.#site.seed % 2 === 0 ? "gateway" : "broker");
     this.nodeId = node.identity.nodeId;
     this.#say(`serves as node ${this.nodeId}`);
     const { why, next } = await node.ended;
@@ -204,6 +224,7 @@ export class Machine {
     return {
       world,
       version: "0.1.0",
+      durability: this.durability,
       storage: { dir: this.#dir, journal: memory },
       http: { host: "memory", port, loopback: true },
       peer: { ...new MemoryMeeting(network).place(port), region, replaces },

@@ -82,11 +82,13 @@ export function recover(scene: Scene): boolean {
   return done?.ok === true;
 }
 
-/** A node that refuses its folder is started empty; one that has stopped for any reason, with --join. */
+/** A node that refuses its folder is started empty, one that refuses its options without them; one that has stopped
+ *  for any reason, with --join. */
 function restart({ ledger }: Scene, machine: Machine): void {
   if (machine.failure?.code === "policy_violation") {
     ledger.lose([machine], () => machine.replaceFolder(null), machine.replacedAt);
   }
+  if (machine.failure?.code === "invalid_config") machine.durability = "full";
   if (machine.failure !== null) machine.pointAtOthers();
   machine.start();
 }

@@ -6,9 +6,9 @@
 // Promise: a read is refused, or shows the record. One that only its leader had (acks=1) may have given its offset to another;
 // but no answer ends before that offset.
 
-import type { Door } from "../../../edge/server/door.ts";
 import type { Stream } from "../../world/random.ts";
 import { Violation } from "../cluster/violation.ts";
+import { askHttp, type HttpAsked } from "./doors.ts";
 import type { Machine } from "./machine.ts";
 import type { Scene } from "./operator.ts";
 import type { Site } from "./site.ts";
@@ -81,7 +81,7 @@ function writeInVain(site: Site, leader: Machine, what: Wanted) {
 
 async function write({ door }: Machine, what: Omit<Written, "offset" | "session">) {
   const body = JSON.stringify({ records: [{ value: what.value }] });
-  const answer = await ask(door, `${what.path}?acks=${what.acks}`, { body });
+  const answer = await ask(door, `${what.path}?acks=${what.acks}`, { method: "POST", body });
   if (answer === null) return "refused";
   const [{ offset }] = answer.receipts;
   return { ...what, offset, session: answer.headers["rivulet-session"] };
@@ -90,7 +90,7 @@ async function write({ door }: Machine, what: Omit<Written, "offset" | "session"
 async function read({ door, nodeId }: Machine, written: Written, level: string): Promise<void> {
   const { path, acks, value, offset, session } = written;
   const headers = { "rivulet-session": session, "rivulet-consistency": level };
-  const answer = await ask(door, path, { headers });
+  const answer = await ask(door, path, { method: "GET", headers });
   if (answer === null) return;
   const found = answer.records.find((record) => record.offset === offset);
   if (found !== undefined && (found.value === value || acks === "1")) return;
@@ -98,33 +98,12 @@ async function read({ door, nodeId }: Machine, written: Written, level: string):
   throw new Violation("read your writes", detail);
 }
 
-/** A POST where there is a body. Null: refused for a reason that a lagging cluster has. Not by Door.fetch(): the streams of
- *  a Request do not run in virtual time. */
-async function ask(
-  door: Pick<Door, "answer"> | null,
-  target: string,
-  { headers = {}, body }: { readonly headers?: Record<string, string>; readonly body?: string },
-) {
+/** Null: refused for a reason that a lagging cluster has. */
+async function ask(door: Machine["door"], target: string, asked: HttpAsked) {
   if (door === null) return null;
-  const rest = { read: () => Promise.resolve(null), keep: nothing, onGone: nothing };
-  const whole = () => new TextEncoder().encode(body);
-  const answer = await door.answer({
-    method: body === undefined ? "GET" : "POST",
-    target,
-    headers: { host: "memory", "content-type": "application/json", ...headers },
-    body: body === undefined ? null : { ...rest, whole, cancel: nothing },
-    ip: "127.0.0.1",
-    address: "127.0.0.1",
-    signal: new AbortController().signal,
-  });
-  const text =
-    typeof answer.body === "string"
-      ? answer.body
-      : new TextDecoder().decode(answer.body as Uint8Array);
+  const { status, headers, text } = await askHttp(door, target, asked);
   const json = JSON.parse(text) as Answered;
-  if (answer.status === 200) return { ...json, headers: answer.headers };
+  if (status === 200) return { ...json, headers };
   if (json.retryable === true || json.code === "session_ahead_of_log") return null;
   throw new Violation("read your writes", `${target}: ${text}`);
 }
-
-function nothing(): void {}

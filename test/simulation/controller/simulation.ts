@@ -3,7 +3,7 @@
 //   clients work, folders are backed up --> a fault, under load --> the operator heals --> every promise is checked
 //
 // Promise: one seed, one course of events. Faults stay within the limits that docs/cluster.md names. Left to others: Raft's
-// own invariants, damaged disks and clocks (../cluster).
+// own invariants, damaged disks, and what expires by clocks (../cluster).
 
 import { Stream } from "../../world/random.ts";
 import { Violation } from "../cluster/violation.ts";
@@ -15,6 +15,9 @@ import { recreate } from "./recreation.ts";
 import { Ledger } from "./ledger.ts";
 import { impatience, upkeep } from "./upkeep.ts";
 import { describe, heal, recover, type Scene } from "./operator.ts";
+import { mishaps } from "./mishaps.ts";
+import { pipeline } from "./producers.ts";
+import { ensure } from "./rival-puts.ts";
 import { burnRegion, cutInTurn, cutRegion } from "./regions.ts";
 import { changeRules } from "./rules.ts";
 import { readElsewhere } from "./sessions.ts";
@@ -28,6 +31,9 @@ const episodes = { ...anywhere, cutRegion, cutInTurn, burnRegion };
 /** Drawn only by name. */
 const named = {
   ...upkeep,
+  ...mishaps,
+  pipeline,
+  ensure,
   breakRecovery,
   fillDisk,
   cancelMove: (scene: Scene, random: Stream) => {
@@ -42,7 +48,14 @@ const named = {
 const all = { ...episodes, ...named };
 export type Episode = keyof typeof all;
 const destructive: readonly Episode[] = ["restore", "restore", "loseDisk", "loseMajority"];
-const mayNeedRecovery = [...destructive, "burnRegion", "breakRecovery", "cancelMove"];
+const mayNeedRecovery = [
+  ...destructive,
+  "burnRegion",
+  "breakRecovery",
+  "cancelMove",
+  "loseFiles",
+  "restoreUnwarned",
+];
 const mix = [...(Object.keys(anywhere) as Episode[]), ...destructive];
 const regionalMix = [...(Object.keys(episodes) as Episode[]), "cutRegion", "burnRegion"] as const;
 

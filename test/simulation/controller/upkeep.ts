@@ -90,8 +90,7 @@ function replace(scene: Scene, random: Stream): void {
     return places.length === 0;
   });
   const victim = random.pick(site.machines);
-  const names = () => victim.replicas().map(({ logId, incarnation }) => `${logId} ${incarnation}`);
-  const former = names();
+  const former = victim.replicaNames();
   victim.replaceFolder(null);
   site.run(2_000);
   victim.address = 100 + Math.max(...site.machines.map(({ address }) => address));
@@ -100,7 +99,7 @@ function replace(scene: Scene, random: Stream): void {
   victim.start();
   disturb(site, random);
   heal(scene, { mayRecover: false });
-  if (names().some((name) => former.includes(name)))
+  if (victim.replicaNames().some((name) => former.includes(name)))
     throw new Violation("equal replicas", "a replacement has a replica of its predecessor's name");
 }
 
