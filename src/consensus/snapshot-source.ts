@@ -5,17 +5,24 @@
 
 import type { Snapshot } from "../../raft/types.ts";
 import { firstWholeIndex, type Journal } from "../journal/journal.ts";
+import { damageAt } from "../journal/lost-entries.ts";
 import { logIndex, offset, type Offset, type LocalReplicaId } from "../quantities.ts";
 import type { DurableLog } from "./durable-log.ts";
 import type { OutgoingState } from "./state-sending.ts";
 import { readForFollower } from "./catch-up.ts";
 
+interface FirstEntry {
+  readonly index: number;
+  readonly isFilledIn: boolean;
+  readonly baseOffset: Offset;
+}
+
 export class SnapshotSource {
   readonly #journal: Journal;
   readonly #replica: LocalReplicaId;
   readonly #log: DurableLog;
-  /** Base offset of the entry at this index, once it was read. */
-  #first: { readonly index: number; readonly baseOffset: Offset } | null = null;
+  /** Once it was read. */
+  #first: FirstEntry | null = null;
   #reading = false;
 
   constructor(journal: Journal, replica: LocalReplicaId, log: DurableLog) {
@@ -50,23 +57,27 @@ export class SnapshotSource {
   }
 
   #baseOffset(index: number): Offset | null {
-    const { lastIndex, nextOffset, damage } = this.#journal.state(this.#replica);
-    if (index > lastIndex) return nextOffset;
-    if (this.#first?.index === index) return this.#first.baseOffset;
+    const state = this.#journal.state(this.#replica);
+    if (index > state.lastIndex) return state.nextOffset;
+    const lost = damageAt(state, index);
+    const first = this.#first;
+    // What a sole voter sends in its place depends on the learners of the moment, and the snapshot must fit that.
+    const isFilledIn = lost !== undefined && this.#log.isSoleVoter;
+    if (isFilledIn) this.#first = null;
+    if (first?.index === index && first.isFilledIn === isFilledIn) return first.baseOffset;
     // A stand-in may have lost just this entry (stand-in.ts): the follower gets it from another one.
-    const lost = damage.find((range) => range.index === index);
-    if (lost !== undefined) return lost.baseOffset;
-    if (!this.#reading) void this.#read(index);
+    if (!isFilledIn && lost?.index === index) return lost.baseOffset;
+    if (!this.#reading) void this.#read({ index, isFilledIn });
     return null;
   }
 
-  async #read(index: number): Promise<void> {
+  async #read({ index, isFilledIn }: Omit<FirstEntry, "baseOffset">): Promise<void> {
     this.#reading = true;
     const wanted = { replica: this.#replica, lo: index, end: index + 1, maxBytes: 1 };
     const page = await readForFollower(this.#journal, wanted, (range) => this.#log.fillIn(range));
     this.#reading = false;
     const entry = page?.entries[0];
-    if (entry !== undefined) this.#first = { index, baseOffset: entry.baseOffset };
+    if (entry !== undefined) this.#first = { index, isFilledIn, baseOffset: entry.baseOffset };
     page?.release();
   }
 }

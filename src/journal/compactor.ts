@@ -276,7 +276,7 @@ export class Compactor {
     this.#follow(bytes);
     for (const range of damage) {
       const log = table.sealedAs(range.log);
-      if (log !== undefined) onDamage(log, range);
+      if (log !== undefined) onDamage(log, log.boundHole(range));
     }
     this.#opened = true;
     this.#compareEnds(lastIndexes);

@@ -43,7 +43,10 @@ export class LogCopies implements Copies {
           (error: unknown) => {
             const range = log.damagedRanges.find((one) => covers(one, index));
             if (lost === "fail" || range === undefined) throw error;
-            return [blockInPlaceOf(range, { term: log.termAt(range.lastIndex)!, time: lastTime })];
+            // What is lost behind the copy's end is sent as entries.
+            const end = { lastIndex: cleaned.index, nextOffset: cleaned.offset };
+            const part = range.lastIndex < cleaned.index ? range : { ...range, ...end };
+            return [blockInPlaceOf(part, { term: log.termAt(part.lastIndex)!, time: lastTime })];
           },
         );
         if (log.sealedAs !== sealedAs) throw misfit(log, "the log was replaced meanwhile");

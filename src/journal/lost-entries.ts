@@ -12,6 +12,7 @@ import { privateSlice } from "../bytes/slab-pool.ts";
 import { Fault } from "../errors.ts";
 import {
   entryKinds,
+  firstWholeIndex,
   type Journal,
   type LogEntry,
   type ReadResult,
@@ -54,7 +55,10 @@ export async function inPlaceOfLost(
   const lost = damageAt(state, lo);
   if (lost === undefined) return null;
   const { nextOffset, time } = await whatFollows(journal, state, lost);
-  const begin = lo === lost.index ? lost.baseOffset! : (baseOffset ?? nextOffset);
+  // The first that is sent takes all offsets, also where the loss begins among deleted or compacted entries.
+  const start = Math.max(state.logStart.offset, state.cleaned.offset);
+  const untaken = lo === firstWholeIndex(state) ? start : nextOffset;
+  const begin = lo === lost.index ? lost.baseOffset! : (baseOffset ?? untaken);
   const outcomes = await outcomesAt(lost, begin);
   const count = Math.min(lost.lastIndex! + 1, end, lo + entriesMax) - lo;
   const entries = Array.from({ length: count }, (_, i): LogEntry => {

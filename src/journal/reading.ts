@@ -17,7 +17,7 @@ import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
 import { readLater, windowBytes, type FileReading } from "./frame-reader.ts";
 import { batchBytesOf, withOwnBatches } from "./own-batches.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
-import type { Place, SegmentDamage, SegmentRead, Segments, Wanted } from "./segments.ts";
+import type { Place, SegmentRead, Segments, Wanted } from "./segments.ts";
 import { Semaphore } from "../semaphore.ts";
 import { heldResult, type TailCache } from "./tail-cache.ts";
 import type { Wal } from "./wal.ts";
@@ -109,7 +109,7 @@ export class Reading {
     const { maxBytes, dataOnly } = request;
     const read = { log: sealedAs, logId, from, endIndex, maxBytes, dataOnly };
     const page = await this.#parts.segments.read(read);
-    const damage = page.damage && withoutDeleted(page.damage, log.logStart);
+    const damage = page.damage?.file === "" ? log.boundHole(page.damage) : page.damage;
     return { ...page, damage, entries: withOwnBatches(page.entries) };
   }
 
@@ -300,13 +300,6 @@ function wantedRows({ rows }: ReplicaLog, index: number, { endIndex, maxBytes, d
 
 const rowsPerPageMax = 2_000;
 const passedBytesMax = 2 * 1024 * 1024;
-
-/** Segments do not know where a log starts: to them a hole at its front reaches back over all that was deleted. */
-function withoutDeleted(damage: SegmentDamage, start: LogStart): SegmentDamage {
-  const isFrontHole =
-    damage.file === "" && damage.firstIndex <= start.index && start.index <= damage.lastIndex;
-  return isFrontHole ? { ...damage, firstIndex: start.index, firstOffset: start.offset } : damage;
-}
 
 /** What is known of a lost entry. */
 function rangeAt(log: ReplicaLog, index: number): DamagedRange {

@@ -155,6 +155,15 @@ export class ReplicaLog implements ReplicaState {
     return true;
   }
 
+  /** Segments know a hole by the runs around it. Where there is none, it begins with the log, or ends at the flat files. */
+  boundHole(hole: DamagedRange): DamagedRange {
+    const { index, offset: start } = this.logStart;
+    const isFirst = hole.firstIndex <= index && index <= hole.lastIndex;
+    const { firstIndex, firstOffset } = isFirst ? { firstIndex: index, firstOffset: start } : hole;
+    const end = hole.lastIndex + 1 === this.rows.first ? this.flatOffset : hole.nextOffset;
+    return { ...hole, firstIndex, firstOffset, nextOffset: Math.max(firstOffset, end) };
+  }
+
   /** Segments have these entries whole again; both inclusive. */
   noteMended([first, last]: readonly number[]): void {
     this.#forgetDamage(({ firstIndex, lastIndex }) => firstIndex >= first && lastIndex <= last);

@@ -1,8 +1,9 @@
 // The only voter of a compacted partition loses a compacted block while replicas are added.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
+import { LogCleaner } from "../../src/journal/cleaning/log-cleaner.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -156,3 +157,33 @@ test("a reader votes to give its copy, and is a reader again", async () => {
   await expectOn([2, 3, 4, 5], whole);
   expect(early.host.replica(`${topicId}/0`)!.members.learners).toMatchObject([{ nodeId: 4 }]);
 }, 60_000);
+
+test.each([
+  ["compacted entries", false, ["d1"]],
+  ["later ones too", true, ["e1"]],
+])(
+  "a voter gets replicas whose lost segments held %s",
+  async (_, isMoreSealed, values) => {
+    const { cluster, voter, log, restart, put, move, expectOn } = await compacted();
+    using _noPass = spyOn(LogCleaner.prototype, "clean").mockResolvedValue();
+    await put("d1");
+    if (isMoreSealed) {
+      await cluster.until(voter.journal.sync());
+      await restart();
+      await cluster.world.run(5_000);
+      await put("e1");
+    }
+    const { files } = voter.store.segments;
+    const holdsEntries = (name: string) =>
+      files
+        .open(name)!
+        .head()
+        .spans.some((span) => span.log === log && span.firstIndex <= span.lastIndex);
+    files.remove(files.list().filter(holdsEntries));
+    await restart();
+    await cluster.world.run(5_000);
+    await move([3, 4, 5]);
+    await expectOn([4, 5], values);
+  },
+  60_000,
+);

@@ -103,6 +103,25 @@ test("what was deleted before a lost entry is not named as lost with it", async 
   expect(rig.journal.state(replica).damage).toMatchObject([{ index: 6, lastIndex: 6 }]);
 });
 
+test("lost segments are named by the offsets that the log had in them", async () => {
+  await using rig = new FolderJournal({ fileRowsMax: 20 });
+  await rig.open();
+  const replica = rig.create("a/0");
+  for (const count of [30, 1]) await rig.append(replica, { count });
+  await rig.sealed();
+  await rig.journal.trim(replica, { index: logIndex(6), prevTerm: term(1), offset: offset(5) });
+  await rig.journal.close();
+  for (const name of readdirSync(join(rig.dir, "segments")))
+    if (/^\d.*\.db$/.test(name)) rmSync(join(rig.dir, "segments", name));
+  const state = (await rig.open()).state(replica);
+  await until(() => state.damage.length > 0);
+  expect(state.damage).toMatchObject([{ index: 6, lastIndex: 30, baseOffset: 5, offsetCount: 25 }]);
+  const bounds = { endIndex: logIndex(32), maxBytes: 1, dataOnly: true };
+  const read = rig.journal.read({ replica, from: { offset: offset(5) }, ...bounds });
+  const refusal = await Promise.resolve(read).catch((error: unknown) => error);
+  expect(refusal).toMatchObject({ members: { offset: 5, nextOffset: 30 } });
+});
+
 test("segments without any flat file are not taken for an empty journal", async () => {
   await using rig = new FolderJournal({ fileRowsMax: 20 });
   await rig.open();

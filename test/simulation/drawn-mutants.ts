@@ -111,7 +111,7 @@ export const drawnMutants: readonly Mutant[] = [
     id: "deleted entries count as lost with the first that lives",
     faults: ["lasting-damage"],
     file: "src/journal/reading.ts",
-    find: "page.damage && withoutDeleted(page.damage, log.logStart)",
+    find: "log.boundHole(page.damage)",
     replace: "page.damage",
     test: "test/journal/promises.test.ts",
   },
