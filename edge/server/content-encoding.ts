@@ -76,6 +76,8 @@ export async function decode(
     });
     decoder.destroy();
     if (outcome !== "end") return outcome === "more" ? outcome : undecodable(encoding);
+    if (encoding !== "zstd" && decoder.bytesWritten < unpaddedLength(bytes))
+      return undecodable(encoding);
     start = end;
   }
   return plain(await joinInSteps(pieces, step));
@@ -89,6 +91,21 @@ function decoderOf(encoding: BodyEncoding, bytes: Uint8Array, chunkSize: number)
 
 /** .NET and PHP send deflate without zlib's wrapper, whose first byte names method 8. No encoder begins a raw block so. */
 export const isRawDeflate = (start: Uint8Array): boolean => (start[0] & 0x0f) !== 8;
+
+/** zlib passes over all that follows the end of a stream, also a second one full of records. Only padding may be left so: the
+ *  zeros of .NET's GetBuffer(), a line end. */
+export function unpaddedLength(bytes: Uint8Array): number {
+  let length = bytes.length;
+  if (bytes[length - 1] === 0x0a) length -= 1;
+  if (bytes[length - 1] === 0x0d) length -= 1;
+  // Byte by byte, the largest body would hold this thread for 30 ms.
+  while (length >= zeros.length && zeros.equals(bytes.subarray(length - zeros.length, length)))
+    length -= zeros.length;
+  while (bytes[length - 1] === 0) length -= 1;
+  return length;
+}
+
+const zeros = Buffer.alloc(4_096);
 
 function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, byteLength);

@@ -15,7 +15,7 @@ import { limits } from "../../src/limits.ts";
 import type { HttpBody, HttpRequest } from "../http/message.ts";
 import type { Utf16Chunks } from "./charset.ts";
 import type { Deadline } from "./deadlines.ts";
-import { isRawDeflate, zlib, type BodyEncoding } from "./content-encoding.ts";
+import { isRawDeflate, unpaddedLength, zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin, type StepKind } from "./steps.ts";
 import { ZstdPieces } from "./zstd-pieces.ts";
@@ -52,6 +52,7 @@ export class LineIntake {
   readonly #chunks: AsyncIterable<Uint8Array>;
   readonly #progress: Progress = {
     sent: 0,
+    unpadded: 0,
     decoded: 0,
     windowBytes: 0,
     received: () => this.#postponeSilence(),
@@ -299,6 +300,8 @@ async function* chunksOf(body: HttpBody | null): AsyncGenerator<Uint8Array> {
 
 interface Progress {
   sent: number;
+  /** What was sent, without the padding at its end. */
+  unpadded: number;
   decoded: number;
   /** What the decoder remembers of what it decoded. */
   windowBytes: number;
@@ -319,7 +322,7 @@ async function* decoded(
   const inflater = first && isRawDeflate(first) ? zlib().createInflateRaw : zlib().createUnzip;
   const decoder = encoding === "zstd" ? zstdDecoder() : inflater({ chunkSize });
   if (first) decoder.write(first);
-  const pieces = encoding === "zstd" ? framesOf(source, read) : source;
+  const pieces = encoding === "zstd" ? framesOf(source, read) : leftOpen(source);
   // What goes wrong on either side ends the iteration below.
   pipeline(Readable.from(pieces), decoder, () => undefined);
   for await (const chunk of decoder as AsyncIterable<Buffer>) {
@@ -329,6 +332,15 @@ async function* decoded(
     }
     yield chunk;
   }
+  if (encoding === "zstd") return;
+  const taken = decoder.bytesWritten;
+  while (read.unpadded <= taken) if ((await source.next()).done) break;
+  if (read.unpadded > taken) throw new NotWhole();
+}
+
+/** Its reader may end early, and the rest can still be read. */
+function leftOpen<T>(source: AsyncIterator<T>): AsyncIterable<T> {
+  return { [Symbol.asyncIterator]: () => ({ next: () => source.next() }) };
 }
 
 function zstdDecoder() {
@@ -374,6 +386,8 @@ async function* counting(
   read: Progress,
 ): AsyncGenerator<Uint8Array, undefined> {
   for await (const chunk of chunksOf(body)) {
+    const length = unpaddedLength(chunk);
+    if (length > 0) read.unpadded = read.sent + length;
     read.sent += chunk.length;
     read.received();
     yield chunk;

@@ -31,11 +31,44 @@ test.each([
   ["application/ndjson", "deflate", deflateSync(line)],
   ["application/json", "deflate", deflateRawSync(json)],
   ["application/ndjson", "deflate", deflateRawSync(line)],
+  ["application/json", "gzip", Buffer.concat([gzipSync(json)], 256)],
+  ["application/ndjson", "gzip", Buffer.concat([gzipSync(line)], 256)],
+  ["application/ndjson", "deflate", Buffer.concat([deflateSync(line), Buffer.from("\r\n")])],
   ["application/jsonl", "identity", Buffer.from(line)],
 ])("%s with Content-Encoding %j is written", async (type, encoding, body) => {
   await node.ask(write, body, { "content-type": type, "content-encoding": encoding });
   expect(await stored()).toMatchObject([{ value: "café" }]);
 });
+
+test.each([
+  ["deflate", [deflateSync(line), deflateSync(line)]],
+  ["deflate", [deflateRawSync(line), deflateRawSync(line)]],
+  [
+    "gzip",
+    [gzipSync(line), ...Array.from({ length: 50 }, () => Buffer.alloc(8_192)), gzipSync(line)],
+  ],
+])(
+  "records behind the end of a %s stream are refused, not passed over",
+  async (encoding, parts) => {
+    const headers = { "content-type": "application/ndjson", "content-encoding": encoding };
+    const chunks = new ReadableStream<Uint8Array>({
+      start(controller) {
+        for (const part of parts) controller.enqueue(new Uint8Array(part));
+        controller.close();
+      },
+    });
+    const answers = [
+      await node.ask(webhook, Buffer.concat(parts), headers),
+      await node.ask(write, Buffer.concat(parts), headers),
+      { text: await (await node.send(write, { headers, body: chunks })).text() },
+    ];
+    expect(answers.map(({ text }) => text.includes(`not whole ${encoding}`))).toEqual([
+      true,
+      true,
+      true,
+    ]);
+  },
+);
 
 test("a request that forgot its Content-Length gets no receipt for an empty record", async () => {
   const { status, json } = await node.ask(write, undefined, { "content-type": "text/plain" });
