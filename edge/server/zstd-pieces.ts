@@ -21,7 +21,7 @@ export class ZstdPieces {
   #checksumBytes = 0;
   #ends = false;
   #whole = false;
-  /** What a decoder remembers of the frame under way, at most. A single segment is its own window. */
+  /** What a decoder remembers at most: it keeps its room from frame to frame. A single segment is its own window. */
   windowBytes = 0;
 
   /** Everything that came is a row of one or more whole frames. */
@@ -64,8 +64,8 @@ export class ZstdPieces {
     if (kind === "frame") {
       this.#checksumBytes = (bytes[4] & 0x04) === 0 ? 0 : 4;
       this.#pass = frameHeaderRest(bytes[4]) - 1;
-      this.windowBytes =
-        (bytes[4] & 0x20) === 0 ? windowOf(bytes[5]) : segmentBytesMax[bytes[4] >>> 6];
+      const window = (bytes[4] & 0x20) === 0 ? windowOf(bytes[5]) : segmentBytesMax[bytes[4] >>> 6];
+      this.windowBytes = Math.max(this.windowBytes, window);
       this.#begin("block");
     } else if (kind === "skippable" && this.#stage === "head") {
       this.#stage = "skippable";

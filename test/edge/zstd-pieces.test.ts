@@ -68,3 +68,9 @@ test.each([200, 60_000, 2_000_000])("a single segment of %d bytes is its own win
   pieces.cut(frame);
   expect(pieces.windowBytes).toBeGreaterThanOrEqual(bytes);
 });
+
+test("a small frame does not hide the window that the decoder keeps from an earlier one", () => {
+  const pieces = new ZstdPieces();
+  pieces.cut(Buffer.concat([2_000_000, 10].map((bytes) => zstdCompressSync(Buffer.alloc(bytes)))));
+  expect(pieces.windowBytes).toBeGreaterThanOrEqual(2_000_000);
+});
