@@ -12,7 +12,7 @@ import type * as Snappy from "snappy";
 import { refuse, type Refusal } from "../errors.ts";
 import { requireLate } from "../program-files.ts";
 import type { Codec } from "./batch-layout.ts";
-import { lz4BlockBytesMax, lz4Frames } from "./lz4-frames.ts";
+import { lz4Frames, lz4GuessedBytesMax } from "./lz4-frames.ts";
 import { packBlocks, snappyBlocks } from "./snappy-blocks.ts";
 import { zstdBytesMax, zstdFrames } from "./zstd-frames.ts";
 
@@ -77,7 +77,8 @@ function lz4Decompress(bytes: Uint8Array, bytesMax: number): Uint8Array | Refusa
   if (frames === null) return broken("lz4", "a frame is cut off or followed by other bytes");
   // An upper bound: the last block is rarely full.
   const size = frames.reduce((sum, frame) => sum + frame.bytes, 0);
-  if (size > bytesMax + lz4BlockBytesMax) return tooLarge(bytesMax);
+  const cost = frames.slice(1).reduce((sum, frame) => sum + frame.blockBytesMax, 0);
+  if (Math.max(size, cost) > bytesMax + lz4GuessedBytesMax) return tooLarge(bytesMax);
   const whole = unpackEach("lz4", frames, (frame) => lz4().decompressFrameSync(own(frame)));
   return whole instanceof Uint8Array && whole.length > bytesMax ? tooLarge(bytesMax) : whole;
 }

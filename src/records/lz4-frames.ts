@@ -4,16 +4,18 @@
 //   a block: length (little-endian, highest bit: not compressed) | data | (checksum: 4)
 //
 // Promise: nothing is decoded here, whatever the bytes are. A block becomes at most what the frame names as the size of
-// blocks, and at most 255 times itself. Source: LZ4 frame format 1.6.
+// blocks, and at most 255 times itself. Source: LZ4 frame format 1.6, LZ4 block format.
 
 export interface Lz4Frame {
   readonly data: Uint8Array;
   /** After decompression, at most. */
   readonly bytes: number;
+  /** The decoder makes so much room, whatever the frame holds. */
+  readonly blockBytesMax: number;
 }
 
-/** The largest block that a frame can name. */
-export const lz4BlockBytesMax = 4 * 1024 * 1024;
+/** Blocks of this size, as Java and librdkafka write them, are taken for full. Larger ones are measured. */
+export const lz4GuessedBytesMax = 64 * 1024;
 
 const magic = 0x184d2204;
 const framesMax = 16;
@@ -45,11 +47,34 @@ function frameAt(bytes: Uint8Array, start: number): Lz4Frame | null {
     at += 4;
     if (word === 0) {
       const end = at + has(flag.contentChecksum, 4);
-      return end > bytes.length ? null : { data: bytes.subarray(start, end), bytes: size };
+      return end > bytes.length
+        ? null
+        : { data: bytes.subarray(start, end), bytes: size, blockBytesMax };
     }
     const length = word & 0x7fffffff;
-    size += word > 0x7fffffff ? length : Math.min(blockBytesMax, 255 * length);
+    const guess = Math.min(blockBytesMax, 255 * length);
+    if (word > 0x7fffffff) size += length;
+    else size += guess <= lz4GuessedBytesMax ? guess : measure(bytes.subarray(at, at + length));
     at += length + has(flag.blockChecksum, 4);
   }
   return null;
+}
+
+/** The sum of a block's sequences: two lengths of 4 bits | more of the first | literals | offset: 2 | more of the second. */
+function measure(block: Uint8Array): number {
+  let [at, size] = [0, 0];
+  const lengthFrom = (bits: number): number => {
+    let length = bits;
+    for (let goesOn = bits === 15; goesOn && at < block.length; goesOn = block[at++] === 255)
+      length += block[at];
+    return length;
+  };
+  while (at < block.length) {
+    const token = block[at++];
+    const literals = lengthFrom(token >> 4);
+    at += literals + 2;
+    // The last sequence has no match.
+    size += literals + (at > block.length ? 0 : 4 + lengthFrom(token & 15));
+  }
+  return size;
 }

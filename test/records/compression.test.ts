@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { compressSync as snappySync } from "snappy";
 import { constants, gzipSync, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { compress, decompress } from "../../src/records/compression.ts";
+import { lz4Frames } from "../../src/records/lz4-frames.ts";
 import { zstdFrames } from "../../src/records/zstd-frames.ts";
 import { ascii } from "./samples.ts";
 
@@ -45,6 +46,20 @@ describe("compress() and decompress()", () => {
     const many = join(one, ...Array.from({ length: 999 }, () => one.subarray(16)));
     expect(decompress("snappy", many, MiB)).toMatchObject({ code: "message_too_large" });
     expect(decompress("snappy", many, 4 * MiB)).toEqual(ascii("a".repeat(1_000)));
+  });
+
+  test("count the room that further lz4 frames ask for, however little they hold", () => {
+    const frame = Buffer.from("04224d1860707302000000106100000000", "hex");
+    expect(decompress("lz4", frame, 1)).toEqual(ascii("a"));
+    expect(decompress("lz4", join(frame, frame), MiB)).toMatchObject({ code: "message_too_large" });
+    expect(decompress("lz4", join(frame, frame), 5 * MiB)).toEqual(ascii("aa"));
+  });
+
+  test("know what large lz4 blocks become before they are decoded", () => {
+    for (const shift of [3, 12, 31]) {
+      const data = Uint8Array.from({ length: 700_000 }, (_, i) => (i * i) >>> shift);
+      expect(lz4Frames(compress("lz4", data))?.map(({ bytes }) => bytes)).toEqual([data.length]);
+    }
   });
 
   test("read snappy as Java frames it and as librdkafka sends it", () => {
