@@ -107,13 +107,17 @@ export class Fetching {
     const { partitions } = response;
     const release = (): void => response.release();
     try {
-      const plain = await Promise.all(
-        partitions.map(async (one, at) => {
-          if (!one.ok || one.batches.length === 0) return one;
-          const batches = await this.#parts.large.plain(one.batches, positions[at].offset);
-          return "ok" in batches ? { ...batches, partition: one.partition } : { ...one, batches };
-        }),
+      const unpacked = await this.#parts.large.plainEach(
+        partitions.map((one, at) => ({
+          batches: one.ok ? one.batches : [],
+          fromOffset: positions[at].offset,
+        })),
       );
+      const plain = partitions.map((one, at) => {
+        const batches = unpacked[at];
+        if (!one.ok) return one;
+        return "ok" in batches ? { ...batches, partition: one.partition } : { ...one, batches };
+      });
       return { ...response, partitions: plain, release };
     } catch (thrown) {
       release();

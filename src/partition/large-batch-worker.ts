@@ -7,6 +7,7 @@ import { limits } from "../limits.ts";
 import { batchHeaderBytes, inspectBatch } from "../records/batch-layout.ts";
 import { validateBatch, type BatchRules, type ValidBatch } from "../records/batch-validator.ts";
 import { decompress } from "../records/compression.ts";
+import { findRecordIn, type FoundRecord } from "../records/find-record.ts";
 import { BatchInParts } from "../records/plain-batch.ts";
 import { recodeBatch } from "../records/recode.ts";
 
@@ -23,6 +24,8 @@ let known: { readonly stored: Uint8Array; readonly batch: BatchInParts } | null 
 const verbs = {
   check: (body: SeenBytes & { readonly rules: BatchRules }): ValidBatch | Refusal =>
     validateBatch(bytesOf(body), body.rules),
+  find: (body: SeenBytes & { readonly least: FoundRecord }): FoundRecord | null | Refusal =>
+    findRecordIn(bytesOf(body), body.least, limits.decodedBytesMax),
   recode: (
     body: SeenBytes & { readonly of: Parameters<typeof recodeBatch>[1] },
   ): Transferred<Uint8Array | Refusal> => transferred(recodeBatch(bytesOf(body), body.of)),

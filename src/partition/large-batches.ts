@@ -3,8 +3,8 @@
 //   up to unpackedBytesMax      here, at once
 //   more, or nobody can tell    a Worker, one after the other; it sees the same memory
 //
-// Promise: this thread never unpacks more than unpackedBytesMax of a batch; the Worker comes with the first one that needs it
-// and ends when it has rested. Left to others: what a batch may be (src/records).
+// Promise: this thread never unpacks more than unpackedBytesMax of a batch; reads and searches take turns with all other work;
+// the Worker comes with the first batch that needs it and ends when it has rested. Left to others: what a batch may be (src/records).
 
 import { int16At } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
@@ -22,8 +22,11 @@ import {
 } from "../records/batch-layout.ts";
 import { validateBatch, type BatchRules, type ValidBatch } from "../records/batch-validator.ts";
 import { decompress } from "../records/compression.ts";
+import { findRecordIn, type FoundRecord } from "../records/find-record.ts";
 import { plainBatch } from "../records/plain-batch.ts";
 import { recodeBatch } from "../records/recode.ts";
+import { Semaphore } from "../semaphore.ts";
+import { TurnBudget } from "../turn-budget.ts";
 import type { Timer, World } from "../world.ts";
 import type { LargeBatchVerbs, SeenBytes } from "./large-batch-worker.ts";
 
@@ -35,16 +38,33 @@ const storedBytesMax = 128 * 1024;
 const walkedBytesMax = 2 * 1024 * 1024;
 /** What one read gets of all its batches, unpacked. */
 const readBytesMax = 1024 * 1024;
+/** A call to a decoder counts as so much, however little it gives. */
+const callBytes = 1024;
+/** What reads and searches look through in one turn of the event loop. */
+const turnBytesMax = 2 * readBytesMax;
+/** Each holds an entry of the journal while it waits for its turn. */
+const searchesMax = 16;
 /** The Worker holds the batch that it unpacked last. */
 const restMs = 10_000;
 
+/** What one read may still unpack. */
+interface Room {
+  bytes: number;
+}
+
+type Plain = readonly Uint8Array[] | Refusal;
+
 export class LargeBatches {
+  /** For whoever reads batches in order to find() in them. */
+  readonly searches = new Semaphore(searchesMax);
   readonly #world: World;
+  readonly #turn: TurnBudget;
   #worker: WorkerPort<LargeBatchVerbs> | null = null;
   #rest: Timer | null = null;
 
   constructor(world: World) {
     this.#world = world;
+    this.#turn = new TurnBudget((work) => world.defer(work), turnBytesMax);
   }
 
   /** validateBatch(), elsewhere when it may take long. The batch is held by the caller until then. Rejects when the Worker
@@ -81,21 +101,45 @@ export class LargeBatches {
     );
   }
 
+  /** findRecordIn(), in its turn or elsewhere. */
+  async find(batch: Uint8Array, least: FoundRecord): Promise<FoundRecord | null | Refusal> {
+    if (batch.length <= (isPlain(batch) ? walkedBytesMax : storedBytesMax)) {
+      const bytesMax = isPlain(batch) ? batch.length : unpackedBytesMax;
+      await this.#turn.take("searches", bytesMax);
+      const found = findRecordIn(batch, least, bytesMax);
+      if (found === null || !("ok" in found) || found.code !== "message_too_large") return found;
+    }
+    return await this.#ask((worker) => worker.call("find", { ...seen(batch), least }));
+  }
+
+  /** plain() for each partition of one read, in its turn. They share one room, so later ones may get no batch. */
+  async plainEach(
+    reads: readonly { readonly batches: readonly Uint8Array[]; readonly fromOffset: number }[],
+  ): Promise<readonly Plain[]> {
+    await this.#turn.take("reads", readBytesMax);
+    const room = { bytes: readBytesMax };
+    const all: Plain[] = [];
+    for (const { batches, fromOffset } of reads)
+      all.push(batches.every(isPlain) ? batches : await this.plain(batches, fromOffset, room));
+    this.#turn.refund(Math.max(0, room.bytes));
+    return all;
+  }
+
   /** The batches without compression, the first one from `fromOffset` on; fewer when they unpack to much: reading goes on
    *  behind the last one. What is not compressed comes as it is. */
   async plain(
     batches: readonly Uint8Array[],
     fromOffset: number,
-  ): Promise<readonly Uint8Array[] | Refusal> {
+    room: Room = { bytes: readBytesMax },
+  ): Promise<Plain> {
     const plain: Uint8Array[] = [];
-    let bytes = 0;
     for (const batch of batches) {
+      if (room.bytes < 0) break;
       const part = isPlain(batch) ? batch : await this.#plain(batch, fromOffset);
       if (!(part instanceof Uint8Array)) return part;
       plain.push(part);
-      bytes += part.length;
-      const isCut = nextOffsetAt(part, 0) < nextOffsetAt(batch, 0);
-      if (isCut || bytes > readBytesMax) break;
+      room.bytes -= part === batch ? part.length : Math.max(part.length, callBytes);
+      if (nextOffsetAt(part, 0) < nextOffsetAt(batch, 0)) break;
     }
     return plain;
   }

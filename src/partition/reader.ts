@@ -15,7 +15,8 @@ import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-lay
 import type { LargeBatches } from "./large-batches.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { isControlAt } from "../records/control-batch.ts";
-import { openRecords } from "../records/record-iterator.ts";
+import { findRecordIn, type FoundRecord } from "../records/find-record.ts";
+import { Semaphore } from "../semaphore.ts";
 import type { AbortedTransaction } from "./aborted-transactions.ts";
 import { logStartWith, type ReadTier, type TieredBlock } from "./tier-manifest.ts";
 
@@ -36,10 +37,7 @@ export interface FetchedBatches {
  *  neither a marker nor aborted. */
 export type SoughtRecord = { readonly timestamp: number } | { readonly offset: number };
 
-export interface FoundRecord {
-  readonly offset: number;
-  readonly timestamp: number;
-}
+export type { FoundRecord };
 
 /** One for all partitions of a node. */
 export interface TierAccess {
@@ -69,6 +67,8 @@ interface BatchRun {
 
 export class Reader {
   readonly #parts: ReaderParts;
+  /** null: nobody has searched yet. */
+  #searches: Semaphore | null = null;
 
   constructor(parts: ReaderParts) {
     this.#parts = parts;
@@ -130,10 +130,17 @@ export class Reader {
       const localStart = this.#parts.replica.logStart.offset;
       const tiered =
         this.logStart < localStart ? await this.#findTiered(least).catch(refusalOf) : null;
-      const found = tiered ?? (await this.#findLocal(sought));
+      const found = tiered ?? (await this.#findInTurn(sought));
       // Records that left the disk meanwhile were in neither search.
       if (tiered !== null || !this.#isEvicted(Math.max(localStart, this.logStart))) return found;
     }
+  }
+
+  /** One at a time, so that a crowd at this partition takes only one of the node's places. */
+  #findInTurn(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
+    const find = () => this.#findLocal(sought);
+    this.#searches ??= new Semaphore(1);
+    return this.#searches.run(() => this.#parts.large?.searches.run(find) ?? find());
   }
 
   async #findLocal(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
@@ -289,22 +296,11 @@ export class Reader {
   }
 
   async #scanBatch(batch: Uint8Array, least: FoundRecord): Promise<FoundRecord | null> {
-    const { large } = this.#parts;
-    const { decodedBytesMax } = limits;
-    const end = nextOffsetAt(batch, 0);
-    for (let fromOffset = least.offset; fromOffset < end;) {
-      const parts = large === null ? [batch] : await large.plain([batch], fromOffset);
-      if ("ok" in parts) throw new Fault("storage_damaged", parts.detail);
-      const [part] = parts;
-      const cursor = openRecords(part, 0, { decodedBytesMax, fromOffset });
-      if (!cursor.ok) throw new Fault("storage_damaged", cursor.detail);
-      while (cursor.next()) {
-        if (cursor.timestamp >= least.timestamp)
-          return { offset: cursor.offset, timestamp: cursor.timestamp };
-      }
-      fromOffset = nextOffsetAt(part, 0);
-    }
-    return null;
+    if (nextOffsetAt(batch, 0) <= least.offset) return null;
+    const found = await (this.#parts.large?.find(batch, least) ??
+      findRecordIn(batch, least, limits.decodedBytesMax));
+    if (found === null || !("ok" in found)) return found;
+    throw new Fault("storage_damaged", found.detail, { members: found.members });
   }
 }
 

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import type { ProduceRequest } from "../../src/broker/broker.ts";
+import { granted } from "../../src/errors.ts";
 import { openRecords } from "../../src/records/record-iterator.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import {
@@ -113,6 +114,61 @@ test("a batch that unpacks to much is read page by page, over HTTP and by time",
   const at = { timestamp: 1_000 + 2_345 };
   const [found] = await node.broker.records.listOffsets([{ topic: "t", partition: 0, at }]);
   expect(found).toMatchObject({ offset: 2_345 });
+});
+
+/** Unpacked bytes by partition. */
+async function fetchPlain(partitions: readonly number[]): Promise<number[]> {
+  const maxBytes = 1 << 20;
+  const positions = partitions.map((partition) => ({ topic: "t", partition, offset: 0, maxBytes }));
+  const request = { positions, maxBytes, minBytes: 1, maxWaitMs: 0, plain: true };
+  const answer = granted(await node.broker.records.fetch(request));
+  const bytes = answer.partitions.map((one) => Buffer.concat(granted(one).batches).length);
+  answer.release();
+  return bytes;
+}
+
+/** The most that end in one turn of the event loop, of a hundred that begin at once. */
+async function mostInOneTurn(ask: () => Promise<unknown>): Promise<number> {
+  let [ended, most] = [0, 0];
+  const all = Promise.all(Array.from({ length: 100 }, () => ask().finally(() => (ended += 1))));
+  for (let before = 0; before < 100; before = ended) {
+    await new Promise((resolve) => setImmediate(resolve));
+    most = Math.max(most, ended - before);
+  }
+  await all;
+  return most;
+}
+
+test("the partitions of a read share what it may unpack, and each has its turn", async () => {
+  const large = batchOf([record({ value: new Uint8Array(2_000_000) })], { codec: "zstd" });
+  for (const partition of [0, 1]) await produce(large, {}, partition);
+  expect((await fetchPlain([0, 1])).map(Math.sign)).toEqual([1, 0]);
+  const first = await node.ask("GET /v1/topics/t/records?from=earliest");
+  const second = await node.ask(`GET /v1/topics/t/records?cursor=${first.json.cursor}`);
+  const records = [...first.json.records, ...second.json.records];
+  expect(new Set(records.map(({ partition }) => partition))).toEqual(new Set([0, 1]));
+});
+
+test("a crowd of reads is not unpacked in one turn", async () => {
+  await produce(manyRecords(200_000));
+  expect(await mostInOneTurn(() => fetchPlain([0]))).toBeLessThan(25);
+});
+
+test.each(["none", "zstd"] as const)("a crowd of searches takes turns (%s)", async (codec) => {
+  await produce(batchOf([record({ value: new Uint8Array(200_000) })], { codec }));
+  const wanted = [{ topic: "t", partition: 0, at: { timestamp: 0 } }];
+  expect(await mostInOneTurn(() => node.broker.records.listOffsets(wanted))).toBeLessThan(25);
+});
+
+test("a search does not wait behind those of another partition", async () => {
+  for (const partition of [0, 1]) await produce(manyRecords(200_000), {}, partition);
+  const ended: number[] = [];
+  const search = async (partition: number): Promise<void> => {
+    await node.broker.records.listOffsets([{ topic: "t", partition, at: { timestamp: 0 } }]);
+    ended.push(partition);
+  };
+  await Promise.all([...Array.from({ length: 50 }, () => search(0)), search(1)]);
+  expect(ended.indexOf(1)).toBeLessThan(5);
 });
 
 test("parts of a batch are the batch, from every offset", () => {
