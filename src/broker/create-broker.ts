@@ -230,12 +230,13 @@ async function openMetadata(
   { host, options }: Needs,
   access: PeerAccess | null,
 ) {
-  const { journal, nodeId, calls } = starting;
+  const { nodeId } = starting;
   if (access !== null) {
     // Else a folder that has lost its last write would pass for an older copy.
     await host.fetchLastCommands();
+    // Before asking: of two sole voters that start together, the one that gives up waiting first would lead.
+    serveMetadataEnd(starting);
     await refuseOlderMetadata(starting, access);
-    serveMetadataEnd(calls, journal);
     serveCopies(starting, host);
   }
   const { listen, controller } = await openController({ ...starting, host, access, options });

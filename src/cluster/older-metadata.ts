@@ -7,6 +7,9 @@
 //
 // A learner that answers later is compared then, before a replica here speaks to it: it would follow, and lose what it has.
 //
+// If the vote has passed to the other node since the copy, each is the sole voter by its own folder. Until the copy leads, its log is
+// the beginning of the other's. Then it counts up indexes, terms and incarnations of its own, so none of these tells which is older.
+//
 // Promise: nothing is changed here; one packet a learner. Left to others: going on with what the learner has (recovery.ts).
 
 import { decodeConfiguration } from "../consensus/configuration.ts";
@@ -51,6 +54,8 @@ interface MetadataEnd {
   readonly stamp?: string | null;
   /** The replica's incarnation, if the node that asks is the only voter that it knows; left out by older programs. */
   readonly learner?: number | null;
+  /** The node that answers is the only voter that it knows; left out by older programs. */
+  readonly decidesAlone?: boolean;
 }
 
 /** The metadata's replica on this disk. */
@@ -58,14 +63,16 @@ export const metadataIn = (journal: Journal) =>
   [...journal.replicas()].findLast(({ logId }) => logId === controllerLogId);
 
 /** Tells others what is committed here. */
-export function serveMetadataEnd(calls: Calls, journal: Journal): void {
+export function serveMetadataEnd({ calls, journal, nodeId }: StartingNode): void {
   calls.serve(verb, async ({ from }) => {
     const { configuration = null, hardState, incarnation } = metadataIn(journal) ?? {};
     const voters = configuration === null ? [] : decodeConfiguration(configuration).state.voters;
     // A replica that stands aside for a recovery has been given up.
     const commit = voters.length > 0 ? hardState!.commit : 0;
-    const learner = voters.length === 1 && nodeOf(voters[0]) === from ? incarnation : null;
-    return { head: { commit, stamp: await stampAt(journal, commit), learner } };
+    const soleVoter = voters.length === 1 ? nodeOf(voters[0]) : null;
+    const learner = soleVoter === from ? incarnation : null;
+    const decidesAlone = soleVoter === nodeId;
+    return { head: { commit, stamp: await stampAt(journal, commit), learner, decidesAlone } };
   });
 }
 
@@ -103,19 +110,27 @@ async function compareWith(
 ): Promise<boolean | Fault> {
   const told = await askAtStart<MetadataEnd>(of, { to, verb, head: null }, until);
   if (told === null) return false;
-  const { commit, stamp = null, learner = null } = told;
+  const { commit, stamp = null, learner = null, decidesAlone = false } = told;
   if (learner !== null && learner < incarnationMin) return true;
   const own = await stampAt(of.journal, commit);
   const { lastIndex } = metadataIn(of.journal)!;
   if (commit <= lastIndex && (own === null || stamp === null || own === stamp)) return true;
   const has = commit > lastIndex ? commit : `another entry ${commit}`;
-  const detail =
-    `Cannot use this folder: the metadata here ends at entry ${lastIndex}, and node ${to} has ${has}. Did it come back from an ` +
-    `older copy, or has its disk lost writes? If the other nodes have a leader (rivulet cluster status --url URL), move this folder away and start with --join URL. ` +
-    `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again. ` +
-    "Either way what only this node has, records too, is no longer served";
+  const advice = decidesAlone ? adviceToEither(to) : adviceToOlder(to);
+  const detail = `Cannot use this folder: the metadata here ends at entry ${lastIndex}, and node ${to} has ${has}. ${advice}`;
   return new Fault("policy_violation", detail, { members: { nodeId: to } });
 }
+
+const adviceToEither = (to: number): string =>
+  `Each decides alone by its own folder, so either this node or node ${to} came back from an older copy, even if that one serves. ` +
+  "Stop the node that was restored, and move its folder away; keep it, for what only it has is no longer served. " +
+  "The other node keeps its folder: if it has stopped, delete refused.txt there and start it. " +
+  "Then start the restored node empty, with --join URL. If a partition gets no leader after that: rivulet cluster recover --accept-loss --url URL";
+
+const adviceToOlder = (to: number): string =>
+  `Did it come back from an older copy, or has its disk lost writes? If the other nodes have a leader (rivulet cluster status --url URL), move this folder away and start with --join URL. ` +
+  `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again. ` +
+  "Either way what only this node has, records too, is no longer served";
 
 /** Term and time of the metadata's entry: a restored voter uses terms a second time. Null: it cannot be read here. */
 async function stampAt(journal: Journal, index: number): Promise<string | null> {

@@ -6,6 +6,7 @@ const test = "test/broker/damaged-metadata.test.ts";
 const singleNode = "test/simulation/damaged-single-node.test.ts";
 const wholeNodes = "test/simulation/damaged-voter.test.ts";
 const recovered = "test/simulation/topics-after-recovery.test.ts";
+const twoVoters = "test/simulation/two-sole-voters.test.ts";
 const salvaged = "test/node/salvaged-member.test.ts";
 
 export const metadataMutants: readonly (Mutant & { readonly test: string })[] = [
@@ -309,6 +310,20 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     find: "learner < incarnationMin",
     replace: "learner < 0",
     test: wholeNodes,
+  },
+  {
+    id: "of two sole voters the one that starts later is told to give up its folder",
+    file: "src/cluster/older-metadata.ts",
+    find: "decidesAlone = soleVoter === nodeId",
+    replace: "decidesAlone = false",
+    test: twoVoters,
+  },
+  {
+    id: "a sole voter does not answer while it asks",
+    file: "src/broker/create-broker.ts",
+    find: "serveMetadataEnd(starting);\n    await refuseOlderMetadata(starting, access);",
+    replace: "await refuseOlderMetadata(starting, access);\n    serveMetadataEnd(starting);",
+    test: twoVoters,
   },
   {
     id: "the voter of two asks to be let in anew",

@@ -35,6 +35,7 @@ export function formed(site: Site, nodes: number, replicas: number[]) {
   return {
     node,
     ledger,
+    clients,
     write: (nodeId: number, to = place) => clients.write(node(nodeId).broker!, to),
     move: (nodes: number[]): void => {
       const moved = site.await(node(1).broker!.cluster.reassign([{ ...place, nodes }]));

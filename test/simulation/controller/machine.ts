@@ -17,6 +17,7 @@ import { writePeers } from "../../../src/node/known-peers.ts";
 import { MemoryMeeting } from "../../../src/node/memory-peers.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../../../src/node/node.ts";
 import { readNotices, readOrder } from "../../../src/node/recovering.ts";
+import { forgetRefusal } from "../../../src/node/refused-folder.ts";
 import { SimulatedStore } from "../../journal/simulated-store.ts";
 import { Stream } from "../../world/random.ts";
 import { ProcessWorld } from "../../world/virtual-time.ts";
@@ -162,6 +163,12 @@ export class Machine {
     this.#say(`loses ${names.join()}`);
     this.replacedAt = this.#site.time.now;
     for (const name of names) rmSync(join(this.#dir, name), { recursive: true, force: true });
+  }
+
+  /** Deletes refused.txt. */
+  forgetRefusal(): void {
+    forgetRefusal(this.#dir);
+    this.failure = null;
   }
 
   /** Stands for --join, which finds the same addresses over HTTP. */

@@ -51,8 +51,6 @@ function loseFiles(scene: Scene, random: Stream): void {
 function restoreUnwarned(scene: Scene, random: Stream): void {
   const { site, ledger } = scene;
   const victim = random.pick(site.machines);
-  // Each of two may then decide alone, and the wrong one may stop (docs/cluster.md).
-  if (site.machines.length === 2 && victim.recovery > 0) return;
   const copy = random.pick(victim.copies.slice(-random.pick([3, Infinity])));
   if (random.chance(0.5)) {
     ledger.lose([victim], () => victim.replaceFolder(null));

@@ -33,6 +33,7 @@ export function heal(scene: Scene, { mayRecover }: { readonly mayRecover: boolea
   site.network.heal();
   let trouble: string | null = null;
   for (let round = 0; round < roundsMax; round += 1) {
+    for (const machine of site.machines) chooseFolder(scene, machine);
     for (const machine of site.machines) restart(scene, machine);
     site.waitFor(() => troubleOf(site) === null, roundMs);
     trouble = troubleOf(site) ?? audit(scene) ?? troubleOf(site);
@@ -80,6 +81,17 @@ export function recover(scene: Scene): boolean {
   site.trace(`recovers ${plan.controller === null ? "" : "the cluster, "}${kept.join(", ")}`);
   site.run(30);
   return done?.ok === true;
+}
+
+/** Where a node says that either of two folders may be the copy, the operator knows which one was put back. */
+function chooseFolder({ site, ledger }: Scene, machine: Machine): void {
+  const otherId = machine.failure?.message.match(/either this node or node (\d+)/)?.[1];
+  const other = site.machines.find(({ nodeId }) => String(nodeId) === otherId);
+  if (other === undefined) return;
+  const [current, restored] = [other, machine].sort((a, b) => a.replacedAt - b.replacedAt);
+  ledger.lose([restored], () => restored.replaceFolder(null), restored.replacedAt);
+  restored.pointAtOthers();
+  for (const one of [current, restored]) one.forgetRefusal();
 }
 
 /** A node that refuses its folder is started empty, one that refuses its options without them; one that has stopped
