@@ -216,7 +216,7 @@ export class Producing {
     const now = this.#parts.world.now();
     if (trusted && withinRules(batch.bytes, topic, now)) return this.#recoded(batch, topic);
     if (topic.settings.timestampType === "LogAppendTime") clearHugeTimestamps(batch.bytes);
-    const valid = this.#parts.large.check(batch, rulesOf(topic, now));
+    const valid = this.#parts.large.check(batch, rulesOf(topic, now), topic.view.name);
     return valid instanceof Promise
       ? valid.then((late) => this.#judge(batch, late, topic))
       : this.#judge(batch, valid, topic);

@@ -1,7 +1,7 @@
 // Batches that take long to look into: 2 KB of zstd can hold 64 MiB, which cost 190 ms of a thread that serves all others.
 //
 //   up to unpackedBytesMax      here, at once
-//   more, or nobody can tell    a Worker, one after the other; it sees the same memory
+//   more, or nobody can tell    a Worker, which sees the same memory; reads, searches and each topic's writes take turns
 //
 // Promise: this thread never unpacks more than unpackedBytesMax of a batch; reads and searches take turns with all other work;
 // the Worker comes with the first batch that needs it and ends when it has rested. Left to others: what a batch may be (src/records).
@@ -9,7 +9,7 @@
 import { int16At } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
-import type { Refusal } from "../errors.ts";
+import { Fault, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { WorkerPort } from "../journal/worker-port.ts";
 import {
@@ -25,9 +25,10 @@ import { decompress } from "../records/compression.ts";
 import { findRecordIn, type FoundRecord } from "../records/find-record.ts";
 import { plainBatch } from "../records/plain-batch.ts";
 import { recodeBatch } from "../records/recode.ts";
+import { Rounds } from "../rounds.ts";
 import { Semaphore } from "../semaphore.ts";
 import { TurnBudget } from "../turn-budget.ts";
-import type { Timer, World } from "../world.ts";
+import { shortageOf, type Timer, type World } from "../world.ts";
 import type { LargeBatchVerbs, SeenBytes } from "./large-batch-worker.ts";
 
 /** Unpacked here: about a millisecond. */
@@ -44,13 +45,23 @@ const callBytes = 1024;
 const turnBytesMax = 2 * readBytesMax;
 /** Each holds an entry of the journal while it waits for its turn. */
 const searchesMax = 16;
+/** At the Worker, so that it need not wait for the next. */
+const callsMax = 2;
 /** The Worker holds the batch that it unpacked last. */
 const restMs = 10_000;
+
+const noRoom = refuse(
+  "overloaded",
+  `Cannot unpack a batch of more than ${limits.shortBytesMax} bytes while memory is short`,
+  { retryAfterMs: 5_000, sideEffects: "none" },
+);
 
 /** What one read may still unpack. */
 interface Room {
   bytes: number;
 }
+
+type Asked<T> = (worker: WorkerPort<LargeBatchVerbs>, decodedBytesMax: number) => Promise<T>;
 
 type Plain = readonly Uint8Array[] | Refusal;
 
@@ -59,6 +70,9 @@ export class LargeBatches {
   readonly searches = new Semaphore(searchesMax);
   readonly #world: World;
   readonly #turn: TurnBudget;
+  readonly #waiting = new Rounds<() => Promise<void>>();
+  readonly #calls = new Semaphore(callsMax);
+  #isClosed = false;
   #worker: WorkerPort<LargeBatchVerbs> | null = null;
   #rest: Timer | null = null;
 
@@ -72,15 +86,16 @@ export class LargeBatches {
   check(
     { bytes }: Pick<Slice, "bytes">,
     rules: BatchRules,
+    topic = "",
   ): ValidBatch | Refusal | Promise<ValidBatch | Refusal> {
     if (bytes.length > rules.maxMessageBytes) return validateBatch(bytes, rules);
     const isPacked = !isPlain(bytes);
     if (bytes.length > (isPacked ? storedBytesMax : walkedBytesMax))
-      return this.#checkElsewhere(bytes, rules);
+      return this.#checkElsewhere(bytes, rules, topic);
     const decodedBytesMax = isPacked ? unpackedBytesMax : rules.decodedBytesMax;
     const checked = validateBatch(bytes, { ...rules, decodedBytesMax });
     const isMore = isPacked && !checked.ok && checked.code === "message_too_large";
-    return isMore ? this.#checkElsewhere(bytes, rules) : checked;
+    return isMore ? this.#checkElsewhere(bytes, rules, topic) : checked;
   }
 
   /** The checked batch in this codec: itself when it has it. What takes long is done elsewhere. */
@@ -95,10 +110,9 @@ export class LargeBatches {
       const recoded = recodeBatch(bytes, { from, to, decodedBytesMax: unpackedBytesMax });
       if (recoded instanceof Uint8Array) return privateSlice(recoded);
     }
-    const of = { from, to, decodedBytesMax: limits.decodedBytesMax };
-    return this.#ask((worker) => worker.call("recode", { ...seen(bytes), of })).then((recoded) =>
-      recoded instanceof Uint8Array ? privateSlice(recoded) : recoded,
-    );
+    return this.#ask("recode", (worker, decodedBytesMax) =>
+      worker.call("recode", { ...seen(bytes), of: { from, to, decodedBytesMax } }),
+    ).then((recoded) => (recoded instanceof Uint8Array ? privateSlice(recoded) : recoded));
   }
 
   /** findRecordIn(), in its turn or elsewhere. */
@@ -109,7 +123,9 @@ export class LargeBatches {
       const found = findRecordIn(batch, least, bytesMax);
       if (found === null || !("ok" in found) || found.code !== "message_too_large") return found;
     }
-    return await this.#ask((worker) => worker.call("find", { ...seen(batch), least }));
+    return await this.#ask("find", (worker, decodedBytesMax) =>
+      worker.call("find", { ...seen(batch), least, decodedBytesMax }),
+    );
   }
 
   /** plain() for each partition of one read, in its turn. They share one room, so later ones may get no batch. */
@@ -144,14 +160,26 @@ export class LargeBatches {
     return plain;
   }
 
+  /** What is under way or waits is rejected. */
   close(): void {
+    this.#isClosed = true;
+    this.#endWorker();
+  }
+
+  #endWorker(): void {
     this.#rest?.cancel();
     this.#worker?.terminate();
     this.#worker = null;
   }
 
-  #checkElsewhere(bytes: Uint8Array, rules: BatchRules): Promise<ValidBatch | Refusal> {
-    return this.#ask((worker) => worker.call("check", { ...seen(bytes), rules }));
+  #checkElsewhere(
+    bytes: Uint8Array,
+    rules: BatchRules,
+    topic: string,
+  ): Promise<ValidBatch | Refusal> {
+    return this.#ask(`check ${topic}`, (worker, decodedBytesMax) =>
+      worker.call("check", { ...seen(bytes), rules: { ...rules, decodedBytesMax } }),
+    );
   }
 
   #plain(
@@ -165,20 +193,33 @@ export class LargeBatches {
       if (records instanceof Uint8Array) return plainBatch(batch, [records], header);
       if (records.code !== "message_too_large") return records;
     }
-    const wanted = { ...seen(batch), fromOffset, bytesMax: unpackedBytesMax };
-    return this.#ask((worker) => worker.call("part", wanted));
+    const wanted = { fromOffset, bytesMax: unpackedBytesMax };
+    return this.#ask("part", (worker, decodedBytesMax) =>
+      worker.call("part", { ...seen(batch), ...wanted, decodedBytesMax }),
+    );
   }
 
-  async #ask<T>(asked: (worker: WorkerPort<LargeBatchVerbs>) => Promise<T>): Promise<T> {
+  /** Kinds of work take turns. */
+  #ask<T extends object | null>(kind: string, asked: Asked<T>): Promise<T | Refusal> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.add(kind, () => this.#call(asked).then(resolve, reject));
+      void this.#calls.run(() => this.#waiting.take()!());
+    });
+  }
+
+  async #call<T extends object | null>(asked: Asked<T>): Promise<T | Refusal> {
+    if (this.#isClosed) throw new Fault("shutting_down", "Cannot unpack a batch: the node stops");
     this.#rest?.cancel();
     const worker = (this.#worker ??= new WorkerPort<LargeBatchVerbs>("large-batch-worker"));
     try {
-      return await asked(worker);
+      if (shortageOf(this.#world) < 2) return await asked(worker, limits.decodedBytesMax);
+      const made = await asked(worker, limits.shortBytesMax);
+      return made !== null && "code" in made && made.code === "message_too_large" ? noRoom : made;
     } finally {
       // After a death the next one gets another.
       if (this.#worker === worker && worker.dead) this.#worker = null;
       else if (this.#worker === worker && worker.pending === 0)
-        this.#rest = this.#world.setTimer(restMs, () => this.close());
+        this.#rest = this.#world.setTimer(restMs, () => this.#endWorker());
     }
   }
 }

@@ -300,7 +300,8 @@ export class Reader {
     const found = await (this.#parts.large?.find(batch, least) ??
       findRecordIn(batch, least, limits.decodedBytesMax));
     if (found === null || !("ok" in found)) return found;
-    throw new Fault("storage_damaged", found.detail, { members: found.members });
+    const code = found.code === "overloaded" ? found.code : "storage_damaged";
+    throw new Fault(code, found.detail, { members: found.members });
   }
 }
 

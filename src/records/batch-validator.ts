@@ -179,6 +179,10 @@ class RecordJudge {
     } else if (record.headerCount > limits.headersPerRecordMax) {
       const detail = `A record must have at most ${limits.headersPerRecordMax} headers, got ${record.headerCount}`;
       this.#add("invalid_record", index, detail);
+    } else if (record.encodedBytes > limits.responseBytesMax) {
+      // A reader gets a record whole, however few bytes it is stored in.
+      const detail = `A record must have at most ${limits.responseBytesMax} bytes without compression, got ${record.encodedBytes}`;
+      this.#add("invalid_record", index, detail);
     } else if (timestampType === "CreateTime") {
       const fault = timestampFault(record.timestamp, this.#rules);
       if (fault !== null) this.#add("invalid_timestamp", index, fault);

@@ -7,6 +7,7 @@
 // summed: it never leaves the process. Left to others: unpacking (compression.ts).
 
 import { int16At, putInt16, putInt32 } from "../bytes/big-endian.ts";
+import { freeBytes } from "../bytes/free.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { VarintReader } from "../bytes/varint.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -74,6 +75,11 @@ export class BatchInParts {
     }
     this.#next = null;
     return this.#cut([first, end], { lastOffsetDelta, recordCount: count });
+  }
+
+  /** Gives back the memory of the records, which must be its own. No part can follow. */
+  free(): void {
+    freeBytes(this.#records);
   }
 
   #cut(

@@ -153,6 +153,11 @@ export class RecordCursor {
     return this.#reader.bytes.subarray(this.#recordAt, this.#reader.at);
   }
 
+  /** The length of `encoded`. */
+  get encodedBytes(): number {
+    return this.#reader.at - this.#recordAt;
+  }
+
   /** Bytes of all records, decompressed. */
   get plainBytes(): number {
     return this.#reader.end;

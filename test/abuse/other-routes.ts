@@ -1,6 +1,8 @@
 // The dearest requests for leases and for the APIs of other programs, and whatever weighs many times its bytes: each alone, and
 // from a crowd at once.
 
+import { mediaTypes } from "../../edge/contract/names.ts";
+import { compressBatch } from "../records/samples.ts";
 import type { Dear } from "./dearest-requests.ts";
 
 const json = { "content-type": "application/json" };
@@ -25,8 +27,23 @@ const s2Stream = "/compat/s2/v1/streams/s/records";
 const s2Records = (): string =>
   `{"records":${listOf(1_000, `{"body":"${"\\u0001".repeat(500)}"}`)}}`;
 
-/** In this order, once: the topic `escapes` with 16 MB of control characters, two Durable Streams, and a stream of S2. */
+const bombRecord = {
+  key: null,
+  value: new Uint8Array(100_000),
+  headers: [],
+  timestamp: Date.now(),
+};
+const bombs: Dear = {
+  name: "batches of 8 KB that unpack to 60 MB",
+  method: "POST",
+  path: "/v1/topics/packed/partitions/0/records",
+  headers: { "content-type": mediaTypes.batches },
+  body: () => compressBatch(Array(600).fill(bombRecord), "zstd"),
+};
+
+/** In this order, once: the topics `packed`, and `escapes` with 16 MB of control characters, two Durable Streams, and a stream of S2. */
 export const preparations: readonly Dear[] = [
+  bombs,
   ...Array.from({ length: 16 }, () =>
     post("escapes", "/v1/topics/escapes/records", controls, { "content-type": "text/plain" }),
   ),
@@ -132,5 +149,7 @@ export const crowdedRequests: readonly (Dear & { count: number; reads: boolean }
   { ...shortRecords, count: 200, reads: true },
   { ...recordHeaders, count: 30, reads: true },
   { ...registryObjects, count: 100, reads: true },
+  { ...bombs, count: 50, reads: true },
+  { name: "reads of those batches", path: bombs.path, count: 100, reads: true },
   ...heavyRequests.map((one) => ({ ...one, count: 2_000, reads: true })),
 ];

@@ -1,6 +1,9 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import type { ProduceRequest } from "../../src/broker/broker.ts";
 import { granted } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
+import { LargeBatches } from "../../src/partition/large-batches.ts";
+import { systemWorld } from "../../src/world.ts";
 import { openRecords } from "../../src/records/record-iterator.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import {
@@ -11,7 +14,7 @@ import {
 } from "../../src/records/batch-layout.ts";
 import { BatchInParts } from "../../src/records/plain-batch.ts";
 import { openDoor, type DoorUnderTest } from "../edge/harness.ts";
-import { batchOf, record } from "../records/samples.ts";
+import { anyRules, batchOf, record } from "../records/samples.ts";
 
 const decodedBytesMax = 1 << 26;
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -26,7 +29,9 @@ beforeEach(async () => {
 afterEach(() => node.close());
 
 /** 2 KB that unpack to almost as much as a batch may hold. */
-const bomb = batchOf([record({ value: new Uint8Array(decodedBytesMax - 100) })], { codec: "zstd" });
+const bomb = batchOf(Array(4).fill(record({ value: new Uint8Array(decodedBytesMax / 4 - 100) })), {
+  codec: "zstd",
+});
 
 /** Some thousand records that unpack to `bytes`. */
 function manyRecords(bytes: number): Uint8Array {
@@ -194,3 +199,41 @@ test("parts of a batch are the batch, from every offset", () => {
     }
   expect(batch.part(150, 1)).toHaveLength(61);
 });
+
+test("a record that unpacks to more than any answer holds is refused", async () => {
+  const value = new Uint8Array(limits.responseBytesMax);
+  expect(await produce(batchOf([record({ value })], { codec: "zstd" }))).toMatchObject({
+    code: "invalid_record",
+    detail: expect.stringContaining("without compression"),
+  });
+});
+
+test("one topic's batches do not keep another's from the Worker, and a stop ends those that wait", async () => {
+  const large = new LargeBatches(systemWorld);
+  const bytes = manyRecords(300_000);
+  const rules = { ...anyRules, decodedBytesMax };
+  const crowd = Promise.allSettled(
+    Array.from({ length: 20 }, async () => large.check({ bytes }, rules, "crowded")),
+  );
+  expect(await large.check({ bytes }, rules, "other")).toMatchObject({ ok: true });
+  large.close();
+  expect((await crowd).filter(({ status }) => status === "fulfilled")).toHaveLength(3);
+});
+
+test.each(["gzip", "snappy", "lz4", "zstd"] as const)(
+  "a huge %s batch is not unpacked while memory is very short",
+  async (codec) => {
+    let shortage = 0;
+    const large = new LargeBatches({ ...systemWorld, memoryShortage: () => shortage });
+    using _ = { [Symbol.dispose]: () => large.close() };
+    const bytes = batchOf(Array(20).fill(record({ value: new Uint8Array(1e6) })), { codec });
+    const rules = { ...anyRules, decodedBytesMax };
+    expect(await large.plain([bytes], 0)).toHaveLength(1);
+    shortage = 2;
+    const refused = { code: "overloaded" };
+    expect(await large.plain([bytes], 0)).toMatchObject(refused);
+    expect(await large.check({ bytes }, rules)).toMatchObject(refused);
+    expect(await large.find(bytes, { offset: 0, timestamp: 0 })).toMatchObject(refused);
+    expect(await large.plain([manyRecords(300_000)], 0)).toHaveLength(1);
+  },
+);
