@@ -12,6 +12,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import { anonymous, callerOf } from "../../src/authorize.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { isConsolePath } from "./console.ts";
 import { respond } from "./response-headers.ts";
 import { parsePath } from "./route-context.ts";
 import type { RouteFinder } from "./route.ts";
@@ -72,10 +73,12 @@ function foreignOrigin(
     context.ownHeaders["access-control-expose-headers"] = "*, Authorization";
     return null;
   }
+  // Public files. Behind a proxy that replaces Host, the console would be a blank page without its script.
+  if (context.request.method === "GET" && isConsolePath(context.path)) return null;
   // Some senders name themselves so. A page can neither sign a delivery nor read its answer.
   if (routeOf(context.request.method, context.path)?.id === "deliverWebhook") return null;
   if (routeOf("POST", context.path)?.takesBasic && isOfSender(services, context)) return null;
-  const detail = `Origin ${clipped(origin)} may not call this node; list it with --cors-origin ('*' is only for reading, without a credential, what an ACL gives User:ANONYMOUS)`;
+  const detail = `Origin ${clipped(origin)} may not call this node; list it with --cors-origin ('*' is only for reading, without a credential, what an ACL gives User:ANONYMOUS). If that is a proxy of this node, have it pass Host on, with the port`;
   return refuse("origin_not_allowed", detail);
 }
 

@@ -44,3 +44,15 @@ test("only a short, plain path is a prefix", async () => {
   for (const prefix of ["/", "//evil", "/\\evil", "@evil", "/..", "/$(id)", '/"', "/a".repeat(200)])
     expect(await rootOf(prefix)).toMatchObject({ docs: "/docs" });
 });
+
+// Over plain HTTP a browser sends no Sec-Fetch-Site, but an Origin even for a page's own script.
+test("where the proxy replaces Host, the console loads, and a refused write says why", async () => {
+  const ofPage = { origin: "http://log.internal:8080" };
+  const page = await (await broker.fetch("/console/")).text();
+  const script = await broker.fetch(/\/console\/[\w-]+\.js/.exec(page)![0], { headers: ofPage });
+  expect(script.status).toBe(200);
+  expect(script.headers.has("access-control-allow-origin")).toBe(false);
+  const write = await broker.fetch("/v1/topics/other", { method: "PUT", headers: ofPage });
+  expect(write.status).toBe(403);
+  expect(await write.text()).toContain("pass Host on");
+}, 60_000);
