@@ -23,6 +23,14 @@ export function clockOptions(
   };
 }
 
+/** At the start; `ms`: the time that nothing has confirmed yet. */
+export function tellDowntime(ms: number, log: Log): void {
+  if (ms === 0) return;
+  const text =
+    "Nothing expires by the downtime until another machine, or ten minutes, confirm the clock";
+  log.write("info", text, { downMinutes: Math.round(ms / 60_000) });
+}
+
 function tellClock(fault: string | null, log: Log): void {
   if (fault === null) log.write("info", "The clock is right again");
   else log.write("warn", "The clock is wrong: nothing expires by it", { detail: fault });

@@ -48,7 +48,7 @@ import { cacheLimit, systemWorld, withWallClock, type World } from "../world.ts"
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
-import { clockOptions } from "./known-time.ts";
+import { clockOptions, tellDowntime } from "./known-time.ts";
 import { tellAborted, tellAwaited, tellDamage, tellJournalEvents } from "./damage-lines.ts";
 import {
   becomeMember,
@@ -418,6 +418,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     ...ways,
     ...keep,
   });
+  tellDowntime(host.clock.unconfirmedMs, log);
   host.onDamage(({ logId, identity: replica, fault }) =>
     log.write("error", fault.message, { log: logId, ...replica }),
   );
