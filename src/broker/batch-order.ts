@@ -22,7 +22,7 @@ export const unwrittenMax = 10_000;
 
 /** A connection. */
 interface Sender {
-  /** One of its unwritten batches was forgotten, so any batch of it may be behind one. */
+  /** One of its unwritten batches was forgotten, or is kept under another connection, so any batch of it may be behind one. */
   isInDoubt: boolean;
 }
 
@@ -101,6 +101,9 @@ export class BatchOrder {
   #follows(batch: BatchUnderWay): boolean {
     const unwritten = this.#of(batch);
     const { baseSequence } = batch.header;
+    // Nothing tells which of the two the client has abandoned.
+    if (unwritten !== undefined && unwritten.sender !== batch.sender)
+      unwritten.sender.isInDoubt = true;
     if (unwritten !== undefined && precedes(unwritten.first, baseSequence)) {
       const isResent = !precedes(unwritten.latest, baseSequence);
       // Time alone proves nothing: the client may have sent this before it heard of the first, however long ago.

@@ -139,10 +139,16 @@ test.each([
   expect(written).toEqual(expected);
 });
 
-test("a stranger who fills the table makes no batch overtake another", async () => {
+test.each([
+  ["nothing", []],
+  ["the first", [0]],
+  ["the second", [1]],
+])("a stranger who fills the table makes no batch overtake, if %s comes late", async (_, late) => {
   await using broker = await startBroker();
+  await using abandoned = await WireClient.connect(broker.kafka);
   await using client = await WireClient.connect(broker.kafka);
   expect(await send(client, [0])).toEqual([unknownTopic]);
+  for (const sequence of late) expect(await send(abandoned, [sequence])).toEqual([unknownTopic]);
   await broker.createTopic("orders");
 
   await using stranger = await WireClient.connect(broker.kafka);

@@ -316,6 +316,13 @@ export const interruptionMutants: readonly Mutant[] = [
     test: "test/kafka/batch-order.test.ts",
   },
   {
+    id: "a batch overtakes one that was last seen on an abandoned connection",
+    file: "src/broker/batch-order.ts",
+    find: "unwritten.sender !== batch.sender",
+    replace: "false",
+    test: "test/kafka/batch-order.test.ts",
+  },
+  {
     id: "a batch overtakes one that was refused a minute ago",
     file: "src/broker/batch-order.ts",
     find: "!hasGoneOn || ",

@@ -165,7 +165,7 @@ async function write(
     return one.underWay === null ? outcome : batchOrder.end<Appended>(one.underWay, outcome);
   });
   if (outcomes.every((outcome) => outcome !== null)) return outcomes;
-  throw new ConnectionEnd("Too many producers have unwritten batches to keep this one's in order");
+  throw new ConnectionEnd("The node has lost track of this connection's unwritten batches");
 }
 
 function portionsOf(judged: readonly (Append | Denied)[]) {
