@@ -16,8 +16,8 @@ const lookMs = 60_000;
 interface LevelRiseParts {
   readonly world: World;
   readonly controller: Controller;
-  /** No day passes by one that is off: a rise cannot be taken back. */
-  readonly clock: Pick<ReplicaHost["clock"], "fault">;
+  /** No day passes by one that is off or unconfirmed: a rise cannot be taken back. */
+  readonly clock: Pick<ReplicaHost["clock"], "fault" | "passed">;
 }
 
 export class LevelRise {
@@ -41,7 +41,7 @@ export class LevelRise {
     this.#timer = this.#world.setTimer(lookMs, () => this.#look());
     const { leads } = this.#controller;
     const { next, risesAt } = upgradeHere(this.#controller);
-    if (!leads || next === null || risesAt === null || risesAt > this.#world.now()) return;
+    if (!leads || next === null || risesAt === null || risesAt > this.#clock.passed()) return;
     if (this.#clock.fault !== null) return;
     void this.#controller.submit({ kind: "raiseLevel", ...next, without: [] });
   }

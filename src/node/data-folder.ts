@@ -10,7 +10,7 @@
 //   DIR/peers.json           where the other nodes were last (known-peers.ts); may be deleted
 //   DIR/kafka-port.json      where Kafka's clients first found the node (known-kafka-port.ts); may be deleted
 //   DIR/registry-port.json   the same for the schema registry (registry-port.ts)
-//   DIR/clock.json           what the clock said lately (known-time.ts); may be deleted
+//   DIR/clock.json           what the clock said lately (known-time.ts); may be deleted while the clock is right
 //   DIR/refused.txt          why the node does not serve from this folder (refused-folder.ts)
 //   DIR/cleanup-hold         a start has found a loss, and none has served since (metadata-loss.ts)
 //   DIR/journal/             the log of everything

@@ -53,7 +53,7 @@ test("a day after the last node could do more the cluster does, by its leader", 
   node.program = newer;
   await cluster.world.until(node.start());
   const { world } = cluster;
-  const clock: { fault: string | null } = { fault: null };
+  const clock = { fault: null as string | null, passed: () => world.now() };
   const rise = new LevelRise({ world, controller: node.controller, clock });
   await world.run(120_000);
   expect(node.state.level.level).toBe(2);
@@ -62,6 +62,11 @@ test("a day after the last node could do more the cluster does, by its leader", 
   await world.run(120_000);
   expect(node.state.level.level).toBe(2);
   clock.fault = null;
+  // As after a start whose clock nobody has confirmed.
+  clock.passed = () => world.now() - settleMs;
+  await world.run(120_000);
+  expect(node.state.level.level).toBe(2);
+  clock.passed = () => world.now();
   await world.run(120_000);
   expect(node.state.level).toMatchObject({ level: 3, version: "0.2.0" });
   rise.close();

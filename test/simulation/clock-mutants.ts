@@ -208,6 +208,13 @@ export const clockMutants: readonly Mutant[] = [
     test: "test/broker/leap-after-boot.test.ts",
   },
   {
+    id: "the level rises by the clock of a start that nobody confirms",
+    file: "src/cluster/level-rise.ts",
+    find: "this.#clock.passed()",
+    replace: "this.#world.now()",
+    test: "test/levels/level-rise.test.ts",
+  },
+  {
     id: "the level rises by a clock that is off",
     file: "src/cluster/level-rise.ts",
     find: "this.#clock.fault !== null",
