@@ -100,7 +100,9 @@ export class FullFiles {
       const row = log.rows.at(index);
       log.rows.set(row, row.kind, nowhere);
     }
-    this.#parts.onDamage(log, range);
+    // The file cannot tell the offsets of entries whose heads are lost.
+    const [firstOffset, nextOffset] = [log.offsetAt(range.firstIndex), log.offsetAt(end)];
+    this.#parts.onDamage(log, { ...range, firstOffset, nextOffset });
   }
 }
 

@@ -54,11 +54,12 @@ export async function inPlaceOfLost(
   const state = journal.state(replica);
   const lost = damageAt(state, lo);
   if (lost === undefined) return null;
-  const { nextOffset, time } = await whatFollows(journal, state, lost);
+  const { nextOffset: behind, time } = await whatFollows(journal, state, lost);
   // The first that is sent takes all offsets, also where the loss begins among deleted or compacted entries.
   const start = Math.max(state.logStart.offset, state.cleaned.offset);
-  const untaken = lo === firstWholeIndex(state) ? start : nextOffset;
+  const untaken = lo === firstWholeIndex(state) ? start : behind;
   const begin = lo === lost.index ? lost.baseOffset! : (baseOffset ?? untaken);
+  const nextOffset = Math.max(begin, behind);
   const outcomes = await outcomesAt(lost, begin);
   const count = Math.min(lost.lastIndex! + 1, end, lo + entriesMax) - lo;
   const entries = Array.from({ length: count }, (_, i): LogEntry => {
@@ -100,12 +101,13 @@ async function whatFollows(
   return { nextOffset, time };
 }
 
-/** Where that entry begins, or the log ends. `time` null: the entry is lost too. */
+/** Where that entry begins, or the log ends. `time` null: the entry is lost too; inside a lost range only an earlier offset is known. */
 async function placeAt(
   journal: Journal,
-  { replica, lastIndex, nextOffset, lastTime }: ReplicaState,
+  state: ReplicaState,
   index: number,
 ): Promise<{ readonly nextOffset: number; readonly time: number | null }> {
+  const { replica, lastIndex, nextOffset, lastTime } = state;
   if (index > lastIndex) return { nextOffset, time: lastTime };
   const bounds = { endIndex: logIndex(index + 1), maxBytes: 1, dataOnly: false };
   try {
@@ -116,7 +118,9 @@ async function placeAt(
   } catch (error) {
     const found = error instanceof Fault ? error.members["offset"] : null;
     if (typeof found !== "number") throw error;
-    return { nextOffset: found, time: null };
+    // Neighbours that were noted one by one are a single hole to segments, which tell where that begins.
+    const noted = damageAt(state, index);
+    return { nextOffset: noted?.index === index ? noted.baseOffset! : found, time: null };
   }
 }
 

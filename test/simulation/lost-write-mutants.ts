@@ -222,4 +222,25 @@ export const lostWriteMutants: readonly Mutant[] = [
     replace: "true",
     test: "test/broker/compacted-damage.test.ts",
   },
+  {
+    id: "sealing guesses the offsets of a lost flush",
+    file: "src/journal/full-files.ts",
+    find: "{ ...range, firstOffset, nextOffset }",
+    replace: "range",
+    test: "test/broker/lost-neighbours.test.ts",
+  },
+  {
+    id: "a lost entry begins where its lost neighbour does",
+    file: "src/journal/lost-entries.ts",
+    find: "noted?.index === index",
+    replace: "false",
+    test: "test/broker/lost-neighbours.test.ts",
+  },
+  {
+    id: "what stands for a lost entry ends before it begins",
+    file: "src/journal/lost-entries.ts",
+    find: "Math.max(begin, behind)",
+    replace: "behind",
+    test: "test/broker/lost-neighbours.test.ts",
+  },
 ];
