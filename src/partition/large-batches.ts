@@ -21,7 +21,7 @@ import {
   type Codec,
 } from "../records/batch-layout.ts";
 import { validateBatch, type BatchRules, type ValidBatch } from "../records/batch-validator.ts";
-import { decompress } from "../records/compression.ts";
+import { decoderCalls, decompress } from "../records/compression.ts";
 import { findRecordIn, type FoundRecord } from "../records/find-record.ts";
 import { plainBatch } from "../records/plain-batch.ts";
 import { recodeBatch } from "../records/recode.ts";
@@ -70,6 +70,8 @@ export class LargeBatches {
   readonly searches = new Semaphore(searchesMax);
   readonly #world: World;
   readonly #turn: TurnBudget;
+  /** Of plain(). A lease calls it for each batch: in one line with reads, it would wait for a whole read each time. */
+  readonly #batchTurn: TurnBudget;
   readonly #waiting = new Rounds<() => Promise<void>>();
   readonly #calls = new Semaphore(callsMax);
   #isClosed = false;
@@ -79,6 +81,7 @@ export class LargeBatches {
   constructor(world: World) {
     this.#world = world;
     this.#turn = new TurnBudget((work) => world.defer(work), turnBytesMax);
+    this.#batchTurn = new TurnBudget((work) => world.defer(work), readBytesMax);
   }
 
   /** validateBatch(), elsewhere when it may take long. The batch is held by the caller until then. Rejects when the Worker
@@ -136,17 +139,28 @@ export class LargeBatches {
     const room = { bytes: readBytesMax };
     const all: Plain[] = [];
     for (const { batches, fromOffset } of reads)
-      all.push(batches.every(isPlain) ? batches : await this.plain(batches, fromOffset, room));
+      all.push(
+        batches.every(isPlain) ? batches : await this.#plainWithin(batches, fromOffset, room),
+      );
     this.#turn.refund(Math.max(0, room.bytes));
     return all;
   }
 
   /** The batches without compression, the first one from `fromOffset` on; fewer when they unpack to much: reading goes on
-   *  behind the last one. What is not compressed comes as it is. */
-  async plain(
+   *  behind the last one. What is not compressed comes as it is, and all else in its turn. */
+  async plain(batches: readonly Uint8Array[], fromOffset: number): Promise<Plain> {
+    if (batches.every(isPlain)) return batches;
+    await this.#batchTurn.take("", readBytesMax);
+    const room = { bytes: readBytesMax };
+    const plain = await this.#plainWithin(batches, fromOffset, room);
+    this.#batchTurn.refund(Math.max(0, room.bytes));
+    return plain;
+  }
+
+  async #plainWithin(
     batches: readonly Uint8Array[],
     fromOffset: number,
-    room: Room = { bytes: readBytesMax },
+    room: Room,
   ): Promise<Plain> {
     const plain: Uint8Array[] = [];
     for (const batch of batches) {
@@ -154,7 +168,7 @@ export class LargeBatches {
       const part = isPlain(batch) ? batch : await this.#plain(batch, fromOffset);
       if (!(part instanceof Uint8Array)) return part;
       plain.push(part);
-      room.bytes -= part === batch ? part.length : Math.max(part.length, callBytes);
+      room.bytes -= part === batch ? part.length : Math.max(part.length, decodingBytes(batch));
       if (nextOffsetAt(part, 0) < nextOffsetAt(batch, 0)) break;
     }
     return plain;
@@ -227,6 +241,14 @@ export class LargeBatches {
 /** It is not compressed. */
 export function isPlain(batch: Uint8Array): boolean {
   return (int16At(batch, field.attributes) & attribute.codec) === 0;
+}
+
+/** What unpacking it here counts as at least. */
+function decodingBytes(batch: Uint8Array): number {
+  const header = inspectBatch(batch);
+  if (!header.ok || header.codec === null || batch.length > storedBytesMax) return callBytes;
+  const calls = decoderCalls(header.codec, batch.subarray(batchHeaderBytes));
+  return Math.max(batch.length, calls * callBytes);
 }
 
 /** Shared memory is seen by both threads; anything else is copied on its way, so no more than the batch. */

@@ -25,6 +25,7 @@ const lz4 = () => requireLate("lz4-napi") as typeof Lz4;
 interface CodecRow {
   readonly compress: (bytes: Uint8Array) => Uint8Array;
   readonly decompress: (bytes: Uint8Array, bytesMax: number) => Uint8Array | Refusal;
+  readonly calls?: (bytes: Uint8Array) => number | undefined;
 }
 
 const rows: Readonly<Record<Codec, CodecRow>> = {
@@ -36,12 +37,18 @@ const rows: Readonly<Record<Codec, CodecRow>> = {
   snappy: {
     compress: (bytes) => packBlocks(bytes, (block) => snappy().compressSync(own(block))),
     decompress: unsnappy,
+    calls: (bytes) => snappyBlocks(bytes)?.length,
   },
   lz4: {
     compress: (bytes) => plain(lz4().compressFrameSync(own(bytes))),
     decompress: lz4Decompress,
+    calls: lz4Calls,
   },
-  zstd: { compress: zstdCompress, decompress: zstdDecompress },
+  zstd: {
+    compress: zstdCompress,
+    decompress: zstdDecompress,
+    calls: (bytes) => zstdFrames(bytes)?.length,
+  },
 };
 
 /** Compressed bytes, owned by the caller (with `none` the very same array). */
@@ -58,6 +65,16 @@ export function decompress(
   bytesMax: number,
 ): Uint8Array | Refusal {
   return rows[codec].decompress(bytes, bytesMax);
+}
+
+/** Calls to a decoder that decompress() makes of these bytes, however little they hold: 10 to 40 µs each. */
+export function decoderCalls(codec: Codec, bytes: Uint8Array): number {
+  return rows[codec].calls?.(bytes) ?? 1;
+}
+
+/** To make room for blocks of 4 MB takes as long as eight calls. */
+function lz4Calls(bytes: Uint8Array): number | undefined {
+  return lz4Frames(bytes)?.reduce((sum, one) => sum + Math.ceil(one.blockBytesMax / 2 ** 19), 0);
 }
 
 /** Each block is a call to the decoder, so it counts as this much: a megabyte of tiny ones took a second. Writers put 32 KB in one. */
@@ -89,8 +106,8 @@ function unpackEach(
   unpack: (data: Uint8Array) => Buffer,
 ): Uint8Array | Refusal {
   try {
-    const whole = parts.map(({ data }) => unpack(data));
-    return plain(whole.length === 1 ? whole[0] : Buffer.concat(whole));
+    const whole = parts.map(({ data }) => plain(unpack(data)));
+    return whole.length === 1 ? whole[0] : plain(Buffer.concat(whole));
   } catch (thrown) {
     return broken(codec, thrown instanceof Error ? thrown.message : String(thrown));
   }

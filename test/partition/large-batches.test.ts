@@ -159,6 +159,25 @@ test("a crowd of reads is not unpacked in one turn", async () => {
   expect(await mostInOneTurn(() => fetchPlain([0]))).toBeLessThan(25);
 });
 
+test("nor are the single batches of a crowd of leases", async () => {
+  const [large, batch] = [new LargeBatches(systemWorld), manyRecords(200_000)];
+  expect(await mostInOneTurn(() => large.plain([batch], 0))).toBeLessThan(25);
+});
+
+test.each([
+  ["zstd", "502a4d1800000000".repeat(15)],
+  ["snappy", "0000000100".repeat(15)],
+  ["lz4", "04224d1860408200000000".repeat(5)],
+] as const)("empty %s frames count towards what a read may unpack", async (codec, frames) => {
+  const large = new LargeBatches(systemWorld);
+  const usual = batchOf([record({})], { codec });
+  const padded = Buffer.concat([usual, Buffer.from(frames, "hex")]);
+  padded.writeInt32BE(padded.length - 12, 8);
+  expect(await large.plain(Array(500).fill(usual), 0)).toHaveLength(500);
+  const some = granted(await large.plain(Array(500).fill(padded), 0));
+  expect(some.length).toBeWithin(1, 200);
+});
+
 test.each(["none", "zstd"] as const)("a crowd of searches takes turns (%s)", async (codec) => {
   await produce(batchOf([record({ value: new Uint8Array(200_000) })], { codec }));
   const wanted = [{ topic: "t", partition: 0, at: { timestamp: 0 } }];
