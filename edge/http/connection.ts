@@ -134,6 +134,10 @@ export class Connection implements Member {
     return this.#pacing.budgets.budget;
   }
 
+  get uploadBudget(): TurnBudget {
+    return this.#pacing.budgets.uploadBudget;
+  }
+
   readonly loggedIn = (): void => {
     if (this.isLoggedIn || this.#state === "closed") return;
     this.isLoggedIn = true;

@@ -8,10 +8,12 @@ import { Buffer } from "node:buffer";
 import { constants, createServer, type IncomingHttpHeaders } from "node:http2";
 import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
+import { Duplex } from "node:stream";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { waits, type Connection, type ConnectionParts } from "./connection.ts";
 import type { HeaderTable, HttpAnswer, HttpBody, HttpRequest } from "./message.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
+import { smallBytesMax } from "./pacing.ts";
 import { sendable } from "./web.ts";
 
 const streamsMax = 100;
@@ -46,9 +48,50 @@ export function speakHttp2(
       if (--underWay === 0) connection.dueAt = parts.now() + waits.idleMs;
     });
   });
-  server.emit("connection", socket);
-  socket.resume();
+  server.emit("connection", paced(socket, parts, connection));
   return () => session?.close();
+}
+
+/** The socket, read piece by piece as the budget allows. Given the socket itself, the runtime parses all that has come at once:
+ *  twenty callers with frames of one byte made turns of seconds. */
+function paced(socket: Socket, { held }: ConnectionParts, connection: Connection): Duplex {
+  const inner = new Duplex({
+    read: () => undefined,
+    writev: (all, done) =>
+      void socket.write(Buffer.concat(all.map(({ chunk }) => chunk as Buffer)), done),
+    final: (done) => void socket.end(done),
+  });
+  const waiting: Member = {
+    address: connection.address,
+    get isLoggedIn() {
+      return connection.isLoggedIn;
+    },
+    drop: () => connection.drop(),
+  };
+  let drained: (() => void) | undefined;
+  for (const event of ["drain", "close"]) inner.on(event, () => drained?.());
+  const pass = async (bytes: Buffer): Promise<void> => {
+    socket.pause();
+    held.take(waiting, bytes.length);
+    for (let at = 0; at < bytes.length && !inner.destroyed; at += smallBytesMax) {
+      const piece = bytes.subarray(at, at + smallBytesMax);
+      // Else the answers to PINGs would pile up for a caller that reads nothing.
+      if (inner.writableNeedDrain) await new Promise<void>((resolve) => (drained = resolve));
+      await connection.uploadBudget.take(connection.address, piece.length * costs.byte);
+      inner.push(piece);
+    }
+    held.leave(waiting);
+    socket.resume();
+  };
+  let passing = Promise.resolve();
+  socket.on("data", (bytes: Buffer) => void (passing = pass(bytes)));
+  socket.on("end", () => void passing.then(() => inner.push(null)));
+  socket.on("close", () => inner.destroy());
+  inner.on("close", () => socket.destroy());
+  // close follows.
+  inner.on("error", () => undefined);
+  socket.resume();
+  return inner;
 }
 
 interface Begun {
