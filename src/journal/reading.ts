@@ -119,11 +119,13 @@ export class Reading {
     if (file === 0) return { entries: [], damage: rangeAt(log, index), nextIndex: index };
     const { indexes, nextIndex } = wantedRows(log, index, request);
     const { entries, damage } = await this.rows(log, file, indexes);
+    if (damage === null) return { entries, damage, nextIndex };
     // The file was sealed and deleted meanwhile: the entry lies elsewhere now.
-    const gone = damage !== null && !log.liesIn(damage.firstIndex, file);
-    return gone
-      ? { entries, damage: null, nextIndex: damage.firstIndex }
-      : { entries, damage, nextIndex };
+    if (!log.liesIn(damage.firstIndex, file))
+      return { entries, damage: null, nextIndex: damage.firstIndex };
+    // The file cannot tell where an entry ends whose head is lost.
+    const nextOffset = log.offsetAt(damage.lastIndex + 1);
+    return { entries, damage: { ...damage, nextOffset }, nextIndex };
   }
 
   /** Entries of the flat file with that number. */
@@ -148,6 +150,8 @@ export class Reading {
   }
 
   #damaged(log: ReplicaLog, range: DamagedRange): Fault {
+    // Not a hole, which seems to begin wherever it is read.
+    if ("file" in range && range.file !== "") log.narrowDamage(range);
     this.#parts.onDamage(log, range);
     return damagedFault(log, range);
   }

@@ -155,6 +155,17 @@ export class ReplicaLog implements ReplicaState {
     return true;
   }
 
+  /** A segment has just shown less to be lost than was noted there. That goes first, for a sole voter gives up all of the first
+   *  range that holds an entry (lost-entries.ts). The wider one stays: nobody has looked at the rest of it. */
+  narrowDamage(range: DamagedRange): void {
+    const { firstIndex, lastIndex } = range;
+    const noted = this.damagedRanges.find(
+      (one) => one.firstIndex <= firstIndex && one.lastIndex >= lastIndex,
+    );
+    if (noted !== undefined && noted.lastIndex - noted.firstIndex > lastIndex - firstIndex)
+      this.damagedRanges = [range, ...this.damagedRanges];
+  }
+
   /** Segments know a hole by the runs around it. Where there is none, it begins with the log, or ends at the flat files. */
   boundHole(hole: DamagedRange): DamagedRange {
     const { index, offset: start } = this.logStart;

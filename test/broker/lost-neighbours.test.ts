@@ -72,6 +72,34 @@ describe.each(["a reader", "sealing", "a start"])("%s finds the loss", (finder) 
   );
 });
 
+test("a reader that finds a lost flush is told where to go on", async () => {
+  const { voter, put, lastEntry, read } = await started();
+  for (const value of "ab") await put(value);
+  voter.store.loseFlush(lastEntry());
+  await put("c");
+  expect(await read(1)).toMatchObject({ partitions: [{ members: { offset: 1, nextOffset: 2 } }] });
+}, 60_000);
+
+test("of a block whose heads could not be read for a while, a new replica gets all that is whole", async () => {
+  const { cluster, voter, put, lastEntry, seal, read, grow } = await started();
+  for (const value of "abc") await put(value);
+  await seal();
+  const { log, index } = lastEntry();
+  voter.store.flip({ log, index: index - 1 });
+  const { files } = voter.store.segments;
+  const blocks = files.list().flatMap((name) => {
+    const reader = files.open(name)!;
+    const spans = reader.head().spans.filter((one) => one.log === log && one.lastIndex === index);
+    return spans.map(({ id }) => reader.block(reader.find(id, { index }, "indexed")!)!);
+  });
+  blocks[0].entries[0] ^= 1;
+  expect(await read(2)).toMatchObject({ partitions: [{ code: "storage_damaged" }] });
+  blocks[0].entries[0] ^= 1;
+  await grow();
+  await cluster.world.run(2_000);
+  expect(await cluster.until(cluster.read(2, topic, { consistency: "local" }))).toEqual(["a", "c"]);
+}, 60_000);
+
 test("a transaction whose abort was the first flush of a file does not commit with the next one", async () => {
   const { cluster, voter, lastEntry, restart, seal, read } = await started();
   const call: Call = (ask) => cluster.until(ask(cluster.broker(1)));

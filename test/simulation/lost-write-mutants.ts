@@ -243,4 +243,18 @@ export const lostWriteMutants: readonly Mutant[] = [
     replace: "behind",
     test: "test/broker/lost-neighbours.test.ts",
   },
+  {
+    id: "a reader is not told where a lost flush ends",
+    file: "src/journal/reading.ts",
+    find: "{ ...damage, nextOffset }",
+    replace: "damage",
+    test: "test/broker/lost-neighbours.test.ts",
+  },
+  {
+    id: "entries that can be read again are given up",
+    file: "src/journal/reading.ts",
+    find: "log.narrowDamage(range)",
+    replace: "void 0",
+    test: "test/broker/lost-neighbours.test.ts",
+  },
 ];
