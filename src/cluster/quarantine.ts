@@ -14,6 +14,7 @@
 // was committed with this node's help is on a node that is asked. A stored voter among three or more was marked damaged by
 // the warning itself. It is kept here only if the log may have shrunk to two voters, which cannot replace it without its vote.
 // Without that mark it is kept here if it has a successor: the peers that could have warned may have restarted.
+// A learner with that mark is kept until it has left its log, or is known to be one of two voters.
 //
 // Until the peers have answered, such replicas stay closed too. And a warning may never come. So after every start a sole
 // voter, which needs nobody to acknowledge, also waits for current metadata, and one or two voters are compared if that names
@@ -35,7 +36,13 @@ import type { Controller } from "./controller.ts";
 import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts";
 import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
-import { verdictOn, votersOf, type LogCopy, type Verdict } from "./replica-verdict.ts";
+import {
+  verdictOn,
+  verdictOnMarkedLearner,
+  votersOf,
+  type LogCopy,
+  type Verdict,
+} from "./replica-verdict.ts";
 import { includes, mayStay } from "./topic-state.ts";
 
 /** Between two rounds while something is in doubt. */
@@ -64,6 +71,10 @@ interface Candidate {
   /** The log's voters; null: they are being changed. */
   readonly settled: readonly ReplicaIdentity[] | null;
 }
+
+/** Once open it would take no part, and so never hear that its log has come to need its vote. */
+const isMarkedLearner = ({ own, stored }: Pick<Candidate, "own" | "stored">): boolean =>
+  hasLostVote(stored) && !votersOf(own.configuration.state).includes(own.raftId);
 
 /** By node id; null: no answer. */
 type Answers = ReadonlyMap<number, ReadonlyMap<string, PeerCopy> | null>;
@@ -107,6 +118,7 @@ export class Quarantine {
     const candidate = this.#candidate(logId);
     if (candidate === null) return false;
     if (this.#isChosen) return this.#held.get(logId) === candidate.own.raftId;
+    if (isMarkedLearner(candidate)) return true;
     const isSole = votersOf(candidate.own.configuration.state).length === 1;
     return isSole || (this.#hasLost && this.#isInDoubt(candidate));
   }
@@ -186,6 +198,7 @@ export class Quarantine {
   }
 
   #isInDoubt({ own, stored, hasSuccessor, others }: Candidate): boolean {
+    if (isMarkedLearner({ own, stored })) return true;
     const voters = votersOf(own.configuration.state);
     const votes = voters.includes(own.raftId);
     if (votes && voters.length <= 2) return others.some((one) => !voters.includes(raftIdOf(one)));
@@ -221,12 +234,16 @@ export class Quarantine {
     return new Map(await Promise.all(answers));
   }
 
-  #verdict({ logId, own, others, settled }: Candidate, answers: Answers): Verdict {
+  #verdict({ logId, own, stored, others, settled }: Candidate, answers: Answers): Verdict {
     // A recovery that has left this node alone with the metadata has accepted the loss.
     const isWarned = this.#hasLost && !this.#parts.controller.alone;
     const copies = others.flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? []);
     const isSilent = others.some(({ nodeId }) => answers.get(nodeId) === null);
     const isComplete = !isSilent || copies.some(({ leads }) => leads);
+    if (isMarkedLearner({ own, stored })) {
+      const known = isComplete ? verdictOnMarkedLearner(own, copies) : { kind: "wait" as const };
+      if (known !== null) return known;
+    }
     const found = verdictOn(own, copies);
     const verdict: Verdict = found.kind === "abandon" && isSilent ? { kind: "wait" } : found;
     if (isWarned) {

@@ -35,9 +35,7 @@ export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
   const ahead = others.filter((other) => compareEnds(other, own) > 0).sort(compareEnds);
   const longest = ahead.at(-1);
   if (longest === undefined) return { kind: "admit" };
-  const configuration = [own, ...ahead]
-    .map((copy) => copy.configuration)
-    .reduce((newest, next) => (next.index > newest.index ? next : newest));
+  const configuration = newestConfiguration([own, ...ahead]);
   const { state } = configuration;
   const isSelf = (id: number): boolean => id === own.raftId;
   const hasVoted = votersOf(own.configuration.state).some(isSelf);
@@ -51,6 +49,23 @@ export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
     return { kind: "abandon", configuration };
   const isOutdated = hasVoted && configuration !== own.configuration;
   return isOutdated ? { kind: "admit", configuration } : { kind: "admit" };
+}
+
+/** Of a replica with the mark of a lost vote, which is no voter as far as its disk knows. A sole voter promotes it without asking,
+ *  so this holds for the moment only. Null: it is judged like any other. */
+export function verdictOnMarkedLearner(own: LogCopy, others: readonly LogCopy[]): Verdict | null {
+  if (others.length === 0) return null;
+  const configuration = newestConfiguration([own, ...others]);
+  const { voters, votersOutgoing, learners } = configuration.state;
+  if (learners.includes(own.raftId)) return { kind: "replace" };
+  const isSecond = voters.length === 2 && voters.includes(own.raftId);
+  return isSecond && votersOutgoing.length === 0 ? { kind: "admit", configuration } : null;
+}
+
+function newestConfiguration(copies: readonly LogCopy[]): KnownConfiguration {
+  return copies
+    .map((copy) => copy.configuration)
+    .reduce((newest, next) => (next.index > newest.index ? next : newest));
 }
 
 /** Raft ids; of a joint configuration both halves. */

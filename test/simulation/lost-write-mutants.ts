@@ -257,4 +257,25 @@ export const lostWriteMutants: readonly Mutant[] = [
     replace: "void 0",
     test: "test/broker/lost-neighbours.test.ts",
   },
+  {
+    id: "a learner with a lost vote is not told that it is the second voter",
+    file: "src/cluster/replica-verdict.ts",
+    find: "voters.length === 2 &&",
+    replace: "false &&",
+    test: "test/broker/promoted-learner.test.ts",
+  },
+  {
+    id: "a learner with a lost vote is opened while its promotion is under way",
+    file: "src/cluster/replica-verdict.ts",
+    find: "learners.includes(own.raftId)",
+    replace: "false",
+    test: "test/broker/promoted-learner.test.ts",
+  },
+  {
+    id: "a learner with a lost vote is compared only after a warning",
+    file: "src/cluster/quarantine.ts",
+    find: "if (isMarkedLearner({ own, stored })) return true;",
+    replace: "",
+    test: "test/broker/promoted-learner.test.ts",
+  },
 ];
