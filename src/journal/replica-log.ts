@@ -162,8 +162,10 @@ export class ReplicaLog implements ReplicaState {
     const noted = this.damagedRanges.find(
       (one) => one.firstIndex <= firstIndex && one.lastIndex >= lastIndex,
     );
-    if (noted !== undefined && noted.lastIndex - noted.firstIndex > lastIndex - firstIndex)
-      this.damagedRanges = [range, ...this.damagedRanges];
+    if (noted === undefined || noted.lastIndex - noted.firstIndex === lastIndex - firstIndex)
+      return;
+    this.damagedRanges = [range, ...this.damagedRanges];
+    this.packed = null;
   }
 
   /** Segments know a hole by the runs around it. Where there is none, it begins with the log, or ends at the flat files. */

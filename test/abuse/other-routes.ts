@@ -38,7 +38,11 @@ const bombs: Dear = {
   method: "POST",
   path: "/v1/topics/packed/partitions/0/records",
   headers: { "content-type": mediaTypes.batches },
-  body: () => compressBatch(Array(600).fill(bombRecord), "zstd"),
+  body: () =>
+    compressBatch(
+      Array.from({ length: 600 }, () => bombRecord),
+      "zstd",
+    ),
 };
 
 /** In this order, once: the topics `packed`, and `escapes` with 16 MB of control characters, two Durable Streams, and a stream of S2. */
