@@ -119,6 +119,8 @@ async function evict(node: RunningNode): Promise<void> {
   await node.broker.topics.alterConfigs("t", evicting);
   while ((await offsetAt(node, "earliestLocal")) !== (await offsetAt(node, "latest")))
     await Bun.sleep(20);
+  // The start is told before the log is cut. A deletion of nothing is answered once the cut is durable.
+  expect(await node.broker.records.deleteRecords("t", 0, 0)).toMatchObject({ ok: true });
 }
 
 /** The offsets from the earliest on, and the code of what stops the reader. */
