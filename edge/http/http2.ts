@@ -13,7 +13,7 @@ import type { Member } from "../../src/sockets/crowd.ts";
 import { waits, type Connection, type ConnectionParts } from "./connection.ts";
 import type { HeaderTable, HttpAnswer, HttpBody, HttpRequest } from "./message.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
-import { smallBytesMax } from "./pacing.ts";
+import { budgetOfRead, smallBytesMax } from "./pacing.ts";
 import { sendable } from "./web.ts";
 
 const streamsMax = 100;
@@ -54,7 +54,9 @@ export function speakHttp2(
 
 /** The socket, read piece by piece as the budget allows. Given the socket itself, the runtime parses all that has come at once:
  *  twenty callers with frames of one byte made turns of seconds. */
-function paced(socket: Socket, { held }: ConnectionParts, connection: Connection): Duplex {
+function paced(socket: Socket, parts: ConnectionParts, connection: Connection): Duplex {
+  const [{ held }, { address }] = [parts, connection];
+  const closed = new AbortController();
   const inner = new Duplex({
     read: () => undefined,
     writev: (all, done) =>
@@ -62,7 +64,7 @@ function paced(socket: Socket, { held }: ConnectionParts, connection: Connection
     final: (done) => void socket.end(done),
   });
   const waiting: Member = {
-    address: connection.address,
+    address,
     get isLoggedIn() {
       return connection.isLoggedIn;
     },
@@ -77,7 +79,8 @@ function paced(socket: Socket, { held }: ConnectionParts, connection: Connection
       const piece = bytes.subarray(at, at + smallBytesMax);
       // Else the answers to PINGs would pile up for a caller that reads nothing.
       if (inner.writableNeedDrain) await new Promise<void>((resolve) => (drained = resolve));
-      await connection.uploadBudget.take(connection.address, piece.length * costs.byte);
+      const budget = budgetOfRead(parts, { address, bytes: bytes.length }, connection.uploadBudget);
+      await budget.take(address, piece.length * costs.byte, closed.signal);
       inner.push(piece);
     }
     held.leave(waiting);
@@ -87,7 +90,10 @@ function paced(socket: Socket, { held }: ConnectionParts, connection: Connection
   socket.on("data", (bytes: Buffer) => void (passing = pass(bytes)));
   socket.on("end", () => void passing.then(() => inner.push(null)));
   socket.on("close", () => inner.destroy());
-  inner.on("close", () => socket.destroy());
+  inner.on("close", () => {
+    closed.abort();
+    socket.destroy();
+  });
   // close follows.
   inner.on("error", () => undefined);
   socket.resume();

@@ -38,6 +38,15 @@ interface Paced {
 /** What has fewer bytes is short work, read or written. */
 export const smallBytesMax = 16_384;
 
+/** What pays for a read of so many bytes, in either version of HTTP. */
+export function budgetOfRead(
+  { slowed }: PacingParts,
+  { address, bytes }: { readonly address: string; readonly bytes: number },
+  usual: TurnBudget,
+): TurnBudget {
+  return bytes < smallBytesMax ? usual : (slowed.budgetOf(address, "large") ?? usual);
+}
+
 export class Pacing {
   readonly #parts: PacingParts;
   readonly #paced: Paced;
@@ -81,7 +90,7 @@ export class Pacing {
   /** After a read of `smallBytesMax` or more. */
   chargeLargeRead(bytes: number, { sendsMore }: { readonly sendsMore: boolean }): void {
     const usual = this.#reads > 1 ? this.budgets.uploadBudget : this.budgets.dearBudget;
-    const budget = this.#parts.slowed.budgetOf(this.#paced.address, "large") ?? usual;
+    const budget = budgetOfRead(this.#parts, { address: this.#paced.address, bytes }, usual);
     budget.spend(bytes * costs.byte);
     if (sendsMore && budget.isSpent) this.#holdBack(budget, bytes * costs.byte);
   }

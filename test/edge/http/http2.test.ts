@@ -6,35 +6,46 @@ import { connect } from "node:http2";
 import { speakHttp2 } from "../../../edge/http/http2.ts";
 import { HttpServer } from "../../../edge/http/server.ts";
 import { onNode } from "../../../src/sockets/listen.ts";
+import { crowdingMs } from "../../../src/sockets/turn-costs.ts";
 import { systemWorld } from "../../../src/world.ts";
 
-test("uploads over HTTP/2 take turns, and arrive whole", async () => {
-  let turns = 0;
-  const server = new HttpServer({
-    listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
-    world: systemWorld,
-    connectionsMax: 10,
-    heldBytesMax: 1e9,
-    speakHttp2,
-    deferDear(work) {
-      turns += 1;
-      systemWorld.defer(work);
-    },
-    async answer({ body }) {
-      const chunks = [];
-      for (let chunk = await body!.read(); chunk; chunk = await body!.read()) chunks.push(chunk);
-      return { status: 200, headers: {}, body: Buffer.concat(chunks) };
-    },
-  });
-  const session = connect(`http://127.0.0.1:${server.port}`);
-  const comesBack = async (sent: Buffer): Promise<boolean> => {
-    const stream = session.request({ ":method": "POST", ":path": "/" });
-    stream.end(sent);
-    return Buffer.concat(await Array.fromAsync<Buffer>(stream)).equals(sent);
-  };
-  const all = await Promise.all([1e6, 2e6, 3e6].map((bytes) => comesBack(randomBytes(bytes))));
-  session.close();
-  await server.stop(1_000);
-  expect(all).toEqual([true, true, true]);
-  expect(turns).toBeGreaterThan(20);
-});
+test.each(["turns", "clock"] as const)(
+  "uploads over HTTP/2 arrive whole: by turns, an offender's by the clock (%s)",
+  async (pace) => {
+    const waits = { turns: 0, clock: 0 };
+    const server = new HttpServer({
+      listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
+      world: {
+        ...systemWorld,
+        isOffender: () => pace === "clock",
+        setTimer(ms, work) {
+          if (ms === crowdingMs) waits.clock += 1;
+          return systemWorld.setTimer(ms, work);
+        },
+      },
+      connectionsMax: 10,
+      heldBytesMax: 1e9,
+      speakHttp2,
+      deferDear(work) {
+        waits.turns += 1;
+        systemWorld.defer(work);
+      },
+      async answer({ body }) {
+        const chunks = [];
+        for (let chunk = await body!.read(); chunk; chunk = await body!.read()) chunks.push(chunk);
+        return { status: 200, headers: {}, body: Buffer.concat(chunks) };
+      },
+    });
+    const session = connect(`http://127.0.0.1:${server.port}`);
+    const comesBack = async (sent: Buffer): Promise<boolean> => {
+      const stream = session.request({ ":method": "POST", ":path": "/" });
+      stream.end(sent);
+      return Buffer.concat(await Array.fromAsync<Buffer>(stream)).equals(sent);
+    };
+    const all = await Promise.all([1e6, 2e6, 3e6].map((bytes) => comesBack(randomBytes(bytes))));
+    session.close();
+    await server.stop(1_000);
+    expect(all).toEqual([true, true, true]);
+    expect(waits[pace]).toBeGreaterThan({ turns: 20, clock: 8 }[pace]);
+  },
+);
