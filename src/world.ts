@@ -95,6 +95,8 @@ export function keepProcessAlive(): () => void {
 
 export const shortageOf = (world: World): number => world.memoryShortage?.() ?? 0;
 
+export const isVeryShort = (world: World): boolean => shortageOf(world) > 1;
+
 export const isOffender = (world: World, address: string): boolean =>
   world.isOffender?.(address) ?? false;
 

@@ -6,10 +6,10 @@
 // Promise: nobody who is merely crowding waits behind offenders, and no new connection of an offender waits behind uploads: its
 // address may be a proxy's.
 
-import { isVeryShort, type Crowd } from "../../src/sockets/crowd.ts";
+import type { Crowd } from "../../src/sockets/crowd.ts";
 import { costsMax, crowdingMs } from "../../src/sockets/turn-costs.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
-import { isOffender, type World } from "../../src/world.ts";
+import { isOffender, isVeryShort, type World } from "../../src/world.ts";
 
 const refusedMs = 1_000;
 const bodyBytesMin = 1_048_576;

@@ -14,9 +14,8 @@
 // first; one address's steps of one kind keep their order within a line.
 // Cost: some 10 us a step; whoever asks for one has work for a multiple of that.
 
-import { isVeryShort } from "../../src/sockets/crowd.ts";
 import { DutyCycle } from "../../src/sockets/duty-cycle.ts";
-import { isOffender, shortageOf, type World } from "../../src/world.ts";
+import { isOffender, shortageOf, isVeryShort, type World } from "../../src/world.ts";
 import { Rounds } from "../../src/rounds.ts";
 
 /** A turn in which nothing was done takes a few microseconds. */

@@ -9,15 +9,9 @@
 // in the order in which they came; together they have at most `bytesMax` and the
 // spare room. As much again may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
 
-import {
-  Crowd,
-  isCritical,
-  isVeryShort,
-  lessWhenShort,
-  type Member,
-} from "../../src/sockets/crowd.ts";
+import { Crowd, isCritical, lessWhenShort, type Member } from "../../src/sockets/crowd.ts";
 import { Rounds } from "../../src/rounds.ts";
-import { isOffender, type World } from "../../src/world.ts";
+import { isOffender, isVeryShort, type World } from "../../src/world.ts";
 
 interface Waiter extends Member {
   readonly bytes: number;

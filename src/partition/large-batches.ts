@@ -21,14 +21,14 @@ import {
   type Codec,
 } from "../records/batch-layout.ts";
 import { validateBatch, type BatchRules, type ValidBatch } from "../records/batch-validator.ts";
-import { decoderCalls, decompress } from "../records/compression.ts";
+import { decompress, type DecoderCalls } from "../records/compression.ts";
 import { findRecordIn, type FoundRecord } from "../records/find-record.ts";
 import { plainBatch } from "../records/plain-batch.ts";
 import { recodeBatch } from "../records/recode.ts";
 import { Rounds } from "../rounds.ts";
 import { Semaphore } from "../semaphore.ts";
 import { TurnBudget } from "../turn-budget.ts";
-import { shortageOf, type Timer, type World } from "../world.ts";
+import { isVeryShort, type Timer, type World } from "../world.ts";
 import type { LargeBatchVerbs, SeenBytes } from "./large-batch-worker.ts";
 
 /** Unpacked here: about a millisecond. */
@@ -43,7 +43,7 @@ const readBytesMax = 1024 * 1024;
 const callBytes = 1024;
 /** What reads and searches look through in one turn of the event loop. */
 const turnBytesMax = 2 * readBytesMax;
-/** Each holds an entry of the journal while it waits for its turn. */
+/** Each holds an entry of the journal, or a block of the tier, while it waits for its turn. */
 const searchesMax = 16;
 /** At the Worker, so that it need not wait for the next. */
 const callsMax = 2;
@@ -63,11 +63,18 @@ interface Room {
 
 type Asked<T> = (worker: WorkerPort<LargeBatchVerbs>, decodedBytesMax: number) => Promise<T>;
 
+interface Read {
+  readonly batches: readonly Uint8Array[];
+  readonly fromOffset: number;
+}
+
 type Plain = readonly Uint8Array[] | Refusal;
 
 export class LargeBatches {
   /** For whoever reads batches in order to find() in them. */
   readonly searches = new Semaphore(searchesMax);
+  /** Likewise in the tier: a store that hangs holds up no search on the disk. */
+  readonly tierSearches = new Semaphore(searchesMax);
   readonly #world: World;
   readonly #turn: TurnBudget;
   /** Of plain(). A lease calls it for each batch: in one line with reads, it would wait for a whole read each time. */
@@ -95,7 +102,7 @@ export class LargeBatches {
     const isPacked = !isPlain(bytes);
     if (bytes.length > (isPacked ? storedBytesMax : walkedBytesMax))
       return this.#checkElsewhere(bytes, rules, topic);
-    const decodedBytesMax = isPacked ? unpackedBytesMax : rules.decodedBytesMax;
+    const decodedBytesMax = Math.min(isPacked ? unpackedBytesMax : Infinity, rules.decodedBytesMax);
     const checked = validateBatch(bytes, { ...rules, decodedBytesMax });
     const isMore = isPacked && !checked.ok && checked.code === "message_too_large";
     return isMore ? this.#checkElsewhere(bytes, rules, topic) : checked;
@@ -131,44 +138,46 @@ export class LargeBatches {
     );
   }
 
-  /** plain() for each partition of one read, in its turn. They share one room, so later ones may get no batch. */
-  async plainEach(
-    reads: readonly { readonly batches: readonly Uint8Array[]; readonly fromOffset: number }[],
-  ): Promise<readonly Plain[]> {
-    await this.#turn.take("reads", readBytesMax);
-    const room = { bytes: readBytesMax };
-    const all: Plain[] = [];
-    for (const { batches, fromOffset } of reads)
-      all.push(
-        batches.every(isPlain) ? batches : await this.#plainWithin(batches, fromOffset, room),
-      );
-    this.#turn.refund(Math.max(0, room.bytes));
-    return all;
+  /** plain() for each partition of one read, in its turn. They share one room, so later ones may get no batch. Nor does one for
+   *  which memory is too short; it is refused only when no other has a batch. */
+  async plainEach(reads: readonly Read[]): Promise<readonly Plain[]> {
+    const all = await this.#plainInTurn(reads, this.#turn);
+    const hasSome = all.some((one) => !("ok" in one) && one.length > 0);
+    return hasSome ? all.map((one) => (one === noRoom ? [] : one)) : all;
   }
 
   /** The batches without compression, the first one from `fromOffset` on; fewer when they unpack to much: reading goes on
    *  behind the last one. What is not compressed comes as it is, and all else in its turn. */
   async plain(batches: readonly Uint8Array[], fromOffset: number): Promise<Plain> {
     if (batches.every(isPlain)) return batches;
-    await this.#batchTurn.take("", readBytesMax);
-    const room = { bytes: readBytesMax };
-    const plain = await this.#plainWithin(batches, fromOffset, room);
-    this.#batchTurn.refund(Math.max(0, room.bytes));
+    const [plain] = await this.#plainInTurn([{ batches, fromOffset }], this.#batchTurn);
     return plain;
   }
 
-  async #plainWithin(
-    batches: readonly Uint8Array[],
-    fromOffset: number,
-    room: Room,
-  ): Promise<Plain> {
+  async #plainInTurn(reads: readonly Read[], turn: TurnBudget): Promise<readonly Plain[]> {
+    await turn.take("reads", readBytesMax);
+    const room = { bytes: readBytesMax };
+    const all: Plain[] = [];
+    for (const read of reads)
+      all.push(read.batches.every(isPlain) ? read.batches : await this.#plainWithin(read, room));
+    turn.refund(Math.max(0, room.bytes));
+    return all;
+  }
+
+  async #plainWithin({ batches, fromOffset }: Read, room: Room): Promise<Plain> {
     const plain: Uint8Array[] = [];
     for (const batch of batches) {
       if (room.bytes < 0) break;
-      const part = isPlain(batch) ? batch : await this.#plain(batch, fromOffset);
+      const calls = { count: 0 };
+      const part = isPlain(batch) ? batch : await this.#plain(batch, fromOffset, calls);
+      if (part === noRoom && plain.length > 0) break;
       if (!(part instanceof Uint8Array)) return part;
       plain.push(part);
-      room.bytes -= part === batch ? part.length : Math.max(part.length, decodingBytes(batch));
+      room.bytes -= Math.max(
+        part.length,
+        Math.min(batch.length, storedBytesMax),
+        calls.count * callBytes,
+      );
       if (nextOffsetAt(part, 0) < nextOffsetAt(batch, 0)) break;
     }
     return plain;
@@ -191,19 +200,28 @@ export class LargeBatches {
     rules: BatchRules,
     topic: string,
   ): Promise<ValidBatch | Refusal> {
-    return this.#ask(`check ${topic}`, (worker, decodedBytesMax) =>
-      worker.call("check", { ...seen(bytes), rules: { ...rules, decodedBytesMax } }),
+    return this.#ask(
+      `check ${topic}`,
+      (worker, decodedBytesMax) =>
+        worker.call("check", { ...seen(bytes), rules: { ...rules, decodedBytesMax } }),
+      rules.decodedBytesMax,
     );
   }
 
   #plain(
     batch: Uint8Array,
     fromOffset: number,
+    calls: DecoderCalls,
   ): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
     const header = inspectBatch(batch);
     if (!header.ok) return header;
     if (batch.length <= storedBytesMax && header.codec !== null) {
-      const records = decompress(header.codec, batch.subarray(batchHeaderBytes), unpackedBytesMax);
+      const records = decompress(
+        header.codec,
+        batch.subarray(batchHeaderBytes),
+        unpackedBytesMax,
+        calls,
+      );
       if (records instanceof Uint8Array) return plainBatch(batch, [records], header);
       if (records.code !== "message_too_large") return records;
     }
@@ -213,20 +231,25 @@ export class LargeBatches {
     );
   }
 
-  /** Kinds of work take turns. */
-  #ask<T extends object | null>(kind: string, asked: Asked<T>): Promise<T | Refusal> {
+  /** Kinds of work take turns. `bytesMax`: what the caller lets a batch unpack to. */
+  #ask<T extends object | null>(
+    kind: string,
+    asked: Asked<T>,
+    bytesMax: number = limits.decodedBytesMax,
+  ): Promise<T | Refusal> {
     return new Promise((resolve, reject) => {
-      this.#waiting.add(kind, () => this.#call(asked).then(resolve, reject));
+      this.#waiting.add(kind, () => this.#call(asked, bytesMax).then(resolve, reject));
       void this.#calls.run(() => this.#waiting.take()!());
     });
   }
 
-  async #call<T extends object | null>(asked: Asked<T>): Promise<T | Refusal> {
+  async #call<T extends object | null>(asked: Asked<T>, bytesMax: number): Promise<T | Refusal> {
     if (this.#isClosed) throw new Fault("shutting_down", "Cannot unpack a batch: the node stops");
     this.#rest?.cancel();
     const worker = (this.#worker ??= new WorkerPort<LargeBatchVerbs>("large-batch-worker"));
     try {
-      if (shortageOf(this.#world) < 2) return await asked(worker, limits.decodedBytesMax);
+      if (!isVeryShort(this.#world) || bytesMax <= limits.shortBytesMax)
+        return await asked(worker, Math.min(bytesMax, limits.decodedBytesMax));
       const made = await asked(worker, limits.shortBytesMax);
       return made !== null && "code" in made && made.code === "message_too_large" ? noRoom : made;
     } finally {
@@ -241,14 +264,6 @@ export class LargeBatches {
 /** It is not compressed. */
 export function isPlain(batch: Uint8Array): boolean {
   return (int16At(batch, field.attributes) & attribute.codec) === 0;
-}
-
-/** What unpacking it here counts as at least. */
-function decodingBytes(batch: Uint8Array): number {
-  const header = inspectBatch(batch);
-  if (!header.ok || header.codec === null || batch.length > storedBytesMax) return callBytes;
-  const calls = decoderCalls(header.codec, batch.subarray(batchHeaderBytes));
-  return Math.max(batch.length, calls * callBytes);
 }
 
 /** Shared memory is seen by both threads; anything else is copied on its way, so no more than the batch. */

@@ -130,17 +130,17 @@ export class Reader {
       const localStart = this.#parts.replica.logStart.offset;
       const tiered =
         this.logStart < localStart ? await this.#findTiered(least).catch(refusalOf) : null;
-      const found = tiered ?? (await this.#findInTurn(sought));
+      const found =
+        tiered ?? (await this.#inTurn(this.#parts.large?.searches, () => this.#findLocal(sought)));
       // Records that left the disk meanwhile were in neither search.
       if (tiered !== null || !this.#isEvicted(Math.max(localStart, this.logStart))) return found;
     }
   }
 
   /** One at a time, so that a crowd at this partition takes only one of the node's places. */
-  #findInTurn(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
-    const find = () => this.#findLocal(sought);
+  #inTurn<T>(places: Semaphore | undefined, find: () => Promise<T>): Promise<T> {
     this.#searches ??= new Semaphore(1);
-    return this.#searches.run(() => this.#parts.large?.searches.run(find) ?? find());
+    return this.#searches.run(() => places?.run(find) ?? find());
   }
 
   async #findLocal(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
@@ -209,14 +209,27 @@ export class Reader {
   async #findTiered(sought: FoundRecord): Promise<FoundRecord | null> {
     const least = { ...sought, offset: Math.max(sought.offset, this.logStart) };
     for (let baseOffset = least.offset; baseOffset < this.#parts.replica.logStart.offset;) {
-      const block = await this.#readTier({ ...least, offset: baseOffset });
-      if (block === null) break;
-      const run = { baseOffset, maxTimestamp: Infinity, batch: { bytes: block.batches } };
-      const found = await this.#scanEntry(run, least);
-      if (found !== null) return found;
-      baseOffset = block.nextOffset;
+      const from = { ...least, offset: baseOffset };
+      // Into the cache, and let go: a search holds no block while it waits, and no place while the store hangs.
+      await this.#readTier(from).then(() => undefined);
+      const scan = () => this.#scanBlock(from, least);
+      const found = await this.#inTurn(this.#parts.large?.tierSearches, scan);
+      if (typeof found !== "number") return found;
+      baseOffset = found;
     }
     return null;
+  }
+
+  /** A number: the search goes on at that offset. */
+  async #scanBlock(from: FoundRecord, least: FoundRecord): Promise<FoundRecord | number | null> {
+    const block = await this.#readTier(from);
+    if (block === null) return null;
+    const run = {
+      baseOffset: from.offset,
+      maxTimestamp: Infinity,
+      batch: { bytes: block.batches },
+    };
+    return (await this.#scanEntry(run, least)) ?? block.nextOffset;
   }
 
   #readTier(least: FoundRecord): Promise<TieredBlock | null> {

@@ -22,10 +22,18 @@ const zlib = () => process.getBuiltinModule("node:zlib");
 const snappy = () => requireLate("snappy") as typeof Snappy;
 const lz4 = () => requireLate("lz4-napi") as typeof Lz4;
 
+/** Calls to a decoder, 10 to 40 µs each however little they give. */
+export interface DecoderCalls {
+  count: number;
+}
+
 interface CodecRow {
   readonly compress: (bytes: Uint8Array) => Uint8Array;
-  readonly decompress: (bytes: Uint8Array, bytesMax: number) => Uint8Array | Refusal;
-  readonly calls?: (bytes: Uint8Array) => number | undefined;
+  readonly decompress: (
+    bytes: Uint8Array,
+    bytesMax: number,
+    calls: DecoderCalls,
+  ) => Uint8Array | Refusal;
 }
 
 const rows: Readonly<Record<Codec, CodecRow>> = {
@@ -37,17 +45,14 @@ const rows: Readonly<Record<Codec, CodecRow>> = {
   snappy: {
     compress: (bytes) => packBlocks(bytes, (block) => snappy().compressSync(own(block))),
     decompress: unsnappy,
-    calls: (bytes) => snappyBlocks(bytes)?.length,
   },
   lz4: {
     compress: (bytes) => plain(lz4().compressFrameSync(own(bytes))),
     decompress: lz4Decompress,
-    calls: lz4Calls,
   },
   zstd: {
     compress: zstdCompress,
     decompress: zstdDecompress,
-    calls: (bytes) => zstdFrames(bytes)?.length,
   },
 };
 
@@ -58,44 +63,42 @@ export function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
 
 /** The decompressed bytes, owned by the caller (with `none` the very same array). Refuses `message_too_large` beyond
  *  bytesMax (a client that hears it sends smaller batches), `invalid_record` when the data is broken, cut off or followed
- *  by more. */
+ *  by more. Adds to `calls`. */
 export function decompress(
   codec: Codec,
   bytes: Uint8Array,
   bytesMax: number,
+  calls: DecoderCalls = { count: 0 },
 ): Uint8Array | Refusal {
-  return rows[codec].decompress(bytes, bytesMax);
-}
-
-/** Calls to a decoder that decompress() makes of these bytes, however little they hold: 10 to 40 µs each. */
-export function decoderCalls(codec: Codec, bytes: Uint8Array): number {
-  return rows[codec].calls?.(bytes) ?? 1;
-}
-
-/** To make room for blocks of 4 MB takes as long as eight calls. */
-function lz4Calls(bytes: Uint8Array): number | undefined {
-  return lz4Frames(bytes)?.reduce((sum, one) => sum + Math.ceil(one.blockBytesMax / 2 ** 19), 0);
+  return rows[codec].decompress(bytes, bytesMax, calls);
 }
 
 /** Each block is a call to the decoder, so it counts as this much: a megabyte of tiny ones took a second. Writers put 32 KB in one. */
 const snappyBlockCostBytes = 4_096;
 
-function unsnappy(bytes: Uint8Array, bytesMax: number): Uint8Array | Refusal {
+function unsnappy(bytes: Uint8Array, bytesMax: number, calls: DecoderCalls): Uint8Array | Refusal {
   const blocks = snappyBlocks(bytes);
   if (blocks === null) return broken("snappy", "a block is cut off or followed by other bytes");
   const size = blocks.reduce((sum, block) => sum + block.bytes, 0);
   const cost = (blocks.length - 1) * snappyBlockCostBytes;
   if (Math.max(size, cost) > bytesMax) return tooLarge(bytesMax);
+  calls.count += blocks.length;
   return unpackEach("snappy", blocks, (block) => snappy().uncompressSync(own(block)) as Buffer);
 }
 
-function lz4Decompress(bytes: Uint8Array, bytesMax: number): Uint8Array | Refusal {
+function lz4Decompress(
+  bytes: Uint8Array,
+  bytesMax: number,
+  calls: DecoderCalls,
+): Uint8Array | Refusal {
   const frames = lz4Frames(bytes);
   if (frames === null) return broken("lz4", "a frame is cut off or followed by other bytes");
   // An upper bound: the last block is rarely full.
   const size = frames.reduce((sum, frame) => sum + frame.bytes, 0);
   const cost = frames.slice(1).reduce((sum, frame) => sum + frame.blockBytesMax, 0);
   if (Math.max(size, cost) > bytesMax + lz4GuessedBytesMax) return tooLarge(bytesMax);
+  // To make room for blocks of 4 MB takes as long as eight calls.
+  for (const { blockBytesMax } of frames) calls.count += Math.ceil(blockBytesMax / 2 ** 19);
   const whole = unpackEach("lz4", frames, (frame) => lz4().decompressFrameSync(own(frame)));
   return whole instanceof Uint8Array && whole.length > bytesMax ? tooLarge(bytesMax) : whole;
 }
@@ -113,7 +116,8 @@ function unpackEach(
   }
 }
 
-function gunzip(bytes: Uint8Array, bytesMax: number): Uint8Array | Refusal {
+function gunzip(bytes: Uint8Array, bytesMax: number, calls: DecoderCalls): Uint8Array | Refusal {
+  calls.count += 1;
   try {
     return plain(zlib().gunzipSync(bytes, { maxOutputLength: bytesMax }));
   } catch (thrown) {
@@ -127,9 +131,14 @@ function zstdCompress(bytes: Uint8Array): Uint8Array {
 
 /** Both runtimes return what they have of a frame that is cut off, and pass over what follows it in silence; Deno stops
  *  after the first frame. So the frames are measured first and each is decompressed alone. */
-function zstdDecompress(bytes: Uint8Array, bytesMax: number): Uint8Array | Refusal {
+function zstdDecompress(
+  bytes: Uint8Array,
+  bytesMax: number,
+  calls: DecoderCalls,
+): Uint8Array | Refusal {
   const ends = zstdFrames(bytes);
   if (ends === null) return broken("zstd", "a frame is cut off or followed by other bytes");
+  calls.count += ends.length;
   const parts: Uint8Array[] = [];
   let left = bytesMax;
   let start = 0;

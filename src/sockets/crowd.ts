@@ -89,8 +89,6 @@ export function takeDropped(): Dropped {
   return taken;
 }
 
-export const isVeryShort = (world: World): boolean => shortageOf(world) > 1;
-
 /** The next large request may not fit. */
 export const isCritical = (world: World): boolean => shortageOf(world) > 3;
 

@@ -256,3 +256,26 @@ test.each(["gzip", "snappy", "lz4", "zstd"] as const)(
     expect(await large.plain([manyRecords(300_000)], 0)).toHaveLength(1);
   },
 );
+
+test.each([10_000, 400_000])("a check keeps to its caller's limit (%d bytes)", async (size) => {
+  const large = new LargeBatches({ ...systemWorld, memoryShortage: () => 2 });
+  using _ = { [Symbol.dispose]: () => large.close() };
+  const checked = await large.check(
+    { bytes: manyRecords(size) },
+    { ...anyRules, decodedBytesMax: size },
+  );
+  expect(checked).toMatchObject({ code: "message_too_large" });
+});
+
+test("a batch for which memory is too short fails a read only when that has nothing else", async () => {
+  const large = new LargeBatches({ ...systemWorld, memoryShortage: () => 2 });
+  using _ = { [Symbol.dispose]: () => large.close() };
+  const read = async (...partitions: Uint8Array[][]) => {
+    const all = await large.plainEach(partitions.map((batches) => ({ batches, fromOffset: 0 })));
+    return all.map((one) => ("ok" in one ? one.code : one.length));
+  };
+  const small = manyRecords(1_000);
+  expect(await read([bomb, small], [small])).toEqual([0, 1]);
+  expect(await read([small, bomb, small])).toEqual([1]);
+  expect(await read([bomb], [])).toEqual(["overloaded", 0]);
+});

@@ -7,6 +7,7 @@ import { simulateTier } from "./simulation.ts";
 import { place, tiered, TieredSite } from "./tiered-site.ts";
 import { visibleBatches } from "../../src/broker/fetch.ts";
 import { granted } from "../../src/errors.ts";
+import { LargeBatches } from "../../src/partition/large-batches.ts";
 import { Reader } from "../../src/partition/reader.ts";
 import { decodeIndex } from "../../src/tier/object-format.ts";
 import { batchOf, valuesIn } from "../broker/batches.ts";
@@ -494,4 +495,16 @@ test("blocks are filled though the disk gives short pages: a reader of the tier 
   const blocks = indexes.flatMap(([, index]) => decodeIndex(index));
   expect(blocks.map(({ nextOffset }) => nextOffset)).toEqual([6, 12, 16]);
   site.readAll();
+});
+
+test("of a crowd of searches in a partition's tier, one holds a block", () => {
+  using site = evicted();
+  const turn = Promise.withResolvers<{ offset: number; timestamp: number }>();
+  using find = spyOn(LargeBatches.prototype, "find").mockReturnValue(turn.promise);
+  const search = () => site.broker.records.listOffsets([{ ...place, at: { timestamp: 35 } }]);
+  const all = Promise.all(Array.from({ length: 50 }, search));
+  site.run(1_000);
+  expect(find).toHaveBeenCalledTimes(1);
+  turn.resolve({ offset: 33, timestamp: 35 });
+  expect(site.await(all)?.filter(([one]) => one.ok && one.offset === 33)).toHaveLength(50);
 });
