@@ -39,6 +39,8 @@ export class ClassicGroup {
   rebalance: Rebalance = { reason: "", time: -1 };
   /** In the order in which they came. */
   readonly members = new Map<string, ClassicMember>();
+  /** The static ones of them: one request may name ten thousand. */
+  readonly #byInstance = new Map<string, ClassicMember>();
   /** Ids that were given to new members, who have not come back with them yet. */
   readonly expected = new Set<string>();
   /** Members that have joined this generation and not asked for their assignment. */
@@ -59,7 +61,7 @@ export class ClassicGroup {
     group.phase = value.members.length === 0 ? "Empty" : "Stable";
     for (const member of value.members) {
       const { sessionTimeout: sessionTimeoutMs, rebalanceTimeout } = member;
-      group.members.set(member.memberId, {
+      group.#put({
         memberId: member.memberId,
         instanceId: member.groupInstanceId,
         clientId: member.clientId,
@@ -112,8 +114,7 @@ export class ClassicGroup {
   }
 
   withInstance(instanceId: string): ClassicMember | undefined {
-    for (const member of this.members.values()) if (member.instanceId === instanceId) return member;
-    return undefined;
+    return this.#byInstance.get(instanceId);
   }
 
   /** Whether there is a protocol that everybody knows, who asks among them. */
@@ -160,12 +161,19 @@ export class ClassicGroup {
 
   add(member: ClassicMember, protocolType: string): void {
     if (this.members.size === 0) this.protocolType = protocolType;
-    this.members.set(member.memberId, member);
+    this.#put(member);
     this.leader ??= member.memberId;
     this.expected.delete(member.memberId);
   }
 
+  #put(member: ClassicMember): void {
+    this.members.set(member.memberId, member);
+    if (member.instanceId !== null) this.#byInstance.set(member.instanceId, member);
+  }
+
   remove(memberId: string): void {
+    const instanceId = this.members.get(memberId)?.instanceId ?? null;
+    if (instanceId !== null) this.#byInstance.delete(instanceId);
     this.members.delete(memberId);
     this.expected.delete(memberId);
     this.unsynced.delete(memberId);

@@ -196,10 +196,21 @@ export interface Instance extends MemberState {
   readonly memberId: string;
 }
 
+/** Of each shard of members, which never changes: one request may name ten thousand instances. */
+const memberIds = new WeakMap<object, ReadonlyMap<string | null, string>>();
+
 export function withInstance({ members }: ConsumerState, instanceId: string): Instance | null {
-  for (const [memberId, member] of members)
-    if (member.metadata.instanceId === instanceId) return { memberId, ...member };
+  for (const shard of members.shards) {
+    const memberId = (memberIds.get(shard) ?? indexInstances(shard)).get(instanceId);
+    if (memberId !== undefined) return { memberId, ...shard.get(memberId)! };
+  }
   return null;
+}
+
+function indexInstances(shard: ReadonlyMap<string, MemberState>) {
+  const index = new Map(shard.entries().map(([id, { metadata }]) => [metadata.instanceId, id]));
+  memberIds.set(shard, index);
+  return index;
 }
 
 /** The member that speaks, or why it may not. */
