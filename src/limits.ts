@@ -26,6 +26,8 @@ export const limits = {
   kafkaWaitingBytesMax: 96 * MiB,
   /** Elements of all arrays of one such request: three for each partition of a node. */
   kafkaRequestElementsMax: 60_000,
+  /** Its texts together, which take six times their size where an answer repeats them: room for the names of all topics. */
+  kafkaRequestTextBytesMax: 8 * MiB,
   /** Answers of the Kafka port that lie unsent. */
   kafkaUnsentBytesMax: 64 * MiB,
   /** Before its login a connection may have so many bytes unanswered, which is room for a large JWT ... */

@@ -23,6 +23,7 @@ import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
 import { Precedence } from "../http/precedence.ts";
 import { costsMax } from "../../src/sockets/turn-costs.ts";
+import { TimeSlices } from "../../src/sockets/time-slices.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
@@ -78,6 +79,7 @@ import { TurnsByTarget } from "./turns-by-target.ts";
 import { topicRoutes } from "./topics.ts";
 import { beginSpan, endSpan } from "./traces.ts";
 import { transactionRoutes } from "./transactions.ts";
+import { crowded } from "./body.ts";
 import { takeHeavyTurn, weightOfRead } from "./heavy-requests.ts";
 import {
   endHeavyTurn,
@@ -183,6 +185,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     pageBudget: new TurnBudget(precedence.defer, costsMax.steady),
     encoders: new Encoders(),
     codecs: new RecordCodecs(world),
+    slices: new TimeSlices(world),
     steps: new Steps(world, precedence.defer),
     precedence,
     waiters: new Crowd(limits.waitersMax),
@@ -231,10 +234,26 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
   const route = isHealthCheck(context)
     ? routeOf("GET", "/readyz")
     : routeOf(request.method, context.path);
+  const waiting = route !== undefined && needsNoSlice(route) ? null : services.slices.take(request);
+  if (waiting === null) return begin(services, context, route);
+  return waiting.then((mayBegin) =>
+    mayBegin
+      ? begin(services, context, route)
+      : finish(services, context, { id: "gate", startedAt: 0 }, { refused: crowded }),
+  );
+}
+
+/** The work on records is counted, and a probe has none. */
+function needsNoSlice({ resource, action, path }: Route): boolean {
+  if (resource === "topic") return action === "write" || action === "read";
+  return path === "/livez" || path === "/readyz";
+}
+
+function begin(services: Services, context: RequestContext, route: Route | undefined): Answering {
   if (route !== undefined) return answerCaller(services, context, route);
   const api = otherApis.find(({ path }) => context.path.startsWith(path));
   if (api !== undefined) return answerOtherApi(services, context, api);
-  if (!["GET", "HEAD"].includes(request.method) || !isConsolePath(context.path))
+  if (!["GET", "HEAD"].includes(context.request.method) || !isConsolePath(context.path))
     return answerUnrouted(services, context);
   const started = { id: "console", startedAt: 0 };
   return answerConsole(context).then(

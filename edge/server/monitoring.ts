@@ -3,12 +3,17 @@
 // Left to others: all of the content (src/monitoring), /metrics itself (metrics.ts).
 
 import { Fault } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
 import type { Monitor } from "../../src/monitoring/monitor.ts";
 import { mediaTypes } from "../contract/names.ts";
+import { takeHeavyTurn } from "./heavy-requests.ts";
 import { reachedAt } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+
+/** Of /metrics/kafka, so that one is made at a time: it takes 2 KB a partition, for many turns. */
+const pageBytes = limits.workedBytesMax / 4;
 
 const shared = {
   method: "GET",
@@ -26,6 +31,8 @@ export const monitoringRoutes: readonly Route[] = [
     summary: "This node's share of the cluster, under the names that Kafka's boards read",
     answers: { 200: { description: "The metrics", shape: null, mediaType: mediaTypes.metrics } },
     async handle(call) {
+      const refused = await takeHeavyTurn(call, { bytes: pageBytes });
+      if (refused !== null) return call.refuse(refused);
       const page = await (await monitorOf(call)).kafkaPage();
       return respond(call.context, { status: 200, type: mediaTypes.metrics }, page);
     },

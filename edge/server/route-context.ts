@@ -26,7 +26,7 @@ import { faultsOf } from "./validate.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import { nodeIdSchema, partitionSchema, shapes, type BodyTypes } from "../contract/schemas.ts";
 import { respond } from "./response-headers.ts";
-import { readBody } from "./body.ts";
+import { crowded, readBody } from "./body.ts";
 import { asUtf8 } from "./charset.ts";
 import { parseHeaders, parseQuery, type Values } from "./query-and-headers.ts";
 import { JsonFault, parseStrictJson } from "./json-reader.ts";
@@ -302,6 +302,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
       const detail = `A body of this route may have ${limits.adminBodyBytesMax} bytes, got ${bytes.length}`;
       return refuse("body_too_large", detail);
     }
+    // A crowd may send its heads first, and then all bodies at once. A large one has a turn already.
+    const { turn, request } = this.context;
+    const waiting = turn === null ? this.services.slices.take(request) : null;
+    if (waiting !== null) request.body?.keep(bytes.length);
+    if (waiting !== null && !(await waiting)) return crowded;
     const parsed = parseJsonBody(asUtf8(bytes, this.context.headers[headerNames.contentType]));
     if (this.context.turn !== null) await this.step();
     // A poll may wait for half a minute. It must not keep large writes waiting, and what it holds meanwhile is counted.

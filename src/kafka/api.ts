@@ -73,6 +73,8 @@ export interface ApiOf<Q extends Fields, S extends Fields> {
   readonly since?: number;
   /** Answered to a client that has not logged in. */
   readonly beforeLogin?: true;
+  /** A few bytes may ask about all that a node or a group has: it counts as a long request (long-requests.ts). */
+  readonly isSurvey?: true;
   readonly request: Q;
   readonly response: S;
   handle(request: Read<Q>, call: Call): Answer<S> | Promise<Answer<S>>;

@@ -19,6 +19,7 @@ export class Budget {
   spent = 0;
   readonly #world: Pick<World, "defer">;
   #left = stepsPerTurn;
+  #isInLine = false;
   /** In the order in which they came. */
   readonly #waiting: { readonly steps: number; readonly go: () => void }[] = [];
 
@@ -28,7 +29,13 @@ export class Budget {
 
   /** Work waits for the next turn. */
   get isUsedUp(): boolean {
-    return this.#waiting.length > 0;
+    return this.#waiting.length > 0 || this.#isInLine;
+  }
+
+  /** Work waits for its turn in another line. One at a time. */
+  inLine<T>(turn: Promise<T>): Promise<T> {
+    this.#isInLine = true;
+    return turn.finally(() => (this.#isInLine = false));
   }
 
   /** Settles when so much may be done; undefined: at once. More than `stepsPerTurn` gets a turn of its own. */

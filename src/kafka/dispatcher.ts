@@ -19,6 +19,7 @@ import {
   type PausingEncode,
 } from "../schema/compiler.ts";
 import type { Fields, Read, Write } from "../schema/field.ts";
+import { TimeSlices } from "../sockets/time-slices.ts";
 import { WireReader } from "../schema/wire-reader.ts";
 import { WireWriter } from "../schema/wire-writer.ts";
 import type { AnswerRoom } from "./answer-room.ts";
@@ -82,7 +83,10 @@ const encoders = new Map<number, PausingEncode<Fields>>();
 
 /** Throws WireFault and UnknownRequest. */
 export function readHead(bytes: Uint8Array): RequestHead {
-  const reader = new WireReader(bytes, { elementsMax: limits.kafkaRequestElementsMax });
+  const reader = new WireReader(bytes, {
+    elementsMax: limits.kafkaRequestElementsMax,
+    textBytesMax: limits.kafkaRequestTextBytesMax,
+  });
   const key = reader.int16();
   const version = reader.int16();
   const correlationId = reader.int32();
@@ -117,6 +121,9 @@ export class Dispatcher {
   readonly #fetchQueues: Queues;
   readonly #crowdingQueues: Queues;
   readonly #offendersQueues: Queues;
+  /** Surveys hold up no wide write, and no client that asks for leaders. */
+  readonly #surveyQueues: Queues;
+  readonly #slices: TimeSlices;
   readonly #waitingFetches: WaitingFetches;
 
   /** `defer` calls back in a later turn in which long requests may begin. */
@@ -130,6 +137,8 @@ export class Dispatcher {
     });
     this.#queues = queuesOf();
     this.#fetchQueues = queuesOf();
+    this.#surveyQueues = queuesOf();
+    this.#slices = new TimeSlices(world);
     const byClock = (ms: number): Queues => ({
       ...this.#fetchQueues,
       long: new LongRequests({ defer: (work) => void world.setTimer(ms, work) }),
@@ -176,7 +185,7 @@ export class Dispatcher {
     };
     const { address, signal } = client;
     const writeBytes = api === produce ? frame.bytes.length : null;
-    const queues = api === fetch ? this.#fetchQueuesOf(address) : this.#queues;
+    const queues = this.#queuesOf(api, address);
     const admission = new Admission({ address, budget, signal, writeBytes }, queues);
     let delayMs = 0;
     const call: Call = {
@@ -209,6 +218,7 @@ export class Dispatcher {
       await ahead;
       await budget.spend(1);
       const request = readAtOnce(head, admission) ?? (await readLater(frame, admission, budget));
+      if (api !== produce && api !== fetch) await admission.begin(this.#slices);
       const answer = await api.handle(request, call);
       const throttleTimeMs = charge?.() ?? 0;
       if (answer === null) return { parts: [], release };
@@ -231,7 +241,8 @@ export class Dispatcher {
     return { parts, release: () => undefined };
   }
 
-  #fetchQueuesOf(address: string): Queues {
+  #queuesOf(api: Api, address: string): Queues {
+    if (api !== fetch) return api.isSurvey === true ? this.#surveyQueues : this.#queues;
     if (isOffender(this.#services.world, address)) return this.#offendersQueues;
     return this.#waitingFetches.isCrowding(address) ? this.#crowdingQueues : this.#fetchQueues;
   }
@@ -240,7 +251,11 @@ export class Dispatcher {
 /** null: it has to wait or takes several turns. What was read is not kept meanwhile: it is larger than the bytes. */
 function readAtOnce(head: RequestHead, admission: Admission): Read<Fields> | null {
   const { done, value } = decoderOf(head.api, head.version)(head.reader).next();
-  const turn = admission.widen(done === true ? head.reader.elements : Infinity);
+  const elements = Math.max(
+    head.reader.elements,
+    head.api.isSurvey === true ? limits.listPageMax : 0,
+  );
+  const turn = admission.widen(done === true ? elements : Infinity);
   return done === true && turn === undefined ? value : null;
 }
 

@@ -10,6 +10,7 @@
 import { limits } from "../limits.ts";
 import { elementsPerPause } from "../schema/compiler.ts";
 import { Rounds } from "../rounds.ts";
+import type { TimeSlices } from "../sockets/time-slices.ts";
 import type { World } from "../world.ts";
 import { ConnectionEnd } from "./api.ts";
 import type { Budget } from "./budget.ts";
@@ -69,6 +70,26 @@ export class Admission {
     this.#entered = this.#elements > elementsPerPause ? this.#queues.longest : this.#queues.long;
     this.turn = this.#entered.enter(this.#request, this.#elements);
     return this.turn;
+  }
+
+  /** As TimeSlices.take(); rejects with ConnectionEnd. A long request keeps its room meanwhile, so it does not wait behind the
+   *  short ones of its address. */
+  begin(slices: TimeSlices): Promise<void> | undefined {
+    const { address, budget, signal } = this.#request;
+    const turn = slices.take({
+      address: this.#entered === null ? address : "long",
+      signal: signal!,
+    });
+    if (turn === null) return undefined;
+    return budget
+      .inLine(turn)
+      .then((mayBegin) =>
+        mayBegin
+          ? undefined
+          : Promise.reject(
+              new ConnectionEnd("A request was given up while it waited behind others"),
+            ),
+      );
   }
 
   /** What the reads bring. */

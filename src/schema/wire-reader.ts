@@ -25,12 +25,15 @@ export class WireReader {
   /** Bytes that were made into text so far. */
   copied = 0;
   readonly #elementsMax: number;
+  readonly #textBytesMax: number;
   #elements = 0;
 
-  /** `elementsMax`: of all arrays together; a frame of 100 MB could hold a hundred million empty strings. */
-  constructor(bytes: Uint8Array, { elementsMax = 1_000_000 } = {}) {
+  /** `elementsMax`: of all arrays together; a frame of 100 MB could hold a hundred million empty strings. `textBytesMax`: of
+   *  all texts together. */
+  constructor(bytes: Uint8Array, { elementsMax = 1_000_000, textBytesMax = Infinity } = {}) {
     this.bytes = bytes;
     this.#elementsMax = elementsMax;
+    this.#textBytesMax = textBytesMax;
   }
 
   get left(): number {
@@ -92,6 +95,8 @@ export class WireReader {
       throw new WireFault(`A text may have ${stringBytesMax} bytes, got ${length}`);
     const at = this.take(length);
     this.copied += length;
+    if (this.copied > this.#textBytesMax)
+      throw new WireFault(`A message may have ${this.#textBytesMax} bytes of text, got more`);
     // Names are short and ASCII: 3 times as fast as the decoder, which also refuses shared memory on Deno.
     let read = "";
     if (length <= 64) {

@@ -304,3 +304,16 @@ test("Metadata makes a hundred topics, and the rest when it is asked again", asy
     );
   }
 });
+
+test("more than 8 MiB of text end the connection", async () => {
+  await using client = await connect();
+  const name = "g".repeat(32_000);
+  const named = (length: number) => {
+    const groups = Array<string>(length).fill(name);
+    return requestBytes({ name: "DescribeGroups", version: 5, body: { groups } });
+  };
+  await client.send(named(262));
+  expect(await client.frame()).not.toBeNull();
+  await client.send(named(263));
+  expect((await client.frame()) === null).toBe(true);
+});

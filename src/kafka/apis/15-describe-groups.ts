@@ -12,6 +12,7 @@ export const describeGroups = api({
   name: "DescribeGroups",
   versions: [0, 6],
   flexible: 5,
+  isSurvey: true,
   request: { groups: list(string()), includeAuthorizedOperations: bool({ from: 3 }) },
   response: {
     throttleTimeMs: int32({ from: 1, default: 0 }),

@@ -13,6 +13,7 @@ export const listGroups = api({
   name: "ListGroups",
   versions: [0, 5],
   flexible: 3,
+  isSurvey: true,
   request: {
     statesFilter: list(string(), { from: 4, ...shortList }),
     typesFilter: list(string(), { from: 5, ...shortList }),

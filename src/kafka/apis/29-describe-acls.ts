@@ -11,6 +11,7 @@ export const describeAcls = api({
   name: "DescribeAcls",
   versions: [1, 3],
   flexible: 2,
+  isSurvey: true,
   request: filterFields,
   response: {
     throttleTimeMs: int32({ default: 0 }),

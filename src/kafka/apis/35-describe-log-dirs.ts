@@ -12,6 +12,7 @@ export const describeLogDirs = api({
   name: "DescribeLogDirs",
   versions: [1, 5],
   flexible: 2,
+  isSurvey: true,
   request: {
     topics: array({ topic: string(), partitions: list(int32(), longList) }, { nullable: 0 }),
   },

@@ -23,6 +23,7 @@ export const describeDelegationToken = api({
   name: "DescribeDelegationToken",
   versions: [1, 3],
   flexible: 2,
+  isSurvey: true,
   request: { owners: array(principalFields, { nullable: 0, ...shortList }) },
   response: {
     errorCode: int16(),

@@ -12,6 +12,7 @@ export const electLeaders = api({
   name: "ElectLeaders",
   versions: [0, 2],
   flexible: 2,
+  isSurvey: true,
   request: {
     electionType: int8({ from: 1 }),
     topicPartitions: array({ topic: string(), partitions: list(int32()) }, { nullable: 0 }),

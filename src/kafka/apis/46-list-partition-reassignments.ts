@@ -11,6 +11,7 @@ export const listPartitionReassignments = api({
   name: "ListPartitionReassignments",
   versions: [0, 0],
   flexible: 0,
+  isSurvey: true,
   request: {
     timeoutMs: int32({ default: 60000 }),
     topics: array(

@@ -16,6 +16,7 @@ export const describeClientQuotas = api({
   name: "DescribeClientQuotas",
   versions: [0, 1],
   flexible: 1,
+  isSurvey: true,
   request: { components: array(component, shortList), strict: bool() },
   response: {
     throttleTimeMs: int32({ default: 0 }),

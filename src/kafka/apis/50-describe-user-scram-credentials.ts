@@ -14,6 +14,7 @@ export const describeUserScramCredentials = api({
   name: "DescribeUserScramCredentials",
   versions: [0, 0],
   flexible: 0,
+  isSurvey: true,
   request: { users: array({ name: string() }, { nullable: 0, ...shortList }) },
   response: {
     throttleTimeMs: int32({ default: 0 }),

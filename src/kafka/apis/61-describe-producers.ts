@@ -10,6 +10,7 @@ export const describeProducers = api({
   name: "DescribeProducers",
   versions: [0, 0],
   flexible: 0,
+  isSurvey: true,
   request: { topics: array({ name: string(), partitionIndexes: list(int32()) }) },
   response: {
     throttleTimeMs: int32({ default: 0 }),

@@ -10,6 +10,7 @@ export const describeTransactions = api({
   name: "DescribeTransactions",
   versions: [0, 0],
   flexible: 0,
+  isSurvey: true,
   request: { transactionalIds: list(string()) },
   response: {
     throttleTimeMs: int32({ default: 0 }),

@@ -12,6 +12,7 @@ export const listTransactions = api({
   name: "ListTransactions",
   versions: [0, 2],
   flexible: 0,
+  isSurvey: true,
   request: {
     stateFilters: list(string(), shortList),
     producerIdFilters: list(int64(), longList),

@@ -15,6 +15,7 @@ export const consumerGroupDescribe = api({
   name: "ConsumerGroupDescribe",
   versions: [0, 1],
   flexible: 0,
+  isSurvey: true,
   request: { groupIds: list(string()), includeAuthorizedOperations: bool() },
   response: {
     throttleTimeMs: int32({ default: 0 }),

@@ -12,6 +12,7 @@ export const listConfigResources = api({
   name: "ListConfigResources",
   versions: [0, 1],
   flexible: 0,
+  isSurvey: true,
   request: { resourceTypes: list(int8(), { from: 1, ...shortList }) },
   response: {
     throttleTimeMs: int32({ default: 0 }),

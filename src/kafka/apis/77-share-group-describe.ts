@@ -10,6 +10,7 @@ export const shareGroupDescribe = api({
   versions: [1, 1],
   flexible: 0,
   since: 3,
+  isSurvey: true,
   request: { groupIds: list(string()), includeAuthorizedOperations: bool() },
   response: {
     throttleTimeMs: int32({ default: 0 }),

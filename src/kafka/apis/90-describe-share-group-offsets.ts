@@ -12,6 +12,7 @@ export const describeShareGroupOffsets = api({
   versions: [0, 1],
   flexible: 0,
   since: 3,
+  isSurvey: true,
   request: {
     groups: array({
       groupId: string(),
