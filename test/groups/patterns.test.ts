@@ -55,6 +55,40 @@ describe("a pattern", () => {
     expect(targetOf(club).toSorted()).toEqual(["offers", "orders"]);
   });
 
+  test("gets its share of topics that other members read already", () => {
+    const club = new Club();
+    for (const pattern of ["o.*", "or.*"]) {
+      club.now("consumerHeartbeat", { ...joining, memberId: pattern, pattern });
+      club.trial.pass(5_000);
+    }
+    const half = { target: [{ partitions: [expect.any(Number), expect.any(Number)] }] };
+    expect(club.now("describeGroup").members).toMatchObject([half, half]);
+  });
+
+  test("is not written again when a topic comes that it does not find", () => {
+    const club = new Club();
+    club.now("consumerHeartbeat", { ...joining, memberId: "ana", pattern: "o.*" });
+    club.trial.pass(2_000);
+    targetOf(club);
+    const { length } = club.trial.log;
+    club.topics.set("bills", 1);
+    expect(targetOf(club)).toEqual(["orders"]);
+    expect(club.trial.log).toHaveLength(length);
+  });
+
+  test.each([
+    [{ pattern: "o.*" }, { topics: ["bills"] }],
+    [{ topics: ["orders"] }, { pattern: "b.*" }],
+  ])("and names do not add up when a static member restarts: %j, then %j", (before, after) => {
+    const club = new Club({ orders: 1, bills: 1 });
+    const instanceId = "host-1";
+    club.now("consumerHeartbeat", { ...joining, memberId: "ana", instanceId, ...before });
+    club.trial.pass(2_000);
+    club.now("consumerHeartbeat", { memberId: "ana", instanceId, memberEpoch: -2 });
+    club.now("consumerHeartbeat", { ...joining, memberId: "ben", instanceId, ...after });
+    expect(targetOf(club)).toEqual(["bills"]);
+  });
+
   test("finds the offsets topic for Kafka's clients, but not for a fetch loop, which would read its own commits for ever", () => {
     const found = (["consumerHeartbeat", "poll"] as const).map((kind) => {
       const club = new Club({ orders: 1, __consumer_offsets: 1 });

@@ -246,16 +246,17 @@ function hasOnly(member: MemberState, owned: readonly OwnedByMember[] | null): b
   );
 }
 
-/** What was left out stays as it was. */
+/** What was left out stays as it was. Who joins says all that it reads: a static member may be back with another program. */
 function updated(before: MemberState["metadata"], request: Heartbeat): MemberState["metadata"] {
   const { rebalanceTimeoutMs, sessionTimeoutMs } = request;
+  const read = request.memberEpoch === epochs.join ? blankMember.metadata : before;
   return {
     instanceId: request.instanceId ?? before.instanceId,
     rackId: request.rackId ?? before.rackId,
     clientId: request.clientId,
     clientHost: request.clientHost,
-    subscribedTopicNames: request.topics?.toSorted() ?? before.subscribedTopicNames,
-    subscribedTopicRegex: request.pattern ?? before.subscribedTopicRegex,
+    subscribedTopicNames: request.topics?.toSorted() ?? read.subscribedTopicNames,
+    subscribedTopicRegex: request.pattern ?? read.subscribedTopicRegex,
     rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? before.rebalanceTimeoutMs : rebalanceTimeoutMs,
     serverAssignor: request.assignor ?? before.serverAssignor,
     classicMemberMetadata: null,

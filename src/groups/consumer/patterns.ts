@@ -77,8 +77,11 @@ export function search(turn: Turn, groupId: string): void {
     return;
   }
   memory.searches.delete(groupId);
-  turn.write(recordsOf(turn, groupId, { group, search: under }));
-  refresh(turn, groupId, null);
+  const records = recordsOf(turn, groupId, { group, search: under });
+  turn.write(records);
+  // The group's topics may be the same as before: other members read what this pattern has found.
+  const hasFound = records.some(({ value }) => value !== null);
+  refresh(turn, groupId, hasFound ? "the topics of a pattern changed" : null);
   assignWhenDue(turn, groupId);
   if (under.isStale) searchSoon(turn, groupId);
 }
@@ -121,13 +124,16 @@ function recordsOf(
 ): readonly GroupRecord[] {
   const type = "resolvedPattern";
   const gone = [...group.patterns.keys()].filter((pattern) => !patternsOf(group).has(pattern));
+  const changed = [...results].filter(
+    ([pattern, topics]) => topics.join() !== (group.patterns.get(pattern)?.topics ?? []).join(),
+  );
   return [
     ...gone.map((regularExpression) => ({
       type,
       key: { groupId, regularExpression },
       value: null,
     })),
-    ...Array.from(results, ([regularExpression, topics]) => ({
+    ...changed.map(([regularExpression, topics]) => ({
       type,
       key: { groupId, regularExpression },
       value: { topics, version, timestamp: time },
