@@ -1,10 +1,10 @@
 // What administrators ask: which groups there are, who is in them, and that something of them goes.
 
 import { refuse, type Refusal } from "../errors.ts";
-import type { ClassicGroup } from "./classic/classic-group.ts";
-import { readSubscription } from "./consumer-protocol.ts";
+import { nothing, type ClassicGroup } from "./classic/classic-group.ts";
+import { consumerProtocolType, readSubscription } from "./consumer-protocol.ts";
 import { assignorOf, wantedTopics } from "./consumer/assignment.ts";
-import { consumerProtocolType, removal } from "./consumer/conversion.ts";
+import { removal } from "./consumer/conversion.ts";
 import { memberStates } from "./consumer/reconciliation.ts";
 import { offsetOf, offsetsOf, type GroupOffsets } from "./group-offsets.ts";
 import {
@@ -130,11 +130,10 @@ export function describeGroup(
 function describedClassic(turn: Turn, group: ClassicGroup): DescribedGroup {
   const { groupId, phase, protocolType, generation, rebalance } = group;
   const isStable = phase === "Stable";
-  const none = new Uint8Array(0);
   const members = Array.from(group.members.values(), (member): DescribedClassicMember => {
     const { memberId, instanceId, clientId, clientHost } = member;
-    const metadata = isStable ? group.metadataOf(member) : none;
-    const assignment = isStable ? member.assignment : none;
+    const metadata = isStable ? group.metadataOf(member) : nothing;
+    const assignment = isStable ? member.assignment : nothing;
     const silentMs = turn.silentMs(groupId, memberId);
     return { memberId, instanceId, clientId, clientHost, silentMs, metadata, assignment };
   });
@@ -265,10 +264,9 @@ export function subscribedTopics(turn: Turn, groupId: string): ReadonlySet<strin
   if (classic === undefined || classic.members.size === 0) return topics;
   if (classic.protocolType !== consumerProtocolType) return null;
   for (const member of classic.members.values()) {
-    const subscription = readSubscription((member.protocols.at(0) ?? { metadata: none }).metadata);
-    for (const topic of subscription?.topics ?? []) topics.add(topic);
+    const subscription = readSubscription(member.protocols[0].metadata);
+    if (subscription === null) return null;
+    for (const topic of subscription.topics) topics.add(topic);
   }
   return topics;
 }
-
-const none = new Uint8Array(0);

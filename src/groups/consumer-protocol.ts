@@ -1,5 +1,5 @@
 // What classic members of consumers say to one another within JoinGroup and SyncGroup: which topics they want, which
-// partitions they get. The coordinator reads it only where classic and new members share a group.
+// partitions they get. The coordinator reads it to know what is subscribed, and where classic and new members share a group.
 //
 //   int16 version | fields            members run ahead of us: of a newer version what is known here is read
 
@@ -7,6 +7,8 @@ import { compileDecoder, compileEncoder } from "../schema/compiler.ts";
 import { array, bytes, int32, list, string, type Read } from "../schema/field.ts";
 import { WireFault, WireReader } from "../schema/wire-reader.ts";
 import { WireWriter } from "../schema/wire-writer.ts";
+
+export const consumerProtocolType = "consumer";
 
 const newest = 3;
 
@@ -34,12 +36,15 @@ const writeAssignmentFields = compileEncoder(assignment, { version: 0, isFlexibl
 
 /** null: it is none. */
 export function readSubscription(metadata: Uint8Array): Subscription | null {
-  return unlessFaulty(() => {
-    const reader = new WireReader(metadata);
-    const version = reader.int16();
-    if (version < 0) return null;
-    return { version, ...subscriptionReaders[Math.min(version, newest)](reader) };
-  });
+  const readUpTo = (versionMax: number) =>
+    unlessFaulty(() => {
+      const reader = new WireReader(metadata);
+      const version = reader.int16();
+      if (version < 0) return null;
+      return { version, ...subscriptionReaders[Math.min(version, versionMax)](reader) };
+    });
+  // kafka-go says version 1, kafkajs that of its assigner, and both write the fields of version 0.
+  return readUpTo(newest) ?? readUpTo(0);
 }
 
 /** null: it is none. */

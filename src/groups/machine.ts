@@ -228,8 +228,9 @@ function joinGroup(turn: Turn, request: RequestOf<"joinGroup">, ticket: Ticket):
     return turn.answer(ticket, notMember(groupId, memberId));
   const group = known ?? new ClassicGroup(groupId);
   if (consumer !== null) {
-    turn.write(removal(groupId, consumer));
     group.generation = consumer.group.epoch;
+    // Without a record of when the last member left, offsets would expire by the time of their commit.
+    turn.write([...removal(groupId, consumer), group.record(consumer.group.rebalanceTime)]);
   }
   turn.memory.classic.set(groupId, group);
   joinClassicGroup(turn, group, request, ticket);

@@ -8,7 +8,7 @@
 // Promise: a sweep writes a bounded batch and goes on soon; a group without members and offsets goes with it.
 
 import { groupTombstones, subscribedTopics, tombstoneOf } from "./administration.ts";
-import { followReplicas } from "./consumer/assignment.ts";
+import { consumerState, followReplicas } from "./consumer/assignment.ts";
 import { offsetsOf, type GroupOffsets } from "./group-offsets.ts";
 import { groupIds, groupState, offsetsState } from "./group-state.ts";
 import { pendingOffsets } from "./pending-offsets.ts";
@@ -43,9 +43,10 @@ function expired(turn: Turn, groupId: string, time: number): readonly GroupRecor
   return isEmpty ? [...gone, ...groupTombstones(turn, groupId)] : gone;
 }
 
-function hasMembers({ states }: Turn, groupId: string): boolean {
-  const state = groupState(states, groupId);
-  return state?.type === "consumer" && state.members.size > 0;
+/** Who was only told an id has not said yet what it reads, and is none. */
+function hasMembers(turn: Turn, groupId: string): boolean {
+  const group = consumerState(turn, groupId) ?? turn.memory.classic.get(groupId);
+  return group !== undefined && group.members.size > 0;
 }
 
 function expiredOffsets(
@@ -75,7 +76,6 @@ function expiredOffsets(
 /** When the last member left; 0: unknown, or there are some. */
 function emptySince(turn: Turn, groupId: string): number {
   const state = groupState(turn.states, groupId);
-  if (state === undefined || turn.memory.classic.has(groupId) || hasMembers(turn, groupId))
-    return 0;
+  if (state === undefined || hasMembers(turn, groupId)) return 0;
   return state.type === "consumer" ? state.group.rebalanceTime : state.value.currentStateTimestamp;
 }

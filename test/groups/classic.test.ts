@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { AnswerOf, RequestOf } from "../../src/groups/requests.ts";
 import type { Asked } from "../coordinator/trial.ts";
 import { Club } from "./club.ts";
+import { subscriptionOf } from "./members.ts";
 
 type Join = Extract<AnswerOf<"joinGroup">, { ok: true }>;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -214,6 +215,19 @@ describe("static members", () => {
     sync(club, { ana: joined(first) });
     const back = joined(join(club, "a-2", { instanceId, maySkipAssignment: false }));
     expect(back).toMatchObject({ leader: "a-1", members: [], skipAssignment: false });
+  });
+
+  test("cause a rebalance when they come back with other topics (KAFKA-12759)", () => {
+    const club = new Club();
+    const start = (memberId: string, topics: readonly string[]) => {
+      const protocols = [{ name: "range", metadata: subscriptionOf(topics) }];
+      return join(club, memberId, { instanceId: "host-1", protocols });
+    };
+    const first = start("ana", ["a", "b"]);
+    club.trial.pass(delayMs);
+    sync(club, { ana: joined(first) });
+    expect(joined(start("ben", ["b", "a"])).generation).toBe(1);
+    expect(joined(start("cem", ["a", "b", "c"])).generation).toBe(2);
   });
 
   test("are removed by their instance alone", () => {

@@ -63,3 +63,16 @@ test("a static classic member of a consumer group takes its own place after a re
     club.now("joinGroup", { newMemberId, instanceId: "host-1", protocols, mustKnowId: true });
   expect(club.now("describeGroup").members.map(({ memberId }) => memberId)).toEqual(["a", "after"]);
 });
+
+test("a static member that goes back to the classic protocol takes the group along, and assigns again", () => {
+  const club = new Club();
+  const instanceId = "host-1";
+  const joining = { memberEpoch: 0, owned: [], rebalanceTimeoutMs: 60_000, topics };
+  club.now("consumerHeartbeat", { memberId: "a", instanceId, ...joining });
+  club.now("consumerHeartbeat", { memberId: "a", instanceId, memberEpoch: -2 });
+  const protocols = [{ name: "range", metadata: subscriptionOf(topics) }];
+  const { memberId, generation } = club.now("joinGroup", { instanceId, protocols });
+  expect(club.now("describeGroup").type).toBe("classic");
+  expect(club.refused("syncGroup", { memberId, generation })).toBe("rebalance_in_progress");
+  expect(club.now("joinGroup", { memberId, instanceId, protocols }).leader).toBe(memberId);
+});

@@ -4,6 +4,7 @@ import { changedOffsets, offsetsOf, type OffsetChange } from "../../src/groups/g
 import { applyMarker } from "../../src/groups/pending-offsets.ts";
 import { noUuid } from "../../src/schema/field.ts";
 import { Club, idOf } from "./club.ts";
+import { ClassicMember, NewMember, subscriptionOf } from "./members.ts";
 
 const day = 24 * 3_600_000;
 
@@ -95,6 +96,55 @@ describe("committed offsets", () => {
     club.now("deleteGroup");
     expect(club.refused("deleteGroup")).toBe("group_id_not_found");
     expect(club.refused("describeGroup")).toBe("group_id_not_found");
+  });
+});
+
+describe("an offset of a quiet partition, older than the retention,", () => {
+  const settings = { offsetsRetentionMs: 5_000, sweepIntervalMs: 1_000 };
+  const topics = [{ topic: "orders", topicId: noUuid, partitions: [0] }];
+
+  function readBy(metadata: Uint8Array): Club {
+    const club = new Club({ orders: 1 }, settings);
+    club.commit({ 0: 7 });
+    club.ask("joinGroup", { protocols: [{ name: "range", metadata }] });
+    club.trial.pass(500);
+    club.now("syncGroup", { memberId: "new", generation: 1 });
+    club.trial.pass(8_000);
+    return club;
+  }
+
+  test("stays for kafka-go, whose subscription says version 1 and has the fields of version 0", () => {
+    const club = readBy(subscriptionOf(["orders"]).subarray(0, -4));
+    expect(club.offsets()).toEqual({ 0: 7 });
+    const [{ partitions }] = club.now("deleteOffsets", { topics }).topics;
+    expect(partitions[0].code).toBe("group_subscribed_to_topic");
+  });
+
+  test("stays for a member whose subscription cannot be read", () => {
+    expect(readBy(Uint8Array.of(1)).offsets()).toEqual({ 0: 7 });
+  });
+
+  test("goes when the members read other topics", () => {
+    expect(readBy(subscriptionOf(["offers"])).offsets()).toEqual({});
+  });
+
+  test.each([
+    ["classic", ClassicMember],
+    ["consumer", NewMember],
+  ])("stays while the only member of a %s group restarts and is told its id", (_, Member) => {
+    const club = new Club({ orders: 1 }, settings);
+    club.commit({ 0: 7 });
+    const member = new Member(club, "a", ["orders"]);
+    for (let second = 0; second < 8; second += 1) {
+      member.step();
+      club.trial.pass(1_000);
+    }
+    member.leave();
+    expect(club.refused("joinGroup", { mustKnowId: true })).toBe("member_id_required");
+    club.trial.pass(2_000);
+    expect(club.offsets()).toEqual({ 0: 7 });
+    club.trial.pass(20_000);
+    expect([...club.trial.states.keys()]).toEqual([]);
   });
 });
 

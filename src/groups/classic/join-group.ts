@@ -6,25 +6,19 @@
 //                                rebalance
 //   member, other metadata       rebalance                             waits with others    rebalance
 //   static, under a new id       takes the old one's place, without    waits with others    rebalance
-//                                a rebalance if the protocol stays
+//                                a rebalance if protocol and topics stay
 //
 // Left to others: the rebalance itself (rebalance.ts).
 
 import type { Ticket } from "../../coordinator/machine.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
+import { consumerProtocolType, readSubscription } from "../consumer-protocol.ts";
 import type { ClassicProtocol, RequestOf } from "../requests.ts";
 import { classicMemberBytes, sumOf } from "../sizes.ts";
 import type { Turn } from "../turn.ts";
 import { nothing, type ClassicGroup, type ClassicMember } from "./classic-group.ts";
-import {
-  awaitHeartbeat,
-  completeIfAllJoined,
-  joinAnswer,
-  prepareRebalance,
-  rebalance,
-  refuseWaiting,
-} from "./rebalance.ts";
+import { awaitHeartbeat, joinAnswer, rebalance, refuseWaiting } from "./rebalance.ts";
 
 type Join = RequestOf<"joinGroup">;
 
@@ -153,10 +147,16 @@ function replaceMember(
   if (formerLeader === replaced.memberId) group.leader = memberId;
   update(turn, member, request, ticket);
   awaitHeartbeat(turn, group, member);
-  if (group.phase === "Stable" && group.preferredProtocol() === group.protocol)
+  const readsSame = topicsOf(group, member) === topicsOf(group, replaced);
+  if (group.phase === "Stable" && group.preferredProtocol() === group.protocol && readsSame)
     comeBack(turn, group, { member, formerLeader, request }, ticket);
-  else if (group.phase === "PreparingRebalance") completeIfAllJoined(turn, group);
-  else prepareRebalance(turn, group, because(`${instanceId} is back as ${memberId}`, reason));
+  else rebalance(turn, group, because(`${instanceId} is back as ${memberId}`, reason));
+}
+
+/** The rest of its metadata differs after every restart: what it owns, its generation. */
+function topicsOf(group: ClassicGroup, member: ClassicMember): string | undefined {
+  if (group.protocolType !== consumerProtocolType) return undefined;
+  return readSubscription(group.metadataOf(member))?.topics.toSorted().join();
 }
 
 /** Without a rebalance. The log has to know the new id: a successor would fence the member that lives. */

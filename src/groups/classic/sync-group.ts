@@ -28,11 +28,9 @@ export function syncClassicGroup(
   ticket: Ticket,
 ): void {
   const member = classicSpeaker(group, request);
-  const refusal = "ok" in member ? member : syncRefusalOf(turn, group, request);
-  if (refusal !== null || "ok" in member) {
-    if (refusal !== null) turn.answer(ticket, refusal);
-    return;
-  }
+  if ("ok" in member) return turn.answer(ticket, member);
+  const refusal = syncRefusalOf(turn, group, request);
+  if (refusal !== null) return turn.answer(ticket, refusal);
   group.unsynced.delete(member.memberId);
   if (group.unsynced.size === 0) turn.remind("sync", group.groupId, "", null);
   if (group.phase === "Stable") {

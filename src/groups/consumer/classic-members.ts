@@ -9,7 +9,12 @@
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember } from "../bounds.ts";
 import { named } from "../classic/rebalance.ts";
-import { readSubscription, writeAssignment, type Subscription } from "../consumer-protocol.ts";
+import {
+  consumerProtocolType,
+  readSubscription,
+  writeAssignment,
+  type Subscription,
+} from "../consumer-protocol.ts";
 import { blankMember, type ConsumerState, type MemberState } from "../group-state.ts";
 import type { AnswerOf, OwnedByMember, RequestOf } from "../requests.ts";
 import type { Turn } from "../turn.ts";
@@ -23,7 +28,7 @@ import {
   sizeFault,
   withInstance,
 } from "./consumer-heartbeat.ts";
-import { consumerProtocolType, withNames } from "./conversion.ts";
+import { canBecomeClassic, convertToClassic, withNames } from "./conversion.ts";
 import { removeMembers } from "./leaving.ts";
 import { memberStates, partitionCount, withoutTaken } from "./reconciliation.ts";
 
@@ -60,6 +65,13 @@ export function joinAsClassic(
   turn.remind("session", groupId, memberId, request.sessionTimeoutMs);
   // Until it has asked for its partitions.
   turn.remind("revoke", groupId, memberId, request.rebalanceTimeoutMs);
+  // A static member may have taken the place of the last new one.
+  const joined = consumerState(turn, groupId)!;
+  if (canBecomeClassic(joined))
+    convertToClassic(turn, groupId, {
+      group: joined,
+      reason: `${memberId} is a classic member now`,
+    });
   const [{ name: protocol }] = protocols;
   return {
     ok: true,

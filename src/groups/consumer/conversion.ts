@@ -9,6 +9,7 @@ import { refuse, type Refusal } from "../../errors.ts";
 import { ClassicGroup, type ClassicMember } from "../classic/classic-group.ts";
 import { awaitHeartbeat, prepareRebalance, refuseWaiting } from "../classic/rebalance.ts";
 import {
+  consumerProtocolType,
   readAssignment,
   readSubscription,
   writeAssignment,
@@ -27,8 +28,6 @@ import { SharedMap } from "../shared-map.ts";
 import type { Turn } from "../turn.ts";
 import { tombstonesOf } from "./consumer-heartbeat.ts";
 import { joined } from "./reconciliation.ts";
-
-export const consumerProtocolType = "consumer";
 
 /** The same members with what they have, in records of a consumer group. */
 export function convertToConsumer(turn: Turn, classic: ClassicGroup): Refusal | null {
