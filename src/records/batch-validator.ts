@@ -12,7 +12,14 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { attribute, checkBatch, type BatchHeader, type TimestampType } from "./batch-layout.ts";
+import {
+  attribute,
+  batchHeaderBytes,
+  checkBatch,
+  type BatchHeader,
+  type TimestampType,
+} from "./batch-layout.ts";
+import { isKafkaLz4 } from "./lz4-frames.ts";
 import { openInspected, type RecordCursor } from "./record-iterator.ts";
 import { noteUse, unframe, type RecordPart, type SchemaUse } from "./schema-id.ts";
 
@@ -72,6 +79,10 @@ export function validateBatch(bytes: Uint8Array, rules: BatchRules): ValidBatch 
   if (header.timestampType === "LogAppendTime") {
     const detail = "Cannot append batch: its timestamp type must be CreateTime, got LogAppendTime";
     return refuse("invalid_timestamp", detail);
+  }
+  if (header.codec === "lz4" && !isKafkaLz4(bytes.subarray(batchHeaderBytes))) {
+    const detail = "Cannot append batch: its lz4 data must be one frame of independent blocks";
+    return refuse("invalid_record", detail);
   }
   const cursor = openInspected(bytes, header, rules);
   return cursor.ok ? walkRecords(cursor, rules) : cursor;

@@ -19,7 +19,13 @@ export const lz4GuessedBytesMax = 64 * 1024;
 
 const magic = 0x184d2204;
 const framesMax = 16;
-const flag = { blockChecksum: 0x10, contentSize: 0x08, contentChecksum: 0x04, dictionary: 0x01 };
+const flag = {
+  independent: 0x20,
+  blockChecksum: 0x10,
+  contentSize: 0x08,
+  contentChecksum: 0x04,
+  dictionary: 0x01,
+};
 
 /** The frames in order; null when one is cut off, is none, or there are over 16. */
 export function lz4Frames(bytes: Uint8Array): readonly Lz4Frame[] | null {
@@ -31,6 +37,11 @@ export function lz4Frames(bytes: Uint8Array): readonly Lz4Frame[] | null {
     at += frame.data.length;
   }
   return frames;
+}
+
+/** Java's client reads the first frame alone, and only independent blocks; liblz4 links them unless it is told not to. */
+export function isKafkaLz4(bytes: Uint8Array): boolean {
+  return frameAt(bytes, 0)?.data.length === bytes.length && (bytes[4] & flag.independent) !== 0;
 }
 
 function frameAt(bytes: Uint8Array, start: number): Lz4Frame | null {

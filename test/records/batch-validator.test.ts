@@ -5,8 +5,15 @@ import { limits } from "../../src/limits.ts";
 import * as fc from "fast-check";
 import { putInt16, putInt32, putInt64 } from "../../src/bytes/big-endian.ts";
 import type { Code } from "../../src/errors.ts";
-import { attribute, field, stampCrc } from "../../src/records/batch-layout.ts";
+import {
+  attribute,
+  bytesBeforeLength,
+  codecNumbers,
+  field,
+  stampCrc,
+} from "../../src/records/batch-layout.ts";
 import { validateBatch, type BatchRules } from "../../src/records/batch-validator.ts";
+import { compress } from "../../src/records/compression.ts";
 import { anyRecords, anyRules, ascii, batchOf, codecs, record } from "./samples.ts";
 
 const { now } = anyRules;
@@ -67,6 +74,31 @@ describe("validateBatch() of what is no batch", () => {
     const one = batchOf([record()]);
     expect(judge(Uint8Array.from([...one, 0]))).toBe("invalid_record");
     expect(judge(Uint8Array.from([...one, ...one]))).toBe("invalid_record");
+  });
+});
+
+describe("validateBatch() of lz4 that Java's consumers cannot read (kafka-protocol-rs 59)", () => {
+  const plain = batchOf([record()]);
+  const records = plain.subarray(field.records);
+  const packed = (...parts: readonly Uint8Array[]): Uint8Array => {
+    const bytes = Buffer.concat([plain.subarray(0, field.records), ...parts]);
+    putInt32(bytes, field.length, bytes.length - bytesBeforeLength);
+    putInt16(bytes, field.attributes, codecNumbers.lz4);
+    stampCrc(bytes, 0);
+    return bytes;
+  };
+
+  test("refuses linked blocks, unless a log has them already", () => {
+    const blocks = compress("lz4", records).subarray(7);
+    expect(judge(packed(Buffer.from("04224d18604082", "hex"), blocks))).toBe("ok");
+    const linked = packed(Buffer.from("04224d184040c0", "hex"), blocks);
+    expect(judge(linked, { copied: true })).toBe("ok");
+    expect(judge(linked)).toBe("invalid_record");
+  });
+
+  test("refuses a second frame", () => {
+    const frames = [records.subarray(0, 3), records.subarray(3)].map((one) => compress("lz4", one));
+    expect(judge(packed(...frames))).toBe("invalid_record");
   });
 });
 
