@@ -227,9 +227,10 @@ function allOf(
   stored: ReadonlyMap<string, TopicOffsets>,
 ): readonly OfTopic<number>[] {
   return [...stored].flatMap(([topic, offsets]) => {
-    const topicId = topics.named(topic)?.topicId ?? offsets.topicId;
+    const topicId = topics.named(topic)?.topicId;
+    if (topicId === undefined || isOtherTopic(offsets.topicId, topicId)) return [];
     const partitions = Array.from(offsetsOf(offsets), ({ partition }) => partition);
-    return isOtherTopic(offsets.topicId, topicId) ? [] : [{ topic, topicId, partitions }];
+    return [{ topic, topicId, partitions }];
   });
 }
 

@@ -44,6 +44,13 @@ describe("committed offsets", () => {
     expect(club.offsets()).toEqual({ 1: 2 });
   });
 
+  test("of a deleted topic are not listed: kafka-consumer-groups would fail (automq 1262)", () => {
+    const club = new Club();
+    club.commit({ 0: 7 });
+    club.topics.delete("orders");
+    expect(club.offsets()).toEqual({});
+  });
+
   test("of a former topic do not take the new one's away, sent late or in a transaction", () => {
     const club = new Club();
     const producerId = 7;
