@@ -67,6 +67,11 @@ interface Outcome {
 }
 const operation = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
 
+/** Whether all are deletions. At a node they take away what was set while it ran, which is nothing here. */
+export function onlyDeletes(operations: readonly { readonly configOperation: number }[]): boolean {
+  return operations.every(({ configOperation }) => configOperation === operation.delete);
+}
+
 /** What single operations come to. */
 export function changesOf(
   operations: readonly {

@@ -1,7 +1,8 @@
 // Changes single configs of a topic or a group.
 
-import { alterTopicConfigs, changesOf, resourceType as types } from "../configs.ts";
+import { alterTopicConfigs, changesOf, onlyDeletes, resourceType as types } from "../configs.ts";
 import { alterGroupConfigs } from "../group-configs.ts";
+import { theCluster } from "../../authorize.ts";
 import { api } from "../api.ts";
 import { shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
@@ -40,6 +41,10 @@ export const incrementalAlterConfigs = api({
           const outcome = await alterGroupConfigs(resourceName, configs, { validateOnly, call });
           return { ...resource, ...outcome };
         }
+        // kafka-reassign-partitions --verify ends by clearing the throttles of every node.
+        const isClearing = resourceType === types.broker && onlyDeletes(configs);
+        if (isClearing && call.may("alter_configs", theCluster))
+          return { ...resource, errorCode: 0 };
         const outcome = await alterTopicConfigs(resource, (topic) => changesOf(configs, topic), {
           validateOnly,
           call,

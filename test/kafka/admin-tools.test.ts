@@ -1,0 +1,22 @@
+// Requests that Kafka's own tools make along the way, and fail as a whole for.
+
+import { expect, test } from "bun:test";
+import { startBroker } from "../../src/testing/index.ts";
+import { WireClient } from "./wire-client.ts";
+
+test("kafka-reassign-partitions --verify may clear a node's throttles, and nobody may set one", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const name = "leader.replication.throttled.rate";
+  const clear = { name, configOperation: 1, value: null };
+  const set = { name: "follower.replication.throttled.rate", configOperation: 0, value: "1" };
+  const resources = [[clear], [clear, set]].map((configs) => ({
+    resourceType: 4,
+    resourceName: "1",
+    configs,
+  }));
+  const body = { resources, validateOnly: false };
+  expect(await client.ask({ name: "IncrementalAlterConfigs", version: 1, body })).toMatchObject({
+    responses: [{ errorCode: 0 }, { errorCode: 42 }],
+  });
+}, 30_000);
