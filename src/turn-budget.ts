@@ -25,6 +25,10 @@ export class TurnBudget {
     return this.#spent >= this.#costMax;
   }
 
+  isAwaitedBy(address: string): boolean {
+    return this.#waiting.countOf(address) > 0;
+  }
+
   spend(cost: number): void {
     this.#spent += cost;
     // Quiet turns share one budget, so that they need no callback each.

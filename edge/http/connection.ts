@@ -164,9 +164,8 @@ export class Connection implements Member {
   /** For the request that is next, or under way. */
   get #budget(): TurnBudget {
     const isSmall = (this.#input?.length ?? 0) + this.#headBytes < smallBytesMax;
-    return isSmall && this.#knownHead !== null
-      ? this.steadyBudget
-      : this.#pacing.budgets.dearBudget;
+    if (!isSmall) return this.#pacing.budgets.dearBudget;
+    return this.#knownHead === null ? this.#pacing.newcomerBudget : this.steadyBudget;
   }
 
   /** Reports the bytes held for this caller, and stops reading the socket while enough of them wait. */

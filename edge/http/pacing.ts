@@ -16,6 +16,9 @@ export interface Budgets {
   readonly dearBudget: TurnBudget;
   /** ... but for large reads behind a socket's first. Else an upload waits a round of all who connect for each of its reads. */
   readonly uploadBudget: TurnBudget;
+  /** For a new connection and its first small request while `dearBudget` is spent, unless its address waits there: fq_codel's
+   *  sparse flows. Else it waits twice for a round of every crowd. */
+  readonly spareBudget: TurnBudget;
 }
 
 export interface PacingParts extends Budgets {
@@ -72,9 +75,16 @@ export class Pacing {
     this.#parts.userAddresses.add(this.#paced.address);
   }
 
+  /** For the socket, and its first request if that is small. */
+  get newcomerBudget(): TurnBudget {
+    const { dearBudget, spareBudget } = this.budgets;
+    const isSparse = dearBudget.isSpent && !dearBudget.isAwaitedBy(this.#paced.address);
+    return isSparse && !spareBudget.isSpent ? spareBudget : dearBudget;
+  }
+
   open(): void {
     this.#prepaid = this.#parts.slowed.budgetOf(this.#paced.address, "first");
-    const budget = this.#prepaid ?? this.budgets.dearBudget;
+    const budget = this.#prepaid ?? this.newcomerBudget;
     const cost = this.#prepaid === null ? costs.open : costs.crowdingOpen;
     if (budget.isSpent) this.#holdBack(budget, cost);
     else budget.spend(cost);

@@ -52,6 +52,7 @@ export class HttpServer {
       budget: new TurnBudget(defer, costsMax.steady),
       dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
       uploadBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
+      spareBudget: new TurnBudget(defer, costsMax.dear),
     });
     const held = new Crowd(heldBytesMax, { world });
     const parts: ConnectionParts = {

@@ -58,6 +58,7 @@ test("a closed connection leaves the queues of the budgets", () => {
   const budget = new TurnBudget(ignore, 1);
   budget.spend(1);
   const parts = {
+    spareBudget: budget,
     held: new Crowd(Infinity),
     now: () => 0,
     budget,
@@ -143,6 +144,7 @@ test("an upload that has begun does not wait behind those who connect", () => {
     now: () => 0,
     budget,
     dearBudget,
+    spareBudget: dearBudget,
     uploadBudget: new TurnBudget(ignore, Infinity),
     slowed: slowedSenders(),
     userAddresses: new UserAddresses(),
@@ -162,8 +164,29 @@ test("an upload that has begun does not wait behind those who connect", () => {
 
 const budgets = (costMax: number) => {
   const budget = new TurnBudget(ignore, costMax);
-  return { budget, dearBudget: budget, uploadBudget: budget };
+  return { budget, dearBudget: budget, uploadBudget: budget, spareBudget: budget };
 };
+
+test("a new connection does not wait behind the crowds of other addresses", () => {
+  const asked: string[] = [];
+  const parts = {
+    answer: ({ address }: HttpRequest) => (asked.push(address), new Promise(ignore)),
+    crowd: new Crowd(Infinity),
+    held: new Crowd(Infinity),
+    now: () => 0,
+    ...budgets(1),
+    spareBudget: new TurnBudget(ignore, 28),
+    slowed: slowedSenders(),
+    userAddresses: new UserAddresses(),
+  } as unknown as ConnectionParts;
+  parts.dearBudget.spend(1);
+  parts.dearBudget.later("crowd", ignore);
+  for (const remoteAddress of ["crowd", "a", "b", "beyond the spare"]) {
+    const wire = { remoteAddress, pause: ignore } as unknown as Wire;
+    new Connection(parts, wire).data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  }
+  expect(asked).toEqual(["a", "b"]);
+});
 
 test("who has logged in does not wait behind strangers, nor does the next connection from there", () => {
   const asked: string[] = [];
