@@ -54,6 +54,12 @@ const stages: readonly Stage[] = [
   { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000, mostShortage: 0 },
 ];
 
+/** One stage has done what another would do. No full collection is begun right behind another one, unless as the last resort. */
+const serves = (ran: number, other: number): boolean =>
+  stages[other].part === "beside"
+    ? stages[ran].part !== "workers"
+    : stages[other].part === stages[ran].part && other <= ran;
+
 /** Within `sinceMs` after a caller was cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and
  *  emptied again and again is garbage too.
  *
@@ -122,9 +128,8 @@ export function watchMemory(world: World, memory = ownMemory(world)): MemoryWatc
     if (due >= 0) {
       memory.collect(stages[due].part);
       bytes = memory.bytes();
-      // It has done what those before it of its part would do.
-      for (const [i, { part }] of stages.slice(0, due + 1).entries())
-        if (part === stages[due].part) [ranAt[i], floors[i]] = [world.monotonic(), bytes];
+      for (const i of stages.keys())
+        if (serves(due, i)) [ranAt[i], floors[i]] = [world.monotonic(), bytes];
     }
     timer = world.setTimer(lookMs(bytes), look);
   };

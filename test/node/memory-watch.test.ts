@@ -62,6 +62,24 @@ test("under a crowd a full collection begins beside the work, before the thread 
   expect(collected).toEqual(["beside at 430", "beside at 430"]);
 });
 
+test("no full collection begins right behind another one", () => {
+  const world = new StillWorld();
+  let bytes = 380e6;
+  const collected: string[] = [];
+  using _ = watchMemory(world, {
+    bytes: () => bytes,
+    dropped: dropsOf(() => 1),
+    collect(part) {
+      if (part !== "workers") collected.push(part);
+      if (part === "all") bytes = 440e6;
+    },
+  });
+  world.advance(6_000);
+  bytes = 460e6;
+  world.advance(4_000);
+  expect(collected).toEqual(["all"]);
+});
+
 test("what grows slowly is collected beside the work, and the thread waits once a minute at the most", () => {
   const world = new StillWorld();
   let bytes = 260e6;
@@ -77,7 +95,7 @@ test("what grows slowly is collected beside the work, and the thread waits once 
     world.advance(1_000);
   }
   expect(seconds.all).toEqual([60, 120]);
-  expect(seconds.beside).toEqual([10, 27, 44, 61, 78, 95, 112]);
+  expect(seconds.beside).toEqual([10, 27, 44, 77, 94, 111]);
 });
 
 test("memory is short only while callers are cut off, and stays so for a while", () => {
