@@ -14,6 +14,17 @@ export const stepsPerCall = 8;
 /** Of one list. Without a bound, thousands that wait for one flush or election would all go on in the same turn. */
 const callsUnderWayMax = 128;
 
+/** Between two turns of an offender (../node/offenders.ts). Else each of a short write's five turns waits for one of them. */
+const offendersRestMs = 40;
+
+/** Of one connection. */
+export function budgetOf(world: Pick<World, "defer" | "setTimer">, isOffender: () => boolean) {
+  return new Budget({
+    defer: (work) =>
+      isOffender() ? void world.setTimer(offendersRestMs, work) : world.defer(work),
+  });
+}
+
 export class Budget {
   /** All steps so far. */
   spent = 0;

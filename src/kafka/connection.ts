@@ -19,7 +19,7 @@ import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Wire } from "../sockets/listen.ts";
 import { costs } from "../sockets/turn-costs.ts";
 import type { TurnBudget } from "../turn-budget.ts";
-import { Budget } from "./budget.ts";
+import { budgetOf } from "./budget.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
 import {
   answerRaw,
@@ -120,7 +120,7 @@ export class Connection implements ListedConnection {
       address: this.address,
       reachedAt: { host: wire.localAddress, port: wire.localPort },
       answerRoom: parts.answerRoom,
-      budget: new Budget(parts),
+      budget: budgetOf(parts, () => parts.offendersBudget(this.address) !== null),
       signal: this.#leaving.signal,
     };
     this.#silentAt = parts.now() + idleMs;

@@ -74,8 +74,6 @@ export class UnknownRequest extends Error {
 /** Wide fetches of an address that crowds begin by the clock, 50,000 to 100,000 partitions a second. At full speed their garbage
  *  was two collections a second, and most of them are answered with nothing. */
 const crowdingMs = 20;
-/** Those of offenders (../node/offenders.ts) more slowly still. A duty cycle would not see their work, which comes in later turns. */
-const offendersMs = 300;
 
 const byKey = new Map(apis.map((api) => [api.key, api]));
 const decoders = new Map<number, PausingDecode<Fields>>();
@@ -120,6 +118,7 @@ export class Dispatcher {
   /** A slow disk holds up no other request. */
   readonly #fetchQueues: Queues;
   readonly #crowdingQueues: Queues;
+  /** Their requests rest between two turns (budget.ts), and keep their room meanwhile. */
   readonly #offendersQueues: Queues;
   /** Surveys hold up no wide write, and no client that asks for leaders. */
   readonly #surveyQueues: Queues;
@@ -139,12 +138,11 @@ export class Dispatcher {
     this.#fetchQueues = queuesOf();
     this.#surveyQueues = queuesOf();
     this.#slices = new TimeSlices(world);
-    const byClock = (ms: number): Queues => ({
+    this.#offendersQueues = queuesOf();
+    this.#crowdingQueues = {
       ...this.#fetchQueues,
-      long: new LongRequests({ defer: (work) => void world.setTimer(ms, work) }),
-    });
-    this.#crowdingQueues = byClock(crowdingMs);
-    this.#offendersQueues = byClock(offendersMs);
+      long: new LongRequests({ defer: (work) => void world.setTimer(crowdingMs, work) }),
+    };
     this.#waitingFetches = new WaitingFetches(world);
   }
 
@@ -242,8 +240,8 @@ export class Dispatcher {
   }
 
   #queuesOf(api: Api, address: string): Queues {
-    if (api !== fetch) return api.isSurvey === true ? this.#surveyQueues : this.#queues;
     if (isOffender(this.#services.world, address)) return this.#offendersQueues;
+    if (api !== fetch) return api.isSurvey === true ? this.#surveyQueues : this.#queues;
     return this.#waitingFetches.isCrowding(address) ? this.#crowdingQueues : this.#fetchQueues;
   }
 }

@@ -7,7 +7,7 @@
 
 import { limits } from "../limits.ts";
 import { Crowd, lessWhenShort } from "../sockets/crowd.ts";
-import type { World } from "../world.ts";
+import { isOffender, isVeryShort, type World } from "../world.ts";
 
 /** The objects of one partition, from the request's down to the broker's. */
 export const bytesPerPartition = 768;
@@ -20,10 +20,12 @@ export interface Wait extends Disposable {
 }
 
 export class WaitingFetches {
+  readonly #world: World;
   readonly #bytesMax: () => number;
   readonly #crowd: Crowd;
 
   constructor(world: World) {
+    this.#world = world;
     this.#bytesMax = lessWhenShort(world, limits.kafkaWaitingBytesMax);
     this.#crowd = new Crowd(this.#bytesMax, { world });
   }
@@ -33,7 +35,8 @@ export class WaitingFetches {
     return this.#crowd.isCrowding(address);
   }
 
-  /** `recordBytes`: what it has read already. null: it would only push out another one of its own address. */
+  /** `recordBytes`: what it has read already. null: it would only push out another one of its own address, or is a wide one of an
+   *  offender while memory is very short. */
   enter(
     { address, signal }: { address: string; signal: AbortSignal },
     { partitions, recordBytes }: { readonly partitions: number; readonly recordBytes: number },
@@ -43,6 +46,7 @@ export class WaitingFetches {
     if (bytes <= uncountedBytesMax) return { signal, [Symbol.dispose]: () => undefined };
     // A narrow one gets in even there, for a proxy's clients have one address.
     const isWide = bytes > limits.shortElementsMax * bytesPerPartition;
+    if (isWide && isVeryShort(this.#world) && isOffender(this.#world, address)) return null;
     const free = this.#bytesMax() - crowd.taken;
     // Below 0 the limit has sunk, and room is made only as one gets in.
     if (isWide && crowd.isCrowding(address) && 0 <= free && free < bytes) {

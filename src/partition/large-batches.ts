@@ -11,7 +11,7 @@ import type { Slice } from "../bytes/slab.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { WorkerPort } from "../journal/worker-port.ts";
+import { collectInWorkers, WorkerPort } from "../journal/worker-port.ts";
 import {
   attribute,
   batchHeaderBytes,
@@ -28,7 +28,7 @@ import { recodeBatch } from "../records/recode.ts";
 import { Rounds } from "../rounds.ts";
 import { Semaphore } from "../semaphore.ts";
 import { TurnBudget } from "../turn-budget.ts";
-import { isVeryShort, type Timer, type World } from "../world.ts";
+import { isVeryShort, sleep, type Timer, type World } from "../world.ts";
 import type { LargeBatchVerbs, SeenBytes } from "./large-batch-worker.ts";
 
 /** Unpacked here: about a millisecond. */
@@ -49,6 +49,8 @@ const searchesMax = 16;
 const callsMax = 2;
 /** The Worker holds the batch that it unpacked last. */
 const restMs = 10_000;
+/** To find that there is no room has made 18 MB of garbage. Without a pause, a hundred such batches took a core and 70 MB. */
+const refusalMs = 200;
 
 const noRoom = refuse(
   "overloaded",
@@ -251,7 +253,10 @@ export class LargeBatches {
       if (!isVeryShort(this.#world) || bytesMax <= limits.shortBytesMax)
         return await asked(worker, Math.min(bytesMax, limits.decodedBytesMax));
       const made = await asked(worker, limits.shortBytesMax);
-      return made !== null && "code" in made && made.code === "message_too_large" ? noRoom : made;
+      if (made === null || !("code" in made) || made.code !== "message_too_large") return made;
+      if ("Bun" in globalThis) collectInWorkers();
+      await sleep(this.#world, refusalMs);
+      return noRoom;
     } finally {
       // After a death the next one gets another.
       if (this.#worker === worker && worker.dead) this.#worker = null;

@@ -62,6 +62,9 @@ const cheapLooksMax = 256;
 /** A member is new until this part of the room was taken behind it. */
 const newPartMax = 1 / 2;
 
+/** What all offenders of one side may keep while memory is critical, in equal shares, and how often that is seen to. */
+const [offendersBytesMax, shedMs] = [4 * 1_048_576, 50];
+
 /** Addresses that are remembered as crowding. */
 const crowdingMax = 1_024;
 
@@ -114,6 +117,8 @@ export class Crowd {
   readonly #crowding = new Set<string>();
   /** All that was ever taken: the clock by which members are new. */
   #flow = 0;
+  /** world.monotonic() from which offenders are looked for again. */
+  #shedAt = -Infinity;
 
   /** A `max` that sinks has room made when the next one takes something. */
   constructor(max: number | (() => number), { isOfCallers = true, world }: CrowdOptions = {}) {
@@ -155,6 +160,7 @@ export class Crowd {
     group.amount += more;
     side.amount += more;
     if (this.taken > this.#max()) this.#makeRoom(member);
+    if (this.taken > offendersBytesMax) this.#shedOffenders(member);
   }
 
   /** It takes nothing any more. Idempotent. */
@@ -191,13 +197,34 @@ export class Crowd {
     }
   }
 
-  /** Each call tells who of this side is next to make room. */
-  #chooser(side: Side, newest: Member): () => Member | null {
+  /** While memory is critical. Else only a collection makes room, for which everybody waits. */
+  #shedOffenders(newest: Member): void {
+    const world = this.#world;
+    if (world === undefined || !isCritical(world) || world.monotonic() < this.#shedAt) return;
+    this.#shedAt = world.monotonic() + shedMs;
+    for (const side of [this.#strangers, this.#users]) {
+      const groups = this.#offendersOf(side);
+      for (const group of groups)
+        while (amountBeside(newest, group) > offendersBytesMax / groups.length) {
+          const chosen = quietestOf(group, newest)!;
+          this.leave(chosen);
+          chosen.drop();
+        }
+    }
+  }
+
+  #offendersOf({ byAddress }: Side): readonly Group[] {
     const world = this.#world;
     const offenders: Group[] = [];
     if (world !== undefined && shortageOf(world) > 0)
-      for (const [address, group] of side.byAddress)
+      for (const [address, group] of byAddress)
         if (isOffender(world, address)) offenders.push(group);
+    return offenders;
+  }
+
+  /** Each call tells who of this side is next to make room. */
+  #chooser(side: Side, newest: Member): () => Member | null {
+    const offenders = this.#offendersOf(side);
     return () => {
       const most = this.#most(side, newest);
       return most && quietestOf(mostOfAll(offenders, newest, most) ?? most, newest);

@@ -418,16 +418,29 @@ test("one that has gone leaves their line", () => {
   expect(withdrawn).toHaveBeenCalledTimes(1);
 });
 
-test("an offender's wide fetches begin three times a second", async () => {
+test("an offender's wide fetches rest between their turns, two at a time, and hold up nobody else", async () => {
   using port = openPort();
-  port.world.setTimer = (ms, work) => port.clock.setTimer(ms, work);
   for (const address of ["offender", "other"])
     for (let n = 0; n < 4; n += 1) port.call(address, requestBytes(fetch(0)));
-  port.clock.advance(299);
-  await met("six are answered", () => port.answers.length >= 6);
-  expect(port.answers.filter(({ address }) => address === "offender")).toHaveLength(2);
-  port.clock.advance(1);
-  await met("all are", () => port.answers.length === 8);
+  await met("four are answered", () => port.answers.length >= 4);
+  expect(port.answers.filter(({ address }) => address === "offender")).toEqual([]);
+  expect(port.timers).toHaveLength(2);
+  await met("all are", () => {
+    for (const { fn } of port.timers.splice(0)) fn();
+    return port.answers.length === 8;
+  });
+});
+
+test("an offender's wide fetch does not wait while memory is very short", () => {
+  const fetches = new WaitingFetches({ ...systemWorld, memoryShortage: () => 2, isOffender });
+  const { signal } = new AbortController();
+  const waits = (address: string, partitions: number): boolean =>
+    fetches.enter({ address, signal }, { partitions, recordBytes: 0 }) !== null;
+  expect([waits("offender", 99), waits("offender", 9), waits("other", 99)]).toEqual([
+    false,
+    true,
+    true,
+  ]);
 });
 
 test("a wide fetch that finds no room to wait counts towards an offence", () => {

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import type { ProduceRequest } from "../../src/broker/broker.ts";
 import { granted } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -265,6 +265,15 @@ test.each([10_000, 400_000])("a check keeps to its caller's limit (%d bytes)", a
     { ...anyRules, decodedBytesMax: size },
   );
   expect(checked).toMatchObject({ code: "message_too_large" });
+});
+
+test("a pause follows each batch for which memory is too short", async () => {
+  const world = { ...systemWorld, memoryShortage: () => 2 };
+  const timers = spyOn(world, "setTimer");
+  const large = new LargeBatches(world);
+  using _ = { [Symbol.dispose]: () => large.close() };
+  expect(await large.plain([bomb], 0)).toMatchObject({ code: "overloaded" });
+  expect(timers.mock.calls.map(([ms]) => ms)).toContain(200);
 });
 
 test("a batch for which memory is too short fails a read only when that has nothing else", async () => {

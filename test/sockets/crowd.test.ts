@@ -126,6 +126,22 @@ test("all offenders count as one address", () => {
   expect(dropped).toEqual(["s0", "s1", "s2", "s3", "upload"]);
 });
 
+test.each([
+  [3, []],
+  [4, ["s1 0", "s1 1", "s2 0"]],
+])("offenders keep little once memory is critical: shortage %d", (level, expected) => {
+  const { dropped, member } = setup(0);
+  let shortage = 3;
+  const world = { ...systemWorld, memoryShortage: () => shortage, isOffender };
+  const crowd = new Crowd(100e6, { world });
+  crowd.take(member("s1", "small"), 100);
+  for (const [address, count] of Object.entries({ s1: 4, s2: 3, honest: 9 }))
+    for (let i = 0; i < count; i += 1) crowd.take(member(address, `${address} ${i}`), 1e6);
+  shortage = level;
+  crowd.take(member("s2", "newest"), 9e6);
+  expect(dropped).toEqual(expected);
+});
+
 test("of users and strangers, the side that takes more makes room", () => {
   const { dropped, member } = setup(0);
   const crowd = new Crowd(10);
