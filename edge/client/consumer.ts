@@ -22,13 +22,7 @@ interface Tail {
   /** Behind its last record that was handed out. */
   cursor: string | null;
   /** Its next record, asked for and not yet handed out. */
-  next: Promise<Arrival> | null;
-}
-
-interface Arrival {
-  readonly tail: Tail;
-  /** null: there will be no more. */
-  readonly record: ReadRecord | null;
+  next: Promise<ReadRecord | null> | null;
 }
 
 export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
@@ -36,15 +30,17 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   readonly #topic: string;
   readonly #options: ConsumeOptions;
   /** In order of their partitions. */
-  #tails: readonly Tail[];
+  #tails: Tail[];
   /** Partitions that the tails follow together; null while one follows all. */
   #followed: number | null = null;
   /** Partitions that one tail can follow, as the node said. */
   #width = 200;
-  /** Who is heard first, so that a busy tail does not starve the others. */
-  #first = 0;
+  /** Partitions that the topic had when it was last asked. */
+  #partitions = 0;
+  /** Tails whose next record has come, in that order. Not Promise.race(): a silent tail would keep every record of the others. */
+  readonly #arrived: Tail[] = [];
   readonly #leaving = new AbortController();
-  #grown: () => void = () => undefined;
+  #wake: () => void = () => undefined;
   #topicDeleted = false;
   /** Calls run one after the other. */
   #turn: Promise<unknown> = Promise.resolve();
@@ -57,10 +53,12 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
     const [followed, ...cursors] =
       typeof from === "object" && "cursor" in from ? from.cursor.split("~") : [];
     if (cursors.length === 0) {
-      this.#tails = [this.#follow(options)];
+      this.#tails = [this.#follow(options, followed)];
       return;
     }
-    this.#tails = cursors.map((cursor) => this.#follow({ ...options, from: { cursor } }));
+    this.#tails = cursors.map((cursor) =>
+      this.#follow({ ...options, partitions: undefined }, cursor),
+    );
     this.#follows(Number(followed));
   }
 
@@ -78,21 +76,15 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
 
   /** Connects. Resolves when the position is known: what is written from then on will come. Rejects as next() does. */
   open(): Promise<void> {
-    return this.#inTurn(async () => {
-      const openAll = (): Promise<unknown> =>
-        Promise.all(this.#tails.map(({ follower }) => follower.open()));
-      await openAll().catch((thrown: unknown) => this.#split(thrown).then(openAll));
-      for (const tail of this.#tails) tail.cursor ??= tail.follower.cursor;
-    });
+    return this.#inTurn(() => this.#open().catch((thrown: unknown) => this.#split(thrown)));
   }
 
   /** The next record. Rejects with RivuletError, or with the reason of an abort; the iteration is over then. */
   next(): Promise<Result> {
     return this.#inTurn(async () => {
       while (!this.#leaving.signal.aborted) {
-        const arrival = await this.#arrival().catch((thrown: unknown) => this.#split(thrown));
-        const record = arrival === null ? null : this.#take(arrival);
-        if (record !== null) return { done: false, value: record };
+        const record = await this.#take().catch((thrown: unknown) => this.#split(thrown));
+        if (record) return { done: false, value: record };
       }
       return over;
     });
@@ -122,33 +114,41 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
     for (const { follower } of this.#tails) follower.close();
   }
 
-  #follow(options: ConsumeOptions): Tail {
+  /** `cursor`: one of just this tail's partitions. */
+  #follow(options: ConsumeOptions, cursor: string | null = null): Tail {
     const follower = new TailFollower(this.#transport, this.#topic, options);
-    return { follower, cursor: follower.cursor, next: null };
+    follower.cursor = cursor;
+    return { follower, cursor, next: null };
   }
 
-  /** The first record that comes on any of the tails; null: there are more tails now. */
-  #arrival(): Promise<Arrival | null> {
+  async #open(): Promise<void> {
+    await Promise.all(this.#tails.map(({ follower }) => follower.open()));
+    for (const tail of this.#tails) tail.cursor ??= tail.follower.cursor;
+  }
+
+  /** The first record that comes on any of the tails; null: the topic may have grown, or it is over. */
+  async #take(): Promise<ReadRecord | null> {
+    if (this.#followed !== null && this.#followed < this.#partitions) {
+      const added = upTo(this.#partitions).slice(this.#followed);
+      this.#followed = this.#partitions;
+      await this.#add(added, "earliest");
+    }
     for (const tail of this.#tails) {
       if (tail.next !== null) continue;
-      tail.next = tail.follower.next().then((record) => ({ tail, record }));
-      // Whoever waits for all of them hears of it; what it passed over is behind the cursor.
-      tail.next.catch(() => {
-        tail.cursor = tail.follower.cursor;
-      });
+      const arrive = (): void => {
+        this.#arrived.push(tail);
+        this.#wake();
+      };
+      tail.next = tail.follower.next();
+      tail.next.then(arrive, arrive);
     }
-    if (this.#tails.length === 1) return this.#tails[0].next!;
-    const grown = new Promise<null>((resolve) => {
-      this.#grown = () => resolve(null);
-    });
-    const first = this.#first++ % this.#tails.length;
-    const inTurn = [...this.#tails.slice(first), ...this.#tails.slice(0, first)];
-    return Promise.race([...inTurn.map(({ next }) => next!), grown]);
-  }
-
-  #take({ tail, record }: Arrival): ReadRecord | null {
-    tail.next = null;
+    if (this.#arrived.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
+    const tail = this.#arrived.shift();
+    if (tail === undefined) return null;
+    // Also of one that has failed: what it passed over is behind the cursor.
     tail.cursor = tail.follower.cursor;
+    const record = await tail.next;
+    tail.next = null;
     if (record !== null) return record;
     this.#topicDeleted = tail.follower.topicDeleted;
     this.#end();
@@ -156,17 +156,18 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   }
 
   /** The topic has more partitions than a tail follows: there are several from now on. Throws what says something else. */
-  async #split(thrown: unknown): Promise<null> {
+  async #split(thrown: unknown): Promise<void> {
     const width = thrown instanceof RivuletError ? thrown.problem?.partitionsMax : undefined;
     if (width === undefined || this.#followed !== null) throw thrown;
     const { partitions, from } = this.#options;
     const [{ follower }] = this.#tails;
     const start = follower.cursor === null ? from : { cursor: follower.cursor };
-    const named = partitions ?? (await this.#partitionsFrom(0));
+    follower.close();
+    const named = partitions ?? upTo(await this.#askPartitions());
     this.#width = width;
-    this.#tails = this.#tailsOf(named, start);
+    this.#tails = [];
     this.#follows(named.length);
-    return null;
+    await this.#add(named, start);
   }
 
   #follows(partitions: number): void {
@@ -175,33 +176,30 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
     if (this.#options.partitions === undefined) this.#watchGrowth().catch(() => undefined);
   }
 
-  #tailsOf(partitions: readonly number[], from: ConsumeOptions["from"]): Tail[] {
-    const tails: Tail[] = [];
-    const start = from === undefined ? {} : { from };
+  /** Resolves when the new tails know their positions, so that every record has a cursor behind it. */
+  #add(partitions: readonly number[], from: ConsumeOptions["from"]): Promise<void> {
     for (let at = 0; at < partitions.length; at += this.#width) {
       const own = partitions.slice(at, at + this.#width);
-      tails.push(this.#follow({ ...this.#options, ...start, partitions: own }));
+      this.#tails.push(this.#follow({ ...this.#options, from, partitions: own }));
     }
-    return tails;
+    return this.#open();
   }
 
   /** Partitions that were made since are read from their first record. Ends with the consumer, by a rejection. */
   async #watchGrowth(): Promise<never> {
     for (;;) {
       await pause(this.#transport.environment, growthMs, this.#leaving.signal);
-      const added = await this.#partitionsFrom(this.#followed ?? 0).catch(() => []);
-      if (added.length === 0) continue;
-      this.#tails = [...this.#tails, ...this.#tailsOf(added, "earliest")];
-      this.#followed = (this.#followed ?? 0) + added.length;
-      this.#grown();
+      this.#partitions = await this.#askPartitions().catch(() => 0);
+      this.#wake();
     }
   }
 
-  async #partitionsFrom(first: number): Promise<readonly number[]> {
+  async #askPartitions(): Promise<number> {
     const path = `/v1/topics/${segment(this.#topic)}`;
     const { signal } = this.#leaving;
     const answer = await this.#transport.request({ method: "GET", path, repeatable: true, signal });
-    const { partitions } = answer.json as { readonly partitions: number };
-    return Array.from({ length: Math.max(0, partitions - first) }, (_, i) => first + i);
+    return (answer.json as { readonly partitions: number }).partitions;
   }
 }
+
+const upTo = (length: number): number[] => Array.from({ length }, (_, at) => at);

@@ -16,19 +16,23 @@ export type Start =
   /** First record at or after it: ms since the Unix epoch, a Date, or RFC 3339. */
   | { readonly timestamp: number | Date | string };
 
-export interface ReadOptions {
-  /** Default: earliest. */
-  readonly from?: Start;
-  /** Default: all. */
-  readonly partitions?: readonly number[];
-  /** Only records that match, chosen at the node: `state:paid total>100`. A page may then be empty before the end. */
-  readonly where?: string | undefined;
+/** What every reader may choose. */
+export interface Showing {
   /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
   readonly isolation?: "committed" | "uncommitted" | undefined;
   /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
   readonly schema?: boolean | undefined;
   /** Only these members of JSON values, cut out at the node: `["id", "address.city"]`. */
   readonly fields?: readonly string[] | undefined;
+}
+
+export interface ReadOptions extends Showing {
+  /** Default: earliest. */
+  readonly from?: Start;
+  /** Default: all. */
+  readonly partitions?: readonly number[];
+  /** Only records that match, chosen at the node: `state:paid total>100`. A page may then be empty before the end. */
+  readonly where?: string | undefined;
   /** What counts as the end of the log. "leader" (default): the leader's word. "local": what the node has. "bounded=5s": that, if
    *  it is no older, else as "linearizable". "linearizable": all that was acknowledged before. */
   readonly consistency?:

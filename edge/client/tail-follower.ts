@@ -14,7 +14,7 @@ import { pause } from "./environment.ts";
 import { awaited, errorOfProblem, isProblem, RivuletError } from "./errors.ts";
 import type { ServerEvent } from "./event-parser.ts";
 import { ReadRecord, type RecordJson } from "./read-record.ts";
-import { startQuery, type Start } from "./reading.ts";
+import { startQuery, type Showing, type Start } from "./reading.ts";
 import { TailConnection } from "./tail-connection.ts";
 import { segment, type Transport } from "./transport.ts";
 
@@ -26,19 +26,13 @@ export interface Gap {
   readonly logStartOffset: number;
 }
 
-export interface ConsumeOptions {
+export interface ConsumeOptions extends Showing {
   /** Default: latest. */
   readonly from?: Start;
   /** Default: all, those that are made later included. */
   readonly partitions?: readonly number[];
   /** Only records that match, chosen at the node: `state:paid total>100`. A cursor goes on with the same filter only. */
   readonly where?: string | undefined;
-  /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
-  readonly isolation?: "committed" | "uncommitted" | undefined;
-  /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
-  readonly schema?: boolean | undefined;
-  /** Only these members of JSON values, cut out at the node: `["id", "address.city"]`. */
-  readonly fields?: readonly string[] | undefined;
   readonly signal?: AbortSignal;
   /** Retention passed the position. Absent: next() rejects with `gap`. A function: it is told, and reading goes on. */
   readonly onGap?: (gap: Gap) => void;
@@ -47,13 +41,15 @@ export interface ConsumeOptions {
 /** null: there will be no more. */
 type Next = ReadRecord | null;
 
+/** Its caller makes one call at a time, and closes it when one rejects. */
 export class TailFollower {
+  /** Behind the last record that was handed out. null until the position is known. */
+  cursor: string | null = null;
   readonly #transport: Transport;
   readonly #topic: string;
   readonly #options: ConsumeOptions;
   /** Aborts when this consumer ends, for whatever reason. */
   readonly #life: LinkedSignal;
-  #cursor: string | null = null;
   #connection: TailConnection | null = null;
   /** Read and not yet handed out: what one piece from the connection held. */
   #events: ServerEvent[] = [];
@@ -62,21 +58,12 @@ export class TailFollower {
   /** Failures since a connection held. */
   #failures = 0;
   #ended: "no" | "left" | "topic_deleted" = "no";
-  /** Calls run one after the other. */
-  #turn: Promise<unknown> = Promise.resolve();
 
   constructor(transport: Transport, topic: string, options: ConsumeOptions) {
     this.#transport = transport;
     this.#topic = topic;
     this.#options = options;
     this.#life = transport.linked(options.signal);
-    const { from } = options;
-    if (typeof from === "object" && "cursor" in from) this.#cursor = from.cursor;
-  }
-
-  /** Behind the last record that was handed out: `from: {cursor}` goes on there. null until the position is known. */
-  get cursor(): string | null {
-    return this.#cursor;
   }
 
   /** The iteration ended because the topic was deleted. */
@@ -85,43 +72,30 @@ export class TailFollower {
   }
 
   /** Connects. Resolves when the position is known. Rejects as next() does. */
-  open(): Promise<void> {
-    return this.#inTurn(async () => {
-      while (this.#ended === "no" && this.#cursor === null) {
-        await this.#readOn();
-        if (this.#events[0]?.type === "checkpoint") this.#cursor = this.#events[0].id;
-      }
-    });
+  async open(): Promise<void> {
+    while (this.#ended === "no" && this.cursor === null) {
+      await this.#readOn();
+      if (this.#events[0]?.type === "checkpoint") this.cursor = this.#events[0].id;
+    }
   }
 
-  /** The next record. Rejects with RivuletError, or with the reason of an abort; it is over then. */
-  next(): Promise<Next> {
-    return this.#inTurn(async () => {
-      while (this.#ended === "no") {
-        const event = this.#events.shift();
-        if (event === undefined) {
-          await this.#readOn();
-          continue;
-        }
-        const record = this.#take(event);
-        if (record !== null) return record;
+  /** The next record. Rejects with RivuletError, or with the reason of an abort. */
+  async next(): Promise<Next> {
+    while (this.#ended === "no") {
+      const event = this.#events.shift();
+      if (event === undefined) {
+        await this.#readOn();
+        continue;
       }
-      return null;
-    });
+      const record = this.#take(event);
+      if (record !== null) return record;
+    }
+    return null;
   }
 
   /** Ends it and its connection. Idempotent. */
   close(): void {
     this.#end("left");
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work).catch((thrown: unknown) => {
-      this.#end("left");
-      throw thrown;
-    });
-    this.#turn = done.catch(() => undefined);
-    return done;
   }
 
   #end(why: "left" | "topic_deleted"): void {
@@ -140,7 +114,7 @@ export class TailFollower {
 
   /** What an event means; a record, or null. */
   #take({ type, data, id }: ServerEvent): ReadRecord | null {
-    if (id !== "") this.#cursor = id;
+    if (id !== "") this.cursor = id;
     if (type === "message") return new ReadRecord(JSON.parse(data) as RecordJson);
     if (type === "gap") this.#gap(JSON.parse(data) as Gap);
     if (type === "end") this.#end("topic_deleted");
@@ -175,7 +149,7 @@ export class TailFollower {
 
   #connect(): Promise<TailConnection> {
     const from = this.#isAwaited ? "earliest" : (this.#options.from ?? "latest");
-    const last = this.#events.findLast(({ id }) => id !== "")?.id ?? this.#cursor;
+    const last = this.#events.findLast(({ id }) => id !== "")?.id ?? this.cursor;
     const start = last === null ? from : { cursor: last };
     return TailConnection.open(this.#transport, {
       method: "GET",
@@ -193,7 +167,7 @@ export class TailFollower {
     if (this.#life.signal.aborted) throw this.#life.signal.reason;
     if (!(thrown instanceof RivuletError)) throw thrown;
     if (thrown.code === "unknown_topic_or_partition") {
-      if (this.#cursor !== null) return this.#end("topic_deleted");
+      if (this.cursor !== null) return this.#end("topic_deleted");
       // It may be made any moment, and all that it will hold is new.
       this.#isAwaited = true;
     }

@@ -314,5 +314,24 @@ describe("a topic of more partitions than one tail follows", () => {
     await client.send("grows", { value: "new", partition: 299 });
     expect(await take(consumer, 1)).toEqual(["new"]);
     await consumer.return();
+    await client.send("grows", { value: "later", partition: 0 });
+    const later = client.consume("grows", { from: { cursor: consumer.cursor! } });
+    expect(await take(later, 1)).toEqual(["later"]);
+    await later.return();
+  });
+
+  test("has a cursor though one tail is silent, and goes on there with partitions named", async () => {
+    await using broker = await startBroker();
+    const client = connect(broker.url);
+    await client.admin.createTopic("wide", { partitions: 201 });
+    await client.send("wide", [{ value: "a" }, { value: "b" }], { partition: 0 });
+    const partitions = Array.from({ length: 201 }, (_, at) => at);
+    const consumer = client.consume("wide", { from: "earliest", partitions });
+    await take(consumer, 1);
+    await consumer.return();
+    expect(consumer.cursor).not.toBeNull();
+    const later = client.consume("wide", { from: { cursor: consumer.cursor! }, partitions });
+    expect(await take(later, 1)).toEqual(["b"]);
+    await later.return();
   });
 });
