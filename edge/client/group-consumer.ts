@@ -13,9 +13,9 @@ import { pause } from "./environment.ts";
 import { awaited, RivuletError } from "./errors.ts";
 import { GroupRecord, type GroupRecordJson } from "./group-record.ts";
 import { segment, type Transport } from "./transport.ts";
-import { decoding } from "./reading.ts";
+import { decoding, type Showing } from "./reading.ts";
 
-export interface GroupOptions {
+export interface GroupOptions extends Showing {
   /** Where the group begins in a partition for which it has committed nothing. Default: earliest. */
   readonly from?: "earliest" | "latest" | "none";
   /** Ends when nothing has come for so long, ms. Default: it goes on. */
@@ -26,12 +26,6 @@ export interface GroupOptions {
   readonly workMsMax?: number;
   /** Records that are fetched at once, default 500. */
   readonly maxRecords?: number;
-  /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
-  readonly isolation?: "committed" | "uncommitted" | undefined;
-  /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
-  readonly schema?: boolean | undefined;
-  /** Only these members of JSON values, cut out at the node: `["id", "address.city"]`. */
-  readonly fields?: readonly string[] | undefined;
   /** Stops it as stop() does. */
   readonly signal?: AbortSignal;
 }
@@ -59,6 +53,8 @@ interface Answered {
 }
 
 const pollMs = 20_000;
+/** A heartbeat that is not answered so long after it was due gives way to a poll. */
+const lateMs = 1_000;
 /** So much output is committed without waiting for the rest of the poll; each record counts 200 more. */
 const outputCharsMax = 2_000_000;
 /** So is output to so many topics: a commit may have 100, and the next record may add some. */
@@ -69,7 +65,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   readonly #group: string;
   readonly #path: string;
   readonly #options: GroupOptions;
-  readonly #wants: object;
+  readonly #wants: { from: GroupOptions["from"]; readonly [field: string]: unknown };
   /** Aborted: it stops. */
   readonly #life: LinkedSignal;
   #token: string | undefined;
@@ -87,8 +83,10 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   #isPartial = false;
   #heartbeat: Promise<void> | null = null;
   #cancelHeartbeat: () => void = () => undefined;
-  /** When a record was handed out last; monotonic. */
-  #activeAt: number;
+  /** When the next heartbeat is due; monotonic. 0: no record has come yet. */
+  #beatAt = 0;
+  /** When a record was last asked for or handed out; monotonic. */
+  #activeAt = 0;
   #failures = 0;
   /** Calls run one after the other. */
   #turn: Promise<unknown> = Promise.resolve();
@@ -113,13 +111,15 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     this.#path = `/v1/groups/${segment(group)}/`;
     this.#options = options;
     this.#life = transport.linked(signal);
-    this.#activeAt = this.#now;
   }
 
   /** The next record; the one before is done. Rejects with RivuletError. */
   next(): Promise<Result> {
     return this.#inTurn(async () => {
       this.#finish();
+      this.#activeAt = this.#now;
+      // Under a handler that awaits nothing no timer runs: the session would end, and the same records come for ever.
+      if (this.#records.length > 0 && this.#now > this.#beatAt + lateMs) this.#giveBack();
       while (!this.#life.signal.aborted) {
         const record = this.#records.shift();
         if (record !== undefined) {
@@ -127,8 +127,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
           this.#activeAt = this.#now;
           return { done: false, value: record };
         }
-        if (this.#token !== undefined && !this.#isPartial && this.#idleIn <= 0) break;
         await this.#poll();
+        if (this.#token !== undefined && this.#isAllDone && this.#idleIn <= 0) break;
       }
       return await this.#leave();
     });
@@ -169,10 +169,13 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     return this.#activeAt + (this.#options.idleMs ?? Infinity) - this.#now;
   }
 
+  get #isAllDone(): boolean {
+    return this.#records.length === 0 && this.#current === null && !this.#isPartial;
+  }
+
   /** The token, and what of its records is done: all, unless it says more. */
   get #said(): { readonly token: string | undefined; readonly done?: readonly Done[] } {
-    const isAll = this.#records.length === 0 && this.#current === null && !this.#isPartial;
-    return { token: this.#token, ...(isAll ? {} : { done: [...this.#done.values()] }) };
+    return { token: this.#token, ...(this.#isAllDone ? {} : { done: [...this.#done.values()] }) };
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -231,6 +234,9 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   async #recover(thrown: unknown): Promise<void> {
     if (isFenced(thrown)) return this.#takeAnew(undefined);
     if (!(thrown instanceof RivuletError)) throw thrown;
+    // Its topics are not there yet, so all that they will hold is new.
+    const isAwaited = thrown.code === "unknown_topic_or_partition" && this.#beatAt === 0;
+    if (isAwaited && this.#wants.from === "latest") this.#wants.from = "earliest";
     const failed = { before: this.#failures++, repeatable: true };
     const delayMs = this.#transport.delayAfter(awaited(thrown), failed);
     if (delayMs === null) throw thrown;
@@ -249,6 +255,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   }
 
   #beatIn(delayMs: number): void {
+    this.#beatAt = this.#now + delayMs;
     this.#cancelHeartbeat = this.#transport.environment.setTimer(delayMs, () => {
       const { workMsMax = 300_000 } = this.#options;
       if (this.#now - this.#activeAt < workMsMax) this.#heartbeat = this.#beat(delayMs);

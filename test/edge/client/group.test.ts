@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { connect, type Client, type GroupRecord } from "../../../edge/client/client.ts";
+import { Client, connect, type GroupRecord } from "../../../edge/client/client.ts";
+import { defaultEnvironment } from "../../../edge/client/environment.ts";
 import { startBroker, type TestBroker } from "../../../src/testing/index.ts";
 import { json, problem, scripted } from "./scripted-node.ts";
 
@@ -36,7 +37,37 @@ const numbers = (records: readonly GroupRecord[]): readonly number[] =>
 
 const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at);
 
+/** A client whose time moves only by the test, and whose timers never get their turn. */
+const clientAt = (monotonic: () => number): Client =>
+  new Client(
+    [broker.url],
+    {},
+    { ...defaultEnvironment, monotonic, setTimer: () => () => undefined },
+  );
+
 describe("group().consume()", () => {
+  test("commits its progress though the work leaves no turn to the heartbeat's timer", async () => {
+    let now = 0;
+    const consumer = clientAt(() => now)
+      .group("busy")
+      .consume(await topicOf(4));
+    await consumer.next();
+    now += 7_000;
+    expect((await consumer.next()).value?.json()).toBe(1);
+    expect(await lagOf("busy")).toBe(3);
+    await consumer.return();
+  });
+
+  test.each([0, 3_000])("does not take long work for idleness (idleMs %d)", async (idleMs) => {
+    let now = 0;
+    const group = clientAt(() => now).group(`slow-${idleMs}`);
+    const consumer = group.consume(await topicOf(2), { idleMs, maxRecords: 1 });
+    await consumer.next();
+    now += 4_000;
+    expect((await consumer.next()).value?.json()).toBe(1);
+    await consumer.return();
+  });
+
   test("calls a handler with each record, and ends when nothing comes for a while", async () => {
     const topic = await topicOf(25, 3);
     const seen: GroupRecord[] = [];
@@ -138,6 +169,19 @@ const polled = (records: readonly number[], more: object = {}): Response =>
   });
 
 describe("a member", () => {
+  test("that has waited for its topic reads it from the first record", async () => {
+    const unknown = { code: "unknown_topic_or_partition", status: 404, retryable: false };
+    const node = scripted([
+      problem({ ...unknown, sideEffects: "none" }),
+      polled([0]),
+      json(200, { left: true }),
+    ]);
+    const consumer = node.client.group("g").consume("t", { from: "latest" });
+    await consumer.next();
+    await consumer.return();
+    expect(JSON.parse(node.asked[1].body ?? "")).toMatchObject({ from: "earliest" });
+  });
+
   test("whose session has ended joins again without its token", async () => {
     const fenced = { code: "fenced_member_epoch", status: 409, retryable: false } as const;
     const node = scripted([
