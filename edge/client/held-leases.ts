@@ -67,6 +67,8 @@ export class HeldLeases {
   readonly #due = new Map<string, string[]>();
   #sending: Promise<void> | null = null;
   #cancelRenewal: (() => void) | null = null;
+  /** When half of the leases' time is over; monotonic. */
+  #overdueAt = 0;
 
   constructor(client: Client, options: Holding) {
     this.#client = client;
@@ -85,7 +87,14 @@ export class HeldLeases {
   hold(records: readonly LeasedRecord[], leaseMs: number): void {
     const until = environment.monotonic() + this.#options.workMsMax;
     for (const record of records) this.#held.set(record, until);
-    if (records.length > 0 && this.#cancelRenewal === null) this.#renewLater(leaseMs / 3);
+    if (records.length === 0 || this.#cancelRenewal !== null) return;
+    this.#overdueAt = environment.monotonic() + leaseMs / 2;
+    this.#renewLater(leaseMs);
+  }
+
+  /** Its lease should have been extended by now. */
+  isOverdue(record: LeasedRecord): boolean {
+    return this.#held.has(record) && environment.monotonic() > this.#overdueAt;
   }
 
   /** null acknowledges it. */
@@ -120,18 +129,19 @@ export class HeldLeases {
     this.#sending = null;
   }
 
-  #renewLater(ms: number): void {
-    this.#cancelRenewal = environment.setTimer(ms, () => {
-      this.#renewLater(ms);
+  #renewLater(leaseMs: number): void {
+    this.#cancelRenewal = environment.setTimer(leaseMs / 3, () => {
+      this.#renewLater(leaseMs);
       const now = environment.monotonic();
       for (const [record, until] of this.#held) if (until <= now) this.#lose(record);
       const records = [...this.#held.keys()];
-      while (records.length > 0) void this.#extend(records.splice(0, leasesMax));
+      while (records.length > 0) void this.#extend(records.splice(0, leasesMax), leaseMs);
     });
   }
 
-  async #extend(records: readonly LeasedRecord[]): Promise<void> {
+  async #extend(records: readonly LeasedRecord[], leaseMs: number): Promise<void> {
     const over = await this.#send("extend", { leases: records.map(({ lease }) => lease) });
+    this.#overdueAt = environment.monotonic() + leaseMs / 2;
     for (const record of records) if (over?.has(record.lease) ?? true) this.#lose(record);
   }
 

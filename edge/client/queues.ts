@@ -204,6 +204,8 @@ class Worker {
   }
 
   async #handle(record: LeasedRecord): Promise<void> {
+    // Under handlers that await nothing no timer runs: nothing would be extended or settled before all leases are over.
+    while (this.#held.isOverdue(record)) await pause(environment, 10, undefined);
     try {
       if (!record.signal.aborted) await this.#handler(record);
       const reason = record.rejection;
