@@ -33,12 +33,11 @@ import type { Deadline } from "./deadlines.ts";
 import { streamed } from "./streamed.ts";
 import { LineIntake } from "./ndjson-intake.ts";
 import { LineRecords, parseJsonLine, type LineBatch, type ParseLine } from "./ndjson-records.ts";
-import { checkRecords, placeRecords, type Placed } from "./placement.ts";
+import { checkRecords, placeRecords, refuseMisfits, type Placed } from "./placement.ts";
 import { problemOf } from "./problem.ts";
 import { ReceiptBacklog } from "./receipt-backlog.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
 import { carryingTrace, produce } from "./traces.ts";
-import { invalidRecords } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 import type { Holder } from "./turns.ts";
 import { payDebt } from "./throttling.ts";
@@ -298,7 +297,7 @@ class LineWriter {
     return foreign ? cutBefore(batch, foreign.index, { ...foreign.refusal, members: {} }) : batch;
   }
 
-  /** Ends before the first record whose partition is not there; keyless records stay together. */
+  /** Ends before the first record that the topic cannot take; keyless records stay together. */
   #placeable(batch: LineBatch, view: TopicView): LineBatch {
     const { services, partition } = this.#call;
     for (const record of batch.records) {
@@ -309,11 +308,7 @@ class LineWriter {
     const fault = checkRecords(this.#call, view, batch.records)[0];
     if (fault === undefined) return batch;
     const { index = 0, code, detail } = fault;
-    return cutBefore(
-      batch,
-      index,
-      invalidRecords(`Cannot place the record: ${detail}`, [{ code, detail }]),
-    );
+    return cutBefore(batch, index, refuseMisfits([{ code, detail }]));
   }
 
   async #append(view: TopicView, placed: Placed): Promise<readonly Outcome[]> {

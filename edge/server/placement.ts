@@ -8,11 +8,11 @@ import type { TopicView } from "../../src/broker/broker.ts";
 import { partitionForKey } from "../../src/bytes/murmur2.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
-import { timestampFault } from "../../src/records/batch-validator.ts";
+import { keyNeeded, timestampFault } from "../../src/records/batch-validator.ts";
 import { headerNames } from "../contract/names.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { InputError } from "./problem.ts";
-import { errorsMax, invalidRecords, type RecordInput } from "./record-json.ts";
+import { errorsMax, type RecordInput } from "./record-json.ts";
 
 /** The records of one partition and their places in the request. */
 export interface PartitionRecords {
@@ -70,9 +70,7 @@ export function placeRecords(
 ): Placed | Refusal {
   if (call.partition >= view.partitions) return unknownPartition(call.topic, call.partition, view);
   const errors = checkRecords(call, view, records);
-  if (errors.length > 0) {
-    return invalidRecords(`Cannot write records: ${errors[0].detail}`, errors);
-  }
+  if (errors.length > 0) return refuseMisfits(errors);
   const now = call.services.world.now();
   let keyless = -1;
   for (const record of records) {
@@ -98,7 +96,7 @@ function keylessPartition(call: RouteContext, view: TopicView): number {
     : partitionForKey(encodeUtf8(key), view.partitions);
 }
 
-/** Which records the topic cannot take, by their partitions and timestamps; in request order. The broker judges each
+/** Which records the topic cannot take, by their keys, partitions and timestamps; in request order. The broker judges each
  *  partition's batch by itself: what it would refuse must be found here, before another partition's is appended. */
 export function checkRecords(
   call: RouteContext,
@@ -109,7 +107,9 @@ export function checkRecords(
   let rules: (TopicView & { readonly now: number }) | undefined;
   const timed = view.timestampType === "CreateTime";
   for (let index = 0; index < records.length && errors.length < errorsMax; index++) {
-    const { partition, timestamp } = records[index];
+    const { key, partition, timestamp } = records[index];
+    if (key === null && view.compacted)
+      errors.push({ index, code: "invalid_record", detail: keyNeeded });
     const late =
       timed && timestamp >= 0
         ? timestampFault(timestamp, (rules ??= { ...view, now: call.services.world.now() }))
@@ -118,13 +118,19 @@ export function checkRecords(
     if (partition < 0) continue;
     if (call.partition >= 0 && partition !== call.partition) {
       const detail = `the path says partition ${call.partition}, the record ${partition}`;
-      errors.push({ index, code: "invalid_record", detail });
+      errors.push({ index, code: "invalid_request", detail });
     } else if (partition >= view.partitions) {
       const { detail } = unknownPartition(view.name, partition, view);
       errors.push({ index, code: "unknown_topic_or_partition", detail });
     }
   }
   return errors;
+}
+
+/** Of what checkRecords() has found; not empty. */
+export function refuseMisfits(errors: readonly InputError[]): Refusal {
+  const code = errors[0].code === "invalid_record" ? "invalid_record" : "invalid_request";
+  return refuse(code, `Cannot write records: ${errors[0].detail}`, { members: { errors } });
 }
 
 function byPartition(records: readonly RecordInput[]): readonly PartitionRecords[] {

@@ -17,9 +17,9 @@ import type { HttpAnswer } from "../http/message.ts";
 import { GroupMember, placesOf } from "./group-member.ts";
 import { auditMove, checkOffsets } from "./group-offsets.ts";
 import { fenced } from "./group-requests.ts";
-import { checkRecords } from "./placement.ts";
+import { checkRecords, refuseMisfits } from "./placement.ts";
 import { countExpired } from "./receipts.ts";
-import { errorsMax, invalidRecords } from "./record-json.ts";
+import { errorsMax } from "./record-json.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 import { partitionCountOf } from "./throttling.ts";
@@ -187,7 +187,7 @@ async function refuseRecords(
   }
   if (expired > 0) call.setHeader(headerNames.recordsExpired, String(expired));
   if (errors.length === 0) return call.lapsed();
-  return invalidRecords(`Cannot write records: ${errors[0].detail}`, errors.slice(0, errorsMax));
+  return refuseMisfits(errors.slice(0, errorsMax));
 }
 
 /** Proxies refuse longer headers. */

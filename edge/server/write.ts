@@ -541,15 +541,15 @@ function answerOutcomes(
   { placed, outcomes }: { placed: Placed; outcomes: readonly Outcome[] },
 ): HttpAnswer {
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
-  const { length } = placed.records;
-  if (call.query.acks === "0") return call.json(202, { accepted: length });
   if (call.query.acks === "all-regions") setReachedHeader(call, outcomes);
-  for (const one of outcomes) if (one.ok) call.services.metrics.recordsWritten += one.recordCount;
   const failed = outcomes.filter((outcome) => !outcome.ok);
   const first = failed[0];
   const alike = failed.every((refusal) => refusal.code === first?.code);
   if (first !== undefined && failed.length === outcomes.length && alike)
     return call.refuse(worstOf(failed));
+  const accepted = outcomes.reduce((sum, one) => sum + (one.ok ? one.recordCount : 0), 0);
+  if (call.query.acks === "0") return call.json(202, { accepted });
+  call.services.metrics.recordsWritten += accepted;
   const expired = countExpired(placed.records, view, call.services.world);
   if (expired > 0) call.setHeader(headerNames.recordsExpired, String(expired));
   setIdempotencyHeaders(call, outcomes);

@@ -186,7 +186,7 @@ class RecordJudge {
   judge(index: number, record: RecordCursor): void {
     const { compacted, timestampType } = this.#rules;
     if (compacted && record.keyLength < 0) {
-      this.#add("invalid_record", index, "A record of a compacted topic needs a key");
+      this.#add("invalid_record", index, keyNeeded);
     } else if (record.headerCount > limits.headersPerRecordMax) {
       const detail = `A record must have at most ${limits.headersPerRecordMax} headers, got ${record.headerCount}`;
       this.#add("invalid_record", index, detail);
@@ -230,3 +230,5 @@ export function timestampFault(timestamp: number, rules: TimestampRules): string
   if (now - timestamp <= timestampBeforeMaxMs) return null;
   return `Timestamp must be at least ${now - timestampBeforeMaxMs} (message.timestamp.before.max.ms is ${timestampBeforeMaxMs}), got ${timestamp}`;
 }
+
+export const keyNeeded = "A record of a compacted topic needs a key";

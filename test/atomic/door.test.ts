@@ -110,6 +110,11 @@ test.each([
 test("what one partition refuses is aborted in the others", async () => {
   await door.ask("PUT /v1/topics/b", { configs: { "cleanup.policy": "compact" } });
   expect(told(await commit({ records: both("keyless") }))).toBe("400 invalid_record none");
+  // Only the broker finds this one: gzip makes a small batch larger.
+  const configs = { "compression.type": "gzip", "max.message.bytes": "80" };
+  await door.ask("PUT /v1/topics/tight", { configs });
+  const records = ["a", "tight"].map((topic) => ({ topic, value: "x" }));
+  expect(told(await commit({ records }))).toBe("413 message_too_large none");
   await commit({ records: [{ topic: "a", value: "next" }] });
   expect(await read("a")).toBe("next");
 });

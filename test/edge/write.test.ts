@@ -103,6 +103,25 @@ describe("POST .../records", () => {
     ).toBe(200);
   });
 
+  test("acks=0 tells a refusal that the node knows of", async () => {
+    const line = "POST /v1/topics/t/partitions/0/records?acks=0";
+    const records = [{ value: "a" }];
+    const { json } = await node.ask(line, { records }, { "rivulet-expected-offset": "7" });
+    expect(json).toMatchObject({ code: "expected_offset_mismatch" });
+  });
+
+  test("a record without a key for a compacted topic is named, and nothing is appended", async () => {
+    const configs = { "cleanup.policy": "compact" };
+    await node.ask("POST /v1/topics", { name: "c", partitions: 2, configs });
+    const records = [
+      { key: "k", value: "a", partition: 0 },
+      { value: "b", partition: 1 },
+    ];
+    const { json } = await node.ask("POST /v1/topics/c/records", { records });
+    expect(json).toMatchObject({ status: 400, errors: [{ index: 1, code: "invalid_record" }] });
+    expect(await values("GET /v1/topics/c/records")).toEqual([]);
+  });
+
   test("creates the topic and says so once", async () => {
     const first = await node.ask("POST /v1/topics/new/records", { records: [{ value: "a" }] });
     expect([first.status, first.headers.get("rivulet-topic-created")]).toEqual([200, "true"]);
