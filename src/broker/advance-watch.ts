@@ -4,7 +4,7 @@
 // Promise: runs only while somebody waits; what it hears is told once for each change; a leader that goes away is
 // looked for again, with pauses. Left to others: who waits (partition-log.ts), reading what has come.
 
-import type { World } from "../world.ts";
+import { pause, type World } from "../world.ts";
 import type { PartitionBounds } from "../partition/append.ts";
 import type { LeaderFinder } from "./leader-finder.ts";
 import { leaderIn, waitAdvanceCall } from "./partition-verbs.ts";
@@ -79,7 +79,7 @@ export class AdvanceWatch {
     );
     const isNews = answer?.ok === true && answer.bounds.highWatermark > highWatermark;
     const isEarly = this.#parts.world.monotonic() - began < waitMs / 2;
-    if (!isNews && isEarly && !signal.aborted) await this.#pause(signal);
+    if (!isNews && isEarly) await this.#pause(signal);
   }
 
   async #hear(leader: number, signal: AbortSignal): Promise<void> {
@@ -100,16 +100,6 @@ export class AdvanceWatch {
   }
 
   #pause(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#parts.world.setTimer(pauseMs, () => {
-        signal.removeEventListener("abort", end);
-        resolve();
-      });
-      const end = (): void => {
-        timer.cancel();
-        resolve();
-      };
-      signal.addEventListener("abort", end, { once: true });
-    });
+    return pause(this.#parts.world, pauseMs, signal);
   }
 }
