@@ -14,6 +14,7 @@ import { awaited, RivuletError } from "./errors.ts";
 import { GroupRecord, type GroupRecordJson } from "./group-record.ts";
 import { segment, type Transport } from "./transport.ts";
 import { decoding, type Showing } from "./reading.ts";
+import type { Gap } from "./tail-follower.ts";
 
 export interface GroupOptions extends Showing {
   /** Where the group begins in a partition for which it has committed nothing. Default: earliest. */
@@ -26,6 +27,8 @@ export interface GroupOptions extends Showing {
   readonly workMsMax?: number;
   /** Records that are fetched at once, default 500. */
   readonly maxRecords?: number;
+  /** Retention has passed the group's position. Reading goes on either way. */
+  readonly onGap?: (gap: Gap & { readonly topic: string }) => void;
   /** Stops it as stop() does. */
   readonly signal?: AbortSignal;
 }
@@ -48,6 +51,7 @@ interface Answered {
   readonly token: string;
   readonly heartbeatMs: number;
   readonly records?: readonly GroupRecordJson[];
+  readonly gaps?: readonly (Done & { readonly wanted: number })[];
   /** Partitions for which others wait. */
   readonly wantedBack?: readonly unknown[];
 }
@@ -200,6 +204,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     try {
       await this.#commitOutput();
       const answer = await this.#ask("poll", { ...this.#wants, ...said, waitMs }, signal);
+      for (const { offset, ...gap } of answer.gaps ?? [])
+        if (offset > gap.wanted) this.#options.onGap?.({ ...gap, logStartOffset: offset });
       this.#takeAnew(answer.token);
       this.#failures = 0;
       this.#records = (answer.records ?? []).map((record) => new GroupRecord(record));

@@ -77,6 +77,13 @@ describe("group().consume()", () => {
     expect(await lagOf("handler")).toBe(0);
   });
 
+  test("is not idle while records wait, however long the last one took", async () => {
+    const node = scripted([polled([0]), polled([1]), polled([]), json(200, { left: true })]);
+    const seen: number[] = [];
+    await node.client.group("g").consume("t", ({ offset }) => seen.push(offset), { idleMs: 0 });
+    expect(seen).toEqual([0, 1]);
+  });
+
   test("hands over without repetition when it is stopped", async () => {
     const topic = await topicOf(10);
     const seen: GroupRecord[] = [];
