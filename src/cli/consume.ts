@@ -11,6 +11,7 @@ import {
   connect,
   RivuletError,
   type Client,
+  type Gap,
   type Page,
   type Start,
 } from "../../edge/client/client.ts";
@@ -30,6 +31,12 @@ import { escapeControls, lineOfRecord, type PrintFormat } from "./record-line.ts
 
 const pageRecords = 1_000;
 const pageBytes = 4 * 1024 * 1024;
+
+interface Reading {
+  readonly call: Invocation;
+  readonly printer: Printer;
+  readonly told: Interruptions;
+}
 
 export async function consume(call: Invocation): Promise<number> {
   const { consistency, untilEnd, group, file } = call.options;
@@ -53,7 +60,7 @@ export async function consume(call: Invocation): Promise<number> {
   });
   try {
     if (call.options.group !== null) return await followInGroup(client, { call, printer, told });
-    if (call.options.untilEnd) await readToEnd(client, call, printer);
+    if (call.options.untilEnd) await readToEnd(client, { call, printer, told });
     else await follow(client, { call, printer, told });
     await printer.flush();
   } catch (thrown) {
@@ -172,8 +179,7 @@ async function printSetAside(call: Invocation, path: string): Promise<number> {
     throw new Failure(
       "--group, --last, --from latest, --where and --decode need a node: they do not go with --file",
     );
-  const start = positionOf(from ?? "earliest") as { offset?: number; timestamp?: string };
-  const since = start.timestamp === undefined ? -Infinity : Date.parse(start.timestamp);
+  const start = positionOf(from ?? "earliest") as { offset?: number; timestamp?: number };
   const { setAsideRecords } = await import("../node/set-aside-records.ts");
   // The last flush() rejects for a write that has failed.
   const printer = new Printer(call, () => undefined);
@@ -181,7 +187,7 @@ async function printSetAside(call: Invocation, path: string): Promise<number> {
     topic: call.positionals[0],
     partition,
     offset: start.offset ?? 0,
-    since,
+    since: start.timestamp ?? -Infinity,
     acceptLoss: call.options.acceptLoss,
   })) {
     await printer.print(record);
@@ -191,7 +197,7 @@ async function printSetAside(call: Invocation, path: string): Promise<number> {
   return 0;
 }
 
-async function readToEnd(client: Client, call: Invocation, printer: Printer): Promise<void> {
+async function readToEnd(client: Client, { call, printer, told }: Reading): Promise<void> {
   const [topic] = call.positionals;
   const where = call.options.where ?? undefined;
   const wanted = {
@@ -204,6 +210,7 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
     maxBytes: pageBytes,
   };
   let page = await client.read(topic, { ...startOf(call, "earliest"), ...wanted });
+  told.over();
   if (page.partitions.length === 0) return await readOwnKeys(client, page, { call, printer });
   // Among regions, a page that stops before the end tells the ends of the replicas there, which may lag.
   const isWhole = page.partitions.every((one) => one.nextOffset >= one.highWatermark);
@@ -217,10 +224,7 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
         maxRecords: 1,
       });
   if (wanted.consistency !== undefined) tellAge(call, latest);
-  const ends = new Map(
-    latest.partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
-  );
-  const endOf = (partition: number): number => ends.get(partition) ?? 0;
+  const endOf = endsOf(latest);
   for (;;) {
     for (const record of page.records)
       if (record.offset < endOf(record.partition)) await printer.print(record.toJSON());
@@ -232,6 +236,19 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
     page = await client.read(topic, { from: { cursor: page.cursor }, ...wanted });
     if (where !== undefined) call.terminal.progress("");
   }
+}
+
+type EndOf = (partition: number) => number;
+
+function endsOf({ partitions }: Page): EndOf {
+  const ends = new Map(
+    partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
+  );
+  return (partition) => ends.get(partition) ?? 0;
+}
+
+function tellGap({ terminal }: Invocation, gap: Gap): void {
+  terminal.say(`Records are missing, retention took them: ${JSON.stringify(gap)}`);
 }
 
 function tellAge({ terminal }: Invocation, { ageMs = 0 }: Page): void {
@@ -285,18 +302,14 @@ function percentOf({ partitions }: Page): number {
   return Math.floor((100 * upTo("nextOffset")) / Math.max(1, upTo("highWatermark")));
 }
 
-async function follow(
-  client: Client,
-  { call, printer, told }: { call: Invocation; printer: Printer; told: Interruptions },
-): Promise<void> {
+async function follow(client: Client, { call, printer, told }: Reading): Promise<void> {
   const { terminal, positionals } = call;
   const consumer = client.consume(positionals[0], {
     ...startOf(call, "latest"),
     where: call.options.where ?? undefined,
     isolation: isolationOf(call),
     schema: decodes(call),
-    onGap: (gap) =>
-      terminal.say(`Records are missing, retention took them: ${JSON.stringify(gap)}`),
+    onGap: (gap) => tellGap(call, gap),
   });
   await consumer.open();
   told.over();
@@ -310,12 +323,11 @@ async function follow(
 
 /** When nothing came for so long, a group's member has its share: until then partitions may still be on their way. */
 const idleMs = 3_000;
+/** While newer records come, the group is asked so often whether it has passed the end. */
+const askEveryMs = 1_000;
 
 /** What is printed is committed, and Ctrl-C hands over. */
-async function followInGroup(
-  client: Client,
-  { call, printer, told }: { call: Invocation; printer: Printer; told: Interruptions },
-): Promise<number> {
+async function followInGroup(client: Client, { call, printer, told }: Reading): Promise<number> {
   const { options, positionals } = call;
   const { group, from, partition, last, untilEnd } = options;
   if (partition !== null || last !== null)
@@ -326,6 +338,13 @@ async function followInGroup(
     );
   if (from !== null && from !== "earliest" && from !== "latest")
     throw new Failure("With --group, --from is where a new group begins: earliest or latest");
+  const endOf = untilEnd
+    ? endsOf(await client.read(positionals[0], { from: "latest", isolation: isolationOf(call) }))
+    : () => Infinity;
+  // A poll may wait long for its answer. This shows at once whether there is a node.
+  if (!untilEnd) await client.admin.listTopics({ prefix: positionals[0] }).next();
+  told.over();
+  let askAt = 0;
   const interrupt = listenForInterrupt(systemWorld);
   const consumer = client.group(group ?? "").consume(positionals[0], {
     ...(from === null ? {} : { from }),
@@ -333,6 +352,7 @@ async function followInGroup(
     isolation: isolationOf(call),
     schema: decodes(call),
     signal: interrupt.signal,
+    onGap: (gap) => tellGap(call, gap),
   });
   try {
     for await (const record of consumer) {
@@ -340,11 +360,30 @@ async function followInGroup(
       await printer.print(record.toJSON());
       await printer.flush();
       if (printer.done) consumer.stop();
+      else if (record.offset >= endOf(record.partition) && systemWorld.monotonic() >= askAt) {
+        if ((await unreadPartitions(client, call, endOf)).length === 0) consumer.stop();
+        askAt = systemWorld.monotonic() + askEveryMs;
+      }
     }
   } finally {
     interrupt.release();
   }
-  return interrupt.exitCode() ?? 0;
+  if (!untilEnd || printer.done || interrupt.signal.aborted) return interrupt.exitCode() ?? 0;
+  const unread = await unreadPartitions(client, call, endOf);
+  if (unread.length > 0)
+    call.terminal.say(
+      `Not read to the end: partition ${unread.join(", ")}. Another member may have them, also one that has just died: rivulet groups describe ${group}`,
+    );
+  return 0;
+}
+
+/** Those in which the group has not committed all records before the end. */
+async function unreadPartitions(client: Client, call: Invocation, endOf: EndOf): Promise<number[]> {
+  const { partitions } = await client.admin.describeGroup(call.options.group ?? "");
+  return partitions
+    .filter(({ topic, lag }) => topic === call.positionals[0] && lag > 0)
+    .filter(({ partition, offset }) => (offset ?? 0) < endOf(partition))
+    .map(({ partition }) => partition);
 }
 
 /** Where to begin. Throws Failure for a --from that is none. */
@@ -360,7 +399,8 @@ function startOf(
 function positionOf(from: string): Start {
   if (from === "earliest" || from === "latest") return from;
   if (/^\d{1,16}$/.test(from)) return { offset: Number(from) };
-  if (/^\d{4}-\d\d-\d\d/.test(from) && !Number.isNaN(Date.parse(from))) return { timestamp: from };
+  if (/^\d{4}-\d\d-\d\d/.test(from) && !Number.isNaN(Date.parse(from)))
+    return { timestamp: Date.parse(from) };
   throw new Failure(
     `--from must be earliest, latest, an offset or a time such as 2026-01-31T12:00:00Z, got "${from}"`,
   );

@@ -1,0 +1,71 @@
+// Where `rivulet consume` ends, and what it says of records that it does not print.
+
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
+import { startBroker, type TestBroker } from "../../src/testing/index.ts";
+import { runLine } from "./memory-terminal.ts";
+
+let broker: TestBroker;
+beforeAll(async () => {
+  broker = await startBroker();
+});
+afterAll(() => broker[Symbol.asyncDispose]());
+
+const consume = (line: string) => runLine(`consume ${line} --url ${broker.url}`);
+const fill = (topic: string, length: number) =>
+  broker.send(
+    topic,
+    Array.from({ length }, (_, value) => ({ value })),
+  );
+
+/** Runs `before` ahead of each request whose URL holds `part`. */
+function intercept(part: string, before: (count: number) => unknown): Disposable {
+  const real = fetch;
+  let count = 0;
+  return spyOn(globalThis, "fetch").mockImplementation((async (url: string, init: RequestInit) => {
+    if (url.includes(part)) await before(count++);
+    return await real(url, init);
+  }) as typeof fetch);
+}
+
+test("a member fails where no node has ever answered", async () => {
+  const { code, err } = await runLine("consume orders --group g --url http://127.0.0.1:1");
+  expect(err).toContain("No answer from");
+  expect(code).toBe(1);
+});
+
+test.each([
+  ["polled", "--group polled --max 1001", "/poll"],
+  ["paged", "--until-end", "cursor="],
+])("a topic that is %s is printed whole over a broken connection", async (topic, flags, part) => {
+  await fill(topic, 1_001);
+  using _ = intercept(part, (count) => {
+    if (count < 2) throw new TypeError("connection reset");
+  });
+  const { code, out } = await consume(`${topic} ${flags}`);
+  expect([code, out.split("\n").length]).toEqual([0, 1_002]);
+});
+
+test("--until-end ends a member while records keep coming", async () => {
+  await fill("busy", 2);
+  using _ = intercept("/poll", (count) => count > 0 && broker.send("busy", { value: "new" }));
+  expect(await consume("busy --group busy --until-end --max 9")).toEqual({
+    code: 0,
+    out: "0\n1\nnew\n",
+    err: "",
+  });
+  expect(await broker.lagOf("busy")).toBe(0);
+});
+
+test("a member says that records were deleted before it read them", async () => {
+  await fill("cut", 4);
+  await consume("cut --group cut --max 1");
+  await fetch(`${broker.url}/v1/topics/cut/partitions/0/records?before=3`, { method: "DELETE" });
+  const { out, err } = await consume("cut --group cut --max 1");
+  expect(out).toBe("3\n");
+  expect(err).toMatch(/^Records are missing.*"wanted":1,"logStartOffset":3/);
+});
+
+test("--from takes a day", async () => {
+  await fill("dated", 1);
+  expect((await consume("dated --from 2020-01-31 --until-end")).out).toBe("0\n");
+});
