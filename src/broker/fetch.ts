@@ -23,7 +23,7 @@ import { isControlAt } from "../records/control-batch.ts";
 import { plainBatch } from "../records/plain-batch.ts";
 import type { ReadSurvey } from "../cluster/read-survey.ts";
 import { TurnBudget } from "../turn-budget.ts";
-import type { World } from "../world.ts";
+import { nextTurn, type World } from "../world.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
 import { latest, outOfRange } from "./log-bounds.ts";
@@ -41,6 +41,8 @@ export const waitingBatchesMax = 64;
 /** Positions and batches that all wide fetches together read before other clients are served: one write to every partition wakes
  *  all of them. */
 const stepsPerTurn = 1_024;
+/** Logs that one fetch opens: a thousand held the thread for 200 ms. */
+const openedPerTurn = 64;
 /** Those that have found too little look again by the clock, so many steps in this time: they are woken by every write. */
 const lookAgainMs = 10;
 
@@ -80,13 +82,15 @@ export class Fetching {
     if (this.#parts.shutdown.isOver) return stopping();
     this.counters.requests += 1;
     let pending = new PendingFetch(this.#parts, request);
-    const { regions, world } = this.#parts;
+    const { regions, world, steps } = this.#parts;
     const began = world.monotonic();
     await pending.begin(regions);
     this.durations.add(world.monotonic() - began);
     if (!pending.enough && request.maxWaitMs > 0 && request.signal?.aborted !== true) {
       const refusal = await this.#wait(pending, request);
       if (refusal !== null) return refusal;
+      // The waits of a crowd end together.
+      if (pending.isWide && !pending.enough) await steps.take("", request.positions.length);
       if (pending.isOnlyCounting) {
         pending.release();
         if (request.mayOnlyCount === true) return { ...pending.response(), isOnlyCounted: true };
@@ -209,10 +213,17 @@ class PendingFetch {
     this.release();
   }
 
-  /** Opens what is closed, all at once: after a crash each log commits its tail, and together they share a flush. */
-  #open(): Promise<unknown> | null {
+  /** Opens what is closed, and waits for none before the last is begun: after a crash each log commits its tail, and together
+   *  they share a flush. */
+  #open(from = 0): Promise<unknown> | null {
     if (this.#positions.length < 2) return null;
-    const opening = this.#positions.flatMap(({ log }) => log?.open() ?? []);
+    const opening: Promise<unknown>[] = [];
+    for (let at = from; at < this.#positions.length; at += 1) {
+      if (opening.length === openedPerTurn)
+        return Promise.all([...opening, nextTurn(this.#world).then(() => this.#open(at))]);
+      const opened = this.#positions[at].log?.open();
+      if (opened) opening.push(opened);
+    }
     return opening.length < 2 ? null : Promise.all(opening);
   }
 
@@ -231,8 +242,7 @@ class PendingFetch {
     let begun = 0;
     for (const position of this.#positions) {
       if (this.bytes >= maxBytes || limit.isReached) return await this.#learnUnreadBounds();
-      if (!position.asked && ++begun % stepsPerTurn === 0)
-        await new Promise<void>((resolve) => this.#world.defer(resolve));
+      if (!position.asked && ++begun % stepsPerTurn === 0) await nextTurn(this.#world);
       let more = !position.asked || position.behind;
       for (let first = this.bytes === 0; more; first = false) {
         const { held } = position;

@@ -2,6 +2,7 @@
 
 import { afterEach, expect, spyOn, test } from "bun:test";
 import type { FetchRequest, FetchResponse } from "../../src/broker/broker.ts";
+import { PartitionLog } from "../../src/broker/partition-log.ts";
 import { limits } from "../../src/limits.ts";
 import { Reader } from "../../src/partition/reader.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
@@ -164,4 +165,24 @@ test("each wide fetch in line is woken once", async () => {
   using queued = spyOn(TurnBudget.prototype, "later");
   await Promise.all(Array.from({ length: 40 }, () => node.fetch()));
   expect(queued.mock.calls.length).toBeWithin(1, 41);
+});
+
+test("wide waits that end together are answered in turns", async () => {
+  const node = await nodeWith(256);
+  const leaving = new AbortController();
+  const wanted = { minBytes: 1, maxWaitMs: 30_000, signal: leaving.signal };
+  const waiting = Array.from({ length: 12 }, () => node.fetch(wanted));
+  while (node.broker.metrics()["fetch_waits_total"] < 12) await settle();
+  using queued = spyOn(TurnBudget.prototype, "later");
+  leaving.abort();
+  await Promise.all(waiting);
+  expect(queued.mock.calls.length).toBeGreaterThanOrEqual(8);
+});
+
+test("a fetch opens a few logs in each turn", async () => {
+  const node = await nodeWith(256);
+  using opened = spyOn(PartitionLog.prototype, "open");
+  const fetched = node.fetch();
+  expect(opened).toHaveBeenCalledTimes(64);
+  expect(countsOf(await fetched)).toHaveLength(256);
 });
