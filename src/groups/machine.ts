@@ -305,6 +305,9 @@ function poll(turn: Turn, request: RequestOf<"poll">): AnswerOf<"poll"> {
   }
   const heartbeat = { ...rest, groupId, memberId, memberEpoch: epoch, skipsInternalTopics: true };
   const alive = heartbeatOfConsumer(turn, { ...heartbeat, kind: "consumerHeartbeat" });
+  // Kafka's code for a group that cannot be converted would tell a fetch loop to join again, for ever.
+  if (!alive.ok && alive.code === "group_id_not_found")
+    return refuse("inconsistent_group_protocol", alive.detail);
   if (!alive.ok) return alive;
   const owned = consumerState(turn, groupId)?.members.get(memberId)?.current.assignedPartitions;
   const assignment = (owned ?? []).map((one) => {

@@ -76,3 +76,29 @@ test("a static member that goes back to the classic protocol takes the group alo
   expect(club.refused("syncGroup", { memberId, generation })).toBe("rebalance_in_progress");
   expect(club.now("joinGroup", { memberId, instanceId, protocols }).leader).toBe(memberId);
 });
+
+describe("a classic group with user data in its assignments", () => {
+  function assignedBy(name: string): Club {
+    const club = new Club();
+    club.ask("joinGroup", { protocols: [{ name, metadata: subscriptionOf(topics) }] });
+    club.trial.pass(5_000);
+    // Version 0, no partitions, one byte of user data.
+    const assignment = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7);
+    const memberId = "new";
+    club.now("syncGroup", { memberId, generation: 1, assignments: [{ memberId, assignment }] });
+    return club;
+  }
+  const joining = { memberId: "b", memberEpoch: 0, topics, owned: [], rebalanceTimeoutMs: 60_000 };
+
+  test("takes a new member if that is librdkafka's sticky assignor", () => {
+    const { answer } = assignedBy("cooperative-sticky").ask("consumerHeartbeat", joining);
+    expect(answer).toMatchObject({ ok: true });
+  });
+
+  test.each([
+    ["consumerHeartbeat", "group_id_not_found"],
+    ["poll", "inconsistent_group_protocol"],
+  ] as const)("of another assignor refuses %s with %s", (kind, code) => {
+    expect(assignedBy("stream").ask(kind, joining).answer).toMatchObject({ code });
+  });
+});

@@ -72,8 +72,9 @@ function memberState(
   const assignment = readAssignment(member.assignment);
   const isOurs = group.protocolType === consumerProtocolType;
   if (!isOurs || subscription === null || assignment === null) return null;
-  // What an assignor of the user's own keeps there would be lost.
-  if (assignment.userData !== null && assignment.userData.length > 0) return null;
+  // What an assignor of the user's own keeps there would be lost. librdkafka's sticky one only echoes the subscription's.
+  const hasUserData = assignment.userData !== null && assignment.userData.length > 0;
+  if (hasUserData && group.protocol !== "cooperative-sticky") return null;
   const target = assignment.assignedPartitions.flatMap(({ topic, partitions }) => {
     const topicId = topics.named(topic)?.topicId;
     return topicId === undefined
