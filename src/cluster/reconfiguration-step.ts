@@ -67,7 +67,22 @@ export function nextStep(given: ReconfigurationView): ReconfigurationStep {
     catchUp(view) ??
     handOver(view, [...given.target.voters, ...interim.voters]) ??
     (isEqual(members, target) ? { kind: "done" } : { kind: "change", target });
-  return step.kind === "change" ? (keepCopies(step.target.voters, view) ?? step) : step;
+  if (step.kind !== "change") return step;
+  return keepCopies(step.target.voters, view) ?? oneLearner(step.target, view) ?? step;
+}
+
+/** A partition's sole voter changes one learner at a time. More would take a joint configuration, in which it still commits alone,
+ *  but would not go on after a lost write as a sole voter does (consensus/lost-tail.ts). */
+function oneLearner(
+  { voters, learners: wanted }: MembersTarget,
+  { members, oneANode }: ReconfigurationView,
+): ReconfigurationStep | null {
+  if (!oneANode || voters.length > 1 || !sameSet(voters, members.voters)) return null;
+  const leaving = members.learners.findIndex((one) => !includes(wanted, one));
+  const coming = wanted.filter((one) => !includes(members.learners, one));
+  const learners =
+    leaving >= 0 ? members.learners.toSpliced(leaving, 1) : [...members.learners, coming[0]];
+  return { kind: "change", target: { voters, learners } };
 }
 
 /** A voter leaves when a majority of the next `voters` is heard and has what is committed. Before that it may hold the only

@@ -61,7 +61,13 @@ const table: readonly [string, Parameters<typeof viewOf>[0], object][] = [
     { voters: "4 2 3", learners: "1 5", target: "1 5 2'" },
     change("4 1 5 2"),
   ],
-  ["what is missing learns first", { voters: "1", target: "1 2 3" }, change("1", "2 3")],
+  ["what is missing learns first", { voters: "1 4", target: "1 2 3" }, change("1 4", "2 3")],
+  ["a sole voter adds one learner at a time", { voters: "1", target: "1 2 3" }, change("1", "2")],
+  [
+    "a sole voter drops a learner before it adds one",
+    { voters: "1", learners: "4", target: "1", targetLearners: "2" },
+    change("1"),
+  ],
   [
     "a learner that is behind is waited for",
     { voters: "1", learners: "2 3", target: "1 2 3", behind: "3" },
@@ -172,8 +178,8 @@ const table: readonly [string, Parameters<typeof viewOf>[0], object][] = [
   ],
   [
     "learners that nobody wants go with the next change",
-    { voters: "1", learners: "4", target: "1", targetLearners: "2" },
-    change("1", "2"),
+    { voters: "1 3", learners: "4", target: "1 3", targetLearners: "2" },
+    change("1 3", "2"),
   ],
   [
     "a learner that is down keeps nobody from voting",
