@@ -5,10 +5,10 @@
 
 import { decodeConfiguration } from "../consensus/configuration.ts";
 import { raftIdOf } from "../consensus/identity.ts";
-import type { ReplicaHost } from "../consensus/replica.ts";
+import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import { askAtStart, type StartingNode } from "./older-metadata.ts";
-import type { LogCopy } from "./replica-verdict.ts";
+import type { LogCopy, Reach } from "./replica-verdict.ts";
 
 const verb = "log-ends";
 /** Logs in one call. */
@@ -27,7 +27,7 @@ export function serveCopies({ calls, journal, nodeId }: StartingNode, host: Repl
   const describe = async (state: ReplicaState): Promise<PeerCopy> => {
     const replica = host.replica(state.logId);
     const leads = replica?.ready === true && (await replica.readBarrier(barrierMsMax)).ok;
-    return { ...copyOf(state, nodeId), logId: state.logId, leads };
+    return { ...copyOf(state, nodeId), logId: state.logId, leads, reach: reachOf(state, replica) };
   };
   calls.serve(verb, async ({ head }) => {
     const wanted = new Set(head as readonly string[]);
@@ -36,6 +36,13 @@ export function serveCopies({ calls, journal, nodeId }: StartingNode, host: Repl
     );
     return { head: await Promise.all(stored.map(describe)) };
   });
+}
+
+/** A candidate asks, and a leader sends, before its own disk has it. */
+function reachOf({ hardState, lastTerm, lastIndex }: ReplicaState, open: Replica | null): Reach {
+  const term = Math.max(hardState.term, open?.role.term ?? 0);
+  if (open?.role.leader !== true) return { term, lastTerm, lastIndex };
+  return { term, lastTerm: open.role.term, lastIndex: open.lastIndex };
 }
 
 /** The node's copies by log id; null: it did not answer within a second. Never rejects. */

@@ -12,9 +12,9 @@
 //
 // Why that is enough: the metadata names a replica before it enters a configuration and until it has left it, so whatever
 // was committed with this node's help is on a node that is asked. A stored voter among three or more was marked damaged by
-// the warning itself. It is kept here only if the log may have shrunk to two voters, which cannot replace it without its vote.
-// Without that mark it is kept here if it has a successor: the peers that could have warned may have restarted.
-// A learner with that mark is kept until it has left its log, or is known to be one of two voters.
+// the warning itself. Without that mark it is kept here if it has a successor: the peers that could have warned may have restarted.
+// A replica that the mark silences is kept here if its log may need its vote to replace it, as one of two voters or during a
+// move: until it has left the log, or all others have told how it can vote safely (consensus/vote-floor.ts).
 //
 // Until the peers have answered, such replicas stay closed too. And a warning may never come. So after every start a sole
 // voter, which needs nobody to acknowledge, also waits for current metadata, and one or two voters are compared if that names
@@ -27,9 +27,11 @@ import {
 } from "../consensus/configuration.ts";
 import { raftIdOf, replicaOf, type ReplicaIdentity } from "../consensus/identity.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
+import { isSilenced } from "../consensus/replica-faults.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
+import { term } from "../quantities.ts";
 import type { Timer } from "../world.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
@@ -37,10 +39,11 @@ import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts
 import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
 import {
+  floorFor,
   verdictOn,
-  verdictOnMarkedLearner,
   votersOf,
   type LogCopy,
+  type Reach,
   type Verdict,
 } from "./replica-verdict.ts";
 import { includes, mayStay } from "./topic-state.ts";
@@ -71,10 +74,6 @@ interface Candidate {
   /** The log's voters; null: they are being changed. */
   readonly settled: readonly ReplicaIdentity[] | null;
 }
-
-/** Once open it would take no part, and so never hear that its log has come to need its vote. */
-const isMarkedLearner = ({ own, stored }: Pick<Candidate, "own" | "stored">): boolean =>
-  hasLostVote(stored) && !votersOf(own.configuration.state).includes(own.raftId);
 
 /** By node id; null: no answer. */
 type Answers = ReadonlyMap<number, ReadonlyMap<string, PeerCopy> | null>;
@@ -118,7 +117,7 @@ export class Quarantine {
     const candidate = this.#candidate(logId);
     if (candidate === null) return false;
     if (this.#isChosen) return this.#held.get(logId) === candidate.own.raftId;
-    if (isMarkedLearner(candidate)) return true;
+    if (this.#mayBeMissed(candidate)) return true;
     const isSole = votersOf(candidate.own.configuration.state).length === 1;
     return isSole || (this.#hasLost && this.#isInDoubt(candidate));
   }
@@ -197,14 +196,19 @@ export class Quarantine {
     }
   }
 
-  #isInDoubt({ own, stored, hasSuccessor, others }: Candidate): boolean {
-    if (isMarkedLearner({ own, stored })) return true;
+  /** Once open it would take no part, and so never hear that its log has come to need its vote. */
+  #mayBeMissed({ own, stored, others, settled }: Candidate): boolean {
+    if (stored === null || !isSilenced(stored, this.#parts.nodeId)) return false;
+    const votes = votersOf(own.configuration.state).includes(own.raftId);
+    return others.length > 0 && (!votes || settled === null || settled.length < 3);
+  }
+
+  #isInDoubt(candidate: Candidate): boolean {
+    if (this.#mayBeMissed(candidate)) return true;
+    const { own, stored, hasSuccessor, others } = candidate;
     const voters = votersOf(own.configuration.state);
     const votes = voters.includes(own.raftId);
     if (votes && voters.length <= 2) return others.some((one) => !voters.includes(raftIdOf(one)));
-    // Not while others are named. One of them may be a former voter that missed its removal, and this replica would elect it.
-    // And a learner would get its vote first, in a joint change that the mark stops. Then it takes `cluster recover`.
-    if (votes && hasLostVote(stored) && others.length === 1) return this.#hasLost;
     if (votes && hasSuccessor && !hasLostVote(stored)) return this.#hasLost;
     if (!this.#hasLost || (votes && stored !== null && own.lastIndex > 0)) return false;
     // Both come from one counter: a later one was assigned after the loss.
@@ -239,10 +243,11 @@ export class Quarantine {
     const isWarned = this.#hasLost && !this.#parts.controller.alone;
     const copies = others.flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? []);
     const isSilent = others.some(({ nodeId }) => answers.get(nodeId) === null);
-    const isComplete = !isSilent || copies.some(({ leads }) => leads);
-    if (isMarkedLearner({ own, stored })) {
-      const known = isComplete ? verdictOnMarkedLearner(own, copies) : { kind: "wait" as const };
-      if (known !== null) return known;
+    const isLed = copies.some(({ leads }) => leads);
+    const isComplete = !isSilent || isLed;
+    if (stored !== null && isSilenced(stored, this.#parts.nodeId) && others.length > 0) {
+      if (isLed) return { kind: "replace" };
+      return isSilent ? { kind: "wait" } : this.#verdictOnSilenced(stored, copies);
     }
     const found = verdictOn(own, copies);
     const verdict: Verdict = found.kind === "abandon" && isSilent ? { kind: "wait" } : found;
@@ -260,6 +265,16 @@ export class Quarantine {
     return { kind: isContradicted && isSilent && !isAnswered ? "wait" : "admit" };
   }
 
+  #verdictOnSilenced(stored: ReplicaState, copies: readonly PeerCopy[]): Verdict {
+    const { host, nodeId, isRecovering } = this.#parts;
+    // A recovery has counted on its silence. A warning would take the floor away.
+    if (isRecovering?.() === true || host.recollection?.isWaiting === true) return { kind: "wait" };
+    const own = { ...copyOf(stored, nodeId), isEndUnsure: stored.lossesAtEnd > 0 };
+    // One that was open when it was marked stays silent until the next start.
+    const floor = host.replica(stored.logId) === null ? floorFor(own, copies) : null;
+    return floor === null ? { kind: "replace" } : { kind: "vote", floor };
+  }
+
   /** What fails is tried again in the next round. */
   async #settle(candidate: Candidate, answers: Answers): Promise<void> {
     const { logId, own } = candidate;
@@ -268,6 +283,7 @@ export class Quarantine {
     try {
       if (verdict.kind === "admit") await this.#admit(candidate, verdict);
       else if (verdict.kind !== "wait") await this.#giveUp(candidate);
+      if (verdict.kind === "vote") await this.#letVote(candidate, verdict.floor);
       if (verdict.kind === "abandon") await this.#adopt(candidate, verdict.configuration);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
@@ -279,13 +295,25 @@ export class Quarantine {
     { configuration, ahead = [] }: Verdict & { kind: "admit" },
   ): Promise<void> {
     if (configuration !== undefined) {
-      // It votes only to let its successor in: the mark would stop it in the middle of a later change of voters.
+      // It votes only to let its successor in.
       if (hasLostVote(candidate.stored)) await this.#giveUp(candidate);
       await this.#adopt(candidate, configuration);
       if (candidate.stored === null) await this.#reportGrowth(candidate.logId, configuration);
     }
     for (const raftId of ahead) await this.#replace(candidate.logId, replicaOf(raftId));
-    this.#held.delete(candidate.logId);
+    // The newer configuration may have silenced it.
+    if (!this.#mayBeMissed(candidate)) this.#held.delete(candidate.logId);
+  }
+
+  async #letVote({ logId, stored }: Candidate, floor: Reach): Promise<void> {
+    const { journal } = this.#parts;
+    if (stored === null || this.#storedOf(logId) !== stored) return;
+    const { replica, hardState } = stored;
+    const above = term(Math.max(hardState.term, floor.term) + 1);
+    await journal.enqueue({ replica, hardState: { ...hardState, term: above, vote: 0 } });
+    if (this.#storedOf(logId) !== stored) return;
+    journal.setVoteFloor(replica, floor);
+    this.#held.delete(logId);
   }
 
   async #adopt({ logId, own, stored }: Candidate, newer: KnownConfiguration): Promise<void> {
@@ -319,7 +347,7 @@ export class Quarantine {
   async #giveUp({ logId, own, stored }: Candidate): Promise<void> {
     const { host, journal } = this.#parts;
     // A damaged record is no such mark: that replica still votes, and may be mended.
-    if (stored !== null && !hasLostVote(stored)) {
+    if (stored !== null && (!hasLostVote(stored) || stored.voteFloor !== null)) {
       const why = "it may have forgotten votes. Did its folder come back from an older copy?";
       await journal.noteLoss(stored.replica, why);
       // It is open if the warning came late.

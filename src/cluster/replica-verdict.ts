@@ -7,6 +7,8 @@
 // Promise: pure. Left to others: which replicas are in doubt, and who must have answered (quarantine.ts).
 
 import type { KnownConfiguration } from "../consensus/configuration.ts";
+import { compareEnds } from "../consensus/vote-floor.ts";
+import type { LogEnd } from "../journal/journal.ts";
 
 type ConfState = KnownConfiguration["state"];
 
@@ -16,10 +18,19 @@ export interface LogCopy {
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly configuration: KnownConfiguration;
+  /** Of a peer's; an older version does not tell it. */
+  readonly reach?: Reach;
+}
+
+/** How far a replica has come, with what is not durable yet. */
+export interface Reach extends LogEnd {
+  readonly term: number;
 }
 
 export type Verdict =
   | { readonly kind: "wait" | "replace" }
+  /** It has the mark of a lost vote, and takes part until it is replaced (consensus/vote-floor.ts). */
+  | { readonly kind: "vote"; readonly floor: Reach }
   /** The log needs its vote, and that could elect a copy that lacks records: only `cluster recover` helps. */
   | { readonly kind: "abandon"; readonly configuration: KnownConfiguration }
   | {
@@ -51,15 +62,25 @@ export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
   return isOutdated ? { kind: "admit", configuration } : { kind: "admit" };
 }
 
-/** Of a replica with the mark of a lost vote, which is no voter as far as its disk knows. A sole voter promotes it without asking,
- *  so this holds for the moment only. Null: it is judged like any other. */
-export function verdictOnMarkedLearner(own: LogCopy, others: readonly LogCopy[]): Verdict | null {
-  if (others.length === 0) return null;
-  const configuration = newestConfiguration([own, ...others]);
-  const { voters, votersOutgoing, learners } = configuration.state;
-  if (learners.includes(own.raftId)) return { kind: "replace" };
-  const isSecond = voters.length === 2 && voters.includes(own.raftId);
-  return isSecond && votersOutgoing.length === 0 ? { kind: "admit", configuration } : null;
+/** Of a replica that the mark of a lost vote keeps from taking part, in a log without a leader; `others` are all that there are.
+ *  Null: it stays silent. Voters may be changed without it, so that holds for the moment only. */
+export function floorFor(
+  own: LogCopy & { readonly isEndUnsure: boolean },
+  others: readonly LogCopy[],
+): Reach | null {
+  const reaches = others.flatMap(({ reach }) => reach ?? []);
+  if (reaches.length < others.length) return null;
+  const { state } = newestConfiguration([own, ...others]);
+  const isOther = (id: number): boolean => id !== own.raftId;
+  if (votersOf(state).every(isOther)) return null;
+  // The others may not have heard that the newest is committed.
+  const known = [state, ...others.map(({ configuration }) => configuration.state)];
+  if (known.every((one) => isQuorum(one, isOther))) return null;
+  const { lastTerm, lastIndex } = [own, ...reaches].sort(compareEnds).at(-1)!;
+  const mayLack = own.isEndUnsure || compareEnds(own, { lastTerm, lastIndex }) < 0;
+  // Nobody can tell what it has committed alone.
+  if (mayLack && !state.voters.some(isOther)) return null;
+  return { term: Math.max(0, ...reaches.map(({ term }) => term)), lastTerm, lastIndex };
 }
 
 function newestConfiguration(copies: readonly LogCopy[]): KnownConfiguration {
@@ -77,8 +98,4 @@ function isQuorum({ voters, votersOutgoing }: ConfState, counts: (id: number) =>
   return [voters, votersOutgoing].every(
     (half) => half.length === 0 || half.filter(counts).length * 2 > half.length,
   );
-}
-
-function compareEnds(a: LogCopy, b: LogCopy): number {
-  return a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
 }

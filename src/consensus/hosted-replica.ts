@@ -266,7 +266,7 @@ export class HostedReplica implements Replica, LivenessListener {
       this.#context.counters.messagesIgnored += 1;
       releaseBatches(message.entries);
       if (asksForVote(message) && this.#driver.startWanted)
-        this.#driver.inTurn((late) => late.step(message));
+        this.#driver.inTurn(() => this.#driver.step(message));
       return;
     }
     const accused = accusation(node, message);

@@ -37,6 +37,7 @@ import { ReplicaStorage } from "./replica-storage.ts";
 import type { Replica } from "./replica.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { StateSendings } from "./state-sending.ts";
+import { asksBelowFloor, isBelowFloor, keepVoting } from "./vote-floor.ts";
 import { isSameAnswer, latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts";
 
 const seedRange = 2 ** 31;
@@ -162,7 +163,8 @@ export class RaftDriver {
   /** A peer's message to a core that runs; the holds of its batches pass to it. */
   step(message: Message<Payload>): void {
     const { node, storage } = this.#run!;
-    const { received } = this.#parts.context;
+    const { received, journal } = this.#parts.context;
+    if (asksBelowFloor(journal.state(this.#parts.number), message)) return;
     const { entries } = message;
     if (entries.length > 0) {
       const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
@@ -261,10 +263,11 @@ export class RaftDriver {
       id: raftId,
       seed,
       termsToSkip: this.#termsToSkip,
-      electable: this.#parts.mayLead,
+      electable: () => this.#parts.mayLead() && !isBelowFloor(journal.state(number)),
       applied: unapplied === undefined ? commitIndex : unapplied - 1,
       ownData: (entry: OwnEntry) => this.#ownData(entry),
     };
+    keepVoting(context, journal.state(number));
     const node = new RawNode<Payload>(config, storage);
     this.#run = { node, storage };
     this.#startWanted = false;

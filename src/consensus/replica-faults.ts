@@ -6,6 +6,7 @@ import { logIndex, type LocalReplicaId, type Term } from "../quantities.ts";
 import { committedIn, endsBeforeCommit } from "./committed-index.ts";
 import { decodeConfiguration } from "./configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "./identity.ts";
+import { hasLostVote } from "./recollection.ts";
 import type { DamagedReplica, Replica, Role } from "./replica.ts";
 
 /** Nothing was done. Members: {leader: node id, 0 when unknown} where another leads. */
@@ -66,9 +67,13 @@ export function damageOf(
   return { fault: new Fault("storage_damaged", detail, { members: { logId } }), votes };
 }
 
-/** Its damage, without the mark of a lost vote where that stays for good and does no harm. */
+/** Its damage, without the mark of a lost vote where that does no harm. */
 export const harmIn = (state: ReplicaState, nodeId: number): readonly ReplicaDamage[] =>
-  state.damage.filter(({ index }) => index !== null || !isOneOfTwoAtMost(state, nodeId));
+  state.damage.filter(({ index }) => index !== null || isSilenced(state, nodeId));
+
+/** The mark of a lost vote keeps it from taking part. */
+export const isSilenced = (state: ReplicaState, nodeId: number): boolean =>
+  hasLostVote(state) && state.voteFloor === null && !isOneOfTwoAtMost(state, nodeId);
 
 /** Committed entries behind the log's end, until they are fetched or given up when it is opened (lost-tail.ts). */
 export function missingTailOf(

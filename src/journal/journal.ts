@@ -32,6 +32,11 @@ export const offsetsSkipped = 100_000_000;
 export const offsetsBehindLoss = ({ lossesAtEnd }: Pick<ReplicaState, "lossesAtEnd">): number =>
   offsetsSkipped * Math.min(Math.max(lossesAtEnd, 1), 21);
 
+export interface LogEnd {
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+}
+
 /** Whether the entry has records, or had some. */
 export const takesOffsets = ({ kind }: Pick<LogEntry, "kind">): boolean =>
   kind === entryKinds.data || kind === entryKinds.gap;
@@ -127,6 +132,8 @@ export interface ReplicaState {
   readonly lastTime: number;
   /** How often flushes were lost behind the last entry. Above 0: the log may have gone further. */
   readonly lossesAtEnd: number;
+  /** Of setVoteFloor(); null: none. */
+  readonly voteFloor: LogEnd | null;
   readonly epochs: readonly EpochStart[];
   /** Packed Raft configuration, as the host gave it last; null before the first. */
   readonly configuration: Uint8Array | null;
@@ -348,6 +355,8 @@ export interface Journal {
   /** Writes down that the replica lacks what it once had, as others know: it is damaged, now and after every start.
    *  Settles when that is durable. */
   noteLoss(replica: LocalReplicaId, detail: string): Promise<void>;
+  /** Makes up for the replica's losses (consensus/vote-floor.ts) until the next start or noteLoss(). Nothing is written. */
+  setVoteFloor(replica: LocalReplicaId, floor: LogEnd): void;
   /** The log ends before its commit index, and nobody has the rest: those entries become damage, which takes
    *  offsetsBehindLoss(). Nothing of the replica may be queued. Settles when that is durable. A program of level 3 cannot
    *  read that row. */

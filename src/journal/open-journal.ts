@@ -13,6 +13,7 @@ import type {
   FoundTimestamp,
   Journal,
   JournalHealth,
+  LogEnd,
   LogEntry,
   LogStart,
   ReadRequest,
@@ -311,7 +312,12 @@ class OpenJournal implements Journal {
   async noteLoss(replica: LocalReplicaId, detail: string): Promise<void> {
     const log = this.#log(replica);
     const range = { ...noEntry, detail };
+    log.voteFloor = null;
     if (log.noteDamage(range)) await this.#noteDamage(log, range);
+  }
+
+  setVoteFloor(replica: LocalReplicaId, floor: LogEnd): void {
+    this.#log(replica).voteFloor = floor;
   }
 
   giveUpTail(replica: LocalReplicaId): Promise<void> {

@@ -85,6 +85,7 @@ export class ReplicaLog implements ReplicaState {
   nextOffset: Offset = offset(0);
   lastTime = 0;
   lossesAtEnd = 0;
+  voteFloor: ReplicaState["voteFloor"] = null;
   epochs: EpochStart[] = [];
   damagedRanges = noDamage;
 

@@ -99,13 +99,18 @@ const isChangingVoters = ({ host }: BrokerNode): boolean =>
 async function recoverIfLeaderless(cluster: BrokerCluster): Promise<boolean> {
   if ((await cluster.until(cluster.append(1, "t", ["probe"], { timeoutMs: 5_000 }))).ok)
     return false;
+  await recover(cluster);
+  return true;
+}
+
+/** `cluster recover`, and the restarts that it orders. */
+export async function recover(cluster: BrokerCluster): Promise<void> {
   const { broker } = cluster.node(1);
   must(await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!)));
   for (const node of cluster.nodes.filter(({ order }) => order !== null)) {
     node.crash();
     await cluster.until(node.start());
   }
-  return true;
 }
 
 async function check(cluster: BrokerCluster, { to }: Move, promised: string[]): Promise<void> {

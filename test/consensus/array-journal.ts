@@ -163,6 +163,7 @@ export class ArrayJournal implements Journal {
       cleaned: neverCleaned,
       isBeingCleaned: false,
       lossesAtEnd: 0,
+      voteFloor: null,
     };
   }
 
@@ -197,6 +198,8 @@ export class ArrayJournal implements Journal {
   }
 
   async noteLoss(): Promise<void> {}
+
+  setVoteFloor(): void {}
 
   async giveUpTail(): Promise<void> {}
 

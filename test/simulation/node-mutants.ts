@@ -186,8 +186,8 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "a restored replica with a damaged record keeps its vote",
     file: "src/cluster/quarantine.ts",
-    find: "stored !== null && !hasLostVote(stored)",
-    replace: "stored?.damage.length === 0",
+    find: "!hasLostVote(stored) ||",
+    replace: "stored.damage.length === 0 ||",
     test: "test/broker/restored-folders.test.ts",
   },
   {

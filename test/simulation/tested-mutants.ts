@@ -470,7 +470,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a restored voter does not learn that it is one of two by now",
     file: "src/cluster/quarantine.ts",
-    find: "others.length === 1",
+    find: "settled.length < 3",
     replace: "false",
     test: "test/broker/restored-folders.test.ts",
   },

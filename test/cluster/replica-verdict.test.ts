@@ -1,0 +1,33 @@
+// Which replica with a lost vote gets a floor, and which one.
+
+import { expect, test } from "bun:test";
+
+import { floorFor } from "../../src/cluster/replica-verdict.ts";
+import { nobody } from "../../src/consensus/configuration.ts";
+
+/** Replicas 1 to 3 in term 5, each with a longer log than the one before. */
+function copiesIn(voters: number[], votersOutgoing: number[]) {
+  const configuration = { state: { ...nobody, voters, votersOutgoing }, index: 1, changes: [] };
+  return [1, 2, 3].map((raftId) => {
+    const end = { lastTerm: 4, lastIndex: raftId };
+    return { raftId, ...end, configuration, reach: { ...end, term: 5 }, isEndUnsure: false };
+  });
+}
+
+const longest = { term: 5, lastTerm: 4, lastIndex: 3 };
+
+test.each([
+  ["one of two that come", [1, 2], [2, 3], longest],
+  ["one of two that go", [2, 3], [1, 2], longest],
+  ["one of three", [1, 2, 3], [2, 3], null],
+  ["no voter", [2, 3], [], null],
+  ["one that may have committed alone", [1], [1, 2, 3], null],
+])("floorFor() %s", (_, voters, outgoing, floor) => {
+  const [own, ...others] = copiesIn(voters, outgoing);
+  expect(floorFor(own, others)).toEqual(floor);
+});
+
+test("floorFor() gives none where a peer does not tell its term", () => {
+  const [own, second, { reach: _, ...older }] = copiesIn([1, 2], [2, 3]);
+  expect(floorFor(own, [second, older])).toBeNull();
+});
