@@ -13,7 +13,7 @@ import { batchOf } from "../broker/batches.ts";
 import { afterChanges } from "./controller/cancelled-move.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
 import { Ledger } from "./controller/ledger.ts";
-import { heal, recover } from "./controller/operator.ts";
+import { heal } from "./controller/operator.ts";
 import { Site } from "./controller/site.ts";
 import { demand } from "./controller/upkeep.ts";
 
@@ -344,7 +344,7 @@ test("a replica gets its successor though the reports that it has left were lost
 }, 60_000);
 
 /** Node 3 is one of two voters, a third is being added, and its folder comes back from when the voters were `copiedOn`. */
-function restoredInMove(site: Site, copiedOn: number[]) {
+function restoredInMove(site: Site, copiedOn: number[], meanwhile?: () => void) {
   const whole = formed(site, copiedOn);
   const { scene, place, broker, move, settle } = whole;
   const restored = site.machines[2];
@@ -359,6 +359,7 @@ function restoredInMove(site: Site, copiedOn: number[]) {
   move([1, 3, 4]);
   site.run(500);
   restored.replaceFolder(copy);
+  meanwhile?.();
   restored.start();
   site.run(10_000);
   return whole;
@@ -369,12 +370,12 @@ test("one of two voters that is restored during a move goes on, if it was one of
   restoredInMove(site, [1, 3]).check();
 }, 60_000);
 
-test("if it was one of three, the status shows no leader, and a recovery loses nothing", () => {
+test("if it was one of three, the status shows no leader until all other replicas have answered", () => {
   using site = new Site(1);
-  const { scene, place, check } = restoredInMove(site, [1, 2, 3]);
-  expect(leadersByStatus(site)).toEqual([null, null, null, null]);
-  scene.ledger.sturdy.delete(logIdOf(place));
-  expect(recover(scene)).toBe(true);
+  const { check } = restoredInMove(site, [1, 2, 3], () => site.machines[3].kill());
+  expect(leadersByStatus(site)).toEqual([null, null, null]);
+  site.machines[3].start();
+  site.run(10_000);
   check();
 }, 60_000);
 
