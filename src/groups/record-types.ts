@@ -84,6 +84,8 @@ export const recordTypes = {
         sessionTimeout: int32(),
         subscription: bytes(),
         assignment: bytes(),
+        /** By preference, where it knows several. The chosen one's metadata is `subscription`, and empty here. */
+        protocols: array({ name: string(), metadata: bytes() }, { from: 4, tag: 10_000 }),
       }),
       ...rebalance,
     },

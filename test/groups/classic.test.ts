@@ -252,6 +252,35 @@ describe("another coordinator", () => {
     expect(membersOf(club)).toEqual(["ana"]);
   });
 
+  test("knows all protocols of the members, so that they can go over to another one", () => {
+    const club = new Club();
+    const protocols = ["range", "cooperative"].map((name) => ({ name, metadata: bytes(name) }));
+    const [ana, ben] = ["ana", "ben"].map((id) => join(club, id, { protocols }));
+    club.trial.pass(2 * delayMs);
+    sync(club, { ana: joined(ana), ben: joined(ben) });
+    club.trial.moveLeader();
+    const strange = [{ name: "sticky", metadata: bytes("") }];
+    expect(codeOf(join(club, "dan", { protocols: strange }))).toBe("inconsistent_group_protocol");
+    const unchanged = club.ask("joinGroup", { memberId: "ben", protocols });
+    const cleo = join(club, "cleo", { protocols: protocols.slice(1) });
+    for (const memberId of ["ana", "ben"]) club.ask("joinGroup", { memberId, protocols });
+    expect(joined(cleo).protocol).toBe("cooperative");
+    expect(joined(unchanged).generation).toBe(1);
+  });
+
+  test("does not fence a static member that got its id in an unfinished rebalance", () => {
+    const club = new Club();
+    const instanceId = "a";
+    const first = join(club, "a-1", { instanceId });
+    club.trial.pass(delayMs);
+    sync(club, { ana: joined(first) });
+    join(club, "ben");
+    const { memberId } = joined(join(club, "a-2", { instanceId }));
+    club.trial.moveLeader();
+    expect(club.now("joinGroup", { memberId, instanceId }).leader).toBe("a-2");
+    expect(club.refused("joinGroup", { memberId: "a-1", instanceId })).toBe("fenced_instance_id");
+  });
+
   test("knows nobody of a group that was about to begin", () => {
     const club = new Club();
     join(club, "ana");

@@ -19,6 +19,7 @@ export interface ClassicMember extends Client {
   rebalanceTimeoutMs: number;
   /** By preference. */
   protocols: readonly ClassicProtocol[];
+  /** Of the last completed rebalance: a cooperative member reads on during the next. */
   assignment: Uint8Array;
   /** Its request that waits; null: none does. */
   joining: Ticket | null;
@@ -61,6 +62,8 @@ export class ClassicGroup {
     group.phase = value.members.length === 0 ? "Empty" : "Stable";
     for (const member of value.members) {
       const { sessionTimeout: sessionTimeoutMs, rebalanceTimeout } = member;
+      const chosen = { name: protocol ?? "", metadata: member.subscription };
+      const protocols = member.protocols.map((one) => (one.name === protocol ? chosen : one));
       group.#put({
         memberId: member.memberId,
         instanceId: member.groupInstanceId,
@@ -68,7 +71,7 @@ export class ClassicGroup {
         clientHost: member.clientHost,
         sessionTimeoutMs,
         rebalanceTimeoutMs: rebalanceTimeout < 0 ? sessionTimeoutMs : rebalanceTimeout,
-        protocols: [{ name: protocol ?? "", metadata: member.subscription }],
+        protocols: protocols.length > 0 ? protocols : [chosen],
         assignment: member.assignment,
         joining: null,
         syncing: null,
@@ -90,6 +93,12 @@ export class ClassicGroup {
       sessionTimeout: member.sessionTimeoutMs,
       subscription: this.metadataOf(member),
       assignment: member.assignment,
+      protocols: (member.protocols.length > 1 ? member.protocols : []).map(
+        ({ name, metadata }) => ({
+          name,
+          metadata: name === protocol ? nothing : metadata,
+        }),
+      ),
     }));
     const { reason: rebalanceReason, time: rebalanceTime } = this.rebalance;
     return {

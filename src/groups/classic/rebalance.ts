@@ -7,8 +7,9 @@
 // (join-group.ts, sync-group.ts), what is in the log (classic-group.ts).
 
 import { refuse, type Code } from "../../errors.ts";
+import { groupState } from "../group-state.ts";
 import type { Turn } from "../turn.ts";
-import { nothing, type ClassicGroup, type ClassicMember } from "./classic-group.ts";
+import type { ClassicGroup, ClassicMember } from "./classic-group.ts";
 
 /** How soon a group whose static members all stay away is looked at again, ms. */
 const joinAgainMsMin = 1_000;
@@ -74,6 +75,7 @@ function completeJoin(turn: Turn, group: ClassicGroup): void {
   }
   group.phase = "CompletingRebalance";
   group.protocol = group.preferredProtocol();
+  writeNewIds(turn, group);
   for (const member of group.members.values()) {
     group.unsynced.add(member.memberId);
     if (member.joining !== null) turn.answer(member.joining, joinAnswer(group, member));
@@ -82,6 +84,23 @@ function completeJoin(turn: Turn, group: ClassicGroup): void {
     awaitHeartbeat(turn, group, member);
   }
   turn.remind("sync", group.groupId, "", group.rebalanceTimeoutMs);
+}
+
+/** Static members that came back are about to hear their ids. A successor that knew the former ones would fence them. */
+function writeNewIds(turn: Turn, group: ClassicGroup): void {
+  const state = groupState(turn.states, group.groupId);
+  if (state?.type !== "classic") return;
+  const newIds = new Map<string | null, string>();
+  const members = state.value.members.map((stored) => {
+    const { groupInstanceId: instanceId } = stored;
+    const { memberId } = instanceId === null ? stored : (group.withInstance(instanceId) ?? stored);
+    if (memberId !== stored.memberId) newIds.set(stored.memberId, memberId);
+    return { ...stored, memberId };
+  });
+  if (newIds.size === 0) return;
+  const leader = newIds.get(state.value.leader) ?? state.value.leader;
+  const value = { ...state.value, members, leader };
+  turn.write([{ type: "classicGroup", key: { group: group.groupId }, value }]);
 }
 
 function becomeEmpty(turn: Turn, group: ClassicGroup): void {
@@ -173,7 +192,6 @@ export function refuseWaiting(turn: Turn, member: ClassicMember, code: Code): vo
 
 function refuseSyncs(turn: Turn, group: ClassicGroup, code: Code): void {
   for (const member of group.members.values()) {
-    member.assignment = nothing;
     if (member.syncing === null) continue;
     turn.answer(member.syncing, refuse(code, `Group ${group.groupId} rebalances again`));
     member.syncing = null;
