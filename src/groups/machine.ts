@@ -279,7 +279,7 @@ function heartbeatOfConsumer(
   const isJoining = memberEpoch === epochs.join;
   if (isJoining && consumerState(turn, groupId) === null) {
     const classic = classicGroupOf(turn, groupId);
-    const refusal = classic === undefined ? null : convertToConsumer(turn, classic);
+    const refusal = classic === undefined ? null : convertToConsumer(turn, classic, request);
     if (refusal !== null) return refusal;
   }
   const group = consumerState(turn, groupId) ?? (isJoining ? blankConsumer : null);

@@ -4,6 +4,7 @@ import { Club } from "./club.ts";
 import { ClassicMember, NewMember, subscriptionOf, type Member } from "./members.ts";
 
 const topics = ["orders"];
+const range = [{ name: "range", metadata: subscriptionOf(topics) }];
 
 function settle(club: Club, members: readonly Member[]): void {
   for (let second = 0; second < 10; second += 1) {
@@ -101,4 +102,27 @@ describe("a classic group with user data in its assignments", () => {
   ] as const)("of another assignor refuses %s with %s", (kind, code) => {
     expect(assignedBy("stream").ask(kind, joining).answer).toMatchObject({ code });
   });
+});
+
+test("a new member that is refused does not end the rebalance of a classic group", () => {
+  const club = new Club();
+  const [stays, leaves] = ["a", "b"].map((id) => new ClassicMember(club, id, topics));
+  settle(club, [stays, leaves]);
+  leaves.leave();
+  const joining = { memberId: "c", memberEpoch: 0, owned: [], rebalanceTimeoutMs: 60_000 };
+  expect(club.refused("consumerHeartbeat", { ...joining, pattern: "orders(" })).toBe(
+    "invalid_regular_expression",
+  );
+  settle(club, [stays]);
+  expect(stays.has.size).toBe(4);
+});
+
+test("what a cooperative member keeps through a rebalance that begins anew is given to nobody else", () => {
+  const club = new Club();
+  settle(club, [new ClassicMember(club, "a", topics)]);
+  club.now("joinGroup", { memberId: "a", protocols: range });
+  club.ask("joinGroup", { newMemberId: "b", protocols: range });
+  const modern = new NewMember(club, "c", topics);
+  modern.step();
+  expect([club.now("describeGroup").type, modern.has.size]).toEqual(["consumer", 0]);
 });

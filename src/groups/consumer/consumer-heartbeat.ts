@@ -96,6 +96,18 @@ export function consumerHeartbeat(
   };
 }
 
+/** Why a group of classic members would not take who joins; null: it would. Writes nothing. */
+export function joinFault(turn: Turn, group: ConsumerState, request: Heartbeat): Refusal | null {
+  const { groupId, memberId, instanceId, pattern } = request;
+  const hasPlace = instanceId !== null && withInstance(group, instanceId) !== null;
+  const metadata = updated(blankMember.metadata, request);
+  return (
+    (hasPlace ? null : noPlaceForMember(turn, groupId, group.members.size)) ??
+    (pattern ? patternFault(group, pattern) : null) ??
+    sizeFault(turn, group, { groupId, memberId, metadata })
+  );
+}
+
 /** Partitions of these topics go to other members. The member's own epoch moves only when it speaks again. */
 export function forbidTopics(
   turn: Turn,

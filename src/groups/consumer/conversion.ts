@@ -24,13 +24,18 @@ import {
   type TopicPartitions,
 } from "../group-state.ts";
 import type { GroupRecord } from "../record-types.ts";
+import type { RequestOf } from "../requests.ts";
 import { SharedMap } from "../shared-map.ts";
 import type { Turn } from "../turn.ts";
-import { tombstonesOf } from "./consumer-heartbeat.ts";
+import { joinFault, tombstonesOf } from "./consumer-heartbeat.ts";
 import { joined } from "./reconciliation.ts";
 
 /** The same members with what they have, in records of a consumer group. */
-export function convertToConsumer(turn: Turn, classic: ClassicGroup): Refusal | null {
+export function convertToConsumer(
+  turn: Turn,
+  classic: ClassicGroup,
+  request: RequestOf<"consumerHeartbeat">,
+): Refusal | null {
   const { groupId, generation } = classic;
   const members = new Map<string, MemberState>();
   for (const member of classic.members.values()) {
@@ -43,6 +48,15 @@ export function convertToConsumer(turn: Turn, classic: ClassicGroup): Refusal | 
     }
     members.set(member.memberId, converted);
   }
+  const state: ConsumerState = {
+    ...blankConsumer,
+    group: { ...blankConsumer.group, epoch: generation },
+    target: { assignmentEpoch: generation, assignmentTimestamp: 0 },
+    members: SharedMap.of(members),
+  };
+  // Without the new member nothing would be assigned anew, and a rebalance under way would be forgotten.
+  const fault = joinFault(turn, state, request);
+  if (fault !== null) return fault;
   for (const member of classic.members.values()) {
     refuseWaiting(turn, member, "rebalance_in_progress");
     turn.remind("session", groupId, member.memberId, member.sessionTimeoutMs);
@@ -50,12 +64,6 @@ export function convertToConsumer(turn: Turn, classic: ClassicGroup): Refusal | 
   turn.remind("join", groupId, "", null);
   turn.remind("sync", groupId, "", null);
   turn.memory.classic.delete(groupId);
-  const state: ConsumerState = {
-    ...blankConsumer,
-    group: { ...blankConsumer.group, epoch: generation },
-    target: { assignmentEpoch: generation, assignmentTimestamp: 0 },
-    members: SharedMap.of(members),
-  };
   turn.write([
     { type: "classicGroup", key: { group: groupId }, value: null },
     ...consumerRecords(groupId, state),
