@@ -11,8 +11,8 @@ import type { Environment } from "./environment.ts";
 import { RivuletError, type Receipt } from "./errors.ts";
 import type { Place } from "./writing.ts";
 
-/** A batch that took longer was too large for its way. */
-const slowMs = 10_000;
+/** What a batch should take. One that took twice as long was too large for its way. */
+const batchMs = 5_000;
 const smallBytes = 16_384;
 
 export interface BatchQueueOptions {
@@ -49,8 +49,10 @@ export class BatchQueue {
   #running = false;
   /** Ends the wait for more records; null while none waits. */
   #hurry: (() => void) | null = null;
-  /** Less than maxBytes once the node refused a batch as too large, or one took very long. */
+  /** Less than maxBytes once the node refused a batch as too large. */
   #maxBytes: number;
+  /** What goes in batchMs: on a slow uplink none may take the time of a whole attempt. */
+  #uplinkBytes = Infinity;
   #added = 0;
   #settled = 0;
   #flushes: { readonly upTo: number; readonly resolve: () => void }[] = [];
@@ -81,7 +83,11 @@ export class BatchQueue {
 
   #full(): boolean {
     const { maxCount } = this.#options;
-    return this.#waiting() >= maxCount || this.#queuedBytes >= this.#maxBytes;
+    return this.#waiting() >= maxCount || this.#queuedBytes >= this.#batchBytes();
+  }
+
+  #batchBytes(): number {
+    return Math.min(this.#maxBytes, this.#uplinkBytes);
   }
 
   #waiting(): number {
@@ -128,7 +134,7 @@ export class BatchQueue {
     let end = this.#head;
     for (; end < this.#queue.length; end++) {
       bytes += this.#queue[end].bytes.length + 1;
-      const full = bytes > this.#maxBytes || end - this.#head >= this.#options.maxCount;
+      const full = bytes > this.#batchBytes() || end - this.#head >= this.#options.maxCount;
       if (full && end > this.#head) break;
     }
     const batch = this.#queue.slice(this.#head, end);
@@ -180,10 +186,10 @@ export class BatchQueue {
     this.#again(batch);
   }
 
-  /** On a slow uplink batches get so small that none takes the time of a whole attempt. */
+  /** A slow batch may have waited for a node that was away, so a quick one makes them grow again. */
   #fitUplink(bytes: number, tookMs: number): void {
-    if (tookMs < slowMs || bytes < smallBytes) return;
-    this.#maxBytes = Math.max(smallBytes, Math.floor((bytes * slowMs) / tookMs / 2));
+    const least = tookMs < 2 * batchMs ? this.#uplinkBytes : smallBytes;
+    this.#uplinkBytes = Math.max(least, (bytes * batchMs) / tookMs);
   }
 
   /** At the front of what waits. */

@@ -50,8 +50,8 @@ export class Producer implements AsyncDisposable {
   readonly #identities: Identities;
   #bufferedBytes = 0;
   #roomWaiters: (() => void)[] = [];
-  /** The first failure since the last flush. */
-  #failure: { readonly error: unknown } | null = null;
+  /** The first failure since the last flush, if any. Shared by the flushes that are under way. */
+  #failure: unknown[] = [];
   #closed = false;
 
   constructor(transport: Transport, options: ProducerOptions) {
@@ -71,7 +71,7 @@ export class Producer implements AsyncDisposable {
   send(topic: string, record: NewRecord): Promise<Receipt> {
     const sent = new Promise<Receipt>((resolve, reject) => {
       const fail = (error: unknown): void => {
-        this.#failure ??= { error };
+        this.#failure[0] ??= error;
         reject(error);
       };
       try {
@@ -104,13 +104,14 @@ export class Producer implements AsyncDisposable {
   }
 
   /** Resolves when all that was sent before is committed. Rejects with the first failure since the last flush(), after
-   *  everything has an outcome. */
+   *  everything has an outcome; so do all that wait at the same time. */
   async flush(): Promise<void> {
+    const failure = this.#failure;
     await Promise.all([...this.#placements.values()].map((placement) => placement.placed()));
     await Promise.all([...this.#lanes.values()].map((lane) => lane.flush()));
-    const failure = this.#failure;
-    this.#failure = null;
-    if (failure !== null) throw failure.error;
+    if (failure.length === 0) return;
+    if (failure === this.#failure) this.#failure = [];
+    throw failure[0];
   }
 
   /** Flushes; send() rejects from then on. */

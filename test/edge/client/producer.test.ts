@@ -99,6 +99,15 @@ describe("batches", () => {
     expect(new Set(node.asked.map(({ headers }) => headers["idempotency-key"])).size).toBe(4);
   });
 
+  test("they are small after one that took long, and large again after a quick one", async () => {
+    const away = problem({ ...overloaded, retryAfterMs: 60_000 });
+    const node = scripted([away, ...Array.from({ length: 20 }, () => receipts(0))]);
+    const producer = node.client.producer({ maxCount: 10 });
+    for (let i = 0; i < 31; i++) void producer.send("t", { value: "x".repeat(10_000) });
+    await producer.flush();
+    expect(counts(node.asked)).toEqual([10, 10, 1, 10, 10]);
+  });
+
   test("what may have been appended does not go again in other company", async () => {
     const tooLarge = { ...overloaded, status: 413, code: "message_too_large", retryable: false };
     const node = scripted(["broken", problem(tooLarge)]);
@@ -135,6 +144,17 @@ describe("back-pressure", () => {
 });
 
 describe("the end", () => {
+  test("every flush() that waits for a batch hears of its failure", async () => {
+    const node = scripted([problem({ ...overloaded, retryable: false }), receipts(0)]);
+    const producer = node.client.producer();
+    const write = (value: number): Promise<void> => {
+      void producer.send("t", { value });
+      return producer.flush();
+    };
+    expect(await Promise.all([1, 2].map(write).map(codeOf))).toEqual(["overloaded", "overloaded"]);
+    await write(3);
+  });
+
   test("dispose flushes and refuses what comes after", async () => {
     const node = scripted([receipts(0)]);
     const producer = node.client.producer({ lingerMs: 60_000 });
