@@ -54,6 +54,8 @@ interface Holding {
 }
 
 const leasesMax = 2_000;
+/** Under way to settle: each reason of a failure takes one of its own. */
+const requestsMax = 16;
 const reasonCharsMax = 1_000;
 
 /** @internal */
@@ -61,8 +63,10 @@ export class HeldLeases {
   readonly counts = { acknowledged: 0, failed: 0, lost: 0 };
   readonly #client: Client;
   readonly #options: Holding;
-  /** With the time at which each is let go. */
-  readonly #held = new Map<LeasedRecord, number>();
+  /** With the time at which each is let go; null: it waits for a handler. */
+  readonly #held = new Map<LeasedRecord, number | null>();
+  /** When those that wait are let go: all handlers hang by then, though their leases are long over. */
+  #stuckAt = 0;
   /** Leases to settle, by the JSON of their Nack; "null": to acknowledge. */
   readonly #due = new Map<string, string[]>();
   #sending: Promise<void> | null = null;
@@ -85,11 +89,18 @@ export class HeldLeases {
   }
 
   hold(records: readonly LeasedRecord[], leaseMs: number): void {
-    const until = environment.monotonic() + this.#options.workMsMax;
-    for (const record of records) this.#held.set(record, until);
+    for (const record of records) this.#held.set(record, null);
     if (records.length === 0 || this.#cancelRenewal !== null) return;
     this.#overdueAt = environment.monotonic() + leaseMs / 2;
     this.#renewLater(leaseMs);
+  }
+
+  /** A handler takes it. */
+  begin(record: LeasedRecord): void {
+    const { workMsMax } = this.#options;
+    const until = environment.monotonic() + workMsMax;
+    if (this.#held.has(record)) this.#held.set(record, until);
+    this.#stuckAt = until + workMsMax;
   }
 
   /** Its lease should have been extended by now. */
@@ -108,6 +119,15 @@ export class HeldLeases {
     this.#sending ??= this.#sendDue();
   }
 
+  get isSettling(): boolean {
+    return this.#sending !== null;
+  }
+
+  /** More leases now would end while they wait to be settled. */
+  get isBehind(): boolean {
+    return this.#due.size > requestsMax;
+  }
+
   /** Resolves when the node has heard of all that was settled. */
   async settled(): Promise<void> {
     await this.#sending;
@@ -116,24 +136,27 @@ export class HeldLeases {
   async #sendDue(): Promise<void> {
     // Handlers that end at the same time share a request.
     await new Promise<void>((resolve) => environment.setTimer(0, resolve));
-    for (const [how, all] of this.#due) {
-      const leases = all.splice(0, leasesMax);
-      this.#due.delete(how);
-      if (all.length > 0) this.#due.set(how, all);
-      const nack = JSON.parse(how) as Nack | null;
-      const over = await this.#send(nack === null ? "ack" : "nack", { leases, ...nack });
-      const lost = over?.size ?? leases.length;
-      this.counts.lost += lost;
-      this.counts[nack === null ? "acknowledged" : "failed"] += leases.length - lost;
-    }
+    while (this.#due.size > 0)
+      await Promise.all([...this.#due].slice(0, requestsMax).map((due) => this.#sendSome(...due)));
     this.#sending = null;
+  }
+
+  async #sendSome(how: string, all: string[]): Promise<void> {
+    const leases = all.splice(0, leasesMax);
+    if (all.length === 0) this.#due.delete(how);
+    const nack = JSON.parse(how) as Nack | null;
+    const over = await this.#send(nack === null ? "ack" : "nack", { leases, ...nack });
+    const lost = over?.size ?? leases.length;
+    this.counts.lost += lost;
+    this.counts[nack === null ? "acknowledged" : "failed"] += leases.length - lost;
   }
 
   #renewLater(leaseMs: number): void {
     this.#cancelRenewal = environment.setTimer(leaseMs / 3, () => {
       this.#renewLater(leaseMs);
       const now = environment.monotonic();
-      for (const [record, until] of this.#held) if (until <= now) this.#lose(record);
+      for (const [record, until] of this.#held)
+        if ((until ?? this.#stuckAt) <= now) this.#lose(record);
       const records = [...this.#held.keys()];
       while (records.length > 0) void this.#extend(records.splice(0, leasesMax), leaseMs);
     });

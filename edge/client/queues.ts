@@ -23,7 +23,7 @@ export interface LeaseOptions {
   readonly maxRecords?: number;
   /** How soon others get the records of a worker that died, ms; default: the group's, 30,000. */
   readonly leaseMs?: number;
-  /** A lease is extended for so long and no longer, ms; default 300,000. */
+  /** How long a handler may keep a record's lease, ms; default 300,000. */
   readonly workMsMax?: number;
   /** No record is handled while an earlier one of its key is not done. */
   readonly keyOrder?: boolean;
@@ -76,13 +76,15 @@ export async function lease(
   try {
     while (!isStopped()) {
       await worker.room();
-      const waitMsMin = worker.inHand > 0 ? busyPollMs : 0;
+      const wasBusy = worker.isBusy;
+      if (wasBusy) activeAt = environment.monotonic();
+      const waitMsMin = wasBusy ? busyPollMs : 0;
       const waitMs = Math.ceil(Math.max(waitMsMin, Math.min(pollMs, idleIn())));
       const count = await worker
         .lease(Math.max(1, maxRecords - worker.inHand), waitMs)
         .catch((thrown: unknown) => worker.outlast(thrown));
-      if (count > 0 || worker.inHand > 0) activeAt = environment.monotonic();
-      else if (idleIn() <= 0) break;
+      if (count > 0 || worker.isBusy) activeAt = environment.monotonic();
+      else if (!wasBusy && idleIn() <= 0) break;
     }
   } finally {
     await worker.finish();
@@ -135,13 +137,19 @@ class Worker {
     return this.#waiting.length + this.#running;
   }
 
+  /** Until the node has heard of a record, the next one of its key cannot come. */
+  get isBusy(): boolean {
+    return this.inHand > 0 || this.#held.isSettling;
+  }
+
   get worked(): Worked {
     return this.#held.counts;
   }
 
   /** Resolves when a handler has nothing to do. */
-  room(): Promise<void> {
-    return this.#until(() => this.inHand < (this.#options.concurrency ?? 1));
+  async room(): Promise<void> {
+    await this.#until(() => this.inHand < (this.#options.concurrency ?? 1));
+    if (this.#held.isBehind) await this.#held.settled();
   }
 
   /** How many have come. */
@@ -153,7 +161,8 @@ class Worker {
       waitMs,
       leaseMs,
       keyOrder,
-      from,
+      // All that an awaited topic holds is new. Of several, others may be old.
+      from: this.#hasMissedTopic && topics.length === 1 ? "earliest" : from,
       ...decoding(this.#options),
     };
     try {
@@ -204,6 +213,7 @@ class Worker {
   }
 
   async #handle(record: LeasedRecord): Promise<void> {
+    this.#held.begin(record);
     // Under handlers that await nothing no timer runs: nothing would be extended or settled before all leases are over.
     while (this.#held.isOverdue(record)) await pause(environment, 10, undefined);
     try {
