@@ -83,6 +83,11 @@ export class Acquisition {
     if (slot?.state !== "available") return false;
     if (key !== undefined) slot.key = key;
     if (!this.#mayHave(offset, slot)) return false;
+    // Its last delivery is alone: else all that are leased with a record that kills its workers are given up with it.
+    if (slot.wasAbandoned && slot.count > 1 && slot.count === this.#wish.deliveryLimit - 1) {
+      this.#cursor = Infinity;
+      if (this.count > 0) return false;
+    }
     const isLeased = partition.acquire(offset, this.#wish, now);
     if (isLeased) this.#note(offset, slot.count);
     else this.#freed();

@@ -37,6 +37,8 @@ export interface Slot {
   terms: Terms | null;
   /** Hash of its key; null: it has none; undefined: nobody has looked. */
   key: number | null | undefined;
+  /** Its last holder has gone or fallen silent, perhaps because of a record. */
+  wasAbandoned: boolean;
   /** While archiving. */
   letter: { readonly topic: string; readonly reason: string } | null;
 }
@@ -130,6 +132,7 @@ export class SharePartition {
       due: 0,
       terms: null,
       key: undefined,
+      wasAbandoned: false,
       letter: null,
     };
     this.#slots.set(offset, slot);
@@ -185,7 +188,7 @@ export class SharePartition {
   releaseAll(holder: string, now: number): void {
     for (const [offset, slot] of this.#slots)
       if (slot.state === "acquired" && slot.terms!.holder === holder)
-        this.#release(offset, {}, now);
+        this.#release(offset, null, now);
   }
 
   /** Ends the leases and delays whose time is up. Cost: a walk over the slots. */
@@ -195,7 +198,7 @@ export class SharePartition {
       if (slot.state !== "acquired" && slot.state !== "delayed") continue;
       if (slot.due > now) this.#setDue(slot, slot.due);
       else if (slot.state === "delayed") this.#become(slot, "available");
-      else this.#release(offset, {}, now);
+      else this.#release(offset, null, now);
     }
   }
 
@@ -238,9 +241,11 @@ export class SharePartition {
     }
   }
 
-  #release(offset: number, how: Pick<Acknowledgement, "ms" | "reason">, now: number): void {
+  /** `how` null: its holder has said nothing. */
+  #release(offset: number, how: Acknowledgement | null, now: number): void {
     const slot = this.#slots.get(offset)!;
-    const [ms, reason] = [how.ms ?? 0, how.reason ?? reasons.exceeded];
+    slot.wasAbandoned = how === null;
+    const [ms, reason] = [how?.ms ?? 0, how?.reason ?? reasons.exceeded];
     if (slot.count >= slot.terms!.deliveryLimit) return this.#giveUp(offset, slot, reason);
     this.#become(slot, ms > 0 ? "delayed" : "available");
     if (ms > 0) this.#setDue(slot, now + ms);
