@@ -9,6 +9,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import { Coordinator, type CoordinatorParts } from "../coordinator/coordinator.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import type { NodeRoom } from "../groups/node-room.ts";
 import { askInPortions } from "../groups/portions.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../groups/requests.ts";
 import { loadLate } from "../late-load.ts";
@@ -56,6 +57,7 @@ export function recordMachineOf(
     readonly settings: BrokerSettings;
     readonly defaults: Pick<CleanupDefaults, "longestMs">;
     readonly passed: () => number;
+    readonly groupRoom: NodeRoom;
     readonly transactionMetrics: TransactionMetrics;
     readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
   },
@@ -76,6 +78,7 @@ async function groupCoordinator(
   const machine = groupMachine({
     topics: parts.topics,
     settings: parts.settings.groups,
+    room: parts.groupRoom,
     retentionMs: () => parts.defaults.longestMs("offsets.retention.minutes"),
     passed: parts.passed,
   });

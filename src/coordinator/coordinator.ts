@@ -173,7 +173,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
 
   #now(partition: Partition): Omit<Moment<T>, "memory"> {
     this.#time = Math.max(this.#time, partition.replica.clock());
-    return { states: this.#states, time: this.#time, now: this.#parts.world.monotonic() };
+    const replicas = partition.replica.members.voters.length;
+    return { states: this.#states, time: this.#time, now: this.#parts.world.monotonic(), replicas };
   }
 
   /** Once all that was written before is known to have come, or not to come. */

@@ -66,6 +66,8 @@ export interface Moment<T extends MachineTypes> {
   readonly time: number;
   /** The leader's monotonic clock, ms, for deadlines. */
   readonly now: number;
+  /** Nodes that keep these states. Left out: one. */
+  readonly replicas?: number;
 }
 
 /** Names a request that waits for its answer. */

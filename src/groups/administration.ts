@@ -2,7 +2,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import { nothing, type ClassicGroup } from "./classic/classic-group.ts";
-import { consumerProtocolType, readSubscription } from "./consumer-protocol.ts";
+import { consumerProtocolType, readTopics } from "./consumer-protocol.ts";
 import { assignorOf, wantedTopics } from "./consumer/assignment.ts";
 import { removal } from "./consumer/conversion.ts";
 import { memberStates } from "./consumer/reconciliation.ts";
@@ -206,7 +206,7 @@ export function deleteGroup(
   const pending = pendingOffsets(turn.states).filter(({ key }) => key.group === groupId);
   const ofPending = pending.map((record) => ({ ...record, value: null }));
   turn.write([...ofOffsets, ...ofPending, ...groupTombstones(turn, groupId)]);
-  if (turn.memory.usage !== null) turn.memory.usage.groups -= 1;
+  turn.memory.usage.groups -= 1;
   if (share === undefined) return { ok: true };
   turn.write([{ type: "shareGroup", key: { groupId }, value: null }]);
   return { ok: true, wasShareGroup: true };
@@ -264,9 +264,9 @@ export function subscribedTopics(turn: Turn, groupId: string): ReadonlySet<strin
   if (classic === undefined || classic.members.size === 0) return topics;
   if (classic.protocolType !== consumerProtocolType) return null;
   for (const member of classic.members.values()) {
-    const subscription = readSubscription(member.protocols[0].metadata);
-    if (subscription === null) return null;
-    for (const topic of subscription.topics) topics.add(topic);
+    const named = readTopics(member.protocols[0].metadata);
+    if (named === null) return null;
+    for (const topic of named) topics.add(topic);
   }
   return topics;
 }

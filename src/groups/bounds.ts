@@ -1,13 +1,15 @@
 // What groups may take of the coordinator's memory and log: how many there are, how long their names are, and how much
 // their members say about themselves.
 
+import type { ReadStates } from "../coordinator/machine.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { ClassicGroup } from "./classic/classic-group.ts";
 import { configuredGroups, groupIds, groupState, offsetsState, shareState } from "./group-state.ts";
+import type { Counts } from "./node-room.ts";
 import { countPending } from "./pending-offsets.ts";
 import type { GroupRequest, RequestOf } from "./requests.ts";
-import { classicGroupBytes, stateBytes, sumOf } from "./sizes.ts";
-import type { Turn } from "./turn.ts";
+import { classicGroupBytes, sessionBytes, stateBytes, sumOf, textBytes } from "./sizes.ts";
+import type { GroupMemory, Groups, Turn } from "./turn.ts";
 
 /** Of groups, members, clients, protocols, topics: each stands in many records, whose keys hold 32,767 bytes. */
 const nameCharsMax = 1_024;
@@ -20,7 +22,13 @@ const subscriptionBytesMax = 4 * 1_024 * 1_024;
 /** A transaction with no more offsets than this is a small one. */
 const smallOffsets = 100;
 
-const recountMs = 1_000;
+/** How much of a coordinator's room, and of the node's, may be full for each kind of growth: who says much cannot stop the others. */
+const partsMax = {
+  longMetadata: { own: 14 / 16, shared: 1 / 2 },
+  largeMembers: { own: 15 / 16, shared: 3 / 4 },
+  offsets: { own: 31 / 32, shared: 7 / 8 },
+  plain: { own: 1, shared: 1 },
+} as const;
 
 /** Why a request is refused that calls something by too long a name; null: it does not. */
 export function nameFault(request: GroupRequest): Refusal | null {
@@ -53,16 +61,30 @@ export function noPlaceFor(turn: Turn, groupId: string): Refusal | null {
     shareState(states, groupId) !== undefined ||
     offsetsState(states, groupId) !== undefined;
   if (isKnown) return null;
-  if (reserve(turn, "groups", { amount: 1, max: settings.groupsMax })) return null;
+  if (fits(turn, "groups", settings.groupsMax - 1)) {
+    const refusal = noRoomFor(turn, textBytes(groupId), "plain");
+    if (refusal === null) memory.usage.groups += 1;
+    return refusal;
+  }
   const detail = `This coordinator has its ${settings.groupsMax} groups`;
   return refuse("coordinator_not_available", detail);
 }
 
 /** Why the state cannot grow by so many bytes; null: it can. What does not grow is never refused. */
-export function noRoomFor(turn: Turn, bytes: number): Refusal | null {
-  const max = turn.settings.stateBytesMax;
-  if (bytes <= 0 || reserve(turn, "bytes", { amount: bytes, max })) return null;
-  const detail = `This coordinator has its ${max} bytes of offsets and members: delete groups that nobody uses`;
+export function noRoomFor(turn: Turn, bytes: number, kind: keyof typeof partsMax): Refusal | null {
+  if (bytes <= 0) return null;
+  const { usage, room } = turn.memory;
+  const { stateBytesMax, ownBytes, sharedBytesMax } = turn.settings;
+  const { own, shared } = partsMax[kind];
+  if (!fits(turn, "bytes", stateBytesMax * own - bytes)) return full("coordinator", bytes);
+  const loan = { bytes, ownBytes, bytesMax: sharedBytesMax * shared };
+  if (!room.lends(usage, loan, turn.now)) return full("node", bytes);
+  usage.bytes += bytes;
+  return null;
+}
+
+function full(what: "coordinator" | "node", bytes: number): Refusal {
+  const detail = `This ${what} has no room for ${bytes} more bytes of offsets and members: delete groups that nobody uses`;
   return refuse("coordinator_not_available", detail);
 }
 
@@ -81,35 +103,20 @@ export function noRoomForPending(
   return refuse("coordinator_not_available", `${max} offsets wait for transactions here`);
 }
 
-/** What was counted, and all that was reserved since. */
-export interface Usage {
-  groups: number;
-  bytes: number;
-  /** Monotonic, ms. */
-  readonly countedAt: number;
-}
-
-/** False: it does not fit. What has gone is noticed by counting again, which a flood of requests must not cause each time. */
-function reserve(
-  turn: Turn,
-  what: "groups" | "bytes",
-  { amount, max }: { readonly amount: number; readonly max: number },
-): boolean {
-  let usage = turn.memory.usage ?? countUsage(turn);
-  if (usage[what] + amount > max && turn.now - usage.countedAt >= recountMs)
-    usage = countUsage(turn);
-  turn.memory.usage = usage;
-  if (usage[what] + amount > max) return false;
-  usage[what] += amount;
-  return true;
+function fits({ memory: { usage }, now }: Turn, what: keyof Counts, max: number): boolean {
+  if (usage[what] > max) usage.recount(now);
+  return usage[what] <= max;
 }
 
 /** Cost: a walk over all. */
-function countUsage({ states, memory: { classic }, now }: Turn): Usage {
+export function countUsage(
+  states: ReadStates<Groups["state"]>,
+  { classic, heard }: GroupMemory,
+): Counts {
   const names = new Set([...groupIds(states), ...configuredGroups(states), ...classic.keys()]);
   const stored = sumOf(states.keys(), (key) => stateBytes(states.get(key)));
-  const bytes = stored + sumOf(classic.values(), classicGroupBytes);
-  return { groups: names.size, bytes, countedAt: now };
+  const members = sumOf(classic.values(), classicGroupBytes) + heard.size * sessionBytes;
+  return { groups: names.size, bytes: sumOf(names, textBytes) + stored + members };
 }
 
 /** Why a group with so many members takes no new one; null: it does. */
@@ -117,7 +124,7 @@ export function noPlaceForMember(turn: Turn, groupId: string, members: number): 
   const { membersMax, sessionsMax } = turn.settings;
   if (members >= membersMax)
     return refuse("group_max_size_reached", `Group ${groupId} has its ${membersMax} members`);
-  if (turn.memory.heard.size < sessionsMax) return null;
+  if (turn.memory.heard.size < sessionsMax) return noRoomFor(turn, sessionBytes, "plain");
   return refuse("coordinator_not_available", `This coordinator has its ${sessionsMax} members`);
 }
 
@@ -130,7 +137,8 @@ export function tooMuchAssigned(
   const [total, before] = [assignments, members.values()].map((of) =>
     sumOf(of, ({ assignment }) => assignment.length),
   );
-  if (total <= subscriptionBytesMax) return noRoomFor(turn, total - before);
+  const kind = total <= members.size * smallBytes ? "plain" : "largeMembers";
+  if (total <= subscriptionBytesMax) return noRoomFor(turn, total - before, kind);
   const detail = `Assignments of group ${groupId} may have ${subscriptionBytesMax} bytes together, got ${total}`;
   return refuse("message_too_large", detail);
 }
@@ -142,9 +150,9 @@ export function tooMuchSaid(
   said: { readonly bytes: number; readonly bytesBefore: number; readonly groupBytes: () => number },
 ): Refusal | null {
   const growth = said.bytes - said.bytesBefore;
-  if (growth <= 0 || said.bytes <= smallBytes) return noRoomFor(turn, growth);
+  if (growth <= 0 || said.bytes <= smallBytes) return noRoomFor(turn, growth, "plain");
   const total = said.groupBytes() + growth;
-  if (total <= subscriptionBytesMax) return noRoomFor(turn, growth);
+  if (total <= subscriptionBytesMax) return noRoomFor(turn, growth, "largeMembers");
   const detail = `Members of group ${groupId} may send ${subscriptionBytesMax} bytes of metadata and topic names together, got ${total}`;
   return refuse("group_max_size_reached", detail);
 }

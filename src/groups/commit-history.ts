@@ -1,18 +1,21 @@
 // What groups had committed in the last ten minutes, in the memory of their coordinator: for plots of lag.
 //
-// Offsets are replaced, never changed, so the first commit of each step keeps what it replaces, without a copy. What held
+// Offsets are replaced, never changed, so the first commit of each step keeps the columns it replaces, without a copy. What held
 // at a time is the first that was kept since, or else the present.
 //
-// Promise: about 1 MB a coordinator, beside one group of any size a step. Each offset has the time of its commit, so what
+// Promise: 2 MiB a coordinator, so a wide group has a shorter past. Each offset has the time of its commit, so what
 // was not kept (no room, another leader) is left out and never guessed.
 
 import { offsetOf, type GroupOffsets } from "./group-offsets.ts";
 import type { AnswerOf, RequestOf } from "./requests.ts";
+import { sumOf } from "./sizes.ts";
 
 const stepMs = 10_000;
 const stepsKept = 60;
 /** A step takes no further group beyond it. */
 const stepBytesMax = 16_384;
+/** Of all steps: ten minutes of a group with 1,000 partitions. */
+const bytesMax = 2 * 1_024 * 1_024;
 /** Of the objects around a topic's columns. */
 const topicBytes = 256;
 
@@ -39,9 +42,13 @@ export class CommitHistory {
     // A group that begins anew under a known name has no past.
     if (offsets === undefined) for (const { replaced } of this.#steps) replaced.delete(groupId);
     if (offsets === undefined || step.bytes >= stepBytesMax || step.replaced.has(groupId)) return;
-    step.replaced.set(groupId, offsets);
-    for (const { columns, metadata } of offsets.topics.values())
-      step.bytes += topicBytes + columns.byteLength + (metadata?.join("").length ?? 0);
+    const bare = offsets.topics
+      .entries()
+      .map(([name, one]) => [name, { ...one, metadata: null }] as const);
+    step.replaced.set(groupId, { ...offsets, topics: new Map(bare) });
+    step.bytes += sumOf(offsets.topics.values(), ({ columns }) => topicBytes + columns.byteLength);
+    while (this.#steps.length > 1 && sumOf(this.#steps, ({ bytes }) => bytes) > bytesMax)
+      this.#steps = this.#steps.slice(1);
   }
 
   /** Steps are longer where fewer samples are wanted. Cost: samples × partitions. */

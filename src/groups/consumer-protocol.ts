@@ -3,6 +3,7 @@
 //
 //   int16 version | fields            members run ahead of us: of a newer version what is known here is read
 
+import { limits } from "../limits.ts";
 import { compileDecoder, compileEncoder } from "../schema/compiler.ts";
 import { array, bytes, int32, list, string, type Read } from "../schema/field.ts";
 import { WireFault, WireReader } from "../schema/wire-reader.ts";
@@ -11,6 +12,8 @@ import { WireWriter } from "../schema/wire-writer.ts";
 export const consumerProtocolType = "consumer";
 
 const newest = 3;
+/** These lists are read in one go. No request could name more partitions. */
+const bounded = { elementsMax: limits.kafkaRequestElementsMax };
 
 const subscription = {
   topics: list(string()),
@@ -38,7 +41,7 @@ const writeAssignmentFields = compileEncoder(assignment, { version: 0, isFlexibl
 export function readSubscription(metadata: Uint8Array): Subscription | null {
   const readUpTo = (versionMax: number) =>
     unlessFaulty(() => {
-      const reader = new WireReader(metadata);
+      const reader = new WireReader(metadata, bounded);
       const version = reader.int16();
       if (version < 0) return null;
       return { version, ...subscriptionReaders[Math.min(version, versionMax)](reader) };
@@ -47,11 +50,17 @@ export function readSubscription(metadata: Uint8Array): Subscription | null {
   return readUpTo(newest) ?? readUpTo(0);
 }
 
+/** Of a member's subscription, however many: the size of its group bounds them (sizes.ts). null: it is none. */
+export function readTopics(metadata: Uint8Array): readonly string[] | null {
+  const reader = new WireReader(metadata);
+  return unlessFaulty(() => (reader.int16() < 0 ? null : subscriptionReaders[0](reader).topics));
+}
+
 /** null: it is none. */
 export function readAssignment(of: Uint8Array): Read<typeof assignment> | null {
   if (of.length === 0) return { assignedPartitions: [], userData: null };
   return unlessFaulty(() => {
-    const reader = new WireReader(of);
+    const reader = new WireReader(of, bounded);
     return reader.int16() < 0 ? null : readAssignmentFields(reader);
   });
 }

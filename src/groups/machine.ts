@@ -6,7 +6,7 @@
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
 import { refuse } from "../errors.ts";
 import { deleteGroup, deleteOffsets, describeGroup, listGroups } from "./administration.ts";
-import { nameFault, noPlaceFor } from "./bounds.ts";
+import { countUsage, nameFault, noPlaceFor } from "./bounds.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
 import { joinClassicGroup, notMember } from "./classic/join-group.ts";
 import {
@@ -40,6 +40,7 @@ import { search } from "./consumer/patterns.ts";
 import { epochsOf, memberStates } from "./consumer/reconciliation.ts";
 import { alterConfigs, describeConfigs } from "./group-configs.ts";
 import { blankConsumer, groupIds, groupState, recordsOf, shareState } from "./group-state.ts";
+import { NodeRoom, Usage } from "./node-room.ts";
 import { commitHistory, commitOffsets, fetchOffsets } from "./offset-requests.ts";
 import { applyBatch, applyMarker } from "./pending-offsets.ts";
 import { decodeRecord, encodeRecord } from "./record-codec.ts";
@@ -69,15 +70,19 @@ export function groupMachine(given: {
   readonly settings?: Partial<GroupSettings>;
   readonly retentionMs?: Surroundings["retentionMs"];
   readonly passed?: Surroundings["passed"];
+  /** One for all machines of a node. */
+  readonly room?: NodeRoom;
 }): Machine<Groups> {
   const settings = { ...groupDefaults, ...given.settings };
   const {
     topics,
     retentionMs = () => settings.offsetsRetentionMs,
     passed = () => Infinity,
+    room = new NodeRoom(),
   } = given;
   const surroundings: Surroundings = { topics, settings, retentionMs, passed };
   const decided = (at: Moment<Groups>, rule: (turn: Turn) => void): Decision<Groups> => {
+    at.memory.usage.replicas = at.replicas ?? 1;
     const turn = new Turn(at, surroundings);
     rule(turn);
     return turn.decision();
@@ -96,11 +101,16 @@ export function groupMachine(given: {
         misplaced: new Set(),
         searches: new Map(),
         heard: new Map(),
-        usage: null,
+        usage: new Usage(() => countUsage(at.states, memory)),
+        room,
         unheard: null,
       };
-      return { memory, deadlines: decided({ ...at, memory }, takeOver).deadlines };
+      const { deadlines } = decided({ ...at, memory }, takeOver);
+      memory.usage.recount(at.now);
+      room.usages.add(memory.usage);
+      return { memory, deadlines };
     },
+    resign: ({ usage }) => void room.usages.delete(usage),
     decide: (request, at, ticket) => decided(at, (turn) => decide(turn, request, ticket)),
     expire: (name, at) => decided(at, (turn) => expire(turn, name)),
   };

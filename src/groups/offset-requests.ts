@@ -14,16 +14,19 @@ import { groupState, offsetsState, type ConsumerState } from "./group-state.ts";
 import { pendingOf, pendingOffsets } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "./requests.ts";
-import { offsetBytes, sumOf } from "./sizes.ts";
+import { offsetBytes, sumOf, textBytes, topicBytes } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
 
 type Commit = RequestOf<"commitOffsets">;
 
 /** What is stored already is written again after so long: its age decides when it expires. */
 const repeatMsMax = 3_600_000;
+/** Of metadata: room for a timestamp or a member's id, which some clients put there. */
+const shortCharsMax = 128;
 
 export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffsets"> {
-  const refusal = refusalOf(turn, request) ?? noRoomFor(turn, growthOf(turn, request));
+  const refusal =
+    refusalOf(turn, request) ?? noRoomFor(turn, growthOf(turn, request), kindOf(request));
   if (refusal !== null) return refusal;
   turn.memory.commits.keep(request.groupId, presentOf(turn, request.groupId));
   const { groupId, transaction } = request;
@@ -49,16 +52,26 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   return { ok: true, topics };
 }
 
+const isLong = ({ metadata }: PartitionOffset): boolean => metadata.length > shortCharsMax;
+
+function kindOf({ topics }: Commit): "longMetadata" | "offsets" {
+  return topics.some(({ partitions }) => partitions.some(isLong)) ? "longMetadata" : "offsets";
+}
+
 /** Bytes by which the commit makes the state larger, at most. */
 function growthOf({ states }: Turn, { groupId, topics, transaction }: Commit): number {
   const stored = offsetsState(states, groupId)?.topics;
-  return sumOf(topics, ({ topic, partitions }) =>
-    sumOf(partitions, ({ partition, metadata: { length } }) => {
-      const before = offsetOf(stored?.get(topic), partition);
-      if (before === null) return offsetBytes + length;
-      // A pending offset lies beside the stored one.
-      return transaction === undefined ? Math.max(0, length - before.metadata.length) : length;
-    }),
+  return sumOf(
+    topics,
+    ({ topic, partitions }) =>
+      (stored?.has(topic) === true ? 0 : topicBytes + topic.length) +
+      sumOf(partitions, ({ partition, metadata }) => {
+        const bytes = textBytes(metadata);
+        const before = offsetOf(stored?.get(topic), partition);
+        if (before === null) return offsetBytes + bytes;
+        // A pending offset lies beside the stored one.
+        return transaction === undefined ? Math.max(0, bytes - textBytes(before.metadata)) : bytes;
+      }),
   );
 }
 

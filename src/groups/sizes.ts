@@ -2,6 +2,8 @@
 //
 // Left to others: how much is allowed (bounds.ts).
 
+import { Buffer } from "node:buffer";
+import { int32At } from "../bytes/big-endian.ts";
 import type { ClassicGroup, ClassicMember } from "./classic/classic-group.ts";
 import type { GroupState, MemberState } from "./group-state.ts";
 import type { ClassicProtocol } from "./requests.ts";
@@ -9,6 +11,10 @@ import type { ShareMember } from "./share/share-state.ts";
 
 /** Without its metadata. */
 export const offsetBytes = 32;
+/** Of the objects around the offsets that a group has of one topic. */
+export const topicBytes = 192;
+/** Of a member's objects and deadlines. */
+export const sessionBytes = 512;
 /** Beside the characters of a name: an empty one is not free. */
 const nameBytes = 16;
 
@@ -17,11 +23,12 @@ export function stateBytes(state: GroupState | undefined): number {
   if (state?.type === "consumer") return sumOf(state.members.values(), consumerMemberBytes);
   if (state?.type === "share") return sumOf(state.members.values(), shareMemberBytes);
   if (state?.type === "pending")
-    return sumOf(state.records, ({ value }) => offsetBytes + (value?.metadata.length ?? 0));
+    return sumOf(state.records, ({ value }) => offsetBytes + textBytes(value?.metadata ?? ""));
   if (state?.type !== "offsets") return 0;
   return sumOf(
-    state.topics.values(),
-    ({ columns, metadata }) => columns.byteLength + sumOf(metadata ?? [], ({ length }) => length),
+    state.topics,
+    ([topic, { columns, metadata }]) =>
+      topicBytes + topic.length + columns.byteLength + sumOf(metadata ?? [], textBytes),
   );
 }
 
@@ -55,11 +62,29 @@ export function shareMemberBytes({ metadata, current }: ShareMember): number {
 }
 
 function protocolsBytes(protocols: readonly ClassicProtocol[]): number {
-  return sumOf(protocols, ({ name, metadata }) => nameBytes + name.length + metadata.length);
+  return sumOf(
+    protocols,
+    ({ name, metadata }) => nameBytes + charBytes(name) + subscriptionBytes(metadata),
+  );
+}
+
+/** A consumer's begins with a version and the number of its topics (consumer-protocol.ts), each of which becomes a name. */
+function subscriptionBytes(metadata: Uint8Array): number {
+  const topics = metadata.length < 6 ? 0 : int32At(metadata, 2);
+  return Math.max(metadata.length, 2 * topics < metadata.length ? topics * nameBytes : 0);
 }
 
 function namesBytes(names: readonly (string | null)[]): number {
-  return sumOf(names, (name) => nameBytes + (name?.length ?? 0));
+  return sumOf(names, (name) => nameBytes + charBytes(name ?? ""));
+}
+
+export function textBytes(text: string): number {
+  return text === "" ? 0 : nameBytes + charBytes(text);
+}
+
+/** One character beyond ASCII may make all of them take two bytes. */
+function charBytes(text: string): number {
+  return Buffer.byteLength(text) === text.length ? text.length : 2 * text.length;
 }
 
 export function sumOf<T>(items: Iterable<T>, sizeOf: (item: T) => number): number {

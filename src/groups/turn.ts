@@ -4,7 +4,7 @@
 
 import type { Decision, Moment, States, Ticket, VerifiedProducer } from "../coordinator/machine.ts";
 import type { Refusal } from "../errors.ts";
-import type { Usage } from "./bounds.ts";
+import type { NodeRoom, Usage } from "./node-room.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
 import type { CommitHistory } from "./commit-history.ts";
 import type { RegionsOf } from "./consumer/assignors.ts";
@@ -19,8 +19,9 @@ import type { Unheard } from "./unheard-topics.ts";
 export interface GroupMemory {
   /** Classic groups with members, or with some that are joining. */
   readonly classic: Map<string, ClassicGroup>;
-  /** An upper bound; null: it has to be counted. */
-  usage: Usage | null;
+  /** An upper bound. */
+  readonly usage: Usage;
+  readonly room: NodeRoom;
   readonly commits: CommitHistory;
   /** Topics.version that each consumer group has taken into account. */
   readonly seen: Map<string, number>;

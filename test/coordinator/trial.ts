@@ -25,6 +25,7 @@ export class Trial<T extends MachineTypes> {
   readonly tasks: T["task"][] = [];
   /** Moment.now; Moment.time is this much behind the epoch of 2026. */
   now = 1_000;
+  replicas = 1;
   readonly #machine: Machine<T>;
   #states = new StateTable<T["state"]>();
   #memory: T["memory"];
@@ -68,6 +69,7 @@ export class Trial<T extends MachineTypes> {
 
   /** Another node leads: what waited hears nothing any more. */
   moveLeader(): void {
+    this.#machine.resign?.(this.#memory);
     this.#states = this.#folded(this.log);
     this.#waiting = [];
     this.#deadlines = new Map();
@@ -82,7 +84,13 @@ export class Trial<T extends MachineTypes> {
 
   #moment() {
     const time = Date.UTC(2026, 0) + this.now;
-    return { states: this.#states, memory: this.#memory, time, now: this.now };
+    return {
+      states: this.#states,
+      memory: this.#memory,
+      time,
+      now: this.now,
+      replicas: this.replicas,
+    };
   }
 
   #take(decision: Decision<T>): void {

@@ -4,6 +4,7 @@
 import type { AnswerOf, GroupRequest, RequestKind, RequestOf } from "../../src/groups/requests.ts";
 import type { GroupSettings } from "../../src/groups/settings.ts";
 import { groupMachine } from "../../src/groups/machine.ts";
+import { NodeRoom } from "../../src/groups/node-room.ts";
 import type { Groups, KnownTopic, Topics } from "../../src/groups/turn.ts";
 import { noUuid } from "../../src/schema/field.ts";
 import { Trial, type Asked } from "../coordinator/trial.ts";
@@ -97,9 +98,10 @@ export class Club {
   constructor(
     topics: Readonly<Record<string, number>> = { orders: 4 },
     settings: Partial<GroupSettings> = {},
+    room = new NodeRoom(),
   ) {
     this.topics = new TrialTopics(topics);
-    this.trial = new Trial(groupMachine({ topics: this.topics, settings }));
+    this.trial = new Trial(groupMachine({ topics: this.topics, settings, room }));
   }
 
   /** Of group "billing", unless it says otherwise. */
