@@ -23,7 +23,7 @@ import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
 import { Precedence } from "../http/precedence.ts";
 import { costsMax } from "../../src/sockets/turn-costs.ts";
-import { TimeSlices } from "../../src/sockets/time-slices.ts";
+import { TimeSlices } from "../../src/time-slices.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
@@ -186,6 +186,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     encoders: new Encoders(),
     codecs: new RecordCodecs(world),
     slices: new TimeSlices(world),
+    listings: new Crowd(limits.workedBytesMax, { world }),
     steps: new Steps(world, precedence.defer),
     precedence,
     waiters: new Crowd(limits.waitersMax),

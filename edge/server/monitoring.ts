@@ -7,12 +7,13 @@ import { limits } from "../../src/limits.ts";
 import type { Monitor } from "../../src/monitoring/monitor.ts";
 import { mediaTypes } from "../contract/names.ts";
 import { takeHeavyTurn } from "./heavy-requests.ts";
+import { answerListing } from "./listing.ts";
 import { reachedAt } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
-/** Of /metrics/kafka, so that one is made at a time: it takes 2 KB a partition, for many turns. */
+/** Of /metrics/kafka, so that the partitions are surveyed for one caller at a time. */
 const pageBytes = limits.workedBytesMax / 4;
 
 const shared = {
@@ -34,7 +35,7 @@ export const monitoringRoutes: readonly Route[] = [
       const refused = await takeHeavyTurn(call, { bytes: pageBytes });
       if (refused !== null) return call.refuse(refused);
       const page = await (await monitorOf(call)).kafkaPage();
-      return respond(call.context, { status: 200, type: mediaTypes.metrics }, page);
+      return answerListing(call, mediaTypes.metrics, page);
     },
   }),
   route({

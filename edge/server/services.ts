@@ -8,7 +8,7 @@ import type { S2 } from "../../src/s2/s2.ts";
 import type { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import type { Precedence } from "../http/precedence.ts";
-import type { TimeSlices } from "../../src/sockets/time-slices.ts";
+import type { TimeSlices } from "../../src/time-slices.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
 import type { Instances } from "./compat/kafka-rest/instances.ts";
 import type { Encoders } from "./content-encoding.ts";
@@ -117,6 +117,8 @@ export interface Services {
   readonly codecs: RecordCodecs;
   /** For all requests but those for records, whose work is counted. */
   readonly slices: TimeSlices;
+  /** What long lists are made from while they are read (listing.ts). */
+  readonly listings: Crowd;
   readonly steps: Steps;
   readonly precedence: Precedence;
   /** Long polls and tails. One that makes room answers with what there is; a tail's reader comes back. */

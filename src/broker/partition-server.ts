@@ -15,6 +15,7 @@ import type { Partitions } from "../partition/partitions.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
+import { TimeSlices } from "../time-slices.ts";
 import type { CallHandler, CallResult, Calls, IncomingCall } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import { appendInAllRegions } from "./all-regions.ts";
@@ -52,8 +53,15 @@ export interface PartitionServerParts {
   readonly cluster: ClusterView;
 }
 
+interface OpenParts extends PartitionServerParts {
+  /** For questions to coordinators. */
+  readonly slices: TimeSlices;
+}
+
+const givenUp = refuse("overloaded", "A question was given up while it waited behind others");
+
 export class PartitionServer {
-  #open: PartitionServerParts | null = null;
+  #open: OpenParts | null = null;
   readonly #counters = { served: 0, moved: 0 };
   /** Calls that wait here for an advance. */
   #waits = 0;
@@ -75,7 +83,7 @@ export class PartitionServer {
 
   /** From now on other nodes are answered. */
   open(parts: PartitionServerParts): void {
-    this.#open = parts;
+    this.#open = { ...parts, slices: new TimeSlices(parts.world) };
   }
 
   /** Counters by name. */
@@ -88,17 +96,21 @@ export class PartitionServer {
     };
   }
 
-  get #parts(): PartitionServerParts {
+  get #parts(): OpenParts {
     assert(this.#open !== null, "A question is answered before the server is open");
     return this.#open;
   }
 
   /** Asked of the partition's leader. */
-  async #run(verb: AnyVerb, { from, head }: IncomingCall): Promise<CallResult> {
+  async #run(verb: AnyVerb, { from, head, signal }: IncomingCall): Promise<CallResult> {
     this.#counters.served += 1;
     const question = verb.question(head, verb.name);
     const partition = await this.#addressed(head);
     if ("ok" in partition) return { head: partition };
+    // The door that let it in has seen nothing of its work.
+    const waiting =
+      verb === verbs.coordinate ? this.#parts.slices.take({ address: String(from), signal }) : null;
+    if (waiting !== null && (!(await waiting) || signal.aborted)) return { head: givenUp };
     const answer = await verb.run(partition, question, from);
     if (!answer.ok || answer.batches === undefined) return { head: answer };
     const { batches, release, ...rest } = answer;

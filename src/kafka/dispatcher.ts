@@ -19,7 +19,7 @@ import {
   type PausingEncode,
 } from "../schema/compiler.ts";
 import type { Fields, Read, Write } from "../schema/field.ts";
-import { TimeSlices } from "../sockets/time-slices.ts";
+import { TimeSlices } from "../time-slices.ts";
 import { WireReader } from "../schema/wire-reader.ts";
 import { WireWriter } from "../schema/wire-writer.ts";
 import type { AnswerRoom } from "./answer-room.ts";

@@ -10,7 +10,7 @@
 import { limits } from "../limits.ts";
 import { elementsPerPause } from "../schema/compiler.ts";
 import { Rounds } from "../rounds.ts";
-import type { TimeSlices } from "../sockets/time-slices.ts";
+import type { TimeSlices } from "../time-slices.ts";
 import type { World } from "../world.ts";
 import { ConnectionEnd } from "./api.ts";
 import type { Budget } from "./budget.ts";

@@ -16,7 +16,7 @@ type Column<Subject> = readonly [help: string, value: (of: Subject) => number | 
 
 interface Section {
   readonly rows: Readonly<Record<string, MetricRow>>;
-  families(survey: KafkaSurvey, cluster: string): Iterable<readonly Sample[]>;
+  samples(survey: KafkaSurvey, cluster: string): Iterable<Sample>;
 }
 
 function section<Kind extends keyof Subjects>(
@@ -31,14 +31,12 @@ function section<Kind extends keyof Subjects>(
   const named = Object.entries(columns);
   return {
     rows: Object.fromEntries(named.map(([name, [help]]) => [name, { type, help }])),
-    *families(survey, cluster) {
-      const subjects = survey[each];
-      const labels = subjects.map((subject) => labelsOf(subject, cluster));
+    *samples(survey, cluster) {
       for (const [name, [, valueOf]] of named)
-        yield subjects.flatMap((subject, i) => {
+        for (const subject of survey[each]) {
           const value = valueOf(subject);
-          return value === null ? [] : [{ name, labels: labels[i], value }];
-        });
+          if (value !== null) yield { name, labels: labelsOf(subject, cluster), value };
+        }
     },
   };
 }
@@ -280,10 +278,7 @@ export const kafkaRows: Readonly<Record<string, MetricRow>> = Object.fromEntries
   sections.flatMap(({ rows }) => Object.entries(rows)),
 );
 
-/** The samples of one name at a time. */
-export function* kafkaFamilies(
-  survey: KafkaSurvey,
-  clusterId: string,
-): Generator<readonly Sample[]> {
-  for (const one of sections) yield* one.families(survey, clusterId);
+/** Those of one name stand together. */
+export function* kafkaSamples(survey: KafkaSurvey, clusterId: string): Generator<Sample> {
+  for (const one of sections) yield* one.samples(survey, clusterId);
 }

@@ -7,16 +7,16 @@
 import process from "node:process";
 import { metricRows } from "../../edge/contract/metric-rows.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import { nextTurn, type World } from "../world.ts";
+import type { World } from "../world.ts";
 import { AlertWatch, type AlertWatchParts, type ShownAlert } from "./alerts/alert-watch.ts";
 import { metricsOf } from "./alerts/evaluation.ts";
 import { rules, runbookUrl } from "./alerts/rules.ts";
 import { GroupSurvey, groupSamples } from "./group-survey.ts";
-import { kafkaFamilies, kafkaRows } from "./kafka-names.ts";
+import { kafkaRows, kafkaSamples } from "./kafka-names.ts";
 import { surveyForKafka } from "./kafka-survey.ts";
 import { healthSamples, trafficSamples } from "./node-samples.ts";
 import { fileSystemOf, processSamples } from "./process-samples.ts";
-import { brokerSamples, pageOf, samplesOf, type Sample } from "./samples.ts";
+import { brokerSamples, linesOf, pageOf, samplesOf, type Sample } from "./samples.ts";
 
 export interface MonitorParts extends Pick<AlertWatchParts, "webhook" | "ask" | "log"> {
   readonly world: World;
@@ -80,16 +80,16 @@ export class Monitor {
     ];
   }
 
-  /** The page of /metrics/kafka. Cost: 2 KB and 0.1 ms a partition, in many turns, so that heartbeats are not held up. */
-  async kafkaPage(): Promise<string> {
+  /** The page of /metrics/kafka, made line by line as it is taken, from so many `items`. Cost: 0.1 ms a partition. */
+  async kafkaPage(): Promise<{ readonly texts: Iterator<string>; readonly items: number }> {
     const { broker, world } = this.#parts;
     const survey = await surveyForKafka(broker, (await this.#groups.read()).groups);
-    let page = pageOf(processSamples(world), metricRows);
-    for (const family of kafkaFamilies(survey, broker.status().clusterId)) {
-      page += pageOf(family, kafkaRows);
-      await nextTurn(world);
-    }
-    return page;
+    const parts = [
+      [pageOf(processSamples(world), metricRows)],
+      linesOf(kafkaSamples(survey, broker.status().clusterId), kafkaRows),
+    ];
+    const items = Object.values(survey).reduce((sum, { length }) => sum + length, 0);
+    return { texts: parts.values().flatMap((part) => part), items };
   }
 
   /** With what the runbook says of each. `url`: where the caller has found this node. */

@@ -44,13 +44,27 @@ export function pageOf(
   samples: Iterable<Sample>,
   rows: Readonly<Record<string, MetricRow>>,
 ): string {
-  const familyOf = ({ name }: Sample): string =>
-    name in rows ? name : name.replace(/_(?:bucket|sum|count)$/, "");
-  const blocks = [...Map.groupBy(samples, familyOf)].map(([name, family]) => {
+  const families = Map.groupBy(samples, (sample) => familyOf(sample, rows));
+  return [...linesOf([...families.values()].flat(), rows)].join("");
+}
+
+/** As pageOf(), line by line, of samples whose families stand together. */
+export function* linesOf(
+  samples: Iterable<Sample>,
+  rows: Readonly<Record<string, MetricRow>>,
+): Generator<string> {
+  let before = "";
+  for (const sample of samples) {
+    const name = familyOf(sample, rows);
     const { help, type } = rows[name] ?? { help: "Not described yet", type: "untyped" };
-    return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${family.map(lineOf).join("")}`;
-  });
-  return blocks.join("");
+    if (name !== before) yield `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+    before = name;
+    yield lineOf(sample);
+  }
+}
+
+function familyOf({ name }: Sample, rows: Readonly<Record<string, MetricRow>>): string {
+  return name in rows ? name : name.replace(/_(?:bucket|sum|count)$/, "");
 }
 
 /** What pageOf() has printed. */

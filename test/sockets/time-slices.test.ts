@@ -2,6 +2,8 @@
 
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { createDoor } from "../../edge/server/door.ts";
+import { PartitionServer } from "../../src/broker/partition-server.ts";
+import type { CallHandler } from "../../src/transport/calls.ts";
 import { createSlabPool, privateSlice } from "../../src/bytes/slab-pool.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { Addresses } from "../../src/kafka/addresses.ts";
@@ -12,7 +14,7 @@ import { anonymous } from "../../src/authorize.ts";
 import type { Monitor } from "../../src/monitoring/monitor.ts";
 import { startNode } from "../../src/node/node.ts";
 import { Security } from "../../src/security/security.ts";
-import { TimeSlices } from "../../src/sockets/time-slices.ts";
+import { TimeSlices } from "../../src/time-slices.ts";
 import { refuse } from "../../src/errors.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
 import { apiNamed, requestBytes, type Asked } from "../kafka/wire-client.ts";
@@ -89,6 +91,40 @@ test("addresses take turns, and of those who have left only some wait", async ()
   }
 });
 
+test("a crowd that has left does not take the place of a half-closed caller elsewhere", async () => {
+  const slices = new TimeSlices(world);
+  const gone = async (address: string) =>
+    await slices.take({ address, signal: AbortSignal.abort() });
+  await gone("a");
+  now += 20;
+  const ofCrowd = Array.from({ length: 600 }, () => gone("a"));
+  expect(await gone("b")).toBe(true);
+  const ofMany = Array.from({ length: 2_000 }, (_, at) => gone(String(at)));
+  expect((await Promise.all([...ofCrowd, ...ofMany])).filter(Boolean).length).toBeLessThan(520);
+});
+
+test("questions that another node forwards do not share a turn, and keep their order", async () => {
+  const handlers = new Map<string, CallHandler>();
+  const order: number[] = [];
+  const ask = ({ at }: { readonly at: number }) => {
+    order.push(at);
+    return broker.groups.ask({ kind: "describeGroup", groupId: "g" }, { where: "here" });
+  };
+  const partition = { isConfirmedLeader: true, replica: { ready: true }, records: { ask } };
+  const server = new PartitionServer({ serve: handlers.set.bind(handlers) } as never);
+  server.open({
+    world,
+    assignments: { knows: () => true },
+    logs: { host: () => partition },
+  } as never);
+  const forward = (at: number) => {
+    const head = { logId: "l", request: { at }, changesNothing: true };
+    return handlers.get("coordinate")!({ from: 2, head, body: new Uint8Array(0), signal });
+  };
+  expect(await longestTurnMs(forward)).toBe(20);
+  expect(order).toEqual([...order.keys()]);
+});
+
 test.each([1, 33])("Kafka's joins with %d protocols do not share a turn", async (length) => {
   const ask = kafkaPort();
   const protocols = Array.from({ length }, () => ({ name: "p", metadata: new Uint8Array(0) }));
@@ -139,7 +175,7 @@ test("one page of Kafka's metrics is made at a time", async () => {
     most = Math.max(most, ++underWay);
     await nextTurn(world);
     underWay -= 1;
-    return "";
+    return { texts: [].values(), items: 0 };
   };
   using door = httpDoor({ monitor: () => Promise.resolve({ kafkaPage }) });
   const answers = await crowd(() => door.send("/metrics/kafka"));

@@ -92,7 +92,7 @@ function securityOf({ services: { security } }: RouteContext) {
 function searchAcls({ http, query }: RestCall) {
   const made = new Resources(http);
   const acls = findAcls(securityOf(http), filterOf(query));
-  return list(http, "KafkaAcl", { data: acls.map((acl) => aclJson(made, acl)) });
+  return list(http, "KafkaAcl", { data: acls, json: (acl) => aclJson(made, acl) });
 }
 
 async function createAcl({ http }: RestCall) {

@@ -1,6 +1,6 @@
 // v3: configs of topics, which can be changed, and of nodes, which are given at their start and known to each node alone.
 
-import type { ConfigEntry, TopicDescription } from "../../../../../src/broker/broker.ts";
+import type { ConfigEntry } from "../../../../../src/broker/broker.ts";
 import { brokerSettings } from "../../../../../src/cluster/broker-settings.ts";
 import { topicConfigByName } from "../../../../../src/cluster/topic-configs.ts";
 import { checkConfigNames, checkTopicConfigs } from "../../../../../src/cluster/topic-settings.ts";
@@ -105,18 +105,20 @@ function getOwnConfig({ http, params }: RestCall) {
   return http.json(200, found(config, `Config ${params["name"]}`));
 }
 
-function topicConfigsJson(made: Resources, { name, configs }: TopicDescription) {
-  return configs.map((config) => ({
+function topicConfigJson(made: Resources, name: string, config: Config) {
+  return {
     ...made.head("KafkaTopicConfig", "topics", name, "configs", config.name),
     ...configJson(config, topicConfigByName.get(config.name)?.default),
     topic_name: name,
     is_read_only: false,
-  }));
+  };
 }
 
 async function topicConfigs(http: RouteContext) {
   const { name } = await topicNamed(http, http.topic);
-  return topicConfigsJson(new Resources(http), granted(http.services.broker.topics.describe(name)));
+  const made = new Resources(http);
+  const { configs } = granted(http.services.broker.topics.describe(name));
+  return configs.map((config) => topicConfigJson(made, name, config));
 }
 
 function listAllTopicConfigs({ http, query }: RestCall) {
@@ -128,8 +130,12 @@ function listAllTopicConfigs({ http, query }: RestCall) {
     shows: (name) => http.may("describe_configs", { type: "topic", name }),
   });
   const made = new Resources(http);
-  const data = items.flatMap((topic) => topicConfigsJson(made, topic));
-  return list(http, "KafkaTopicConfig", { data, after: next ?? undefined });
+  const data = items.flatMap(({ name, configs }) => configs.map((config) => ({ name, config })));
+  return list(http, "KafkaTopicConfig", {
+    data,
+    json: ({ name, config }) => topicConfigJson(made, name, config),
+    after: next ?? undefined,
+  });
 }
 
 async function listTopicConfigs({ http }: RestCall) {

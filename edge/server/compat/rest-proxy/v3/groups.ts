@@ -4,6 +4,7 @@ import {
   groupOverview,
   type GroupMemberView,
   type GroupOverview,
+  type GroupPartition,
 } from "../../../../../src/broker/group-overview.ts";
 import { granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
@@ -110,55 +111,62 @@ function consumerJson(http: RouteContext, member: GroupMemberView) {
 
 async function listConsumers({ http }: RestCall) {
   const { members } = await overviewOf(http);
-  return list(http, "KafkaConsumer", { data: members.map((one) => consumerJson(http, one)) });
+  return list(http, "KafkaConsumer", { data: members, json: (one) => consumerJson(http, one) });
 }
 
 async function getConsumer(call: RestCall) {
   return call.http.json(200, consumerJson(call.http, await memberOf(call)));
 }
 
-async function assignmentsJson(call: RestCall) {
+interface Place {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+async function assignmentsOf(call: RestCall) {
   const { memberId, partitions: byTopic } = await memberOf(call);
   const made = new Resources(call.http);
   const ofGroup = ["consumer-groups", call.http.group];
   const steps = [...ofGroup, "consumers", memberId, "assignments"];
-  return byTopic.flatMap(({ topic, partitions }) =>
-    partitions.map((partition) => ({
-      ...made.head("KafkaConsumerAssignment", ...steps, topic, "partitions", partition),
-      consumer_group_id: call.http.group,
-      consumer_id: memberId,
-      topic_name: topic,
-      partition_id: partition,
-      partition: made.related("topics", topic, "partitions", partition),
-      lag: made.related(...ofGroup, "lags", topic, "partitions", partition),
-    })),
+  const data = byTopic.flatMap(({ topic, partitions }) =>
+    partitions.map((partition) => ({ topic, partition })),
   );
+  const json = ({ topic, partition }: Place) => ({
+    ...made.head("KafkaConsumerAssignment", ...steps, topic, "partitions", partition),
+    consumer_group_id: call.http.group,
+    consumer_id: memberId,
+    topic_name: topic,
+    partition_id: partition,
+    partition: made.related("topics", topic, "partitions", partition),
+    lag: made.related(...ofGroup, "lags", topic, "partitions", partition),
+  });
+  return { data, json };
 }
 
 async function listAssignments(call: RestCall) {
-  return list(call.http, "KafkaConsumerAssignment", { data: await assignmentsJson(call) });
+  return list(call.http, "KafkaConsumerAssignment", await assignmentsOf(call));
 }
 
 async function getAssignment(call: RestCall) {
-  return ofPath(call, await assignmentsJson(call));
+  return ofPath(call, await assignmentsOf(call));
 }
 
 /** Answers the one of the path's topic and partition. */
-function ofPath(
+function ofPath<Item extends Place>(
   { http, params }: RestCall,
-  all: readonly { readonly topic_name: string; readonly partition_id: number }[],
+  { data, json }: { readonly data: readonly Item[]; readonly json: (item: Item) => object },
 ) {
   const named = `${params["topic"]}/${params["partition"]}`;
-  const one = all.find((each) => `${each.topic_name}/${each.partition_id}` === named);
-  return http.json(200, found(one, `Partition ${named} of the group`));
+  const one = data.find((each) => `${each.topic}/${each.partition}` === named);
+  return http.json(200, json(found(one, `Partition ${named} of the group`)));
 }
 
-async function lagsJson(http: RouteContext) {
+async function lagsOf(http: RouteContext) {
   const { members, partitions } = await overviewOf(http);
   const byId = new Map(members.map((member) => [member.memberId, member]));
   const made = new Resources(http);
   const steps = ["consumer-groups", http.group, "lags"];
-  return partitions.map(({ topic, partition, memberId, offset, lag, ...log }) => ({
+  const json = ({ topic, partition, memberId, offset, lag, ...log }: GroupPartition) => ({
     ...made.head("KafkaConsumerLag", ...steps, topic, "partitions", partition),
     consumer_group_id: http.group,
     topic_name: topic,
@@ -167,20 +175,22 @@ async function lagsJson(http: RouteContext) {
     current_offset: offset ?? log.logStartOffset,
     log_end_offset: log.highWatermark,
     lag,
-  }));
+  });
+  return { data: partitions, json };
 }
 
 async function listLags({ http }: RestCall) {
-  return list(http, "KafkaConsumerLag", { data: await lagsJson(http) });
+  return list(http, "KafkaConsumerLag", await lagsOf(http));
 }
 
 async function getLag(call: RestCall) {
-  return ofPath(call, await lagsJson(call.http));
+  return ofPath(call, await lagsOf(call.http));
 }
 
 async function getLagSummary({ http }: RestCall) {
-  const lags = (await lagsJson(http)).sort((a, b) => b.lag - a.lag);
-  const worst = found(lags.at(0), `Offsets of consumer group ${http.group}`);
+  const { data, json } = await lagsOf(http);
+  const lags = data.toSorted((a, b) => b.lag - a.lag);
+  const worst = json(found(lags.at(0), `Offsets of consumer group ${http.group}`));
   const made = new Resources(http);
   const steps = ["consumer-groups", http.group];
   return http.json(200, {

@@ -60,8 +60,8 @@ function partitionJson(made: Resources, of: Partition) {
 
 async function listPartitions({ http }: RestCall) {
   const made = new Resources(http);
-  const data = (await partitionsOf(http)).map((partition) => partitionJson(made, partition));
-  return list(http, "KafkaPartition", { data });
+  const data = await partitionsOf(http);
+  return list(http, "KafkaPartition", { data, json: (of) => partitionJson(made, of) });
 }
 
 async function getPartition(call: RestCall) {
@@ -85,7 +85,11 @@ async function getOffsets(call: RestCall) {
 }
 
 function replicasJson(made: Resources, of: Partition) {
-  return of.replicas.map((nodeId) => ({
+  return of.replicas.map((nodeId) => replicaJson(made, of, nodeId));
+}
+
+function replicaJson(made: Resources, of: Partition, nodeId: number) {
+  return {
     ...made.head("KafkaReplica", ...stepsOf(of), "replicas", nodeId),
     topic_name: of.topic,
     partition_id: of.partition,
@@ -93,7 +97,7 @@ function replicasJson(made: Resources, of: Partition) {
     is_leader: nodeId === of.leader,
     is_in_sync: nodeId === of.leader || of.inSyncReplicas.includes(nodeId),
     broker: made.related("brokers", nodeId),
-  }));
+  };
 }
 
 async function listReplicas(call: RestCall) {
@@ -118,10 +122,13 @@ async function listReplicasAt(call: RestCall) {
     const partitions = await http.services.broker.topics.describePartitions(topic);
     // It was deleted meanwhile.
     if ("ok" in partitions) continue;
-    const replicas = partitions.flatMap((partition) => replicasJson(made, { ...partition, topic }));
-    data.push(replicas.filter(({ broker_id: id }) => id === nodeId));
+    const own = partitions.filter(({ replicas }) => replicas.includes(nodeId));
+    data.push(own.map((partition) => ({ ...partition, topic })));
   }
-  return list(http, "KafkaReplica", { data: data.flat() });
+  return list(http, "KafkaReplica", {
+    data: data.flat(),
+    json: (of) => replicaJson(made, of, nodeId),
+  });
 }
 
 /** Of the path's topic and partition, where it names them. */

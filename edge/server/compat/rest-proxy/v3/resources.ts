@@ -1,6 +1,8 @@
 // The envelope of v3: each resource has a kind, a link to itself, a name, and links to its neighbours.
 
+import { mediaTypes } from "../../../../contract/names.ts";
 import type { HttpAnswer } from "../../../../http/message.ts";
+import { answerListing } from "../../../listing.ts";
 import { respond } from "../../../response-headers.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import { clipped } from "../../../validate.ts";
@@ -67,17 +69,31 @@ export class Resources {
   }
 }
 
-/** The answer to a request for a collection. `after`: the list goes on behind this name. */
-export function list(
+interface Collection<Item> {
+  readonly data: readonly Item[];
+  /** Makes an item's resource when it is sent: with its links it is many times as large. Left out: the items are resources. */
+  readonly json?: (item: Item) => object;
+  /** The list goes on behind this name. */
+  readonly after?: string | undefined;
+}
+
+/** The answer to a request for a collection. */
+export function list<Item extends object>(
   http: RouteContext,
   kind: string,
-  { data, after }: { readonly data: readonly object[]; readonly after?: string | undefined },
+  { data, json = (item) => item, after }: Collection<Item>,
 ): HttpAnswer {
   const { path, search } = http.context;
   const url = `${linkTo(http.context, [])}${path.slice(path.indexOf("/v3/"))}`;
   const next = after === undefined ? null : `${url}?after=${encodeURIComponent(after)}`;
   const metadata = { self: search === "" ? url : `${url}?${search}`, next };
-  return http.json(200, { kind: `${kind}List`, metadata, data });
+  function* texts(): Generator<string> {
+    yield `{"kind":"${kind}List","metadata":${JSON.stringify(metadata)},"data":[`;
+    for (const [at, item] of data.entries())
+      yield `${at > 0 ? "," : ""}${JSON.stringify(json(item))}`;
+    yield "]}\n";
+  }
+  return answerListing(http, mediaTypes.json, { texts: texts(), items: data.length });
 }
 
 export const empty = ({ context }: RouteContext, status = 204): HttpAnswer =>

@@ -57,8 +57,8 @@ function topicJson({ http, query }: RestCall, made: Resources, topic: TopicDescr
 
 function listTopics(call: RestCall) {
   const made = new Resources(call.http);
-  const data = shownTopics(call.http).map((topic) => topicJson(call, made, topic));
-  return list(call.http, "KafkaTopic", { data });
+  const data = shownTopics(call.http);
+  return list(call.http, "KafkaTopic", { data, json: (topic) => topicJson(call, made, topic) });
 }
 
 async function getTopic(call: RestCall) {

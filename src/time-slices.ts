@@ -9,14 +9,16 @@
 // Promise: once a slice is over, nothing more begins in it; addresses take turns, and each keeps its order; few wait whose callers
 // have left. Cost: a look at the clock, and one callback a turn. Left to others: what one request costs, and its later turns.
 
-import { Rounds } from "../rounds.ts";
-import type { World } from "../world.ts";
+import { Rounds } from "./rounds.ts";
+import type { World } from "./world.ts";
 
 const sliceMs = 10;
 /** Of those that have waited, in one turn. */
 const begunMax = 256;
 /** One may send its last commit and go, or close its sending side and still read. */
 const leftMax = 256;
+/** As many again of addresses where only so few wait: one crowd does not take the places of all. */
+const fewMax = 8;
 
 interface Asker {
   readonly address: string;
@@ -46,7 +48,8 @@ export class TimeSlices {
         resolve(true);
       };
       const leave = (): void => {
-        if (this.#left < leftMax) return void (this.#left += 1);
+        const max = this.#waiting.countOf(address) <= fewMax ? 2 * leftMax : leftMax;
+        if (this.#left < max) return void (this.#left += 1);
         this.#waiting.remove(address, go);
         resolve(false);
       };
