@@ -2,8 +2,8 @@
 //
 // Left to others: how much is allowed (bounds.ts).
 
-import { Buffer } from "node:buffer";
 import { int32At } from "../bytes/big-endian.ts";
+import { charBytes } from "../coordinator/char-bytes.ts";
 import type { ClassicGroup, ClassicMember } from "./classic/classic-group.ts";
 import type { GroupState, MemberState } from "./group-state.ts";
 import type { ClassicProtocol } from "./requests.ts";
@@ -80,11 +80,6 @@ function namesBytes(names: readonly (string | null)[]): number {
 
 export function textBytes(text: string): number {
   return text === "" ? 0 : nameBytes + charBytes(text);
-}
-
-/** One character beyond ASCII may make all of them take two bytes. */
-function charBytes(text: string): number {
-  return Buffer.byteLength(text) === text.length ? text.length : 2 * text.length;
 }
 
 export function sumOf<T>(items: Iterable<T>, sizeOf: (item: T) => number): number {

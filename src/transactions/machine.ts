@@ -7,6 +7,7 @@
 // time in its record. Left to others: the states' rules (transitions.ts), writing markers (broker), log and clock
 // (src/coordinator).
 
+import { charBytes } from "../coordinator/char-bytes.ts";
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
@@ -498,4 +499,4 @@ const isAtRest = (state: TransactionState): boolean =>
   state.status !== "Ongoing" && !isPrepared(state);
 
 /** A long id takes the memory of several; internal ones have a bound of their own. */
-const weightOf = (id: string): number => (isInternalId(id) ? 0 : Math.ceil(id.length / 128));
+const weightOf = (id: string): number => (isInternalId(id) ? 0 : Math.ceil(charBytes(id) / 128));

@@ -243,3 +243,12 @@ test("an id at rest expires and makes room, one whose markers are missing does n
   expect(trial.add(1, [0]).answer).toMatchObject({ code: "invalid_producer_id_mapping" });
   expect(trial.init(null, { transactionalId: "other" }).answer).toMatchObject({ ok: true });
 });
+
+test.each([
+  ["a", true],
+  ["ā", false],
+])("behind a long id with %s there is room: %p", (first, ok) => {
+  const trial = new OpenTrial({ idsMax: 10 });
+  trial.init(null, { transactionalId: first.padEnd(1_024, "x") });
+  expect(trial.init(null, { transactionalId: "other" }).answer).toMatchObject({ ok });
+});
