@@ -243,12 +243,16 @@ export function deleteOffsets(
   const isPending = pendingOf(turn.states, groupId);
   const records: GroupRecord[] = [];
   const outcomes = topics.map(({ topic, topicId, partitions }) => {
-    const isRead = subscribed.has(topic);
-    for (const partition of isRead ? [] : partitions)
+    const count = turn.topics.named(topic)?.partitions ?? 0;
+    const forget = (partition: number) => {
+      if (partition < 0 || partition >= count) return "unknown_topic_or_partition";
+      if (subscribed.has(topic)) return "group_subscribed_to_topic";
       if (offsetOf(stored?.get(topic), partition) !== null || isPending(topic, partition))
         records.push(tombstoneOf(groupId, topic, partition));
-    const code = isRead ? ("group_subscribed_to_topic" as const) : null;
-    return { topic, topicId, partitions: partitions.map((partition) => ({ partition, code })) };
+      return null;
+    };
+    const told = partitions.map((partition) => ({ partition, code: forget(partition) }) as const);
+    return { topic, topicId, partitions: told };
   });
   if (records.length > 0) turn.write(records);
   return { ok: true, topics: outcomes };

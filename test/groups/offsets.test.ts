@@ -94,6 +94,18 @@ describe("committed offsets", () => {
     expect([...club.trial.states.keys()]).toEqual([]);
   });
 
+  test("of an unknown topic or partition are not told as deleted", () => {
+    const club = new Club({ orders: 1 });
+    club.commit({ 0: 7 });
+    const topics = [
+      { topic: "odrers", topicId: noUuid, partitions: [0] },
+      { topic: "orders", topicId: noUuid, partitions: [-1, 0, 1] },
+    ];
+    const told = club.now("deleteOffsets", { topics }).topics.flatMap((one) => one.partitions);
+    const unknown = "unknown_topic_or_partition";
+    expect(told.map(({ code }) => code)).toEqual([unknown, unknown, null, unknown]);
+  });
+
   test("are deleted one by one, or with the group", () => {
     const club = new Club();
     club.commit({ 0: 7, 1: 8 });
