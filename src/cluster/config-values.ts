@@ -12,7 +12,7 @@ export interface ValueRule {
   readonly type: ConfigType;
   readonly min?: bigint | number;
   readonly max?: bigint | number;
-  /** The strings that a string may be, or that a list may hold (each once). */
+  /** The strings that a string may be, or that a list may hold. */
   readonly values?: readonly string[];
   /** A list that holds regions, or one of these words alone. */
   readonly regionsOr?: readonly string[];
@@ -48,6 +48,11 @@ export function numberOf(value: string): number {
   return Number(value);
 }
 
+/** The items of a list, without blanks around them, each once. */
+export function itemsOf(list: string): readonly string[] {
+  return list.trim() === "" ? [] : [...new Set(list.split(",").map((item) => item.trim()))];
+}
+
 function wrong(wanted: string, text: string): ParsedValue {
   return { ok: false, fault: `must be ${wanted}, got ${JSON.stringify(text)}` };
 }
@@ -75,25 +80,29 @@ function parseDouble(text: string, rule: ValueRule): ParsedValue {
   const value = Number(trimmed);
   const { min = -Infinity, max = Infinity } = rule;
   if (value < min || value > max) return wrong(`a number from ${min} to ${max}`, text);
-  return { ok: true, value: String(value) };
+  return { ok: true, value: doubleText(value) };
+}
+
+/** As Java writes it, and so Kafka: tools compare that text with what they have set. */
+function doubleText(value: number): string {
+  const isPlain = value === 0 || (Math.abs(value) >= 1e-3 && Math.abs(value) < 1e7);
+  const text = isPlain ? String(value) : value.toExponential().replace(/e\+?/, "E");
+  return text.includes(".") ? text : text.replace(/\d+/, "$&.0");
 }
 
 function parseString(text: string, rule: ValueRule): ParsedValue {
-  if (rule.values === undefined || rule.values.includes(text)) return { ok: true, value: text };
+  if (rule.values === undefined) return { ok: true, value: text };
+  if (rule.values.includes(text.trim())) return { ok: true, value: text.trim() };
   return wrong(`one of ${rule.values.join(", ")}`, text);
 }
 
 function parseList(text: string, rule: ValueRule): ParsedValue {
-  const trimmed = text.trim();
-  const items = trimmed === "" ? [] : trimmed.split(",").map((item) => item.trim());
-  if (new Set(items).size < items.length) return wrong("a list that names each item once", text);
-  if (
-    rule.regionsOr?.includes(trimmed) === false &&
-    !(items.length > 0 && items.every(isRegionName))
-  )
+  const items = itemsOf(text);
+  const value = items.join(",");
+  if (rule.regionsOr?.includes(value) === false && !(items.length > 0 && items.every(isRegionName)))
     return wrong(`${rule.regionsOr.join(", ")} or a list of regions without zones`, text);
   const allowed = rule.values;
   if (allowed !== undefined && !items.every((item) => allowed.includes(item)))
     return wrong(`a list of ${allowed.join(", ")}`, text);
-  return { ok: true, value: items.join(",") };
+  return { ok: true, value };
 }

@@ -2,6 +2,7 @@
 
 import { theCluster } from "../authorize.ts";
 import type { ConfigEntry, TopicDescription } from "../broker/broker.ts";
+import { itemsOf } from "../cluster/config-values.ts";
 import { topicConfigByName } from "../cluster/topic-configs.ts";
 import type { Refusal } from "../errors.ts";
 import type { Call } from "./api.ts";
@@ -83,6 +84,8 @@ export function changesOf(
 ): { readonly changes: Changes } | Outcome {
   const changes: Record<string, string | null> = {};
   for (const { name, configOperation, value } of operations) {
+    // Tools delete configs that only earlier Kafkas had.
+    if (configOperation === operation.delete && !topicConfigByName.has(name)) continue;
     if (Object.hasOwn(changes, name))
       return { errorCode: errorCodes.invalidRequest, errorMessage: `${name} is changed twice` };
     if (configOperation === operation.delete) changes[name] = null;
@@ -101,10 +104,8 @@ export function changesOf(
 }
 
 function changedList(before: string, value: string, adds: boolean): string {
-  const items = before.split(",").filter((item) => item !== "");
-  const named = value.split(",");
-  const kept = items.filter((item) => !named.includes(item));
-  return (adds ? [...items, ...named.filter((item) => !items.includes(item))] : kept).join(",");
+  const [items, named] = [itemsOf(before), itemsOf(value)];
+  return (adds ? [...items, ...named] : items.filter((item) => !named.includes(item))).join(",");
 }
 
 /** Changes a topic's configs, or with `validateOnly` says whether that could be done. `changesFrom` is given the topic as it

@@ -20,3 +20,22 @@ test("kafka-reassign-partitions --verify may clear a node's throttles, and nobod
     responses: [{ errorCode: 0 }, { errorCode: 42 }],
   });
 }, 30_000);
+
+test("a topic config that does not exist may be deleted, and the items of a list may have blanks", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders", { configs: { "cleanup.policy": "compact,delete" } });
+  await using client = await WireClient.connect(broker.kafka);
+  const topic = { resourceType: 2, resourceName: "orders" };
+  const gone = { name: "message.format.version", configOperation: 1, value: null };
+  const subtract = { name: "cleanup.policy", configOperation: 3, value: " delete" };
+  for (const configs of [[gone], [gone, subtract]]) {
+    const body = { resources: [{ ...topic, configs }], validateOnly: false };
+    expect(await client.ask({ name: "IncrementalAlterConfigs", version: 1, body })).toMatchObject({
+      responses: [{ errorCode: 0 }],
+    });
+  }
+  const body = { resources: [{ ...topic, configurationKeys: ["cleanup.policy"] }] };
+  expect(await client.ask({ name: "DescribeConfigs", version: 4, body })).toMatchObject({
+    results: [{ configs: [{ value: "compact" }] }],
+  });
+}, 30_000);
