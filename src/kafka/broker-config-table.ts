@@ -10,7 +10,7 @@ advertised.listeners  list  null
 alter.config.policy.class.name  class  null
 alter.log.dirs.replication.quota.window.num  int  11
 alter.log.dirs.replication.quota.window.size.seconds  int  1
-authorizer.class.name  string  ""
+authorizer.class.name  string
 auto.create.topics.enable  boolean  true
 auto.leader.rebalance.enable  boolean  true
 background.threads  int  10
@@ -23,7 +23,7 @@ compression.gzip.level  int  -1
 compression.lz4.level  int  9
 compression.type  string  producer
 compression.zstd.level  int  3
-config.providers  list  ""
+config.providers  list
 connection.failed.authentication.delay.ms  int  100
 connections.max.idle.ms  long  600000
 connections.max.reauth.ms  long  0
@@ -31,7 +31,7 @@ controlled.shutdown.enable  boolean  true
 controller.listener.names  list
 controller.quorum.append.linger.ms  int  25
 controller.quorum.auto.join.enable  boolean  false
-controller.quorum.bootstrap.servers  list  ""
+controller.quorum.bootstrap.servers  list
 controller.quorum.election.backoff.max.ms  int  1000
 controller.quorum.election.timeout.ms  int  1000
 controller.quorum.fetch.max.bytes  int  1048576
@@ -39,11 +39,11 @@ controller.quorum.fetch.snapshot.max.bytes  int  1048576
 controller.quorum.fetch.timeout.ms  int  2000
 controller.quorum.request.timeout.ms  int  2000
 controller.quorum.retry.backoff.ms  int  20
-controller.quorum.voters  list  ""
+controller.quorum.voters  list
 controller.quota.window.num  int  11
 controller.quota.window.size.seconds  int  1
 controller.socket.timeout.ms  int  30000
-cordoned.log.dirs  list  ""
+cordoned.log.dirs  list
 create.topic.policy.class.name  class  null
 default.replication.factor  int  1
 delegation.token.expiry.check.interval.ms  long  3600000
@@ -114,13 +114,13 @@ group.streams.min.assignment.interval.ms  int  0
 group.streams.min.heartbeat.interval.ms  int  5000
 group.streams.min.session.timeout.ms  int  45000
 group.streams.num.standby.replicas  int  0
-group.streams.rack.aware.assignment.tags  list  ""
+group.streams.rack.aware.assignment.tags  list
 group.streams.session.timeout.ms  int  45000
 group.streams.topology.description.plugin.class  class  null
 initial.broker.registration.timeout.ms  int  60000
 inter.broker.listener.name  string  null
 kafka.metrics.polling.interval.secs  int  10
-kafka.metrics.reporters  list  ""
+kafka.metrics.reporters  list
 leader.imbalance.check.interval.seconds  long  300
 leader.replication.throttled.rate  long  9223372036854775807
 listener.security.protocol.map  string  SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT
@@ -169,7 +169,7 @@ log.segment.delete.delay.ms  long  60000
 max.connection.creation.rate  int  2147483647
 max.connections  int  2147483647
 max.connections.per.ip  int  2147483647
-max.connections.per.ip.overrides  string  ""
+max.connections.per.ip.overrides  string
 max.decompressed.message.bytes  int  2147483639
 max.incremental.fetch.session.cache.slots  int  1000
 max.request.partition.size.limit  int  2000
@@ -287,7 +287,7 @@ sasl.oauthbearer.assertion.template.file  string  null
 sasl.oauthbearer.client.credentials.client.id  string  null
 sasl.oauthbearer.client.credentials.client.secret  password  null
 sasl.oauthbearer.clock.skew.seconds  int  30
-sasl.oauthbearer.expected.audience  list  ""
+sasl.oauthbearer.expected.audience  list
 sasl.oauthbearer.expected.issuer  string  null
 sasl.oauthbearer.jwks.endpoint.refresh.ms  long  3600000
 sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms  long  10000
@@ -323,7 +323,7 @@ socket.request.max.bytes  int  104857600
 socket.send.buffer.bytes  int  102400
 ssl.allow.dn.changes  boolean  false
 ssl.allow.san.changes  boolean  false
-ssl.cipher.suites  list  ""
+ssl.cipher.suites  list
 ssl.client.auth  string  none
 ssl.enabled.protocols  list  TLSv1.2,TLSv1.3
 ssl.endpoint.identification.algorithm  string  https

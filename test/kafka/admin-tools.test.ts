@@ -39,3 +39,13 @@ test("a topic config that does not exist may be deleted, and the items of a list
     results: [{ configs: [{ value: "compact" }] }],
   });
 }, 30_000);
+
+test("an empty config of a node is told as the empty text", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const configurationKeys = ["cordoned.log.dirs", "max.connections.per.ip.overrides"];
+  const body = { resources: [{ resourceType: 4, resourceName: "1", configurationKeys }] };
+  expect(await client.ask({ name: "DescribeConfigs", version: 4, body })).toMatchObject({
+    results: [{ configs: [{ value: "" }, { value: "" }] }],
+  });
+}, 30_000);
