@@ -305,9 +305,10 @@ function poll(turn: Turn, request: RequestOf<"poll">): AnswerOf<"poll"> {
   const isMember = memberEpoch > epochs.join;
   const member = consumerState(turn, groupId)?.members.get(memberId);
   const epoch = isMember ? (member?.current.memberEpoch ?? 0) : memberEpoch;
-  const refusal = isMember ? fencedPoll(turn, request, member) : null;
-  if (refusal !== null) return refusal;
+  // A repeat names what its first try has committed, and may have handed on.
   const done = newlyDone(turn, request);
+  const refusal = isMember ? fencedPoll(turn, { ...request, done }, member) : null;
+  if (refusal !== null) return refusal;
   if (done.length > 0) {
     const who = { groupId, memberId, generation: epoch, instanceId: null, knowsEpochs: true };
     const committed = commitOffsets(turn, { kind: "commitOffsets", ...who, topics: done });

@@ -90,6 +90,17 @@ describe("poll", () => {
     expect(club.offsets()).toEqual({});
   });
 
+  test("whose answer was lost while a partition went on is answered alike", () => {
+    const club = new Club({ orders: 2 });
+    const { memberEpoch } = joins(club, "a");
+    joins(club, "b");
+    club.trial.pass(1_000);
+    const poll = { memberId: "a", memberEpoch, done: done({ 0: 5, 1: 7 }) };
+    const lost = club.now("poll", poll);
+    expect(club.now("poll", { memberId: "b", memberEpoch: 1 }).assignment).toHaveLength(1);
+    expect(club.now("poll", poll)).toEqual(lost);
+  });
+
   test("of a member that nobody hears any more ends with its session", () => {
     const club = new Club({ orders: 2 });
     const short = { memberId: "a", memberEpoch: 0, topics: ["orders"], sessionTimeoutMs: 6_000 };
