@@ -389,8 +389,10 @@ export class GroupMember {
       instanceId: this.isNew ? instanceId : null,
       rackId: this.isNew ? this.#call.services.broker.status().region : null,
       rebalanceTimeoutMs,
-      topics: topics?.filter((topic) => mayRead(this.#call, topic)) ?? null,
-      pattern,
+      // Either takes the place of the other; null would leave that as it was.
+      topics:
+        topics?.filter((topic) => mayRead(this.#call, topic)) ?? (pattern === null ? null : []),
+      pattern: pattern ?? (topics === null ? null : ""),
       assignor: null,
       owned: [],
       sessionTimeoutMs,

@@ -103,6 +103,20 @@ describe("a member of which one topic is deleted", () => {
   });
 });
 
+test("a pattern takes the place of a member's topics, and topics that of its pattern", async () => {
+  const member = await join();
+  const readAfter = async (wants: object) => {
+    await poll(member, wants);
+    const request = { kind: "describeGroup", groupId: "billing" } as const;
+    return await node.broker.groups.ask(request, { where: "anywhere" });
+  };
+  const byPattern = { members: [{ topics: [], pattern: "other.*" }] };
+  expect(await readAfter({ pattern: "other.*" })).toMatchObject(byPattern);
+  expect(await readAfter({})).toMatchObject(byPattern);
+  const topics = ["orders"];
+  expect(await readAfter({ topics })).toMatchObject({ members: [{ topics, pattern: "" }] });
+});
+
 test("a token of null, as a loop's first round has it, makes a new member", async () => {
   expect(await join({ token: null })).toMatchObject({ token: expect.any(String), records: [] });
 });
