@@ -5,9 +5,9 @@
 
 import { createHash } from "node:crypto";
 import { ownerOf } from "../../src/authorize.ts";
-import type { Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
+import type { AtomicCommit, Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
 import { topicsFor } from "../../src/broker/atomic/plan.ts";
-import { refuse, type Refusal } from "../../src/errors.ts";
+import { codes, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { batchBytes } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
@@ -89,21 +89,37 @@ export const transactionRoutes: readonly Route[] = [
 ];
 
 async function commit(call: RouteContext, key: string | undefined): Promise<Committed | Refusal> {
-  const { broker, options } = call.services;
   const hash = key === undefined ? null : createHash("sha256");
   const body = await readTransaction(call, hash);
   if ("ok" in body) return body;
   const refusal = call.lapsed() ?? refuseBody(call, body);
   if (refusal !== null) return refusal;
+  if (key === undefined) return await commitBody(call, body, undefined);
+  const bodyHash = new Uint8Array(hash!.digest().subarray(0, 16));
+  const idempotency = { principal: ownerOf(call.caller), key, bodyHash };
+  const told = await commitBody(call, body, idempotency);
+  if (told.ok || codes[told.code].http >= 500 || told.code === "idempotency_key_reused")
+    return told;
+  // A repeat is checked against topics and schemas as they are now, which says nothing about its first try.
+  if (!(await call.services.broker.atomic.mayHaveCommitted(idempotency))) return told;
+  const detail = `${told.detail}; an earlier request with this Idempotency-Key may have been committed`;
+  return { ...told, detail, sideEffects: "unknown" };
+}
+
+async function commitBody(
+  call: RouteContext,
+  body: TransactionBody,
+  idempotency: AtomicCommit["idempotency"],
+): Promise<Committed | Refusal> {
+  const { broker, options } = call.services;
   const offsets = body.offsets && (await offsetsOf(call, body.offsets));
   if (offsets !== undefined && "ok" in offsets) return offsets;
   const invalid = await refuseRecords(call, body.records);
   if (invalid !== null) return invalid;
-  const bodyHash = new Uint8Array(hash?.digest().subarray(0, 16) ?? []);
   const committed = await broker.atomic.commit({
     ...body,
     offsets,
-    idempotency: key === undefined ? undefined : { principal: ownerOf(call.caller), key, bodyHash },
+    idempotency,
     timeoutMs: options.requestTimeoutMs,
   });
   if (committed.ok && offsets?.memberId === "")

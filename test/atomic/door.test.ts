@@ -158,6 +158,19 @@ test("a member commits by its token, and others only while the group is empty", 
 });
 
 test.each([
+  ["404 unknown_topic_or_partition", "DELETE /v1/topics/in", undefined],
+  ["400 invalid_record", "PATCH /v1/topics/a/configs", { "cleanup.policy": "compact" }],
+  ["413 message_too_large", "PATCH /v1/topics/a/configs", { "max.message.bytes": "100" }],
+])("a repeat that is %s by now does not deny its first try", async (refusal, change, how) => {
+  const offsets = { ...(await polled()), offsets: [{ topic: "in", partition: 0, offset: 1 }] };
+  const body = { records: both("x".repeat(100)), offsets };
+  expect(told(await commit(body, keyed))).toBe("ok");
+  await door.ask(change, how);
+  expect(told(await commit(body, keyed))).toBe(`${refusal} unknown`);
+  expect(told(await commit(body, { "idempotency-key": "new" }))).toBe(`${refusal} none`);
+});
+
+test.each([
   "write topic b",
   "describe topic in",
   "read topic in",

@@ -8,7 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import type { SeenOffset } from "../broker.ts";
+import type { Idempotency, SeenOffset } from "../broker.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
@@ -21,6 +21,8 @@ import { about, isOneWrite, planOf, type AtomicNeeds, type Plan } from "./plan.t
 /** How long an answer waits for older transactions that keep committed readers from its records. Other atomic commits end
  *  within milliseconds; a Kafka producer may take minutes. */
 const visibleMsMax = 500;
+
+type Key = Pick<Idempotency, "principal" | "key">;
 
 export class AtomicCommits implements AtomicVerbs {
   readonly #needs: AtomicNeeds;
@@ -45,6 +47,13 @@ export class AtomicCommits implements AtomicVerbs {
     } finally {
       this.#underWay -= 1;
     }
+  }
+
+  async mayHaveCommitted(key: Key): Promise<boolean> {
+    const { transactions } = this.#needs.broker;
+    if (!transactions.isEnabled) return false;
+    const last = await transactions.describe(idOfKey(key));
+    return last.ok ? !last.status.endsWith("Abort") : last.code !== "transactional_id_not_found";
   }
 
   async raiseFence(id: string, timeoutMs: number): ReturnType<AtomicVerbs["raiseFence"]> {
@@ -75,7 +84,7 @@ export class AtomicCommits implements AtomicVerbs {
 
   async #transact(plan: Plan): Promise<Outcome | Refusal> {
     const { world } = this.#needs;
-    const given = plan.fence?.id ?? idOfKey(plan);
+    const given = plan.fence?.id ?? (plan.idempotency && idOfKey(plan.idempotency));
     const id = given ?? this.#idle.pop() ?? internalId("node", world.randomBytes(16));
     const of = { id, deadline: world.monotonic() + plan.timeoutMs };
     let outcome = await new Attempt(this.#needs, plan, of).run();
@@ -120,8 +129,7 @@ export class AtomicCommits implements AtomicVerbs {
   }
 }
 
-function idOfKey({ idempotency }: AtomicCommit): string | undefined {
-  if (idempotency === undefined) return undefined;
+function idOfKey(idempotency: Key): string {
   const hash = createHash("sha256").update(`${idempotency.principal}\n${idempotency.key}`);
   return internalId("key", hash.digest().subarray(0, 16));
 }

@@ -62,6 +62,8 @@ export interface AtomicVerbs {
    *  call will ever count; "unknown": all of it may. Cost: four flushes in a row; one for a single batch without offsets,
    *  fence or key. */
   commit(request: AtomicCommit): Promise<Committed | Refusal>;
+  /** Whether a commit with the key counts or still may; also true if its coordinator does not tell. */
+  mayHaveCommitted(key: Pick<Idempotency, "principal" | "key">): Promise<boolean>;
   /** Gives the id a larger epoch than it ever had. By the answer every commit under an older one is complete, or never will
    *  be: raise the fence first, then read where to go on. */
   raiseFence(id: string, timeoutMs: number): Promise<({ readonly ok: true } & Fence) | Refusal>;
