@@ -126,3 +126,20 @@ test("what a cooperative member keeps through a rebalance that begins anew is gi
   modern.step();
   expect([club.now("describeGroup").type, modern.has.size]).toEqual(["consumer", 0]);
 });
+
+test("what a cooperative member has yet to give up goes to the first new member when it has", () => {
+  const club = new Club();
+  const join = (memberId: string, owned: readonly number[]) => {
+    const protocols = [{ name: "cooperative-sticky", metadata: subscriptionOf(topics, owned) }];
+    club.ask("joinGroup", { memberId, newMemberId: "a", protocols });
+    club.trial.pass(1_000);
+  };
+  join("", [0, 1, 2, 3]);
+  club.now("syncGroup", { memberId: "a", generation: 1, assignments: [] });
+  const modern = new NewMember(club, "b", topics);
+  modern.step();
+  expect(modern.has.size).toBe(0);
+  join("a", []);
+  modern.step();
+  expect(modern.has.size).toBe(2);
+});

@@ -165,9 +165,13 @@ export class ClassicMember implements Member {
   }
 }
 
-/** The protocol's own bytes, version 1: topics, no user data, nothing owned. */
-export function subscriptionOf(topics: readonly string[]): Uint8Array {
-  return Buffer.concat([int16(1), array(topics.map(text)), int32(-1), array([])]);
+/** The protocol's own bytes, version 1: topics, no user data, what is owned of the first topic. */
+export function subscriptionOf(
+  topics: readonly string[],
+  owned: readonly number[] = [],
+): Uint8Array {
+  const has = owned.length === 0 ? [] : [Buffer.concat([text(topics[0]), array(owned.map(int32))])];
+  return Buffer.concat([int16(1), array(topics.map(text)), int32(-1), array(has)]);
 }
 
 /** Every so-many-th partition of each topic. */

@@ -16,7 +16,7 @@ import {
   type Subscription,
 } from "../consumer-protocol.ts";
 import { blankMember, type ConsumerState, type MemberState } from "../group-state.ts";
-import type { AnswerOf, OwnedByMember, RequestOf } from "../requests.ts";
+import type { AnswerOf, RequestOf } from "../requests.ts";
 import type { Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh } from "./assignment.ts";
 import {
@@ -28,7 +28,7 @@ import {
   sizeFault,
   withInstance,
 } from "./consumer-heartbeat.ts";
-import { canBecomeClassic, convertToClassic, withNames } from "./conversion.ts";
+import { canBecomeClassic, convertToClassic, withIds, withNames } from "./conversion.ts";
 import { removeMembers } from "./leaving.ts";
 import { memberStates, partitionCount, withoutTaken } from "./reconciliation.ts";
 
@@ -60,7 +60,7 @@ export function joinAsClassic(
     turn.write([{ type: "consumerMember", key: { groupId, memberId }, value: metadata }]);
   if (why !== null) refresh(turn, groupId, why);
   assignWhenDue(turn, groupId);
-  const owned = withIds(turn, subscription);
+  const owned = withIds(turn, subscription.ownedPartitions);
   const after = reconcile(turn, { groupId, memberId }, { owned, mustLook: why !== null });
   turn.remind("session", groupId, memberId, request.sessionTimeoutMs);
   // Until it has asked for its partitions.
@@ -124,13 +124,6 @@ function metadataOf(request: Join, { topics, rackId }: Subscription): MemberStat
     subscribedTopicNames: topics.toSorted(),
     classicMemberMetadata: { sessionTimeoutMs, supportedProtocols: request.protocols },
   };
-}
-
-function withIds({ topics }: Turn, { ownedPartitions }: Subscription): readonly OwnedByMember[] {
-  return ownedPartitions.flatMap(({ topic, partitions }) => {
-    const topicId = topics.named(topic)?.topicId;
-    return topicId === undefined ? [] : [{ topicId, partitions }];
-  });
 }
 
 /** The classic member in its generation, or why not. */

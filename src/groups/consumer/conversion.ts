@@ -28,7 +28,7 @@ import type { RequestOf } from "../requests.ts";
 import { SharedMap } from "../shared-map.ts";
 import type { Turn } from "../turn.ts";
 import { joinFault, tombstonesOf } from "./consumer-heartbeat.ts";
-import { joined } from "./reconciliation.ts";
+import { joined, memberStates, overlap } from "./reconciliation.ts";
 
 /** The same members with what they have, in records of a consumer group. */
 export function convertToConsumer(
@@ -71,11 +71,7 @@ export function convertToConsumer(
   return null;
 }
 
-function memberState(
-  { topics }: Turn,
-  group: ClassicGroup,
-  member: ClassicMember,
-): MemberState | null {
+function memberState(turn: Turn, group: ClassicGroup, member: ClassicMember): MemberState | null {
   const subscription = readSubscription(group.metadataOf(member));
   const assignment = readAssignment(member.assignment);
   const isOurs = group.protocolType === consumerProtocolType;
@@ -83,13 +79,12 @@ function memberState(
   // What an assignor of the user's own keeps there would be lost. librdkafka's sticky one only echoes the subscription's.
   const hasUserData = assignment.userData !== null && assignment.userData.length > 0;
   if (hasUserData && group.protocol !== "cooperative-sticky") return null;
-  const target = assignment.assignedPartitions.flatMap(({ topic, partitions }) => {
-    const topicId = topics.named(topic)?.topicId;
-    return topicId === undefined
-      ? []
-      : [{ topicId, partitions: partitions.toSorted((a, b) => a - b) }];
-  });
   const { generation } = group;
+  const since = (owned: TopicPartitions) =>
+    owned.map((one) => ({ ...one, assignmentEpochs: one.partitions.map(() => generation) }));
+  const target = withIds(turn, assignment.assignedPartitions);
+  // A cooperative member may read what it named when it joined, until it joins without.
+  const leaving = overlap(since(withIds(turn, subscription.ownedPartitions)), target, false);
   return {
     metadata: {
       ...blankMember.metadata,
@@ -109,10 +104,9 @@ function memberState(
       ...blankMember.current,
       memberEpoch: generation,
       previousMemberEpoch: generation,
-      assignedPartitions: target.map((owned) => ({
-        ...owned,
-        assignmentEpochs: owned.partitions.map(() => generation),
-      })),
+      assignedPartitions: since(target),
+      partitionsPendingRevocation: leaving,
+      state: leaving.length > 0 ? memberStates.unrevoked : memberStates.stable,
     },
   };
 }
@@ -169,6 +163,16 @@ export function withNames({ topics }: Turn, of: TopicPartitions): NamedPartition
   return of.flatMap(({ topicId, partitions }) => {
     const topic = topics.withId(topicId)?.name;
     return topic === undefined ? [] : [{ topic, partitions }];
+  });
+}
+
+/** The other way round. */
+export function withIds({ topics }: Turn, of: NamedPartitions): TopicPartitions {
+  return of.flatMap(({ topic, partitions }) => {
+    const topicId = topics.named(topic)?.topicId;
+    return topicId === undefined
+      ? []
+      : [{ topicId, partitions: partitions.toSorted((a, b) => a - b) }];
   });
 }
 
