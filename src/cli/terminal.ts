@@ -4,6 +4,7 @@
 // written (a slow pipe slows the command, nothing piles up); a closed pipe is told from every other fault, which is a Failure.
 
 import process from "node:process";
+import type { Readable } from "node:stream";
 import { ClosedPipe, Failure, reasonOf } from "./failure.ts";
 
 export interface Terminal {
@@ -57,10 +58,14 @@ function faultOf(fault: Error): Error {
   return new Failure(`Cannot write to standard output: ${reasonOf(fault)}`, { cause: fault });
 }
 
-/** What a shell puts there may be a folder, or closed. */
-async function* readable(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+/** Each chunk is all that has come since the last. What a shell puts there may be a folder, or closed: throws Failure. */
+export async function* readable(input: Readable): AsyncGenerator<Uint8Array> {
   try {
-    yield* input;
+    // The stream hands out each write alone: produce would send a request a line, and fall behind.
+    for await (const chunk of input)
+      yield input.readableLength === 0
+        ? chunk
+        : Buffer.concat([chunk, input.read(input.readableLength)]);
   } catch (thrown) {
     throw new Failure(`Cannot read standard input: ${reasonOf(thrown)}`, { cause: thrown });
   }

@@ -1,6 +1,7 @@
 // Lines of standard input reach the node as their author meant them.
 
 import { expect, test } from "bun:test";
+import { readable } from "../../src/cli/terminal.ts";
 import { Readable } from "node:stream";
 import { lineGroups } from "../../src/cli/lines.ts";
 import { recordOfLine, wrapped } from "../../src/cli/record-line.ts";
@@ -20,4 +21,10 @@ test.each([null, 5])("numbers in valueJson keep their digits with --partition %p
   const line = Buffer.from(`{"partition":3,"offset":0,${value}}`);
   const { text } = recordOfLine(line, 1, { as: "json", keySeparator: null, partition })!;
   expect(wrapped([text], 2)[0]).toContain(value);
+});
+
+test("writes that wait in standard input come as one chunk", async () => {
+  const input = new Readable({ read() {} });
+  for (const chunk of ["a\n", "b\n", "c\n", null]) input.push(chunk);
+  expect(await Array.fromAsync(readable(input), String)).toEqual(["a\nb\nc\n"]);
 });
