@@ -38,6 +38,7 @@ export async function kafkaPortTaken(
     return new Failure(`Cannot listen for Kafka's clients on ${host}:${port}: ${reason}`);
   }
   const { portOwner } = await import("../node/port-owner.ts");
+  const { freePortAbove } = await import("../node/free-port.ts");
   const owner = (await portOwner(host, port)) ?? "another process";
   const why =
     fault.members["isKnown"] === true
@@ -45,7 +46,7 @@ export async function kafkaPortTaken(
       : "";
   return new Failure(
     `Port ${port} of ${host} is taken by ${owner}${why}.\n` +
-      `Another port for Kafka's clients: the same command with --kafka ${host}:${port < 65_535 ? port + 1 : 0}`,
+      `Another port for Kafka's clients: the same command with --kafka ${host}:${await freePortAbove(host, port)}`,
     { cause: fault },
   );
 }

@@ -272,7 +272,8 @@ async function portTaken(address: Address, fault: unknown): Promise<Failure | nu
   if (code !== "EADDRINUSE") return null;
   const { portOwner } = await import("../node/port-owner.ts");
   const owner = (await portOwner(host, port)) ?? "another process";
-  const next = port < 65_535 ? port + 1 : 0;
+  const { freePortAbove } = await import("../node/free-port.ts");
+  const next = await freePortAbove(host, port);
   return new Failure(
     `Port ${port} of ${host} is taken by ${owner}.\n` +
       `Another port: the same command with --http ${host}:${next}\n` +

@@ -23,6 +23,15 @@ export async function nextFreePort(
   return first;
 }
 
+/** To suggest in place of a taken port: the next free one, or 0 (any). */
+export function freePortAbove(host: string, taken: number): Promise<number> {
+  const next = taken + 1;
+  if (next > 65_535) return Promise.resolve(0);
+  return freePort(host, next).catch((fault: NodeJS.ErrnoException) =>
+    fault.code === "EADDRINUSE" ? freePortAbove(host, next) : 0,
+  );
+}
+
 /** Somebody else may take it before it is used: then the start fails as for any taken port. `port` 0: any. */
 export function freePort(host: string, port = 0): Promise<number> {
   return new Promise((resolve, reject) => {

@@ -91,7 +91,8 @@ describe("rivulet start", () => {
     const { code, err } = await run("start", "--data", other, "--http", `127.0.0.1:${port}`);
     expect(code).toBe(1);
     expect(err).toContain("is taken by another Rivulet node");
-    expect(err).toContain(`the same command with --http 127.0.0.1:${port + 1}`);
+    const suggested = /Another port: the same command with --http 127\.0\.0\.1:(\d+)/.exec(err);
+    expect(Number(suggested?.[1])).toBeGreaterThan(port);
     await using second = await startNodeProcess({ data: other });
     expect(second.url).not.toBe(node.url);
   }, 20_000);
