@@ -1,6 +1,6 @@
 // The command line: parses, runs one command, and turns what happened into an exit code.
 //
-//   0 done, also when the reader of a pipe has gone     1 failed     2 the command line was wrong
+//   0 done, also when the reader of a pipe has gone (not for produce, nor for damage)   1 failed     2 the command line was wrong
 //
 // Promise: data on standard output, words on standard error; nothing is loaded that the command does not need.
 

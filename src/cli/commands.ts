@@ -220,8 +220,8 @@ const rows: readonly Command[] = [
       "with value, valueJson or valueBase64, and may have key, headers, timestamp, partition. What consume printed is copied:\n" +
       "records are partitioned by key; those without a key keep their partition, modulo the partition count.\n" +
       "A line that exceeds max.message.bytes is skipped and reported, and the exit code is 1.\n" +
-      "A node that goes away is waited for, about half a minute. After Ctrl-C or SIGTERM the whole lines that are there are\n" +
-      "still written; the exit code is then 130 or 143.",
+      "A node that goes away is waited for, about half a minute; a partition without a leader, about five. After Ctrl-C or\n" +
+      "SIGTERM the whole lines that are there are still written; the exit code is then 130 or 143.",
     options: [
       "url",
       "configFile",

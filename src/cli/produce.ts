@@ -3,14 +3,16 @@
 //   stdin -> lines that are there together -> batches -> one request at a time, so that order is kept
 //
 // Promise: input is read no faster than the node takes it; each batch has an Idempotency-Key and is sent again with
-// the same bytes when its answer was lost, so that a line is written once. On failure the lines are named. After a
-// signal the lines that are there are still written, an unfinished one is not, and the exit code is the signal's.
+// the same bytes when its answer was lost, so that a line is written once. On failure the lines without a receipt
+// are named, and called "not written" only when that is certain.
+// After a signal the lines that are there are still written, an unfinished one is not, and the exit code is the signal's.
 
+import { errorOfAnswer, type RivuletError } from "../../edge/client/errors.ts";
 import { headerNames } from "../../edge/contract/names.ts";
 import { systemWorld } from "../world.ts";
-import { Client, describeProblem, isObject, segment, Unreachable } from "./client.ts";
+import { Client, describeProblem, isObject, segment, Unreachable, type Answer } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure } from "./failure.ts";
+import { ClosedPipe, Failure } from "./failure.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { Interrupted, interruptibleInput } from "./interruptible-input.ts";
 import { lineGroups } from "./lines.ts";
@@ -39,6 +41,8 @@ interface Sender {
   readonly call: Invocation;
   /** Ctrl-C: what is under way is tried once more, and not waited for. */
   readonly interrupted: AbortSignal;
+  /** Records that have a receipt. */
+  written: number;
   /** Lines that are longer than the topic takes. */
   tooLong: number;
   /** Records that retention takes at once. */
@@ -58,11 +62,15 @@ export async function produce(call: Invocation): Promise<number> {
     call,
     interrupted: interrupt.signal,
     answered: false,
+    written: 0,
     tooLong: 0,
     expired: 0,
     partitions: null,
   };
   try {
+    // So that a node which goes away before the first receipt is waited for too.
+    const sign = await sender.client.ask("/livez", { signal: interrupt.signal }).catch(() => null);
+    sender.answered = sign !== null;
     await sendInput(sender);
     return interrupt.exitCode() ?? (sender.tooLong > 0 ? 1 : 0);
   } finally {
@@ -76,15 +84,18 @@ async function sendInput(sender: Sender): Promise<void> {
   const format = await lineFormatOf(sender.call);
   if (terminal.typed) terminal.say("Type a record a line; Ctrl-D ends");
   const input = interruptibleInput(terminal.input(), sender.interrupted, systemWorld);
-  let written = 0;
   try {
-    for await (const batch of batches(input, format)) written += await send(sender, batch);
+    for await (const batch of batches(input, format)) await send(sender, batch);
   } catch (thrown) {
+    if (thrown instanceof ClosedPipe)
+      throw new Failure(`Stopped, because nobody reads the receipts: ${count(sender.written)}`);
     if (thrown instanceof Failure)
-      throw new Failure(`${thrown.message}\n${count(written)} before that`, { cause: thrown });
+      throw new Failure(`${thrown.message}\n${count(sender.written)} before that`, {
+        cause: thrown,
+      });
     if (!(thrown instanceof Interrupted)) throw thrown;
   }
-  if (!options.json) terminal.say(count(written));
+  if (!options.json) terminal.say(count(sender.written));
   if (sender.expired > 0) terminal.say(expiredWords(sender));
 }
 
@@ -145,14 +156,18 @@ function attempt<T>(work: () => T): T | Failure {
 }
 
 /** Writes a batch; in halves when the topic takes only smaller ones, and without a line that is too long alone: who
- *  ships a log does not stop at one. Resolves to the number of records. */
-async function send(sender: Sender, given: Batch): Promise<number> {
+ *  ships a log does not stop at one. */
+async function send(sender: Sender, given: Batch): Promise<void> {
   const { partitions } = sender;
   const batch =
     given.copied && partitions !== null
       ? { ...given, records: wrapped(given.records, partitions) }
       : given;
-  const answer = await sendUntilAnswered(sender, batch);
+  const outcome = await sendUntilAnswered(sender, batch);
+  const { answer, receipts } = outcome;
+  sender.written += receipts.size;
+  if (sender.call.options.json && receipts.size > 0) await printReceipts(sender, batch, outcome);
+  if (answer instanceof Unreachable) throw unwritten(batch, outcome, answer.message);
   if (answer.status === 413) {
     if (batch.records.length === 1) return tooLong(sender, batch, answer);
     const middle = batch.records.length >> 1;
@@ -161,46 +176,49 @@ async function send(sender: Sender, given: Batch): Promise<number> {
       records: batch.records.slice(from, end),
       lines: batch.lines.slice(from, end),
     });
-    return (await send(sender, part(0, middle))) + (await send(sender, part(middle)));
+    await send(sender, part(0, middle));
+    return await send(sender, part(middle));
   }
-  const refused = firstRefusal(answer);
-  if (batch.copied && partitions === null && isObject(refused) && refused.code === unknownPlace) {
+  const refused = firstFieldError(answer.json) ?? problemsOf(answer)[0];
+  const mayWrap = batch.copied && partitions === null && receipts.size === 0;
+  if (mayWrap && isObject(refused) && refused.code === unknownPlace) {
     const { json } = await sender.client.ask(sender.path.replace(/\/records$/, ""));
     sender.partitions = isObject(json) ? Number(json.partitions) : 1;
     return await send(sender, batch);
   }
-  if (isObject(refused) && refused.code === "schema_violation" && batch.lines.length > 1)
-    throw new Failure(
-      `${linesOf(batch)} not written: in line ${batch.lines[Number(refused.index ?? 0)]}, ${String(refused.detail)}`,
-    );
-  if (refused !== null)
-    throw new Failure(
-      `${linesOf(batch)} not written: ${describeProblem(answer.status, refused, "the node")}`,
-    );
+  if (receipts.size < batch.lines.length) {
+    const line = isObject(refused) ? batch.lines[Number(refused.index)] : undefined;
+    const where = line !== undefined && batch.lines.length > 1 ? `in line ${line}, ` : "";
+    const { url } = sender.call.options;
+    throw unwritten(batch, outcome, where + describeProblem(answer.status, refused, url));
+  }
   sender.expired += Number(answer.headers.get(headerNames.recordsExpired) ?? 0);
-  if (sender.call.options.json) await printReceipts(sender, answer.json);
-  return batch.records.length;
 }
 
 const unknownPlace = "unknown_topic_or_partition";
 
-function tooLong(sender: Sender, batch: Batch, { status, json }: Reply): number {
+function tooLong(sender: Sender, batch: Batch, { status, json }: Answer): void {
   const { terminal, positionals } = sender.call;
   if (sender.tooLong++ === 0)
     terminal.say(
       `Longer lines are taken after: rivulet topics alter ${positionals[0]} --set max.message.bytes=BYTES`,
     );
-  terminal.say(`${linesOf(batch)} left out: ${describeProblem(status, json, "the node")}`);
-  return 0;
+  terminal.say(
+    `${namesOf(batch.lines)} was left out: ${describeProblem(status, json, "the node")}`,
+  );
 }
 
-interface Reply {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly json: unknown;
+/** Of all attempts to write a batch. */
+interface Outcome {
+  /** To the last one. */
+  readonly answer: Answer | Unreachable;
+  /** By line. Some partitions may take their lines while others do not. */
+  readonly receipts: ReadonlyMap<number, unknown>;
+  /** A line without a receipt may be written all the same. */
+  readonly isUnknown: boolean;
 }
 
-async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Reply> {
+async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Outcome> {
   const { client, path, call } = sender;
   const ask = {
     method: "POST",
@@ -208,6 +226,8 @@ async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Reply> {
     body: `{"records":[${batch.records.join(",")}]}`,
     accept: everyRefusal,
   } as const;
+  const receipts = new Map<number, unknown>();
+  let isUnknown = false;
   for (let attempts = 0; ; attempts++) {
     const answer = await client.ask(path, ask).catch((fault: unknown) => {
       if (fault instanceof Unreachable) return fault;
@@ -215,9 +235,13 @@ async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Reply> {
     });
     if (answer instanceof Unreachable && !sender.answered) throw answer;
     sender.answered = true;
-    const again = answer instanceof Unreachable || mayRetry(answer);
-    if (!again) return answer;
-    if (attempts >= retryAfterMs.length) return giveUp(batch, answer);
+    if (!(answer instanceof Unreachable))
+      for (const [at, place] of placesOf(answer).entries())
+        if (place.error === undefined) receipts.set(batch.lines[at], place);
+    const errors = errorsOf(answer);
+    isUnknown ||= errors.some(({ sideEffects }) => sideEffects === "unknown");
+    const again = receipts.size < batch.lines.length && errors.some(({ retryable }) => retryable);
+    if (!again || attempts >= retryAfterMs.length) return { answer, receipts, isUnknown };
     if (attempts === 0) call.terminal.say("The node does not take records now; trying again");
     await pauseUnlessInterrupted(sender, retryAfterMs[attempts]);
     // The attempt that follows is the last one.
@@ -237,23 +261,24 @@ async function pauseUnlessInterrupted({ call, interrupted }: Sender, ms: number)
 /** Every status that holds a problem: the answer is judged here, not by the client. */
 const everyRefusal = Array.from({ length: 200 }, (_, i) => 400 + i);
 
-function giveUp(batch: Batch, answer: Reply | Unreachable): Reply {
-  if (!(answer instanceof Unreachable)) return answer;
-  throw new Failure(`${namesOf(batch)} may not have been written. ${answer.message}`, {
-    cause: answer,
-  });
+/** As the client judges them: a proxy's 502 is a node that is away. */
+function errorsOf(
+  answer: Answer | Unreachable,
+): readonly Pick<RivuletError, "retryable" | "sideEffects">[] {
+  if (answer instanceof Unreachable) return [{ retryable: true, sideEffects: "unknown" }];
+  return problemsOf(answer).map((json) => errorOfAnswer({ ...answer, json }));
 }
 
-function mayRetry({ status, json }: Pick<Reply, "status" | "json">): boolean {
-  const problem = status === 207 ? firstRefusal({ status, json }) : json;
-  return status >= 207 && isObject(problem) && problem.retryable === true;
+/** For each record its receipt, or {error}. */
+function placesOf({ json }: Answer): readonly Readonly<Record<string, unknown>>[] {
+  return isObject(json) && Array.isArray(json.receipts) ? json.receipts.filter(isObject) : [];
 }
 
-/** The problem of the whole answer, or of the first place of it that failed; null when everything was written. */
-function firstRefusal({ status, json }: Pick<Reply, "status" | "json">): unknown {
-  if (status >= 400) return firstFieldError(json) ?? json ?? {};
-  const receipts = isObject(json) && Array.isArray(json.receipts) ? json.receipts : [];
-  return receipts.find((receipt) => isObject(receipt) && isObject(receipt.error))?.error ?? null;
+/** That of the whole answer, or those of the places that failed. */
+function problemsOf(answer: Answer): readonly unknown[] {
+  return answer.status >= 400
+    ? [answer.json]
+    : placesOf(answer).flatMap(({ error }) => error ?? []);
 }
 
 /** 400 answers name each bad record: {errors: [{index, code, detail}]}. */
@@ -262,18 +287,26 @@ function firstFieldError(json: unknown): unknown {
   return errors.find(isObject) ?? null;
 }
 
-async function printReceipts(sender: Sender, json: unknown): Promise<void> {
-  const receipts = isObject(json) && Array.isArray(json.receipts) ? json.receipts : [];
-  const lines = receipts.map((receipt) => `${JSON.stringify(receipt)}\n`).join("");
-  await sender.call.terminal.out(lines);
+async function printReceipts(
+  { call }: Sender,
+  { lines }: Batch,
+  { receipts }: Outcome,
+): Promise<void> {
+  const inOrder = lines.flatMap((line) => receipts.get(line) ?? []);
+  await call.terminal.out(inOrder.map((receipt) => `${JSON.stringify(receipt)}\n`).join(""));
 }
 
-function linesOf(batch: Batch): string {
-  return `${namesOf(batch)} ${batch.lines.length === 1 ? "was" : "were"}`;
+function unwritten(batch: Batch, { receipts, isUnknown }: Outcome, why: string): Failure {
+  const lines = batch.lines.filter((line) => !receipts.has(line));
+  const verb = isUnknown ? "may not have been" : lines.length === 1 ? "was not" : "were not";
+  const others = receipts.size === 0 ? "" : ` (the others up to line ${batch.lines.at(-1)} were)`;
+  return new Failure(`${namesOf(lines)} ${verb} written${others}: ${why}`);
 }
 
-/** "Line 4", "Lines 4-9" */
-function namesOf({ lines }: Batch): string {
-  const [first, last] = [lines[0], lines[lines.length - 1]];
-  return first === last ? `Line ${first}` : `Lines ${first}-${last}`;
+/** "Line 4", "Lines 4-9, 12" */
+function namesOf(lines: readonly number[]): string {
+  const firsts = lines.filter((line, at) => lines[at - 1] !== line - 1);
+  const lasts = lines.filter((line, at) => lines[at + 1] !== line + 1);
+  const runs = firsts.map((first, at) => (first === lasts[at] ? first : `${first}-${lasts[at]}`));
+  return `Line${lines.length === 1 ? "" : "s"} ${runs.join(", ")}`;
 }

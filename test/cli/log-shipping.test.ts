@@ -96,14 +96,14 @@ describe.skipIf(Bun.which("tail") === null)("tail -F | rivulet produce", () => {
 test("a line whose answer was lost is sent again and written once", async () => {
   await using broker = await startBroker();
   let answers = 0;
-  // Between produce and the broker: the second answer is there, the line is written, and nobody hears of it.
+  // Between produce and the broker: the second write's answer (/livez has the first of all) is there, the line is written, and nobody hears of it.
   const wire = createServer((client) => {
     const node = connect(broker.port, "127.0.0.1");
     client.on("data", (chunk) => node.write(chunk));
     client.on("error", () => node.destroy());
     client.on("close", () => node.destroy());
     node.on("data", (chunk) => {
-      if (++answers === 2) client.destroy();
+      if (++answers === 3) client.destroy();
       else client.write(chunk);
     });
   });
@@ -116,7 +116,7 @@ test("a line whose answer was lost is sent again and written once", async () => 
   const ran = await runArgs(args, { input: input() });
   wire.close();
   expect(ran.code).toBe(0);
-  expect(answers).toBe(4);
+  expect(answers).toBe(5);
   expect(values(await broker.read("lost"))).toEqual(numbered(0, 3));
 });
 

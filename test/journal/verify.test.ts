@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { logIndex } from "../../src/quantities.ts";
+import { runArgs } from "../cli/memory-terminal.ts";
 import { FolderJournal } from "./folder-journal.ts";
 
 test("verify names the saved state that a lost segment held", async () => {
@@ -26,6 +27,10 @@ test("verify names the saved state that a lost segment held", async () => {
       { logId: "a/0", detail: "no segment has them" },
       { logId: "a/0", detail: "its saved state at entry 2 is missing or incomplete" },
     ],
+  });
+  expect(await runArgs(["verify", data.path], { writesMax: 1 })).toMatchObject({
+    code: 1,
+    err: "",
   });
 }, 60_000);
 
