@@ -226,7 +226,12 @@ async function targetsOf(
   if (to === "latest") return each(({ lastStableOffset }) => lastStableOffset);
   if (typeof to === "string" || Object.keys(to).length !== 1) return wrongTarget;
   const { offset, shiftBy, timestamp, group } = to;
-  if (offset !== undefined) return each(() => offset);
+  if (offset !== undefined) {
+    // Here and not only at the commit, so that a dry run is refused too.
+    const beyond = bounds.filter(({ highWatermark }) => offset > highWatermark);
+    const wanted = beyond.map(({ partition }) => ({ topic, partition, next: offset }));
+    return (await offsetFault(call, wanted)) ?? each(() => offset);
+  }
   if (shiftBy !== undefined)
     return each(({ partition, logStartOffset, highWatermark }) => {
       const moved = (stored.get(partition) ?? logStartOffset) + shiftBy;

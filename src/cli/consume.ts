@@ -67,6 +67,10 @@ export async function consume(call: Invocation): Promise<number> {
     if (!(thrown instanceof RivuletError)) throw thrown;
     if (thrown.code === "connection_failed") throw unreachable(base, thrown);
     const { problem, status, message } = thrown;
+    if (problem?.["parameter"] === "offset")
+      throw new Failure(
+        `An offset is for one partition, and ${call.positionals[0]} has several: add --partition N`,
+      );
     const words = problem === null ? message : describeProblem(status, problem, base);
     throw new Failure(words, { cause: thrown });
   } finally {

@@ -1,7 +1,7 @@
 // rivulet groups: list, describe, reset, delete.
 
 import type { Invocation } from "./commands.ts";
-import { Client, segment } from "./client.ts";
+import { Client, isObject, segment } from "./client.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { tableLines, timeText, waitingText } from "./format.ts";
 
@@ -65,7 +65,11 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
     after = page.next;
   }
   if (count === 0 && !options.json)
-    terminal.say("There are no groups. Join one: rivulet consume TOPIC --group NAME");
+    terminal.say(
+      options.prefix === null
+        ? "There are no groups. Join one: rivulet consume TOPIC --group NAME"
+        : `No group begins with ${options.prefix}`,
+    );
   return 0;
 }
 
@@ -113,7 +117,7 @@ function partitionRows(partitions: readonly GroupPartition[]): readonly (readonl
     one.offset === null ? "-" : String(one.offset),
     String(one.highWatermark),
     String(one.lag),
-    one.lag === 0 || one.lagMs === null ? "-" : timeText(one.lagMs),
+    one.lagMs === null ? "unknown: no leader tells" : one.lag === 0 ? "-" : timeText(one.lagMs),
   ]);
   return [["partition", "offset", "end", "lag", "waits"], ...rows];
 }
@@ -163,6 +167,8 @@ export async function deleteGroup({ options, positionals, terminal }: Invocation
   const query = topic === null ? "" : `/offsets?topic=${segment(topic)}`;
   const { json } = await new Client(options).ask(path + query, { method: "DELETE" });
   if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
+  else if (topic !== null && isObject(json) && json.deleted === 0)
+    terminal.say(`${name} has no offsets in ${topic}: nothing was deleted`);
   else
     terminal.say(topic === null ? `Deleted ${name}` : `Deleted the offsets of ${name} in ${topic}`);
   return 0;

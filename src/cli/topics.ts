@@ -45,7 +45,11 @@ export async function listTopics({ options, terminal }: Invocation): Promise<num
   }
   const which = options.token === undefined ? "" : " that you may see";
   if (count === 0 && !options.json)
-    terminal.say(`There are no topics${which}. Make one: rivulet topics create NAME`);
+    terminal.say(
+      options.prefix === null
+        ? `There are no topics${which}. Make one: rivulet topics create NAME`
+        : `No topic${which} begins with ${options.prefix}`,
+    );
   return 0;
 }
 
@@ -145,6 +149,8 @@ export async function alterTopic({ options, positionals, terminal }: Invocation)
   if (changesConfigs)
     topic = (await client.ask(`${path}/configs`, { method: "PATCH", body: changes })).json;
   if (options.partitions !== null) {
+    // Two requests: this one may fail alone.
+    if (changesConfigs) terminal.say(`Changed the configs of ${name}`);
     const body = { partitions: options.partitions };
     topic = (await client.ask(path, { method: "PATCH", body })).json;
   }

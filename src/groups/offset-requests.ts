@@ -174,8 +174,11 @@ function refusalOf(turn: Turn, request: Commit): Refusal | null {
 }
 
 function notMember(groupId: string, memberId: string): Refusal {
-  const who = memberId === "" ? "no member" : `no member ${memberId}`;
-  return refuse("unknown_member_id", `Group ${groupId} has members, and ${who} of it commits`);
+  const why =
+    memberId === ""
+      ? "has members: stop them before its offsets are set"
+      : `has no member ${memberId}`;
+  return refuse("unknown_member_id", `Group ${groupId} ${why}`);
 }
 
 /** An older epoch is good for partitions that the member has had since then. */

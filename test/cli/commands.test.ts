@@ -52,6 +52,13 @@ describe("topics", () => {
     expect((await runLine(`topics describe orders --url ${cluster.url}`)).out).toMatch(/ 1 +NONE/);
   }, 30_000);
 
+  test("that are altered by half say so", async () => {
+    const topic = fresh();
+    await broker.createTopic(topic, { partitions: 2 });
+    const { err } = await run(`topics alter ${topic} --partitions 1 --set retention.ms=60000`);
+    expect(err).toMatch(/^Changed the configs.*\n.*invalid_partitions/);
+  });
+
   test("that are there already are refused", async () => {
     const topic = fresh();
     await run(`topics create ${topic}`);
@@ -99,6 +106,27 @@ describe("produce and consume", () => {
     await run(`produce ${topic}`, { input: new Uint8Array([0xff, 0x00, 0x0a, 0x41]) });
     const records = await broker.read(topic);
     expect(records.map(({ valueBase64, value }) => valueBase64 ?? value)).toEqual(["/wA=", "A"]);
+  });
+
+  test.each(["--until-end", "--max 1"])("ask for the partition of an offset: %s", async (flag) => {
+    const topic = fresh();
+    await broker.createTopic(topic, { partitions: 2 });
+    expect((await run(`consume ${topic} --from 2 ${flag}`)).err).toContain("add --partition N");
+  });
+
+  test("name the line that the node refuses", async () => {
+    const input = '{"value":"a"}\n{"vale":"b"}\n';
+    const { err } = await run(`produce ${fresh()} --format json`, { input });
+    expect(err).toContain('Lines 1-2 were not written: in line 2, field "vale"');
+  });
+
+  test("fail when the reader of receipts leaves before all is written", async () => {
+    const ran = await run(`produce ${fresh()} --json`, {
+      input: "a\n".repeat(1_001),
+      writesMax: 0,
+    });
+    expect(ran.code).toBe(1);
+    expect(ran.err).toContain("1000 records were written");
   });
 
   test("part keys from values", async () => {
@@ -360,6 +388,9 @@ describe("groups", () => {
     const { out } = await run(`groups describe ${group} --json`);
     expect(JSON.parse(out)).toMatchObject({ lag: 0, members: [] });
     expect((await run(`${reset} newest`)).err).toContain("--to must be earliest");
+    expect((await run(`${reset} 4 --dry-run`)).err).toContain("its log ends at 3");
+    expect((await run(`groups delete ${group} --topic typo`)).err).toContain("nothing was deleted");
+    expect((await run("groups list --prefix typo")).err).toBe("No group begins with typo");
     expect((await run(`groups delete ${group}`)).err).toBe(`Deleted ${group}`);
     expect((await run(`groups describe ${group}`)).err).toContain("group_id_not_found");
   });
