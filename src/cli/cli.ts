@@ -1,6 +1,6 @@
 // The command line: parses, runs one command, and turns what happened into an exit code.
 //
-//   0 done, also when the reader of a pipe has gone (not for produce, nor for damage)   1 failed     2 the command line was wrong
+//   0 done     1 failed     2 the command line was wrong
 //
 // Promise: data on standard output, words on standard error; nothing is loaded that the command does not need.
 
@@ -51,7 +51,13 @@ async function run(parsed: Parsed, terminal: Terminal): Promise<number> {
     case "run": {
       const command = await parsed.command.load();
       const { options, origins, positionals } = parsed;
-      const call = { options, origins, positionals, terminal };
+      const isEndless = parsed.command.isEndless === true || options.watch;
+      const call = {
+        options,
+        origins,
+        positionals,
+        terminal: isEndless ? terminal : outlasting(terminal),
+      };
       const asksNode = parsed.command.options.includes("url") && parsed.command.name !== "config";
       if (!asksNode) return command(call);
       return command({ ...call, options: await (await import("./target.ts")).withTarget(call) });
@@ -59,6 +65,16 @@ async function run(parsed: Parsed, terminal: Terminal): Promise<number> {
     default:
       return unreachable(parsed);
   }
+}
+
+/** Drops what nobody reads: behind `| head` too a command does all its work, and its exit code is its verdict. */
+function outlasting(terminal: Terminal): Terminal {
+  const out: Terminal["out"] = (data) =>
+    terminal.out(data).catch((thrown: unknown) => {
+      if (!(thrown instanceof ClosedPipe)) throw thrown;
+    });
+  // Not a copy, which would ask `typed` and so open standard input.
+  return Object.assign(Object.create(terminal) as Terminal, { out });
 }
 
 function helpText(about: Command | string | null): string {

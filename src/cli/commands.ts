@@ -41,12 +41,15 @@ export interface Command {
   readonly options: readonly OptionName[];
   /** Command lines that work, and what each does. */
   readonly examples: readonly (readonly [line: string, does: string])[];
+  /** It may run for ever, and so ends when nobody reads what it prints. */
+  readonly isEndless?: true;
   readonly load: () => Promise<Run>;
 }
 
 const rows: readonly Command[] = [
   {
     name: "start",
+    isEndless: true,
     positionals: [],
     summary: "Run a node",
     about:
@@ -99,6 +102,7 @@ const rows: readonly Command[] = [
   },
   {
     name: "demo",
+    isEndless: true,
     positionals: [],
     summary: "Run three nodes with a busy shop, and open the console",
     about:
@@ -211,6 +215,7 @@ const rows: readonly Command[] = [
   },
   {
     name: "produce",
+    isEndless: true,
     positionals: ["TOPIC"],
     summary: "Write records, a line each, from standard input",
     about:
@@ -253,6 +258,7 @@ const rows: readonly Command[] = [
   },
   {
     name: "consume",
+    isEndless: true,
     positionals: ["TOPIC"],
     summary: "Print records, and follow new ones",
     about:

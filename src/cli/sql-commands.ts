@@ -5,6 +5,7 @@ import type { Command } from "./commands.ts";
 export const sqlCommands: readonly Command[] = [
   {
     name: "sql",
+    isEndless: true,
     positionals: [],
     summary: "Streaming SQL: a shell, or statements from a file",
     about:

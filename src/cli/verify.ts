@@ -10,7 +10,7 @@ import { topicNames } from "../node/topic-names.ts";
 import type { Damage } from "../journal/journal.ts";
 import { verifyFolder, type VerifyProgress, type VerifyReport } from "../journal/verify.ts";
 import type { Invocation } from "./commands.ts";
-import { ClosedPipe, Failure } from "./failure.ts";
+import { Failure } from "./failure.ts";
 import type { Terminal } from "./terminal.ts";
 
 export async function verify({ options, positionals, terminal }: Invocation): Promise<number> {
@@ -22,12 +22,8 @@ export async function verify({ options, positionals, terminal }: Invocation): Pr
   if ("heldBy" in report) throw inUse(dir, report.heldBy?.pid ?? null);
   const names = report.damage.length === 0 ? new Map<string, string>() : topicNames(dir);
   const damage = report.damage.map((one) => placed(one, names));
-  await (options.json ? printJson : printWords)(terminal, report, damage).catch(
-    (thrown: unknown) => {
-      // The verdict stands, also behind `| head`.
-      if (!(thrown instanceof ClosedPipe)) throw thrown;
-    },
-  );
+  if (options.json) await printJson(terminal, report, damage);
+  else await printWords(terminal, report, damage);
   return damage.length === 0 ? 0 : 1;
 }
 

@@ -191,6 +191,7 @@ test("rivulet sql test needs no node, and a node takes functions from its plugin
     code: 1,
     out: expect.stringMatching(/wrong.*1 passed, 1 failed/s),
   });
+  expect(await runArgs(["sql", "test", file], { writesMax: 0 })).toMatchObject({ code: 1 });
 
   const define = Bun.resolveSync("../../src/sql/functions/define.ts", import.meta.dir);
   await Bun.write(
