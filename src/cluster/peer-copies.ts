@@ -4,7 +4,8 @@
 // what follows (replica-verdict.ts).
 
 import { decodeConfiguration } from "../consensus/configuration.ts";
-import { raftIdOf } from "../consensus/identity.ts";
+import { controllerLogId, raftIdOf } from "../consensus/identity.ts";
+import { hasLostVote } from "../consensus/recollection.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import { askAtStart, type StartingNode } from "./older-metadata.ts";
@@ -27,7 +28,12 @@ export function serveCopies({ calls, journal, nodeId }: StartingNode, host: Repl
   const describe = async (state: ReplicaState): Promise<PeerCopy> => {
     const replica = host.replica(state.logId);
     const leads = replica?.ready === true && (await replica.readBarrier(barrierMsMax)).ok;
-    return { ...copyOf(state, nodeId), logId: state.logId, leads, reach: reachOf(state, replica) };
+    // A warning marks the metadata's replica, but not every other.
+    const isTrusted =
+      host.recollection?.isWaiting !== true && host.replica(controllerLogId)?.damaged === false;
+    const remembers = isTrusted && !hasLostVote(state);
+    const reach = reachOf(state, replica);
+    return { ...copyOf(state, nodeId), logId: state.logId, leads, reach, remembers };
   };
   calls.serve(verb, async ({ head }) => {
     const wanted = new Set(head as readonly string[]);

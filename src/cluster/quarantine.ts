@@ -40,10 +40,10 @@ import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
 import {
   floorFor,
+  newestConfiguration,
   verdictOn,
   votersOf,
   type LogCopy,
-  type Reach,
   type Verdict,
 } from "./replica-verdict.ts";
 import { includes, mayStay } from "./topic-state.ts";
@@ -265,14 +265,19 @@ export class Quarantine {
     return { kind: isContradicted && isSilent && !isAnswered ? "wait" : "admit" };
   }
 
-  #verdictOnSilenced(stored: ReplicaState, copies: readonly PeerCopy[]): Verdict {
-    const { host, nodeId, isRecovering } = this.#parts;
+  #verdictOnSilenced(stored: ReplicaState, told: readonly PeerCopy[]): Verdict {
+    const { controller, host, nodeId, isRecovering } = this.#parts;
     // A recovery has counted on its silence. A warning would take the floor away.
     if (isRecovering?.() === true || host.recollection?.isWaiting === true) return { kind: "wait" };
-    const own = { ...copyOf(stored, nodeId), isEndUnsure: stored.lossesAtEnd > 0 };
+    const own = { ...copyOf(stored, nodeId), isEndUnsure: stored.lossesAtEnd > 0 || this.#hasLost };
+    const copies = told.map((copy) => {
+      const node = controller.state.nodes.get(replicaOf(copy.raftId).nodeId);
+      return node?.quarantined === true ? { ...copy, remembers: false } : copy;
+    });
     // One that was open when it was marked stays silent until the next start.
     const floor = host.replica(stored.logId) === null ? floorFor(own, copies) : null;
-    return floor === null ? { kind: "replace" } : { kind: "vote", floor };
+    if (floor === null) return { kind: "replace" };
+    return { kind: "vote", floor, configuration: newestConfiguration([own, ...copies]) };
   }
 
   /** What fails is tried again in the next round. */
@@ -283,7 +288,7 @@ export class Quarantine {
     try {
       if (verdict.kind === "admit") await this.#admit(candidate, verdict);
       else if (verdict.kind !== "wait") await this.#giveUp(candidate);
-      if (verdict.kind === "vote") await this.#letVote(candidate, verdict.floor);
+      if (verdict.kind === "vote") await this.#letVote(candidate, verdict);
       if (verdict.kind === "abandon") await this.#adopt(candidate, verdict.configuration);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
@@ -305,12 +310,19 @@ export class Quarantine {
     if (!this.#mayBeMissed(candidate)) this.#held.delete(candidate.logId);
   }
 
-  async #letVote({ logId, stored }: Candidate, floor: Reach): Promise<void> {
+  async #letVote(
+    candidate: Candidate,
+    { floor, configuration }: Verdict & { kind: "vote" },
+  ): Promise<void> {
+    const { logId, stored } = candidate;
     const { journal } = this.#parts;
     if (stored === null || this.#storedOf(logId) !== stored) return;
     const { replica, hardState } = stored;
     const above = term(Math.max(hardState.term, floor.term) + 1);
     await journal.enqueue({ replica, hardState: { ...hardState, term: above, vote: 0 } });
+    if (this.#storedOf(logId) !== stored) return;
+    // Else it would catch up through former configurations, and lead in one in which it was alone.
+    await this.#adopt(candidate, configuration);
     if (this.#storedOf(logId) !== stored) return;
     journal.setVoteFloor(replica, floor);
     this.#held.delete(logId);

@@ -20,6 +20,8 @@ export interface LogCopy {
   readonly configuration: KnownConfiguration;
   /** Of a peer's; an older version does not tell it. */
   readonly reach?: Reach;
+  /** Likewise: nothing says that it has forgotten anything. */
+  readonly remembers?: boolean;
 }
 
 /** How far a replica has come, with what is not durable yet. */
@@ -30,7 +32,7 @@ export interface Reach extends LogEnd {
 export type Verdict =
   | { readonly kind: "wait" | "replace" }
   /** It has the mark of a lost vote, and takes part until it is replaced (consensus/vote-floor.ts). */
-  | { readonly kind: "vote"; readonly floor: Reach }
+  | { readonly kind: "vote"; readonly floor: Reach; readonly configuration: KnownConfiguration }
   /** The log needs its vote, and that could elect a copy that lacks records: only `cluster recover` helps. */
   | { readonly kind: "abandon"; readonly configuration: KnownConfiguration }
   | {
@@ -49,7 +51,7 @@ export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
   const configuration = newestConfiguration([own, ...ahead]);
   const { state } = configuration;
   const isSelf = (id: number): boolean => id === own.raftId;
-  const hasVoted = votersOf(own.configuration.state).some(isSelf);
+  const hasVoted = isVoter(own);
   if (!votersOf(state).some(isSelf)) return { kind: hasVoted ? "wait" : "admit" };
   if (isQuorum(state, (id) => !isSelf(id))) return { kind: "replace" };
   if (isQuorum(state, isSelf)) return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
@@ -77,13 +79,33 @@ export function floorFor(
   const known = [state, ...others.map(({ configuration }) => configuration.state)];
   if (known.every((one) => isQuorum(one, isOther))) return null;
   const { lastTerm, lastIndex } = [own, ...reaches].sort(compareEnds).at(-1)!;
-  const mayLack = own.isEndUnsure || compareEnds(own, { lastTerm, lastIndex }) < 0;
+  const isLongest = (end: LogEnd): boolean => compareEnds(end, { lastTerm, lastIndex }) === 0;
+  // It could vote for nobody, and a recovery would count on its vote.
+  if (!isLongest(own) && !others.some((one) => isVoter(one) && isLongest(one.reach!))) return null;
+  const mayLack = own.isEndUnsure || !isLongest(own);
   // Nobody can tell what it has committed alone.
-  if (mayLack && !state.voters.some(isOther)) return null;
+  if (state.voters.some(isOther) ? !isWitnessed(own, others) : mayLack) return null;
   return { term: Math.max(0, ...reaches.map(({ term }) => term)), lastTerm, lastIndex };
 }
 
-function newestConfiguration(copies: readonly LogCopy[]): KnownConfiguration {
+/** Whether each quorum that may have committed last has a replica that has answered and remembers. */
+function isWitnessed(own: LogCopy, others: readonly LogCopy[]): boolean {
+  const copies = [own, ...others];
+  const { state, index } = newestConfiguration(copies);
+  const forgets = (id: number): boolean =>
+    !others.some(({ raftId, remembers }) => raftId === id && remembers === true);
+  // The next change may be in effect: the end of a joint one, or a promotion.
+  const isChanging = copies.some(({ configuration }) =>
+    configuration.changes.some((at) => at > index),
+  );
+  const voters = [...state.voters, ...(isChanging ? state.learners.filter(forgets) : [])];
+  return !isQuorum({ ...state, voters, votersOutgoing: [] }, forgets);
+}
+
+const isVoter = ({ raftId, configuration }: LogCopy): boolean =>
+  votersOf(configuration.state).includes(raftId);
+
+export function newestConfiguration(copies: readonly LogCopy[]): KnownConfiguration {
   return copies
     .map((copy) => copy.configuration)
     .reduce((newest, next) => (next.index > newest.index ? next : newest));

@@ -88,9 +88,15 @@ export function missingTailOf(
 /** Then a lost vote does no harm: nobody is elected without the other, who knows his own and has every committed entry. The
  *  replica may have lost it when it was alone, and nobody could replace it where it takes no part. (What the disk has of the
  *  configuration may be a change behind.) */
-function isOneOfTwoAtMost({ configuration, incarnation }: ReplicaState, nodeId: number): boolean {
+function isOneOfTwoAtMost(
+  { configuration, incarnation, lastIndex }: ReplicaState,
+  nodeId: number,
+): boolean {
   if (configuration === null) return false;
-  const { voters, votersOutgoing } = decodeConfiguration(configuration).state;
+  const { state, index } = decodeConfiguration(configuration);
+  const { voters, votersOutgoing } = state;
+  // It was only told so (cluster/quarantine.ts): with this log it would elect a former voter that has missed its removal.
+  if (voters.length === 2 && index > lastIndex) return false;
   const isVoter = voters.includes(raftIdOf({ nodeId, incarnation }));
   return isVoter && voters.length <= 2 && votersOutgoing.length === 0;
 }

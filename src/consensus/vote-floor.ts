@@ -9,7 +9,8 @@
 //                       it, itself included
 //
 // To refuse a vote and to raise a term is always safe, and neither reason depends on who the voters are: so this holds in a joint
-// configuration, and against a candidate with an outdated one. It does not hold for what the replica has committed alone.
+// configuration, and against a candidate with an outdated one. It does not hold for what the replica has committed alone, or
+// only with replicas that have forgotten too or are gone.
 // The floor is kept in memory, and the mark on the disk: after a restart, or in a copy of the folder, the replica is silent again.
 // Left to others: asking, and who gets a floor (cluster/quarantine.ts, cluster/replica-verdict.ts).
 

@@ -71,3 +71,14 @@ test("a replica does not vote again before all others have answered", async () =
   await cluster.until(former.start());
   await expectNoLoss();
 });
+
+test("a replica that has voted again is silent after a restart, until it has caught up", async () => {
+  const { cluster, holder, loser, stored, expectNoLoss } = await lostBesideFormerVoter();
+  await cluster.until(loser.start());
+  await cluster.eventually("the floor", () => stored().voteFloor);
+  holder.crash();
+  await cluster.world.run(5_000);
+  loser.crash();
+  await cluster.until(loser.start());
+  await expectNoLoss();
+});

@@ -10,7 +10,14 @@ function copiesIn(voters: number[], votersOutgoing: number[]) {
   const configuration = { state: { ...nobody, voters, votersOutgoing }, index: 1, changes: [] };
   return [1, 2, 3].map((raftId) => {
     const end = { lastTerm: 4, lastIndex: raftId };
-    return { raftId, ...end, configuration, reach: { ...end, term: 5 }, isEndUnsure: false };
+    return {
+      raftId,
+      ...end,
+      configuration,
+      reach: { ...end, term: 5 },
+      isEndUnsure: false,
+      remembers: true,
+    };
   });
 }
 
@@ -30,4 +37,13 @@ test.each([
 test("floorFor() gives none where a peer does not tell its term", () => {
   const [own, second, { reach: _, ...older }] = copiesIn([1, 2], [2, 3]);
   expect(floorFor(own, [second, older])).toBeNull();
+});
+
+test("floorFor() gives none where a learner without a copy may have been promoted", () => {
+  const [own, other] = copiesIn([1, 2], []);
+  const state = { ...own.configuration.state, learners: [3] };
+  const floorWith = (changes: number[]) =>
+    floorFor(own, [{ ...other, configuration: { state, index: 2, changes } }]);
+  expect(floorWith([])).not.toBeNull();
+  expect(floorWith([3])).toBeNull();
 });

@@ -1,0 +1,154 @@
+// Where the other replicas cannot make up for what a restored one has forgotten, the partition waits for `cluster recover`.
+
+import { expect, test } from "bun:test";
+
+import { refuse } from "../../src/errors.ts";
+import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+import { move } from "./lost-vote-sweep.ts";
+import { recover } from "./restore-sweep.ts";
+
+/** Five nodes; "t" has "a" on `nodes`. */
+async function written(nodes: readonly number[]) {
+  const cluster = await BrokerCluster.of(5);
+  const { broker } = cluster.node(1);
+  const write = async (value: string): Promise<void> => {
+    must(await cluster.until(cluster.append(1, "t", [value])));
+    await cluster.world.run(1_000);
+  };
+  const moveTo = async (to: readonly number[]): Promise<void> => {
+    await move(cluster, 1, to);
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+  };
+  const start = async (...started: BrokerNode[]): Promise<void> => {
+    for (const node of started) await cluster.until(node.start());
+    await cluster.world.run(8_000);
+  };
+  const expectRecovery = async (kept: readonly string[]): Promise<void> => {
+    const refused = await cluster.until(cluster.append(1, "t", ["x"], { timeoutMs: 5_000 }));
+    expect(refused).toMatchObject({ ok: false });
+    await recover(cluster);
+    await write("c");
+    expect(await cluster.until(cluster.read(1, "t"))).toEqual([...kept, "c"]);
+  };
+  must(await cluster.until(broker.topics.create({ name: "t", replicas: [[nodes[0]]] })));
+  await moveTo(nodes);
+  await write("a");
+  const logId = `${broker.topics.named("t")!.topicId}/0`;
+  return { cluster, logId, write, moveTo, start, expectRecovery };
+}
+
+/** The answer stops the node, and puts back its folder as it is now. */
+function backUp(node: BrokerNode): () => void {
+  const copy = node.store.copy();
+  return () => {
+    node.crash();
+    node.store = copy;
+  };
+}
+
+test.each(["is restored too", "has no copy", "is removed"])(
+  "a restored voter elects none that lagged when the other holder %s",
+  async (fate) => {
+    const { cluster, logId, write, start, expectRecovery } = await written([5, 3]);
+    const [{ broker }, , lagging, holder, loser] = cluster.nodes;
+    const restoreEmpty = backUp(holder);
+    const leader = loser.host.replica(logId)!;
+    loser.diskMs.append = 100;
+    const { lastIndex } = leader;
+    await move(cluster, 1, [5, 3, 4]);
+    await cluster.eventually("the promotion", () => leader.lastIndex === lastIndex + 2);
+    // It acknowledges that, but does not hear of the commit.
+    await cluster.world.run(50);
+    lagging.crash();
+    await write("a");
+    const [restoreHolder, restoreLoser] = [holder, loser].map(backUp);
+    await write("b");
+    restoreLoser();
+    (fate === "has no copy" ? restoreEmpty : restoreHolder)();
+    await start(lagging, loser);
+    if (fate === "is removed")
+      must(await cluster.until(broker.cluster.removeNode(4, { force: true })));
+    else await start(holder);
+    loser.crash();
+    await start(loser);
+    await expectRecovery(["a", "a"]);
+  },
+);
+
+test("a copy from a time of two voters does not vouch for another restored one", async () => {
+  const { cluster, write, moveTo, start, expectRecovery } = await written([4, 5]);
+  const [, , lagging, holder, loser] = cluster.nodes;
+  const restoreHolder = backUp(holder);
+  await moveTo([4, 5, 3]);
+  await cluster.world.run(1_000);
+  const restoreLoser = backUp(loser);
+  lagging.crash();
+  await write("b");
+  restoreHolder();
+  restoreLoser();
+  await start(lagging, loser, holder);
+  loser.crash();
+  await start(loser);
+  await expectRecovery(["a"]);
+});
+
+test("a learner that is ahead of all voters does not stop the recovery", async () => {
+  const { cluster, logId, write, moveTo, start, expectRecovery } = await written([5, 4, 2]);
+  const [, , learner, other, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await moveTo([5, 4]);
+  const leader = loser.host.replica(logId)!;
+  await move(cluster, 1, [5, 4, 3]);
+  await cluster.eventually("the learner", () => leader.members.learners.length === 1);
+  leader.changeMembers = () => Promise.resolve(refuse("request_timed_out", "a test says so"));
+  await write("b");
+  other.crash();
+  await cluster.until(cluster.append(5, "t", ["tail"], { timeoutMs: 500 }));
+  expect(learner.host.replica(logId)!.lastIndex).toBe(leader.lastIndex);
+  restore();
+  await start(other, loser);
+  await expectRecovery(["a", "b", "tail"]);
+});
+
+test("a copy from the change that made it the only voter does not go on", async () => {
+  const { cluster, logId, write, start, expectRecovery } = await written([5, 4, 3]);
+  const loser = cluster.node(5);
+  const leader = loser.host.replica(logId)!;
+  leader.confirmMembers = () => Promise.resolve(refuse("request_timed_out", "a test says so"));
+  for (const nodeId of [3, 4]) cluster.node(nodeId).diskMs.append = 50;
+  const { lastIndex } = leader;
+  await move(cluster, 1, [5]);
+  const stored = loser.journal.state(leader.number);
+  await cluster.eventually("both entries", () => stored.lastIndex === lastIndex + 2);
+  const restore = backUp(loser);
+  await cluster.world.run(1_000);
+  await write("b");
+  restore();
+  await start(loser);
+  await expectRecovery(["a"]);
+});
+
+test("a restored voter does not lead when it catches up through a time as the only voter", async () => {
+  const { cluster, logId, write, moveTo, start } = await written([5, 4, 3]);
+  const [, , , holder, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await moveTo([5]);
+  const alone = loser.host.replica(logId)!.lastIndex;
+  for (let n = 0; n < 8; n += 1) await write("b".repeat(600_000));
+  await moveTo([5, 4]);
+  await write("c");
+  restore();
+  loser.diskMs.append = 50;
+  await cluster.until(loser.start());
+  await cluster.eventually(
+    "its time alone",
+    () => (loser.host.replica(logId)?.commitIndex ?? 0) > alone,
+  );
+  holder.crash();
+  const refused = await cluster.until(cluster.append(5, "t", ["x"], { timeoutMs: 8_000 }));
+  expect(refused).toMatchObject({ ok: false });
+  await start(holder);
+  await write("d");
+  expect((await cluster.until(cluster.read(1, "t"))).slice(9)).toEqual(["c", "d"]);
+});
