@@ -47,28 +47,53 @@ function backUp(node: BrokerNode): () => void {
   };
 }
 
+/** Of three voters only `holder` has "b". `loser` is restored, `lagging` knows of two voters; both are down. */
+async function lostAfterPromotion() {
+  const whole = await written([5, 3]);
+  const { cluster, logId, write } = whole;
+  const [, , lagging, holder, loser] = cluster.nodes;
+  const restoreEmpty = backUp(holder);
+  const leader = loser.host.replica(logId)!;
+  loser.diskMs.append = 100;
+  const { lastIndex } = leader;
+  await move(cluster, 1, [5, 3, 4]);
+  await cluster.eventually("the promotion", () => leader.lastIndex === lastIndex + 2);
+  // It acknowledges that, but does not hear of the commit.
+  await cluster.world.run(50);
+  lagging.crash();
+  await write("a");
+  const [restoreHolder, restoreLoser] = [holder, loser].map(backUp);
+  await write("b");
+  restoreLoser();
+  return { ...whole, lagging, holder, loser, restoreEmpty, restoreHolder };
+}
+
+test("a restored voter does not campaign below its floor", async () => {
+  const { cluster, logId, lagging, holder, loser, write, start } = await lostAfterPromotion();
+  cluster.network.isolate(3, [4]);
+  await start(lagging, loser);
+  loser.crash();
+  await cluster.until(loser.start());
+  const stored = [...loser.journal.replicas()].find((one) => one.logId === logId)!;
+  await cluster.eventually("the floor", () => stored.voteFloor);
+  holder.crash();
+  const refused = await cluster.until(cluster.append(5, "t", ["x"], { timeoutMs: 8_000 }));
+  expect(refused).toMatchObject({ ok: false });
+  cluster.network.heal();
+  await start(holder);
+  await write("c");
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "a", "b", "c"]);
+});
+
 test.each(["is restored too", "has no copy", "is removed"])(
   "a restored voter elects none that lagged when the other holder %s",
   async (fate) => {
-    const { cluster, logId, write, start, expectRecovery } = await written([5, 3]);
-    const [{ broker }, , lagging, holder, loser] = cluster.nodes;
-    const restoreEmpty = backUp(holder);
-    const leader = loser.host.replica(logId)!;
-    loser.diskMs.append = 100;
-    const { lastIndex } = leader;
-    await move(cluster, 1, [5, 3, 4]);
-    await cluster.eventually("the promotion", () => leader.lastIndex === lastIndex + 2);
-    // It acknowledges that, but does not hear of the commit.
-    await cluster.world.run(50);
-    lagging.crash();
-    await write("a");
-    const [restoreHolder, restoreLoser] = [holder, loser].map(backUp);
-    await write("b");
-    restoreLoser();
+    const { cluster, lagging, holder, loser, restoreEmpty, restoreHolder, start, expectRecovery } =
+      await lostAfterPromotion();
     (fate === "has no copy" ? restoreEmpty : restoreHolder)();
     await start(lagging, loser);
     if (fate === "is removed")
-      must(await cluster.until(broker.cluster.removeNode(4, { force: true })));
+      must(await cluster.until(cluster.broker(1).cluster.removeNode(4, { force: true })));
     else await start(holder);
     loser.crash();
     await start(loser);

@@ -304,7 +304,7 @@ export const lostWriteMutants: readonly Mutant[] = [
     file: "src/consensus/raft-driver.ts",
     find: " && !isBelowFloor(journal.state(number))",
     replace: "",
-    test: "test/broker/lost-votes.test.ts",
+    test: "test/broker/vote-floors.test.ts",
   },
   {
     id: "a replica with a lost vote goes on in its old term",
