@@ -28,6 +28,8 @@ export class Trial<T extends MachineTypes> {
   replicas = 1;
   readonly #machine: Machine<T>;
   #states = new StateTable<T["state"]>();
+  /** As a follower has them, which reads the log's records one by one. */
+  readonly #followed = new StateTable<T["state"]>();
   #memory: T["memory"];
   #deadlines = new Map<string, number>();
   #waiting: Asked<T["answer"]>[] = [];
@@ -105,7 +107,10 @@ export class Trial<T extends MachineTypes> {
     const machine = this.#machine;
     if (records.length > 0) {
       machine.apply(this.#states, records, { baseOffset: this.log.length });
-      this.log.push(...records.map((record) => machine.encode(record)));
+      for (const bytes of records.map((record) => machine.encode(record))) {
+        this.#apply(this.#followed, [bytes], this.log.length);
+        this.log.push(bytes);
+      }
     }
     for (const [ticket, answer] of [...immediateAnswers, ...answers]) {
       const asked = this.#waiting[ticket];
@@ -125,7 +130,7 @@ export class Trial<T extends MachineTypes> {
   /** fold(log) == live state == fold(snapshot). */
   #compare(): void {
     const live = new Map(this.#states.committed());
-    expect(new Map(this.#folded(this.log).committed())).toEqual(live);
+    expect(new Map(this.#followed.committed())).toEqual(live);
     const restored = new StateTable<T["state"]>();
     for (const [key, state] of live) {
       const bytes = Array.from(this.#machine.recordsOf(key, state), (record) =>
