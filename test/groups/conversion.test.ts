@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 
 import { Club } from "./club.ts";
-import { ClassicMember, NewMember, subscriptionOf, type Member } from "./members.ts";
+import { assignmentOf, ClassicMember, NewMember, subscriptionOf, type Member } from "./members.ts";
 
 const topics = ["orders"];
 const range = [{ name: "range", metadata: subscriptionOf(topics) }];
@@ -91,8 +91,8 @@ describe("a classic group with user data in its assignments", () => {
   }
   const joining = { memberId: "b", memberEpoch: 0, topics, owned: [], rebalanceTimeoutMs: 60_000 };
 
-  test("takes a new member if that is librdkafka's sticky assignor", () => {
-    const { answer } = assignedBy("cooperative-sticky").ask("consumerHeartbeat", joining);
+  test.each(["cooperative-sticky", "range"])("takes a new member if its assignor is %s", (name) => {
+    const { answer } = assignedBy(name).ask("consumerHeartbeat", joining);
     expect(answer).toMatchObject({ ok: true });
   });
 
@@ -127,19 +127,38 @@ test("what a cooperative member keeps through a rebalance that begins anew is gi
   expect([club.now("describeGroup").type, modern.has.size]).toEqual(["consumer", 0]);
 });
 
-test("what a cooperative member has yet to give up goes to the first new member when it has", () => {
-  const club = new Club();
-  const join = (memberId: string, owned: readonly number[]) => {
-    const protocols = [{ name: "cooperative-sticky", metadata: subscriptionOf(topics, owned) }];
-    club.ask("joinGroup", { memberId, newMemberId: "a", protocols });
-    club.trial.pass(1_000);
-  };
-  join("", [0, 1, 2, 3]);
-  club.now("syncGroup", { memberId: "a", generation: 1, assignments: [] });
-  const modern = new NewMember(club, "b", topics);
-  modern.step();
-  expect(modern.has.size).toBe(0);
-  join("a", []);
-  modern.step();
-  expect(modern.has.size).toBe(2);
+const owning = (...owned: string[]) => [
+  { name: "cooperative-sticky", metadata: subscriptionOf(topics, new Set(owned)) },
+];
+
+/** Static member a has both partitions, and is told to keep these. */
+function keeping(...kept: string[]): Club {
+  const club = new Club({ orders: 2 });
+  club.ask("joinGroup", {
+    newMemberId: "a",
+    instanceId: "host",
+    protocols: owning("orders:0", "orders:1"),
+  });
+  club.trial.pass(1_000);
+  const assignments = [{ memberId: "a", assignment: assignmentOf(new Set(kept), "") }];
+  club.now("syncGroup", { memberId: "a", generation: 1, assignments });
+  return club;
+}
+
+describe("between the two rounds of a cooperative rebalance", () => {
+  test("a new member gets a partition only when its owner has given it up", () => {
+    const club = keeping("orders:0");
+    const modern = new NewMember(club, "b", topics);
+    modern.step();
+    expect(modern.has.size).toBe(0);
+    club.now("joinGroup", { memberId: "a", instanceId: "host", protocols: owning("orders:0") });
+    modern.step();
+    expect(modern.has.size).toBe(1);
+  });
+
+  test("a static member that restarts begins the second, if it had something to give up", () => {
+    const back = { instanceId: "host", protocols: owning() };
+    expect(keeping("orders:0").now("joinGroup", back).generation).toBe(2);
+    expect(keeping("orders:0", "orders:1").now("joinGroup", back).generation).toBe(1);
+  });
 });

@@ -53,17 +53,14 @@ export class NewMember implements Member {
     for (const partition of this.#assigned) this.has.add(partition);
   }
 
-  /** The answer is lost on its way. */
-  stepInVain(): void {
-    this.#beat();
-  }
-
   #beat() {
     const isJoining = this.#epoch === 0;
     const { answer } = this.#club.ask("consumerHeartbeat", {
       memberId: this.memberId,
       memberEpoch: this.#epoch,
-      owned: isJoining ? [] : byTopic(this.has),
+      owned: isJoining
+        ? []
+        : byTopic(this.has).map(({ topic, partitions }) => ({ topicId: topic, partitions })),
       ...(isJoining ? { topics: this.#topics, rebalanceTimeoutMs: 60_000 } : {}),
     });
     return answer;
@@ -76,13 +73,13 @@ export class NewMember implements Member {
   }
 }
 
-function byTopic(has: ReadonlySet<string>) {
+export function byTopic(has: ReadonlySet<string>) {
   const topics = new Map<string, number[]>();
   for (const one of has) {
-    const [topicId, partition] = one.split(":");
-    topics.set(topicId, [...(topics.get(topicId) ?? []), Number(partition)]);
+    const [topic, partition] = one.split(":");
+    topics.set(topic, [...(topics.get(topic) ?? []), Number(partition)]);
   }
-  return Array.from(topics, ([topicId, partitions]) => ({ topicId, partitions }));
+  return Array.from(topics, ([topic, partitions]) => ({ topic, partitions }));
 }
 
 export class ClassicMember implements Member {
@@ -110,11 +107,6 @@ export class ClassicMember implements Member {
       const { answer } = this.#club.ask("heartbeat", { memberId, generation });
       if (answer?.ok !== true) this.#giveUp();
     }
-  }
-
-  /** Its requests were on a connection that is gone. */
-  disconnect(): void {
-    if (this.#joining !== null || this.#syncing !== null) this.#giveUp();
   }
 
   leave(): void {
@@ -165,13 +157,26 @@ export class ClassicMember implements Member {
   }
 }
 
-/** The protocol's own bytes, version 1: topics, no user data, what is owned of the first topic. */
-export function subscriptionOf(
-  topics: readonly string[],
-  owned: readonly number[] = [],
-): Uint8Array {
-  const has = owned.length === 0 ? [] : [Buffer.concat([text(topics[0]), array(owned.map(int32))])];
-  return Buffer.concat([int16(1), array(topics.map(text)), int32(-1), array(has)]);
+/** The protocol's own bytes, version 1: topics, no user data, what is owned. */
+export function subscriptionOf(topics: readonly string[], owned = new Set<string>()): Uint8Array {
+  return Buffer.concat([int16(1), array(topics.map(text)), int32(-1), partitionsOf(owned)]);
+}
+
+export function assignmentOf(assigned: ReadonlySet<string>, userData: string): Uint8Array {
+  return Buffer.concat([
+    int16(1),
+    partitionsOf(assigned),
+    int32(userData.length),
+    Buffer.from(userData),
+  ]);
+}
+
+function partitionsOf(named: ReadonlySet<string>): Buffer {
+  return array(
+    byTopic(named).map(({ topic, partitions }) =>
+      Buffer.concat([text(topic), array(partitions.map(int32))]),
+    ),
+  );
 }
 
 /** Every so-many-th partition of each topic. */

@@ -6,7 +6,8 @@
 //                                rebalance
 //   member, other metadata       rebalance                             waits with others    rebalance
 //   static, under a new id       takes the old one's place, without    waits with others    rebalance
-//                                a rebalance if protocol and topics stay
+//                                a rebalance if protocol and topics stay,
+//                                and it had nothing to give up
 //
 // Left to others: the rebalance itself (rebalance.ts).
 
@@ -19,6 +20,7 @@ import { classicMemberBytes, sumOf } from "../sizes.ts";
 import type { Turn } from "../turn.ts";
 import { nothing, type ClassicGroup, type ClassicMember } from "./classic-group.ts";
 import { awaitHeartbeat, joinAnswer, rebalance, refuseWaiting } from "./rebalance.ts";
+import { pendingRevocations } from "./revocations.ts";
 
 type Join = RequestOf<"joinGroup">;
 
@@ -139,6 +141,8 @@ function replaceMember(
 ): void {
   const { newMemberId: memberId, clientId, clientHost, instanceId, reason } = request;
   const formerLeader = group.leader;
+  // Its former self would have begun the second round of a cooperative rebalance. This one knows nothing of that.
+  const isSettled = group.phase === "Stable" && !pendingRevocations(group).has(replaced.memberId);
   refuseWaiting(turn, replaced, "fenced_instance_id");
   turn.remind("session", group.groupId, replaced.memberId, null);
   const member = { ...replaced, memberId, clientId, clientHost };
@@ -148,7 +152,7 @@ function replaceMember(
   update(turn, member, request, ticket);
   awaitHeartbeat(turn, group, member);
   const readsSame = topicsOf(group, member) === topicsOf(group, replaced);
-  if (group.phase === "Stable" && group.preferredProtocol() === group.protocol && readsSame)
+  if (isSettled && group.preferredProtocol() === group.protocol && readsSame)
     comeBack(turn, group, { member, formerLeader, request }, ticket);
   else rebalance(turn, group, because(`${instanceId} is back as ${memberId}`, reason));
 }

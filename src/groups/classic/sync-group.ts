@@ -48,6 +48,8 @@ function syncRefusalOf(
   group: ClassicGroup,
   request: RequestOf<"syncGroup">,
 ): Refusal | null {
+  // First: who joined while this was a consumer group was told its own favourite protocol.
+  if (group.phase === "PreparingRebalance") return rebalancing(group);
   const { protocolType, protocol } = request;
   const isOther =
     (protocolType !== null && protocolType !== group.protocolType) ||
@@ -56,7 +58,6 @@ function syncRefusalOf(
     const detail = `Group ${group.groupId} agreed on ${group.protocolType} ${group.protocol}, got ${protocolType} ${protocol}`;
     return refuse("inconsistent_group_protocol", detail);
   }
-  if (group.phase === "PreparingRebalance") return rebalancing(group);
   return tooMuchAssigned(turn, group, request.assignments);
 }
 

@@ -151,15 +151,14 @@ export function syncAsClassic(
   const member = speaker(group, request);
   if ("ok" in member) return member;
   const { metadata, current } = member;
-  const [first] = metadata.classicMemberMetadata?.supportedProtocols ?? [];
-  if (
-    (protocolType ?? consumerProtocolType) !== consumerProtocolType ||
-    (protocol ?? first.name) !== first.name
-  )
-    return refuse(
-      "inconsistent_group_protocol",
-      `Group ${groupId} agreed on consumer ${first.name}`,
-    );
+  // Who joined while the group was classic was told the protocol of all, which need not be its first.
+  const agreed = metadata.classicMemberMetadata?.supportedProtocols.find(
+    ({ name }) => name === (protocol ?? name),
+  );
+  if ((protocolType ?? consumerProtocolType) !== consumerProtocolType || agreed === undefined) {
+    const detail = `Member ${memberId} of group ${groupId} did not join with ${protocolType} ${protocol}`;
+    return refuse("inconsistent_group_protocol", detail);
+  }
   if (
     group.target.assignmentEpoch > current.memberEpoch &&
     current.state !== memberStates.unrevoked
@@ -170,11 +169,11 @@ export function syncAsClassic(
   const isRevoking = current.state === memberStates.unrevoked;
   turn.remind("revoke", groupId, memberId, isRevoking ? metadata.rebalanceTimeoutMs : null);
   const partitions = withNames(turn, current.assignedPartitions);
-  const version = readSubscription(first.metadata)?.version ?? 0;
+  const version = readSubscription(agreed.metadata)?.version ?? 0;
   return {
     ok: true,
     protocolType: consumerProtocolType,
-    protocol: first.name,
+    protocol: agreed.name,
     assignment: writeAssignment(partitions, version),
   };
 }

@@ -8,6 +8,7 @@
 import { refuse, type Refusal } from "../../errors.ts";
 import { ClassicGroup, type ClassicMember } from "../classic/classic-group.ts";
 import { awaitHeartbeat, prepareRebalance, refuseWaiting } from "../classic/rebalance.ts";
+import { pendingRevocations } from "../classic/revocations.ts";
 import {
   consumerProtocolType,
   readAssignment,
@@ -28,7 +29,15 @@ import type { RequestOf } from "../requests.ts";
 import { SharedMap } from "../shared-map.ts";
 import type { Turn } from "../turn.ts";
 import { joinFault, tombstonesOf } from "./consumer-heartbeat.ts";
-import { joined, memberStates, overlap } from "./reconciliation.ts";
+import { joined, memberStates } from "./reconciliation.ts";
+
+/** They keep nothing in assignments. librdkafka's sticky one echoes the subscription's user data there, and that is still
+ *  there while the group goes over to another. */
+const stockAssignors: ReadonlySet<string | null> = new Set([
+  "range",
+  "roundrobin",
+  "cooperative-sticky",
+]);
 
 /** The same members with what they have, in records of a consumer group. */
 export function convertToConsumer(
@@ -38,10 +47,14 @@ export function convertToConsumer(
 ): Refusal | null {
   const { groupId, generation } = classic;
   const members = new Map<string, MemberState>();
+  const pending = pendingRevocations(classic);
   for (const member of classic.members.values()) {
     // It has no partitions yet, and joins again.
     if (member.isNew && classic.protocolType === consumerProtocolType) continue;
-    const converted = memberState(turn, classic, member);
+    const converted = memberState(turn, classic, {
+      member,
+      revoked: pending.get(member.memberId) ?? [],
+    });
     if (converted === null) {
       const detail = `Group ${groupId} cannot become a consumer group: ${classic.protocolType} members of ${classic.protocol} speak another protocol`;
       return refuse("group_id_not_found", detail);
@@ -71,20 +84,26 @@ export function convertToConsumer(
   return null;
 }
 
-function memberState(turn: Turn, group: ClassicGroup, member: ClassicMember): MemberState | null {
-  const subscription = readSubscription(group.metadataOf(member));
+function memberState(
+  turn: Turn,
+  group: ClassicGroup,
+  { member, revoked }: { readonly member: ClassicMember; readonly revoked: NamedPartitions },
+): MemberState | null {
+  // Not the group's protocol: it may just have joined again without that.
+  const subscription = readSubscription(member.protocols[0].metadata);
   const assignment = readAssignment(member.assignment);
   const isOurs = group.protocolType === consumerProtocolType;
   if (!isOurs || subscription === null || assignment === null) return null;
-  // What an assignor of the user's own keeps there would be lost. librdkafka's sticky one only echoes the subscription's.
+  // What an assignor of the user's own keeps there would be lost.
   const hasUserData = assignment.userData !== null && assignment.userData.length > 0;
-  if (hasUserData && group.protocol !== "cooperative-sticky") return null;
-  const { generation } = group;
-  const since = (owned: TopicPartitions) =>
-    owned.map((one) => ({ ...one, assignmentEpochs: one.partitions.map(() => generation) }));
+  if (hasUserData && !stockAssignors.has(group.protocol)) return null;
   const target = withIds(turn, assignment.assignedPartitions);
-  // A cooperative member may read what it named when it joined, until it joins without.
-  const leaving = overlap(since(withIds(turn, subscription.ownedPartitions)), target, false);
+  const leaving = withIds(turn, revoked);
+  const { generation } = group;
+  const withEpochs = (owned: TopicPartitions[number]) => ({
+    ...owned,
+    assignmentEpochs: owned.partitions.map(() => generation),
+  });
   return {
     metadata: {
       ...blankMember.metadata,
@@ -104,9 +123,9 @@ function memberState(turn: Turn, group: ClassicGroup, member: ClassicMember): Me
       ...blankMember.current,
       memberEpoch: generation,
       previousMemberEpoch: generation,
-      assignedPartitions: since(target),
-      partitionsPendingRevocation: leaving,
       state: leaving.length > 0 ? memberStates.unrevoked : memberStates.stable,
+      assignedPartitions: target.map(withEpochs),
+      partitionsPendingRevocation: leaving.map(withEpochs),
     },
   };
 }
@@ -166,7 +185,7 @@ export function withNames({ topics }: Turn, of: TopicPartitions): NamedPartition
   });
 }
 
-/** The other way round. */
+/** The other way round, in order. */
 export function withIds({ topics }: Turn, of: NamedPartitions): TopicPartitions {
   return of.flatMap(({ topic, partitions }) => {
     const topicId = topics.named(topic)?.topicId;

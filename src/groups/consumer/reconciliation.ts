@@ -67,7 +67,7 @@ export function hasExactly(owned: readonly OwnedByMember[], of: OwnedPartitions)
 }
 
 /** Those of `had` that are in the target, or those that are not. */
-export function overlap(
+function overlap(
   had: OwnedPartitions,
   target: TopicPartitions,
   isWanted: boolean,
