@@ -30,7 +30,7 @@ test("verify names the saved state that a lost segment held", async () => {
   });
   expect(await runArgs(["verify", data.path], { writesMax: 1 })).toMatchObject({
     code: 1,
-    err: "",
+    err: expect.stringContaining("2 damaged"),
   });
 }, 60_000);
 
