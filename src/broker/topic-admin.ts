@@ -186,9 +186,11 @@ export class TopicAdmin {
     });
     if (!("ok" in changed)) await this.#untilWritable(topic, first);
     if (!("ok" in changed)) return changed;
-    // Somebody else's were faster: what is still wanted comes on top of them.
+    // Somebody else's were faster: what is still wanted comes on top of them. Named replicas fit no more then.
     const isBehind = changed.code === "invalid_partitions" && topic.partitions > first;
-    return isBehind || isMisplaced(changed) ? await this.addPartitions(name, total, by) : changed;
+    return isBehind || isMisplaced(changed)
+      ? await this.addPartitions(name, total, { ...by, replicas })
+      : changed;
   }
 
   /** The value itself when the topic is there. */

@@ -154,6 +154,16 @@ describe("addPartitions()", () => {
     },
   );
 
+  test("a raise that names replicas and is overtaken is not placed without them", async () => {
+    const { broker } = await start();
+    must(await broker.topics.create({ name: "t" }));
+    const [, overtaken] = await Promise.all([
+      broker.topics.addPartitions("t", 2),
+      broker.topics.addPartitions("t", 3, { replicas: [[1], [1]] }),
+    ]);
+    expect(overtaken).toMatchObject({ code: "invalid_replica_assignment" });
+  });
+
   test("of two racing raises to the same number one wins", async () => {
     const { broker } = await start();
     must(await broker.topics.create({ name: "t" }));
