@@ -9,19 +9,30 @@ export interface LeasedRecordJson extends GroupRecordJson {
   readonly deliveryCount: number;
 }
 
+/** What is of its lease is no own member, for send() refuses those that it does not know. */
 export class LeasedRecord extends GroupRecord {
-  readonly lease: string;
-  /** From 1. */
-  readonly deliveryCount: number;
-  /** @internal */
-  rejection: string | null = null;
+  readonly #json: LeasedRecordJson;
+  #rejection: string | null = null;
   readonly #lost = new AbortController();
 
   /** @internal */
   constructor(json: LeasedRecordJson) {
     super(json);
-    this.lease = json.lease;
-    this.deliveryCount = json.deliveryCount;
+    this.#json = json;
+  }
+
+  get lease(): string {
+    return this.#json.lease;
+  }
+
+  /** From 1. */
+  get deliveryCount(): number {
+    return this.#json.deliveryCount;
+  }
+
+  /** @internal */
+  get rejection(): string | null {
+    return this.#rejection;
   }
 
   /** Aborts when the lease is lost: the record goes to somebody else. */
@@ -31,7 +42,7 @@ export class LeasedRecord extends GroupRecord {
 
   /** Another try would not help: when the handler returns, the record goes to the group's dead-letter topic. */
   reject(reason = "Rejected by its handler"): void {
-    this.rejection = reason;
+    this.#rejection = reason;
   }
 
   /** @internal */

@@ -229,3 +229,9 @@ test("records whose text would be too long for one answer come with the next, an
     });
   }
 });
+
+test("a leased record is written again as it is", async () => {
+  const { group, topics } = await queueOf("a1");
+  await leaseOnce(client, { group, topics }, (record) => client.send(group, record));
+  expect(await broker.read(group)).toMatchObject([{ value: "a1" }, { key: "a", value: "a1" }]);
+});
