@@ -92,6 +92,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   /** When a record was last asked for or handed out; monotonic. */
   #activeAt = 0;
   #failures = 0;
+  /** In a row. */
+  #failedCommits = 0;
   /** Calls run one after the other. */
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -224,7 +226,9 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       await commit(this.#transport, output, {
         offsets: { group: this.#group, token, offsets: done },
       });
+      this.#failedCommits = 0;
     } catch (thrown) {
+      this.#failedCommits++;
       this.#takeAnew(undefined);
       await this.#ask("leave", { token, done: false }).catch(() => undefined);
       throw thrown;
@@ -244,7 +248,9 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     const isAwaited = thrown.code === "unknown_topic_or_partition" && this.#beatAt === 0;
     if (isAwaited && this.#wants.from === "latest") this.#wants.from = "earliest";
     const failed = { before: this.#failures++, repeatable: true };
-    const delayMs = this.#transport.delayAfter(awaited(thrown), failed);
+    // A deleted input fails one commit. To wait for a topic of the output would run the handler again and again.
+    const error = this.#failedCommits > 1 ? thrown : awaited(thrown);
+    const delayMs = this.#transport.delayAfter(error, failed);
     if (delayMs === null) throw thrown;
     await pause(this.#transport.environment, delayMs, this.#life.signal).catch(() => undefined);
   }

@@ -107,6 +107,23 @@ test("a record that was read is written again with its key and headers, also whe
   }
 });
 
+test("output to a topic that is not there is told, and the handler does not run again and again", async () => {
+  await using broker = await startBroker({ settings: { "auto.create.topics.enable": "false" } });
+  await broker.createTopic("in");
+  const rivulet = connect(broker.url);
+  await rivulet.send("in", { value: "a" });
+  let calls = 0;
+  const forward = (record: GroupRecord, output: Output): void => {
+    if (++calls > 5) throw new Error("Again and again");
+    output.send("out", record);
+  };
+  const thrown = await rivulet
+    .group("g")
+    .consume("in", forward, once)
+    .catch((error: unknown) => error);
+  expect([thrown, calls]).toMatchObject([{ code: "unknown_topic_or_partition" }, 2]);
+});
+
 test("a heartbeat commits no progress whose output is not committed", async () => {
   await using broker = await startBroker();
   await broker.send("in", recordsOf(2));
