@@ -55,7 +55,7 @@ export class BatchQueue {
   #uplinkBytes = Infinity;
   #added = 0;
   #settled = 0;
-  #flushes: { readonly upTo: number; readonly resolve: () => void }[] = [];
+  #flushes: { upTo: number; readonly resolve: () => void }[] = [];
 
   constructor(environment: Environment, options: BatchQueueOptions, send: SendBatch) {
     this.#environment = environment;
@@ -171,6 +171,9 @@ export class BatchQueue {
     if (bad.size === 0) return this.#rejectAll(batch, thrown);
     for (const [place, error] of bad) batch[place].reject(error);
     this.#again(batch.filter((_, place) => !bad.has(place)));
+    // They settle out of turn, and must not count for a flush that came before them.
+    for (const flush of this.#flushes)
+      flush.upTo += [...bad.keys()].filter((place) => this.#settled + place >= flush.upTo).length;
     this.#count(bad.size);
   }
 

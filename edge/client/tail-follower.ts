@@ -82,6 +82,7 @@ export class TailFollower {
   /** The next record. Rejects with RivuletError, or with the reason of an abort. */
   async next(): Promise<Next> {
     while (this.#ended === "no") {
+      this.#life.signal.throwIfAborted();
       const event = this.#events.shift();
       if (event === undefined) {
         await this.#readOn();

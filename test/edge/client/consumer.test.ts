@@ -335,3 +335,13 @@ describe("a topic of more partitions than one tail follows", () => {
     await later.return();
   });
 });
+
+test("after an abort a consumer hands out nothing of what it has received", async () => {
+  const { client } = scripted([events(recordEvent(0) + recordEvent(1))]);
+  const stop = new AbortController();
+  const consumer = client.consume("t", { signal: stop.signal });
+  await consumer.next();
+  stop.abort("enough");
+  expect(await consumer.next().catch((thrown: unknown) => thrown)).toBe("enough");
+  expect(consumer.cursor).toBe("after-0");
+});

@@ -333,3 +333,24 @@ describe("records that are older than their topic's retention", () => {
     expect(warn.mock.calls).toEqual([[expect.stringMatching(/orders.*retention.ms/)]]);
   });
 });
+
+test("flush() waits for its records though a later one of their batch is refused", async () => {
+  const errors = [{ index: 1, code: "invalid_record", detail: "bad" }];
+  const refusal = problem({
+    status: 400,
+    code: "invalid_record",
+    retryable: false,
+    sideEffects: "none",
+    errors,
+  });
+  const producer = scripted([receipts(0), refusal, "broken", receipts(1)]).client.producer({
+    maxCount: 2,
+  });
+  for (const value of ["a", "b", "c"]) void producer.send("t", { value });
+  const flushed = producer.flush().catch(() => undefined);
+  // The first batch leaves.
+  await Promise.resolve().then(() => undefined);
+  void producer.send("t", { value: "bad" });
+  await flushed;
+  expect(producer.bufferedBytes).toBe(0);
+});
