@@ -24,23 +24,28 @@ function slowedSenders(): SlowedSenders {
   return new SlowedSenders(world as unknown as World, new Crowd(Infinity));
 }
 
+const partsWith = (own: object): ConnectionParts =>
+  ({
+    crowd: new Crowd(Infinity),
+    held: new Crowd(Infinity),
+    now: () => 0,
+    slowed: slowedSenders(),
+    userAddresses: new UserAddresses(),
+    ...own,
+  }) as unknown as ConnectionParts;
+
 test("a closed connection keeps neither its request nor the reader of its body", async () => {
   const requests: WeakRef<HttpRequest>[] = [];
   const budget = new TurnBudget(ignore, Infinity);
-  const parts = {
+  const parts = partsWith({
     answer(request: HttpRequest) {
       requests.push(new WeakRef(request));
       request.body!.onGone(() => request.body!.cancel());
       return new Promise(ignore);
     },
-    crowd: new Crowd(Infinity),
-    held: new Crowd(Infinity),
-    now: () => 0,
     budget,
     dearBudget: budget,
-    slowed: slowedSenders(),
-    userAddresses: new UserAddresses(),
-  } as unknown as ConnectionParts;
+  });
   const wire = { remoteAddress: "a", terminate: ignore } as unknown as Wire;
   const connections = Array.from({ length: 20 }, () => new Connection(parts, wire));
   for (const one of connections) {
@@ -57,15 +62,11 @@ test("a closed connection keeps neither its request nor the reader of its body",
 test("a closed connection leaves the queues of the budgets", () => {
   const budget = new TurnBudget(ignore, 1);
   budget.spend(1);
-  const parts = {
+  const parts = partsWith({
     spareBudget: budget,
-    held: new Crowd(Infinity),
-    now: () => 0,
     budget,
     dearBudget: budget,
-    slowed: slowedSenders(),
-    userAddresses: new UserAddresses(),
-  } as unknown as ConnectionParts;
+  });
   const wire = { remoteAddress: "a", pause: ignore, terminate: ignore } as unknown as Wire;
   using queued = spyOn(Rounds.prototype, "add");
   const connection = new Connection(parts, wire);
@@ -78,16 +79,11 @@ test("a closed connection leaves the queues of the budgets", () => {
 
 test("the sockets of an offender, and of one whose large body was cut off, are read by the clock", () => {
   const budget = new TurnBudget(ignore, Infinity);
-  const parts = {
+  const parts = partsWith({
     answer: () => new Promise(ignore),
-    crowd: new Crowd(Infinity),
-    held: new Crowd(Infinity),
-    now: () => 0,
     budget,
     dearBudget: budget,
-    slowed: slowedSenders(),
-    userAddresses: new UserAddresses(),
-  } as unknown as ConnectionParts;
+  });
   const paused: string[] = [];
   const cutOff = { remoteAddress: "cut off", pause: ignore, terminate: ignore } as unknown as Wire;
   const upload = new Connection(parts, cutOff);
@@ -114,16 +110,12 @@ test("offenders' uploads hold up no new connection, and offenders nobody else", 
 test("the addresses of one IPv6 network have one share, and each is known by its own", () => {
   const budget = new TurnBudget(ignore, Infinity);
   const asked: string[] = [];
-  const parts = {
+  const parts = partsWith({
     answer: ({ ip }: HttpRequest) => (asked.push(ip), new Promise(ignore)),
     crowd: new Crowd(3),
-    held: new Crowd(Infinity),
-    now: () => 0,
     budget,
     dearBudget: budget,
-    slowed: slowedSenders(),
-    userAddresses: new UserAddresses(),
-  } as unknown as ConnectionParts;
+  });
   const callers = ["2001:db8:0:1::1", "2001:db8::1", "2001:db8::2", "2001:db8::3"];
   const dropped: string[] = [];
   for (const remoteAddress of callers) {
@@ -137,18 +129,13 @@ test("the addresses of one IPv6 network have one share, and each is known by its
 
 test("an upload that has begun does not wait behind those who connect", () => {
   const [budget, dearBudget] = [new TurnBudget(ignore, Infinity), new TurnBudget(ignore, 100)];
-  const parts = {
+  const parts = partsWith({
     answer: () => new Promise(ignore),
-    crowd: new Crowd(Infinity),
-    held: new Crowd(Infinity),
-    now: () => 0,
     budget,
     dearBudget,
     spareBudget: dearBudget,
     uploadBudget: new TurnBudget(ignore, Infinity),
-    slowed: slowedSenders(),
-    userAddresses: new UserAddresses(),
-  } as unknown as ConnectionParts;
+  });
   const paused: string[] = [];
   const connect = (remoteAddress: string): Connection => {
     const wire = { remoteAddress, pause: () => void paused.push(remoteAddress) };
@@ -169,16 +156,11 @@ const budgets = (costMax: number) => {
 
 test("a new connection does not wait behind the crowds of other addresses", () => {
   const asked: string[] = [];
-  const parts = {
+  const parts = partsWith({
     answer: ({ address }: HttpRequest) => (asked.push(address), new Promise(ignore)),
-    crowd: new Crowd(Infinity),
-    held: new Crowd(Infinity),
-    now: () => 0,
     ...budgets(1),
     spareBudget: new TurnBudget(ignore, 28),
-    slowed: slowedSenders(),
-    userAddresses: new UserAddresses(),
-  } as unknown as ConnectionParts;
+  });
   parts.dearBudget.spend(1);
   parts.dearBudget.later("crowd", ignore);
   for (const remoteAddress of ["crowd", "a", "b", "beyond the spare"]) {
@@ -190,20 +172,15 @@ test("a new connection does not wait behind the crowds of other addresses", () =
 
 test("who has logged in does not wait behind strangers, nor does the next connection from there", () => {
   const asked: string[] = [];
-  const parts = {
+  const parts = partsWith({
     answer({ address }: HttpRequest) {
       asked.push(address);
       return new Promise(ignore);
     },
-    crowd: new Crowd(Infinity),
-    held: new Crowd(Infinity),
-    now: () => 0,
     ...budgets(100),
     ofUsers: budgets(Infinity),
     ofLikelyUsers: budgets(Infinity),
-    slowed: slowedSenders(),
-    userAddresses: new UserAddresses(),
-  } as unknown as ConnectionParts;
+  });
   const [user, stranger] = ["user", "stranger"].map(
     (remoteAddress) => new Connection(parts, { remoteAddress } as Wire),
   );
