@@ -22,6 +22,8 @@ export interface Candidate extends LogEnd {
   readonly part: "leads" | "votes" | "none";
   /** The voters that it knows, each half of a joint configuration; none: it waits to be told. */
   readonly voters: readonly (readonly ReplicaIdentity[])[];
+  /** It votes for no log that ends before, nor campaigns with one (consensus/vote-floor.ts). */
+  readonly floor?: LogEnd;
 }
 
 /** What a silent node may have. */
@@ -47,14 +49,14 @@ export function isLost(copies: readonly Candidate[], silent: ReadonlySet<number>
   const votesFor = (voter: ReplicaIdentity, end: LogEnd): boolean => {
     const copy = copyOf(voter);
     if (copy === undefined) return silent.has(voter.nodeId);
-    return copy.part !== "none" && !isFurther(copy, end);
+    return copy.part !== "none" && !isFurther(copy, end) && !isFurther(copy.floor ?? end, end);
   };
   const isElected = (end: LogEnd, halves = best.voters): boolean =>
     halves.every((half) => half.filter((one) => votesFor(one, end)).length * 2 > half.length);
   return !best.voters.flat().some((voter) => {
     const copy = copyOf(voter);
     if (copy === undefined) return silent.has(voter.nodeId) && isElected(everything);
-    if (copy.part !== "leads" || !isElected(copy)) return false;
+    if (copy.part !== "leads" || !votesFor(voter, copy) || !isElected(copy)) return false;
     if (!isFurther(best, copy)) return true;
     // It campaigns among the voters that it knows. After a restore those may be earlier ones, and only a leader could tell it.
     return includes(copy.voters.flat(), voter) && isElected(copy, copy.voters);

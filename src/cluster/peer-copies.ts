@@ -5,11 +5,14 @@
 
 import { decodeConfiguration } from "../consensus/configuration.ts";
 import { controllerLogId, raftIdOf } from "../consensus/identity.ts";
+import { decodeChange } from "../consensus/membership-change.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
-import type { ReplicaState } from "../journal/journal.ts";
+import { Fault } from "../errors.ts";
+import type { Journal, ReplicaState } from "../journal/journal.ts";
+import { logIndex } from "../quantities.ts";
 import { askAtStart, type StartingNode } from "./older-metadata.ts";
-import type { LogCopy, Reach } from "./replica-verdict.ts";
+import type { LogCopy, Reach, Removal } from "./replica-verdict.ts";
 
 const verb = "log-ends";
 /** Logs in one call. */
@@ -31,9 +34,15 @@ export function serveCopies({ calls, journal, nodeId }: StartingNode, host: Repl
     // A warning marks the metadata's replica, but not every other.
     const isTrusted =
       host.recollection?.isWaiting !== true && host.replica(controllerLogId)?.damaged === false;
-    const remembers = isTrusted && !hasLostVote(state);
+    const isHere = host.incarnationOf(state.logId) === state.incarnation;
+    const remembers = isHere && isTrusted && !hasLostVote(state);
     const reach = reachOf(state, replica);
-    return { ...copyOf(state, nodeId), logId: state.logId, leads, reach, remembers };
+    const copy = copyOf(state, nodeId);
+    const changes = isHere ? copy.configuration.changes : [];
+    const removals = (
+      await Promise.all(changes.map((at) => removalsAt(journal, state, at)))
+    ).flat();
+    return { ...copy, logId: state.logId, leads, reach, remembers, removals };
   };
   calls.serve(verb, async ({ head }) => {
     const wanted = new Set(head as readonly string[]);
@@ -42,6 +51,26 @@ export function serveCopies({ calls, journal, nodeId }: StartingNode, host: Repl
     );
     return { head: await Promise.all(stored.map(describe)) };
   });
+}
+
+/** None if the change at that index is of another kind. */
+async function removalsAt(
+  journal: Journal,
+  { replica }: ReplicaState,
+  at: number,
+): Promise<Removal[]> {
+  const range = { from: { index: logIndex(at) }, endIndex: logIndex(at + 1) };
+  let page;
+  try {
+    page = await journal.read({ replica, ...range, maxBytes: 1, dataOnly: false });
+    const { steps } = decodeChange(page.entries.at(0)?.meta ?? null);
+    return steps.length === 1 && steps[0].type !== "addVoter" ? [{ at, raftId: steps[0].id }] : [];
+  } catch (error) {
+    if (!(error instanceof Fault)) throw error;
+    return [{ at, raftId: null }];
+  } finally {
+    page?.release();
+  }
 }
 
 /** A candidate asks, and a leader sends, before its own disk has it. */

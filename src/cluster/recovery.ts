@@ -386,6 +386,7 @@ export class Recovery {
   /** The quarantine has replaced it and keeps it closed, however few voters its outdated configuration names. */
   #isGivenUp(log: ReplicaState): boolean {
     const { controller, nodeId } = this.#parts;
+    if (log.voteFloor !== null) return false;
     if (!hasLostVote(log) || controller.state.nodes.get(nodeId)?.quarantined !== true) return false;
     const newest = initialMembersOf(controller.state, log.logId, nodeId);
     return newest !== null && newest.incarnation > log.incarnation;
@@ -421,8 +422,8 @@ export class Recovery {
 function standingOf(
   of: { readonly journal: Journal; readonly nodeId: number },
   log: ReplicaState,
-): Pick<Copy, "part" | "voters"> {
-  const { configuration, replica } = log;
+): Pick<Copy, "part" | "voters" | "floor"> {
+  const { configuration, replica, voteFloor: floor } = log;
   if (configuration === null) return { part: "leads", voters: [] };
   const { voters, votersOutgoing } = decodeConfiguration(configuration).state;
   const halves = [voters, votersOutgoing].filter((half) => half.length > 0);
@@ -430,7 +431,7 @@ function standingOf(
   // A sole voter goes on past damaged entries, but not without its state.
   const damage = voters.length === 1 ? lostState : damageOf(of, replica);
   const part = damage === null ? "leads" : damage.votes ? "votes" : "none";
-  return { part, voters: halves.map((half) => half.map(replicaOf)) };
+  return { part, voters: halves.map((half) => half.map(replicaOf)), ...(floor && { floor }) };
 }
 
 const stillLed = new Fault(

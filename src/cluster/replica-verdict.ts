@@ -22,6 +22,15 @@ export interface LogCopy {
   readonly reach?: Reach;
   /** Likewise: nothing says that it has forgotten anything. */
   readonly remembers?: boolean;
+  /** Likewise: those of its configuration's changes that may take a vote away without a joint configuration. */
+  readonly removals?: readonly Removal[];
+}
+
+export interface Removal {
+  /** The entry's index. */
+  readonly at: number;
+  /** Null: the entry cannot be read. */
+  readonly raftId: number | null;
 }
 
 /** How far a replica has come, with what is not durable yet. */
@@ -84,20 +93,24 @@ export function floorFor(
   if (!isLongest(own) && !others.some((one) => isVoter(one) && isLongest(one.reach!))) return null;
   const mayLack = own.isEndUnsure || !isLongest(own);
   // Nobody can tell what it has committed alone.
-  if (state.voters.some(isOther) ? !isWitnessed(own, others) : mayLack) return null;
+  if (state.voters.some(isOther) ? !isWitnessed(own, others, mayLack) : mayLack) return null;
   return { term: Math.max(0, ...reaches.map(({ term }) => term)), lastTerm, lastIndex };
 }
 
 /** Whether each quorum that may have committed last has a replica that has answered and remembers. */
-function isWitnessed(own: LogCopy, others: readonly LogCopy[]): boolean {
+function isWitnessed(own: LogCopy, others: readonly LogCopy[], mayLack: boolean): boolean {
   const copies = [own, ...others];
   const { state, index } = newestConfiguration(copies);
   const forgets = (id: number): boolean =>
     !others.some(({ raftId, remembers }) => raftId === id && remembers === true);
-  // The next change may be in effect: the end of a joint one, or a promotion.
+  // The next change may be in effect: the end of a joint one, a promotion, or the removal of a voter that remembers.
   const isChanging = copies.some(({ configuration }) =>
     configuration.changes.some((at) => at > index),
   );
+  const takesWitness = ({ at, raftId }: Removal): boolean =>
+    at > index && (raftId === null || (state.voters.includes(raftId) && !forgets(raftId)));
+  const mayHaveShrunk = mayLack && others.some(({ removals }) => removals?.some(takesWitness));
+  if (mayHaveShrunk && state.voters.filter(forgets).length * 2 >= state.voters.length) return false;
   const voters = [...state.voters, ...(isChanging ? state.learners.filter(forgets) : [])];
   return !isQuorum({ ...state, voters, votersOutgoing: [] }, forgets);
 }

@@ -11,11 +11,13 @@
 // To refuse a vote and to raise a term is always safe, and neither reason depends on who the voters are: so this holds in a joint
 // configuration, and against a candidate with an outdated one. It does not hold for what the replica has committed alone, or
 // only with replicas that have forgotten too or are gone.
-// The floor is kept in memory, and the mark on the disk: after a restart, or in a copy of the folder, the replica is silent again.
+// The floor is kept in memory, and the mark on the disk: after a restart, or in a copy of the folder, the replica is silent again,
+// unless it is one of two voters at most.
 // Left to others: asking, and who gets a floor (cluster/quarantine.ts, cluster/replica-verdict.ts).
 
 import type { Message } from "../../raft/types.ts";
 import type { Journal, LogEnd, ReplicaState } from "../journal/journal.ts";
+import { decodeConfiguration, participants } from "./configuration.ts";
 import { controllerLogId } from "./identity.ts";
 import type { Payload } from "./payload.ts";
 import { asksForVote } from "./pending-vote-requests.ts";
@@ -30,7 +32,17 @@ export function isBelowFloor(state: ReplicaState, end: LogEnd = state): boolean 
 /** Whether the message asks for a vote that the replica must not give. */
 export function asksBelowFloor(state: ReplicaState, message: Message<Payload>): boolean {
   const { logTerm: lastTerm, index: lastIndex } = message;
-  return asksForVote(message) && isBelowFloor(state, { lastTerm, lastIndex });
+  return (
+    asksForVote(message) &&
+    (isBelowFloor(state, { lastTerm, lastIndex }) || isStranger(state, message.from))
+  );
+}
+
+/** One of two voters needs no floor because nobody is elected without the other. A voter that has missed its removal would be. */
+function isStranger({ voteFloor, configuration }: ReplicaState, candidate: number): boolean {
+  if (voteFloor?.lastIndex !== 0 || configuration === null) return false;
+  const { state } = decodeConfiguration(configuration);
+  return state.voters.length <= 2 && !participants(state).includes(candidate);
 }
 
 /** A partition's replica begins to take part. A mark that does no harm now does none later in this run: it hears of further voters

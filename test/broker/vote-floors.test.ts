@@ -177,3 +177,101 @@ test("a restored voter does not lead when it catches up through a time as the on
   await write("d");
   expect((await cluster.until(cluster.read(1, "t"))).slice(9)).toEqual(["c", "d"]);
 });
+
+/** Node 5 leads. `nodeId` is down: it has acknowledged its removal, but not heard of the commit. Nor has the metadata. */
+async function removeUntold(
+  { cluster, logId }: { readonly cluster: BrokerCluster; readonly logId: string },
+  nodeId: number,
+): Promise<() => void> {
+  const leader = cluster.node(5).host.replica(logId)!;
+  leader.confirmMembers = () => Promise.resolve(refuse("request_timed_out", "a test says so"));
+  const staying = leader.members.voters.map((one) => one.nodeId).filter((id) => id !== nodeId);
+  for (const id of staying) cluster.node(id).diskMs.append = id === 5 ? 100 : 200;
+  const { lastIndex } = leader;
+  await move(cluster, 1, staying.toReversed());
+  await cluster.eventually("the removal", () => leader.lastIndex > lastIndex);
+  await cluster.world.run(50);
+  cluster.node(nodeId).crash();
+  const stored = cluster.node(5).journal.state(leader.number);
+  await cluster.eventually("its flush", () => stored.lastIndex > lastIndex);
+  for (const id of staying) cluster.node(id).diskMs.append = 1;
+  const restore = backUp(cluster.node(5));
+  await cluster.world.run(1_000);
+  return restore;
+}
+
+const floorOf = ({ journal }: BrokerNode, logId: string) =>
+  [...journal.replicas()].find((one) => one.logId === logId)!.voteFloor;
+
+test("one of two voters elects no former voter when a restart has taken its floor", async () => {
+  const whole = await written([5, 4, 3]);
+  const { cluster, logId, write, start } = whole;
+  const [, , former, holder, loser] = cluster.nodes;
+  const restore = await removeUntold(whole, 3);
+  await write("b");
+  restore();
+  cluster.network.isolate(3, [4]);
+  await start(former);
+  await cluster.until(loser.start());
+  await cluster.eventually("the floor", () => floorOf(loser, logId));
+  holder.crash();
+  await cluster.world.run(5_000);
+  loser.crash();
+  await start(loser);
+  await cluster.until(cluster.append(3, "t", ["x"], { timeoutMs: 8_000 }));
+  cluster.network.heal();
+  await start(holder);
+  await write("c");
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b", "c"]);
+});
+
+test("a voter that may have been removed does not vouch for the one that it left alone", async () => {
+  const whole = await written([5, 4, 3]);
+  const { cluster, write, moveTo, start, expectRecovery } = whole;
+  const [, , , former, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await moveTo([5, 4]);
+  await cluster.world.run(1_000);
+  await removeUntold(whole, 4);
+  await write("b");
+  restore();
+  await cluster.world.run(3_000);
+  await move(cluster, 1, [5, 2]);
+  await start(former, loser);
+  await expectRecovery(["a"]);
+});
+
+test("a partition is recovered when the only replica that reaches a floor is removed", async () => {
+  const { cluster, logId, lagging, holder, loser, start, expectRecovery } =
+    await lostAfterPromotion();
+  cluster.network.isolate(3, [4]);
+  await start(lagging, loser);
+  loser.crash();
+  await cluster.until(loser.start());
+  await cluster.eventually("the floor", () => floorOf(loser, logId));
+  holder.crash();
+  await cluster.world.run(8_000);
+  must(await cluster.until(cluster.broker(1).cluster.removeNode(4, { force: true })));
+  await expectRecovery(["a", "a"]);
+});
+
+test("a partition that goes on with a floor is not recovered during the quarantine", async () => {
+  const { cluster, logId, write, moveTo, start } = await written([5, 4, 3]);
+  const [{ broker }, , away, holder, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await moveTo([5, 4]);
+  // Its other replica is away, so the quarantine lasts.
+  must(await cluster.until(broker.topics.create({ name: "beside", replicas: [[5]] })));
+  await cluster.until(broker.cluster.reassign([{ topic: "beside", partition: 0, nodes: [5, 3] }]));
+  await write("b");
+  holder.host.replica(logId)!.changeMembers = () =>
+    Promise.resolve(refuse("request_timed_out", "a test says so"));
+  away.crash();
+  restore();
+  await start(loser);
+  await write("c");
+  expect(floorOf(loser, logId)).not.toBeNull();
+  expect(broker.controller.state.nodes.get(5)!.quarantined).toBe(true);
+  const outcome = await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!));
+  expect(outcome).toMatchObject({ ok: false, code: "policy_violation" });
+});
