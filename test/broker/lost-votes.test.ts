@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 
+import { isSilenced } from "../../src/consensus/replica-faults.ts";
 import { refuse } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -80,5 +81,6 @@ test("a replica that has voted again is silent after a restart, until it has cau
   await cluster.world.run(5_000);
   loser.crash();
   await cluster.until(loser.start());
+  expect(isSilenced(stored(), loser.nodeId)).toBe(true);
   await expectNoLoss();
 });
