@@ -15,17 +15,17 @@ export function refusedAmong(
     return new Map([[record, error]]);
   }
   const refused = new Map<AtomicRecord, DataError>();
-  // The door names records by their place in the request: a wrong time, partition or schema.
-  if (thrown.code === "invalid_request" || thrown.code === "schema_violation")
+  const topic = thrown.problem?.["topic"];
+  if (thrown.code === "invalid_record" && topic !== undefined) {
+    // A partition names records by their place in its batch. It refuses only this, if it has just become compacted.
+    const error = new DataError("A record of a compacted topic needs a key");
+    for (const record of records)
+      if (record.topic === topic && (record.key ?? null) === null) refused.set(record, error);
+  } else if (["invalid_request", "invalid_record", "schema_violation"].includes(thrown.code)) {
+    // The door names them by their place in the request: a wrong key, time, partition or schema.
     for (const { index, detail } of thrown.problem?.errors ?? [])
       if (index !== undefined && index < records.length)
         refused.set(records[index], new DataError(detail));
-  // A partition names them by their place in its batch. Of what has passed the door, it refuses only this.
-  if (thrown.code === "invalid_record") {
-    const error = new DataError("A record of a compacted topic needs a key");
-    for (const record of records)
-      if (record.topic === thrown.problem?.["topic"] && (record.key ?? null) === null)
-        refused.set(record, error);
   }
   if (refused.size === 0) throw thrown;
   return refused;
