@@ -32,6 +32,7 @@ export function settingsOf<P>(config: Config<P>): Settings<P> {
     readOnly: "safe",
     priority: 0,
     termsToSkip: 0,
+    commitsStopAtChange: false,
     electAloneAtOnce: true,
     electable: () => true,
     ownData: noData,

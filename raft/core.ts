@@ -47,6 +47,8 @@ export class Core<P> {
   leadTransferee: NodeId = 0;
   /** Leader: no further change of configuration is taken before this index is applied. */
   pendingConfIndex = 0;
+  /** Leader: the index of its own change that is not applied yet (Config.commitsStopAtChange), or null. */
+  commitMax: number | null = null;
   /** Index of the last snapshot taken over; entries up to it may still be with the state machine. */
   restoredIndex = 0;
   /** Leader: payload bytes proposed and not yet applied. May underestimate, never over. */

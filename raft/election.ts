@@ -78,6 +78,7 @@ function reset<P>(core: Core<P>, term: number): void {
   core.tracker.votes.clear();
   core.tracker.resetProgress(core.log.lastIndex(), core.id);
   core.pendingConfIndex = 0;
+  core.commitMax = null;
   core.uncommittedBytes = 0;
   core.reads.reset();
 }

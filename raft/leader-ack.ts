@@ -15,7 +15,8 @@ import type { LeaderAck, NodeId } from "./types.ts";
 /** Covers `index` and all that anybody may know to be committed. Null: the follower must wait for the leader's commit. */
 export function leaderAck<P>(core: Core<P>, to: NodeId, index: number): LeaderAck | null {
   if (core.role !== "leader" || !core.committedInTerm() || !isMajorityWith(core, to)) return null;
-  if (index > core.tracker.progress(core.id)!.match) return null;
+  if (index > core.tracker.progress(core.id)!.match || index > (core.commitMax ?? index))
+    return null;
   core.reads.indexMin = Math.max(core.reads.indexMin, core.log.committed, index);
   return { to, term: core.term, index: core.reads.indexMin };
 }

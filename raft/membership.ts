@@ -47,6 +47,10 @@ export function switchTo<P>(core: Core<P>, changed: Changed): ConfState {
 export function appliedTo<P>(core: Core<P>, index: number, bytes: number): void {
   const applied = Math.max(index, core.log.applied);
   core.log.appliedTo(applied, bytes);
+  if (core.commitMax !== null && applied >= core.commitMax) {
+    core.commitMax = null;
+    if (maybeCommit(core)) broadcastAppend(core);
+  }
   leaveJointIfDue(core);
 }
 

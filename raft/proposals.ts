@@ -15,11 +15,14 @@ export function propose<P>(core: Core<P>, drafts: readonly EntryDraft<P>[]): Pro
   if (core.role !== "leader") return proposeElsewhere(core, drafts);
   if (core.tracker.progress(core.id) === undefined) return { ok: false, reason: "removed" };
   if (core.leadTransferee !== 0) return { ok: false, reason: "transferring" };
+  const { pendingConfIndex } = core;
   let accepted = drafts;
   for (let i = 0; i < drafts.length; i++) {
     if (drafts[i].type === "confChange") accepted = checkChange(core, accepted, i);
   }
   if (!appendAsLeader(core, accepted)) return { ok: false, reason: "uncommittedFull" };
+  if (core.pendingConfIndex !== pendingConfIndex && core.settings.commitsStopAtChange)
+    core.commitMax = core.pendingConfIndex;
   const proposed = { ok: true, index: core.log.lastIndex(), term: core.term } as const;
   broadcastAppend(core);
   return accepted === drafts ? proposed : { ok: false, reason: "changeRefused" };

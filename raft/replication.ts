@@ -60,7 +60,8 @@ export function releaseUncommitted<P>(core: Core<P>, bytes: number): void {
 
 /** Advances the commit index to what a quorum has; true when it moved. */
 export function maybeCommit<P>(core: Core<P>): boolean {
-  return core.log.maybeCommit(core.tracker.committed(), core.term);
+  const stored = core.tracker.committed();
+  return core.log.maybeCommit(Math.min(stored, core.commitMax ?? stored), core.term);
 }
 
 /** Leader: a follower (or this node's own disk) answered an append. True when a transfer may be completed. */

@@ -268,6 +268,9 @@ export interface Config<P> {
    *  in or grants a pre-vote for skips this many terms, unless it hears a leader before. Draw it at random. Entries are
    *  compared by index and term alone, so logs would part unnoticed in a term that is led twice. Default 0. */
   readonly termsToSkip?: number;
+  /** A leader commits nothing behind a change that it has proposed until that is applied. So a quorum of the new voters has
+   *  every committed entry behind it, which matters where a storage may go back. Default false, as in etcd. */
+  readonly commitsStopAtChange?: boolean;
   /** Asked before each campaign. False: votes and follows, but does not campaign, unless it is the only member. Default: true. */
   readonly electable?: () => boolean;
   /** Makes the payload of an entry that the core appends itself: a new leader's first one, the one that leaves a joint

@@ -399,14 +399,15 @@ function startCleanup(parts: RetentionParts & CompactionParts) {
 
 /** Who takes nodes in and lets them go, and who goes on without those that are lost. */
 function membersOf(
-  { world, access, controller, journal, options: { nodeId } }: BuildNeeds,
+  { world, access, controller, journal, quarantine, options: { nodeId } }: BuildNeeds,
   reachable: (nodeId: number) => boolean,
 ): { readonly members: MemberService; readonly recovery: Recovery | null } {
   const known = { controller, journal, nodeId, reachable, recovery: access?.recovery ?? 0 };
   const members = new MemberService({ ...known, world });
   if (!access?.survivor) return { members, recovery: null };
   const { calls, survivor, peerIds } = access;
-  return { members, recovery: new Recovery({ ...known, world, calls, survivor, peerIds }) };
+  const recovery = new Recovery({ ...known, world, calls, survivor, peerIds, quarantine });
+  return { members, recovery };
 }
 
 /** What takes requests about records. */

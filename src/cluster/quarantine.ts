@@ -51,6 +51,8 @@ import { includes, mayStay } from "./topic-state.ts";
 /** Between two rounds while something is in doubt. */
 const pauseMs = 250;
 const barrierMsMax = 1_000;
+/** Outlasts the way from a recovery's last survey to its orders. */
+const silenceMs = 60_000;
 /** Verdicts that are carried out together. */
 const verdictsAtOnce = 100;
 
@@ -90,6 +92,8 @@ export class Quarantine {
   #stored = new Map<string, ReplicaState>();
   /** Set until the round that it starts is over. */
   #timer: Timer | null = null;
+  /** Monotonic ms. */
+  #silentUntil = -Infinity;
   #closed = false;
 
   private constructor(parts: QuarantineParts) {
@@ -127,9 +131,18 @@ export class Quarantine {
     return this.#outgrown.has(logId);
   }
 
+  /** A recovery counts on the silence of the replicas with a lost vote: they would elect a leader beside the copy that it chooses. */
+  keepSilent(): void {
+    this.#silentUntil = this.#parts.world.monotonic() + silenceMs;
+  }
+
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
+  }
+
+  get #keepsSilent(): boolean {
+    return this.#parts.world.monotonic() < this.#silentUntil;
   }
 
   get #isChosen(): boolean {
@@ -239,6 +252,7 @@ export class Quarantine {
   }
 
   #verdict({ logId, own, stored, others, settled }: Candidate, answers: Answers): Verdict {
+    if (this.#keepsSilent && hasLostVote(stored)) return { kind: "wait" };
     // A recovery that has left this node alone with the metadata has accepted the loss.
     const isWarned = this.#hasLost && !this.#parts.controller.alone;
     const copies = others.flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? []);
@@ -323,7 +337,7 @@ export class Quarantine {
     if (this.#storedOf(logId) !== stored) return;
     // Else it would catch up through former configurations, and lead in one in which it was alone.
     await this.#adopt(candidate, configuration);
-    if (this.#storedOf(logId) !== stored) return;
+    if (this.#storedOf(logId) !== stored || this.#keepsSilent) return;
     journal.setVoteFloor(replica, floor);
     this.#held.delete(logId);
   }

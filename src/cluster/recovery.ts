@@ -136,6 +136,7 @@ export interface RecoveryParts {
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
   readonly survivor: Survivor;
+  readonly quarantine?: { keepSilent(): void } | null;
 }
 
 export class Recovery {
@@ -148,8 +149,8 @@ export class Recovery {
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
     const { calls, survivor } = parts;
-    calls.serve(verbs.copies, async () => {
-      const own = await this.#own();
+    calls.serve(verbs.copies, async ({ head }) => {
+      const own = await this.#own(head === true);
       return { head: { ...own, copies: [...own.copies] } };
     });
     calls.serve(verbs.halt, async () => {
@@ -305,7 +306,7 @@ export class Recovery {
   async #survey(): Promise<Survey | Refusal> {
     const { controller, nodeId, reachable, peerIds } = this.#parts;
     const { state, reachesLeader: isLed } = controller;
-    const told = new Map<number, Copies>([[nodeId, await this.#own()]]);
+    const told = new Map<number, Copies>([[nodeId, await this.#own(this.#isOrdering)]]);
     // Without a leader the metadata here may be older than a survivor.
     const peers = (peerIds?.() ?? []).filter((peer) => !state.removedNodes.has(peer));
     const members = [...new Set([...state.nodes.keys(), ...peers])];
@@ -359,8 +360,9 @@ export class Recovery {
     return { plan, told };
   }
 
-  async #own(): Promise<Copies> {
-    const { controller, journal } = this.#parts;
+  async #own(isForOrder: boolean): Promise<Copies> {
+    const { controller, journal, quarantine } = this.#parts;
+    if (isForOrder) quarantine?.keepSilent();
     const own = { recovery: this.#latest, copies: this.#copiesHere(), isBusy: this.#isBusy };
     if (controller.reachesLeader) return { ...own, isLed: true };
     const latest = await latestState(controller, journal);
@@ -373,7 +375,7 @@ export class Recovery {
   async #ask(to: number): Promise<Copies | "late" | null> {
     const { calls } = this.#parts;
     try {
-      const asked = { to, verb: verbs.copies, head: null, timeoutMs: askMs };
+      const asked = { to, verb: verbs.copies, head: this.#isOrdering, timeoutMs: askMs };
       const told = (await calls.call(asked)).head as Omit<Copies, "copies"> & {
         readonly copies: readonly (readonly [string, Copy])[];
       };

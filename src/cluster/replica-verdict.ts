@@ -101,6 +101,11 @@ export function floorFor(
 function isWitnessed(own: LogCopy, others: readonly LogCopy[], mayLack: boolean): boolean {
   const copies = [own, ...others];
   const { state, index } = newestConfiguration(copies);
+  // Nobody has the entries before that configuration, or more than the next one may be in effect.
+  const isUnclear =
+    copies.every(({ lastIndex }) => lastIndex < index) ||
+    copies.some(({ configuration }) => configuration.changes.filter((at) => at > index).length > 1);
+  if (isUnclear) return false;
   const forgets = (id: number): boolean =>
     !others.some(({ raftId, remembers }) => raftId === id && remembers === true);
   // The next change may be in effect: the end of a joint one, a promotion, or the removal of a voter that remembers.

@@ -262,6 +262,7 @@ export class RaftDriver {
       ...inflight,
       id: raftId,
       seed,
+      commitsStopAtChange: true,
       termsToSkip: this.#termsToSkip,
       electable: () => this.#parts.mayLead() && !isBelowFloor(journal.state(number)),
       applied: unapplied === undefined ? commitIndex : unapplied - 1,

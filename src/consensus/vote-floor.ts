@@ -10,7 +10,8 @@
 //
 // To refuse a vote and to raise a term is always safe, and neither reason depends on who the voters are: so this holds in a joint
 // configuration, and against a candidate with an outdated one. It does not hold for what the replica has committed alone, or
-// only with replicas that have forgotten too or are gone.
+// only with replicas that have forgotten too or are gone. Only the newest voters need to be counted for that: former ones commit
+// nothing behind a change (Config.commitsStopAtChange).
 // The floor is kept in memory, and the mark on the disk: after a restart, or in a copy of the folder, the replica is silent again,
 // unless it is one of two voters at most.
 // Left to others: asking, and who gets a floor (cluster/quarantine.ts, cluster/replica-verdict.ts).

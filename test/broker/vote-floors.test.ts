@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 
+import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { refuse } from "../../src/errors.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -275,3 +276,66 @@ test("a partition that goes on with a floor is not recovered during the quaranti
   const outcome = await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!));
   expect(outcome).toMatchObject({ ok: false, code: "policy_violation" });
 });
+
+test("no floor is granted between a recovery's survey and its order", async () => {
+  const { cluster, logId, write, moveTo, start } = await written([5, 4, 2]);
+  const [{ broker }, , learner, , loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await moveTo([5, 4]);
+  const leader = loser.host.replica(logId)!;
+  await move(cluster, 1, [5, 4, 3]);
+  await cluster.eventually("the learner", () => leader.members.learners.length === 1);
+  leader.changeMembers = () => Promise.resolve(refuse("request_timed_out", "a test says so"));
+  await write("b");
+  restore();
+  cluster.network.isolate(5, [3]);
+  await start(loser);
+  must(await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!)));
+  expect(learner.order).not.toBeNull();
+  cluster.network.heal();
+  await cluster.eventually("a floor", () => floorOf(loser, logId), 5_000).catch(() => null);
+  learner.crash();
+  const { ok } = await cluster.until(cluster.append(4, "t", ["x"], { timeoutMs: 8_000 }));
+  await start(learner);
+  await write("c");
+  const read = await cluster.until(cluster.read(3, "t"));
+  expect({ ok, read }).toEqual({ ok: false, read: ["a", "b", "c"] });
+});
+
+test.each([{ to: [5, 4, 3] }, { to: [5, 4] }])(
+  "nothing is committed alone behind a promotion: %j",
+  async ({ to }) => {
+    const { cluster, logId, moveTo, start, write } = await written([5, 2, 1]);
+    const loser = cluster.node(5);
+    const restore = backUp(loser);
+    await moveTo([5]);
+    const leader = loser.host.replica(logId)!;
+    const change = leader.changeMembers.bind(leader);
+    const promoted = Promise.withResolvers<void>();
+    leader.changeMembers = (target, ...rest) => {
+      if (target.voters.length === 1) return change(target, ...rest);
+      const last = leader.lastIndex + 1;
+      // They hear of the promotion and of its commit, but of no later entry.
+      for (const nodeId of to.slice(1)) {
+        const replica = cluster.node(nodeId).host.replica(logId) as HostedReplica;
+        const receive = replica.receive.bind(replica);
+        replica.receive = (message) => {
+          if (message.term !== term) return receive(message);
+          receive({ ...message, entries: message.entries.filter(({ index }) => index <= last) });
+        };
+      }
+      promoted.resolve();
+      return change(target, ...rest);
+    };
+    const { term } = leader.role;
+    await move(cluster, 1, to);
+    const behind = promoted.promise.then(() => cluster.append(5, "t", ["b"], { timeoutMs: 500 }));
+    const { ok } = await cluster.until(behind);
+    await cluster.world.run(500);
+    restore();
+    await start(loser);
+    await write("c");
+    const read = await cluster.until(cluster.read(1, "t"));
+    expect({ ok, read }).toEqual({ ok: false, read: ["a", "c"] });
+  },
+);

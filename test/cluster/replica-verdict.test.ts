@@ -47,3 +47,12 @@ test("floorFor() gives none where a learner without a copy may have been promote
   expect(floorWith([])).not.toBeNull();
   expect(floorWith([3])).toBeNull();
 });
+
+test.each([
+  ["nobody has the entries before the configuration", { index: 4, changes: [] }],
+  ["two further changes may be in effect", { index: 1, changes: [2, 3] }],
+])("floorFor() gives none where %s", (_, known) => {
+  const [own, , other] = copiesIn([1, 3], []);
+  const configuration = { ...other.configuration, ...known };
+  expect(floorFor(own, [{ ...other, configuration }])).toBeNull();
+});

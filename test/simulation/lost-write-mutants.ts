@@ -411,4 +411,25 @@ export const lostWriteMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/broker/vote-floors.test.ts",
   },
+  {
+    id: "former voters commit behind a change",
+    file: "src/consensus/raft-driver.ts",
+    find: "commitsStopAtChange: true,",
+    replace: "",
+    test: "test/broker/vote-floors.test.ts",
+  },
+  {
+    id: "a floor is granted behind a recovery's survey",
+    file: "src/cluster/recovery.ts",
+    find: "if (isForOrder)",
+    replace: "if (false)",
+    test: "test/broker/vote-floors.test.ts",
+  },
+  {
+    id: "a floor is granted among unclear voters",
+    file: "src/cluster/replica-verdict.ts",
+    find: "if (isUnclear)",
+    replace: "if (false)",
+    test: "test/cluster/replica-verdict.test.ts",
+  },
 ];
