@@ -127,7 +127,11 @@ def copy(client):
         consumer.assign([TopicPartition("events", at) for at in range(3)])
         try:
             while True:
-                records = polled(client, consumer)
+                records = consumer.consume(500, 0.5)
+                for one in records:
+                    # Once OffsetFetch has failed a few times, librdkafka says so and reads nothing until the next assign().
+                    if one.error():
+                        raise KafkaException(one.error())
                 if not records:
                     continue
                 producer.begin_transaction()
