@@ -129,7 +129,7 @@ def copy(client):
             while True:
                 records = consumer.consume(500, 0.5)
                 for one in records:
-                    # Once OffsetFetch has failed a few times, librdkafka says so and reads nothing until the next assign().
+                    # After one NOT_COORDINATOR for its OffsetFetch, librdkafka says so and reads nothing more.
                     if one.error():
                         raise KafkaException(one.error())
                 if not records:
