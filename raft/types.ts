@@ -269,7 +269,8 @@ export interface Config<P> {
    *  compared by index and term alone, so logs would part unnoticed in a term that is led twice. Default 0. */
   readonly termsToSkip?: number;
   /** A leader commits nothing behind a change that it has proposed until that is applied. So a quorum of the new voters has
-   *  every committed entry behind it, which matters where a storage may go back. Default false, as in etcd. */
+   *  every committed entry behind it, which matters where a storage may go back. Not so behind a change that a new leader
+   *  inherits: the former voters may commit its log up to its first entry, or further. Default false, as in etcd. */
   readonly commitsStopAtChange?: boolean;
   /** Asked before each campaign. False: votes and follows, but does not campaign, unless it is the only member. Default: true. */
   readonly electable?: () => boolean;

@@ -512,3 +512,31 @@ test("a leader leaves a joint configuration once a transfer has failed, though n
   acknowledge();
   expect(node.core.tracker.configuration.autoLeave).toBe(false);
 });
+
+/** The leader has stored a change at 3 and an entry at 4. */
+function changing() {
+  const storage = storageOf(three);
+  const node = leaderOf(storage, { commitsStopAtChange: true });
+  node.proposeConfChange({ transition: "auto", steps: [{ type: "remove", id: 3 }] });
+  node.propose("x", 1);
+  drive(node, storage);
+  return { node, storage };
+}
+
+describe("commitsStopAtChange", () => {
+  test("a leader acknowledges nothing behind its change until that is applied", () => {
+    const { node, storage } = changing();
+    expect([4, 0, 3].map((index) => node.leaderAck(3, index)?.index)).toEqual([undefined, 2, 3]);
+    node.step(from(3, "MsgAppResp", { term: 2, index: 4 }));
+    drive(node, storage);
+    expect(node.core.log.committed).toBe(3);
+    expect([2, 3].map((to) => node.leaderAck(to, 4)?.index)).toEqual([4, undefined]);
+  });
+
+  test("what was held back is committed and told without a further message or tick", () => {
+    const { node, storage } = changing();
+    node.step(from(2, "MsgAppResp", { term: 2, index: 4 }));
+    expect(node.core.log.committed).toBe(3);
+    expect(drive(node, storage).at(-1)).toMatchObject({ to: 2, commit: 4 });
+  });
+});

@@ -23,7 +23,8 @@ test(`a group stays safe in ${seeds.length} hostile worlds, and recovers when th
   const sum: Record<string, number> = {};
   let commitsAhead = 0;
   for (const seed of seeds) {
-    const simulation = new Simulation({ seed, events, secondVoter: seed % 2 === 0 });
+    const modes = { secondVoter: seed % 2 === 0, commitsStopAtChange: seed % 3 !== 0 };
+    const simulation = new Simulation({ seed, events, ...modes });
     try {
       simulation.run(events);
     } catch (error) {

@@ -42,6 +42,7 @@ export interface SimOptions {
   readonly events: number;
   /** Followers also commit and read by their leaders' acknowledgements. */
   readonly secondVoter?: boolean;
+  readonly commitsStopAtChange?: boolean;
 }
 
 /** With what was committed, and the leader's configuration, when it was given. */
@@ -63,6 +64,7 @@ export class Simulation {
   #starts = 0;
   readonly #preVote: boolean;
   readonly #checkQuorum: boolean;
+  readonly #commitsStopAtChange: boolean;
   #lossPercent: number;
   readonly #stormPercent: number;
   readonly #hurryPercent: number;
@@ -76,6 +78,7 @@ export class Simulation {
   constructor(options: SimOptions) {
     this.#random = new Random(options.seed);
     this.#leaderAcks = options.secondVoter === true ? [] : null;
+    this.#commitsStopAtChange = options.commitsStopAtChange === true;
     this.#preVote = this.#chance(70);
     this.#checkQuorum = this.#chance(70);
     this.#lossPercent = this.#random.below(3) * 5;
@@ -214,6 +217,7 @@ export class Simulation {
         maxInflightMessages: 4,
         preVote: this.#preVote,
         checkQuorum: this.#checkQuorum,
+        commitsStopAtChange: this.#commitsStopAtChange,
         priority: node.id % 2,
       },
       node.storage,
