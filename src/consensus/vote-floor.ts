@@ -11,7 +11,7 @@
 // To refuse a vote and to raise a term is always safe, and neither reason depends on who the voters are: so this holds in a joint
 // configuration, and against a candidate with an outdated one. It does not hold for what the replica has committed alone, or
 // only with replicas that have forgotten too or are gone. Only the newest voters need to be counted for that: former ones commit
-// nothing behind a change (Config.commitsStopAtChange).
+// nothing behind a change (Config.commitsStopAtChange), except for what a new leader finds in its log behind one.
 // The floor is kept in memory, and the mark on the disk: after a restart, or in a copy of the folder, the replica is silent again,
 // unless it is one of two voters at most.
 // Left to others: asking, and who gets a floor (cluster/quarantine.ts, cluster/replica-verdict.ts).
@@ -35,15 +35,20 @@ export function asksBelowFloor(state: ReplicaState, message: Message<Payload>): 
   const { logTerm: lastTerm, index: lastIndex } = message;
   return (
     asksForVote(message) &&
-    (isBelowFloor(state, { lastTerm, lastIndex }) || isStranger(state, message.from))
+    (isBelowFloor(state, { lastTerm, lastIndex }) || isStranger(state, message))
   );
 }
 
 /** One of two voters needs no floor because nobody is elected without the other. A voter that has missed its removal would be. */
-function isStranger({ voteFloor, configuration }: ReplicaState, candidate: number): boolean {
+function isStranger(
+  { voteFloor, configuration }: ReplicaState,
+  { from, known }: Message<Payload>,
+): boolean {
   if (voteFloor?.lastIndex !== 0 || configuration === null) return false;
-  const { state } = decodeConfiguration(configuration);
-  return state.voters.length <= 2 && !participants(state).includes(candidate);
+  const { state, index } = decodeConfiguration(configuration);
+  // A learner that has been promoted since knows of a later commit.
+  const isDemoted = state.learners.includes(from) && known < index;
+  return state.voters.length <= 2 && (isDemoted || !participants(state).includes(from));
 }
 
 /** A partition's replica begins to take part. A mark that does no harm now does none later in this run: it hears of further voters

@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 
 import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import type { Replica } from "../../src/consensus/replica.ts";
 import { refuse } from "../../src/errors.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -201,13 +202,24 @@ async function removeUntold(
   return restore;
 }
 
+/** As happens to a reader that has relieved a damaged sole voter. */
+function keepAsLearner(leader: Replica, nodeId: number): void {
+  const change = leader.changeMembers.bind(leader);
+  const learners = leader.members.voters.filter((one) => one.nodeId === nodeId);
+  leader.changeMembers = (target) => {
+    leader.changeMembers = () => Promise.resolve(refuse("request_timed_out", "a test says so"));
+    return change({ ...target, learners });
+  };
+}
+
 const floorOf = ({ journal }: BrokerNode, logId: string) =>
   [...journal.replicas()].find((one) => one.logId === logId)!.voteFloor;
 
-test("one of two voters elects no former voter when a restart has taken its floor", async () => {
+test.each(["removed", "demoted"])("one of two elects no %s voter after a restart", async (fate) => {
   const whole = await written([5, 4, 3]);
   const { cluster, logId, write, start } = whole;
   const [, , former, holder, loser] = cluster.nodes;
+  if (fate === "demoted") keepAsLearner(loser.host.replica(logId)!, 3);
   const restore = await removeUntold(whole, 3);
   await write("b");
   restore();

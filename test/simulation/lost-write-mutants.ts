@@ -379,7 +379,7 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "one of two voters with a lost vote elects a former voter",
     file: "src/consensus/vote-floor.ts",
-    find: "isStranger(state, message.from)",
+    find: "isStranger(state, message)",
     replace: "false",
     test: "test/broker/vote-floors.test.ts",
   },
@@ -416,6 +416,20 @@ export const lostWriteMutants: readonly Mutant[] = [
     file: "src/consensus/raft-driver.ts",
     find: "commitsStopAtChange: true,",
     replace: "",
+    test: "test/broker/vote-floors.test.ts",
+  },
+  {
+    id: "a former voter commits behind a change by the leader's acknowledgement",
+    file: "raft/leader-ack.ts",
+    find: "index > (core.commitMax ?? index)",
+    replace: "false",
+    test: "test/raft/raw-node.test.ts",
+  },
+  {
+    id: "one of two voters with a lost vote elects a demoted voter",
+    file: "src/consensus/vote-floor.ts",
+    find: "known < index",
+    replace: "false",
     test: "test/broker/vote-floors.test.ts",
   },
   {
