@@ -136,7 +136,7 @@ export interface RecoveryParts {
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
   readonly survivor: Survivor;
-  readonly quarantine?: { keepSilent(): void } | null;
+  readonly quarantine?: { keepSilent(): void; holds(logId: string): boolean } | null;
 }
 
 export class Recovery {
@@ -389,7 +389,9 @@ export class Recovery {
   #isGivenUp(log: ReplicaState): boolean {
     const { controller, nodeId } = this.#parts;
     if (log.voteFloor !== null) return false;
-    if (!hasLostVote(log) || controller.state.nodes.get(nodeId)?.quarantined !== true) return false;
+    if (!hasLostVote(log)) return false;
+    const isHeld = this.#parts.quarantine?.holds(log.logId) === true;
+    if (!isHeld && controller.state.nodes.get(nodeId)?.quarantined !== true) return false;
     const newest = initialMembersOf(controller.state, log.logId, nodeId);
     return newest !== null && newest.incarnation > log.incarnation;
   }

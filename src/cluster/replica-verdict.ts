@@ -66,8 +66,11 @@ export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
   if (isQuorum(state, isSelf)) return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
   const complete = ahead.filter((copy) => compareEnds(copy, longest) === 0);
   const lacks = (id: number): boolean => !complete.some(({ raftId }) => raftId === id);
-  // Of two voters the other has all that is committed, even where a learner has more.
-  if (votersOf(state).length > 2 && isQuorum(state, lacks))
+  // Of two voters the other has all that is committed, even where a learner has more: unless that may have its vote by now.
+  if (
+    (votersOf(state).length > 2 || isChanging(complete, configuration.index)) &&
+    isQuorum(state, lacks)
+  )
     return { kind: "abandon", configuration };
   const isOutdated = hasVoted && configuration !== own.configuration;
   return isOutdated ? { kind: "admit", configuration } : { kind: "admit" };
@@ -109,16 +112,20 @@ function isWitnessed(own: LogCopy, others: readonly LogCopy[], mayLack: boolean)
   const forgets = (id: number): boolean =>
     !others.some(({ raftId, remembers }) => raftId === id && remembers === true);
   // The next change may be in effect: the end of a joint one, a promotion, or the removal of a voter that remembers.
-  const isChanging = copies.some(({ configuration }) =>
-    configuration.changes.some((at) => at > index),
-  );
   const takesWitness = ({ at, raftId }: Removal): boolean =>
     at > index && (raftId === null || (state.voters.includes(raftId) && !forgets(raftId)));
   const mayHaveShrunk = mayLack && others.some(({ removals }) => removals?.some(takesWitness));
   if (mayHaveShrunk && state.voters.filter(forgets).length * 2 >= state.voters.length) return false;
-  const voters = [...state.voters, ...(isChanging ? state.learners.filter(forgets) : [])];
+  const voters = [
+    ...state.voters,
+    ...(isChanging(copies, index) ? state.learners.filter(forgets) : []),
+  ];
   return !isQuorum({ ...state, voters, votersOutgoing: [] }, forgets);
 }
+
+/** One of them has a change of configuration behind that index. */
+const isChanging = (copies: readonly LogCopy[], index: number): boolean =>
+  copies.some(({ configuration }) => configuration.changes.some((at) => at > index));
 
 const isVoter = ({ raftId, configuration }: LogCopy): boolean =>
   votersOf(configuration.state).includes(raftId);

@@ -18,7 +18,7 @@
 
 import type { Message } from "../../raft/types.ts";
 import type { Journal, LogEnd, ReplicaState } from "../journal/journal.ts";
-import { decodeConfiguration, participants } from "./configuration.ts";
+import { decodeConfiguration } from "./configuration.ts";
 import { controllerLogId } from "./identity.ts";
 import type { Payload } from "./payload.ts";
 import { asksForVote } from "./pending-vote-requests.ts";
@@ -46,9 +46,9 @@ function isStranger(
 ): boolean {
   if (voteFloor?.lastIndex !== 0 || configuration === null) return false;
   const { state, index } = decodeConfiguration(configuration);
-  // A learner that has been promoted since knows of a later commit.
-  const isDemoted = state.learners.includes(from) && known < index;
-  return state.voters.length <= 2 && (isDemoted || !participants(state).includes(from));
+  const isVoter = [...state.voters, ...state.votersOutgoing].includes(from);
+  // One that has got its vote since knows of a later commit.
+  return state.voters.length <= 2 && !isVoter && known < index;
 }
 
 /** A partition's replica begins to take part. A mark that does no harm now does none later in this run: it hears of further voters

@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 
+import { decodeConfiguration } from "../../src/consensus/configuration.ts";
 import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import type { Replica } from "../../src/consensus/replica.ts";
 import { refuse } from "../../src/errors.ts";
@@ -351,3 +352,102 @@ test.each([{ to: [5, 4, 3] }, { to: [5, 4] }])(
     expect({ ok, read }).toEqual({ ok: false, read: ["a", "c"] });
   },
 );
+
+type Written = Awaited<ReturnType<typeof written>>;
+
+/** Node 5 loses a flush of another log, which marks its replicas. "t" gets "a" twice more. */
+async function loseWrite({ cluster, start, write }: Written): Promise<void> {
+  const node = cluster.node(5);
+  const { topics } = node.broker;
+  must(await cluster.until(topics.create({ name: "beside", replicas: [[5]] })));
+  must(await cluster.until(cluster.append(5, "beside", ["x"])));
+  const { number, lastIndex } = node.host.replica(`${topics.named("beside")!.topicId}/0`)!;
+  await write("a");
+  node.crash();
+  node.store.loseFlush({ log: number, index: lastIndex });
+  await start(node);
+  await write("a");
+}
+
+/** Node 5 leaves while 3 joins it and 4. Then 2 takes the place of 3, "b" is written, and 4 dies. */
+async function missTwoMoves({ cluster, logId, moveTo, write }: Written, leave: () => void) {
+  const leader = cluster.node(4).host.replica(logId)!;
+  const { lastIndex } = leader;
+  cluster.node(4).diskMs.append = 100;
+  await move(cluster, 1, [4, 5, 3]);
+  await cluster.eventually("the promotion", () => leader.lastIndex === lastIndex + 2);
+  await cluster.world.run(50);
+  leave();
+  cluster.node(4).diskMs.append = 1;
+  await cluster.world.run(3_000);
+  await moveTo([4, 5, 2]);
+  await write("b");
+  cluster.node(4).crash();
+}
+
+test("one of two voters with a lost vote elects a voter that has come since", async () => {
+  const whole = await written([4, 5]);
+  const { cluster, write } = whole;
+  await loseWrite(whole);
+  await missTwoMoves(whole, () => cluster.network.isolate(5, [1, 2, 3, 4]));
+  cluster.network.heal();
+  await cluster.world.run(8_000);
+  await write("c");
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "a", "a", "b", "c"]);
+});
+
+test("a recovery does not count on a voter that is kept closed for having missed two moves", async () => {
+  const whole = await written([4, 5]);
+  const { cluster, start, expectRecovery } = whole;
+  await missTwoMoves(whole, () => cluster.node(5).crash());
+  await start(cluster.node(5));
+  must(await cluster.until(cluster.broker(1).cluster.removeNode(4, { force: true })));
+  await cluster.world.run(8_000);
+  await expectRecovery(["a", "b"]);
+});
+
+test("nor on one that an old mark silences while it becomes the sole voter", async () => {
+  const whole = await written([5, 4]);
+  const { cluster, logId, moveTo, write, start, expectRecovery } = whole;
+  await loseWrite(whole);
+  await moveTo([5, 4, 3]);
+  await write("b");
+  await cluster.world.run(5_000);
+  const node = cluster.node(5);
+  node.diskMs.append = 30;
+  const [own, other] = [5, 4].map((id) => cluster.node(id).host.replica(logId)!);
+  const stored = node.journal.state(own.number);
+  await move(cluster, 1, [5]);
+  await cluster.eventually("the joint step", () => own.members.joint);
+  await cluster.eventually("its entries", () => other.lastIndex === own.lastIndex);
+  await cluster.eventually(
+    "its flush",
+    () => decodeConfiguration(stored.configuration!).state.votersOutgoing.length > 0,
+  );
+  node.crash();
+  await start(node);
+  await expectRecovery(["a", "a", "a", "b"]);
+});
+
+test("a restored one of two voters does not elect the other while a learner may be the third", async () => {
+  const { cluster, logId, write, start, expectRecovery } = await written([5, 4]);
+  const node = cluster.node(5);
+  const restore = backUp(node);
+  await write("a");
+  const leader = node.host.replica(logId)!;
+  const { lastIndex } = leader;
+  node.diskMs.append = 100;
+  await move(cluster, 1, [5, 4, 3]);
+  await cluster.eventually("the promotion", () => leader.lastIndex === lastIndex + 2);
+  await cluster.world.run(20);
+  cluster.network.isolate(5, [4]);
+  const appended = cluster.append(5, "t", ["b"]);
+  await cluster.world.run(20);
+  cluster.network.isolate(5, [3, 4]);
+  must(await cluster.until(appended));
+  restore();
+  cluster.network.heal();
+  await cluster.world.run(3_000);
+  await start(node);
+  await expectRecovery(["a", "a", "b"]);
+});
