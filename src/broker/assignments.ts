@@ -109,10 +109,7 @@ export class Assignments {
 
   /** How the replica on this node is created; null: none belongs here. */
   initialMembersHere(logId: string): InitialMembers | null {
-    const initial = initialMembersOf(this.#metadata.state, logId, this.nodeId);
-    return initial && this.#quarantine?.isOutgrown(logId) === true
-      ? { ...initial, voters: [] }
-      : initial;
+    return initialMembersOf(this.#metadata.state, logId, this.nodeId);
   }
 
   /** The replica on this node must be neither opened nor created for now. */

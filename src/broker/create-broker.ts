@@ -174,7 +174,7 @@ export async function startBroker(
     throw withLastResort(thrown, metadataIn(needs.journal), nodeId);
   });
   const { listen, controller, assignments } = metadata;
-  if (options.mayLackLogs === true) await createLostLogs(controller, partitions);
+  if (options.mayLackLogs === true) await createLostLogs(controller, needs.host);
   // Coordinators are opened by the logs, to which they write markers.
   const markers = Promise.withResolvers<MarkerParts>();
   const known = new KnownTopics(
@@ -250,17 +250,17 @@ async function openMetadata(
 }
 
 /** Of a single node alone: a member's metadata may be behind, and its partitions may have other voters by now. */
-async function createLostLogs({ state, alone }: Controller, partitions: Partitions): Promise<void> {
+async function createLostLogs({ state, alone }: Controller, host: ReplicaHost): Promise<void> {
   if (!alone || state.nodes.size > 1) return;
   const topics = [...state.names].map((name) => state.topic(name)!);
   const created = topics
     .filter((topic) => !isCopy(topic))
     .flatMap(({ topicId, assignments, moves }) =>
-      assignments.flatMap(([own, ...others], partition) =>
-        others.length > 0 || moves.has(partition)
-          ? []
-          : partitions.createLost(logIdOf({ topicId, partition }), own.incarnation),
-      ),
+      assignments.flatMap(([own, ...others], partition) => {
+        const logId = logIdOf({ topicId, partition });
+        const isSole = others.length === 0 && !moves.has(partition);
+        return isSole && host.stored(logId) === null ? host.createLost(logId, own.incarnation) : [];
+      }),
     );
   await Promise.all(created);
 }

@@ -10,12 +10,9 @@
 // that a restart would bring back. Left to others: what becomes of a lost one (recovery.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
+import { compareEnds } from "../consensus/vote-floor.ts";
+import type { LogEnd } from "../journal/journal.ts";
 import { includes, isSame } from "./topic-state.ts";
-
-interface LogEnd {
-  readonly lastTerm: number;
-  readonly lastIndex: number;
-}
 
 export interface Candidate extends LogEnd {
   readonly replica: ReplicaIdentity;
@@ -73,6 +70,4 @@ function rankOf({ part, voters, replica }: Candidate): number {
   return voters.length > 0 && voters.flat().every((voter) => isSame(voter, replica)) ? 2 : 1;
 }
 
-function isFurther(a: LogEnd, b: LogEnd): boolean {
-  return a.lastTerm > b.lastTerm || (a.lastTerm === b.lastTerm && a.lastIndex > b.lastIndex);
-}
+const isFurther = (a: LogEnd, b: LogEnd): boolean => compareEnds(a, b) > 0;

@@ -33,7 +33,6 @@ import { Fault } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import { term } from "../quantities.ts";
 import type { Timer } from "../world.ts";
-import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts";
 import type { StartingNode } from "./older-metadata.ts";
@@ -86,10 +85,6 @@ export class Quarantine {
   #held = new Map<string, number>();
   /** Incarnation of the metadata's replica by whose current state #held was chosen; 0: none yet. */
   #chosenBy = 0;
-  /** Logs whose first voters are out of date. */
-  readonly #outgrown = new Set<string>();
-  /** The journal's replicas by log id, as of the last look. */
-  #stored = new Map<string, ReplicaState>();
   /** Set until the round that it starts is over. */
   #timer: Timer | null = null;
   /** Monotonic ms. */
@@ -126,9 +121,9 @@ export class Quarantine {
     return isSole || (this.#hasLost && this.#isInDoubt(candidate));
   }
 
-  /** Whether a replica that is created here must wait to be told who the voters are. */
-  isOutgrown(logId: string): boolean {
-    return this.#outgrown.has(logId);
+  /** holds(), and not just until the metadata is current. */
+  doubts(logId: string): boolean {
+    return this.#isChosen && this.#held.has(logId);
   }
 
   /** A recovery counts on the silence of the replicas with a lost vote: they would elect a leader beside the copy that it chooses. */
@@ -251,20 +246,19 @@ export class Quarantine {
     return new Map(await Promise.all(answers));
   }
 
-  #verdict({ logId, own, stored, others, settled }: Candidate, answers: Answers): Verdict {
+  #verdict(candidate: Candidate, answers: Answers): Verdict {
+    const { logId, own, stored, others, settled } = candidate;
     if (this.#keepsSilent && hasLostVote(stored)) return { kind: "wait" };
     // A recovery that has left this node alone with the metadata has accepted the loss.
     const isWarned = this.#hasLost && !this.#parts.controller.alone;
     const copies = others.flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? []);
     const isSilent = others.some(({ nodeId }) => answers.get(nodeId) === null);
-    const isLed = copies.some(({ leads }) => leads);
-    const isComplete = !isSilent || isLed;
-    if (stored !== null && isSilenced(stored, this.#parts.nodeId) && others.length > 0) {
-      if (isLed) return { kind: "replace" };
-      return isSilent ? { kind: "wait" } : this.#verdictOnSilenced(stored, copies);
-    }
-    const found = verdictOn(own, copies);
-    const verdict: Verdict = found.kind === "abandon" && isSilent ? { kind: "wait" } : found;
+    const isComplete = !isSilent || copies.some(({ leads }) => leads);
+    const onLostVote = (): Verdict =>
+      isComplete ? this.#verdictOnLostVote(candidate, copies) : { kind: "wait" };
+    if (stored !== null && isSilenced(stored, this.#parts.nodeId) && others.length > 0)
+      return onLostVote();
+    const verdict = verdictOn(own, copies, others.length > 1) ?? onLostVote();
     if (isWarned) {
       if (settled !== null && settled.length >= 3) return { kind: "replace" };
       return isComplete ? verdict : { kind: "wait" };
@@ -279,19 +273,22 @@ export class Quarantine {
     return { kind: isContradicted && isSilent && !isAnswered ? "wait" : "admit" };
   }
 
-  #verdictOnSilenced(stored: ReplicaState, told: readonly PeerCopy[]): Verdict {
-    const { controller, host, nodeId, isRecovering } = this.#parts;
+  #verdictOnLostVote({ logId, own: copy, stored }: Candidate, told: readonly PeerCopy[]): Verdict {
+    const { controller, host, isRecovering } = this.#parts;
+    const configuration = newestConfiguration([copy, ...told]);
+    // One that is open when it is marked stays silent until the next start.
+    if (host.replica(logId) !== null) return { kind: "replace" };
+    if (stored === null) return { kind: "create", configuration };
+    if (told.some(({ leads }) => leads)) return { kind: "replace" };
     // A recovery has counted on its silence. A warning would take the floor away.
     if (isRecovering?.() === true || host.recollection?.isWaiting === true) return { kind: "wait" };
-    const own = { ...copyOf(stored, nodeId), isEndUnsure: stored.lossesAtEnd > 0 || this.#hasLost };
-    const copies = told.map((copy) => {
-      const node = controller.state.nodes.get(replicaOf(copy.raftId).nodeId);
-      return node?.quarantined === true ? { ...copy, remembers: false } : copy;
+    const own = { ...copy, isEndUnsure: stored.lossesAtEnd > 0 || this.#hasLost };
+    const copies = told.map((one) => {
+      const node = controller.state.nodes.get(replicaOf(one.raftId).nodeId);
+      return node?.quarantined === true ? { ...one, remembers: false } : one;
     });
-    // One that was open when it was marked stays silent until the next start.
-    const floor = host.replica(stored.logId) === null ? floorFor(own, copies) : null;
-    if (floor === null) return { kind: "replace" };
-    return { kind: "vote", floor, configuration: newestConfiguration([own, ...copies]) };
+    const floor = floorFor(own, copies);
+    return floor === null ? { kind: "replace" } : { kind: "vote", floor, configuration };
   }
 
   /** What fails is tried again in the next round. */
@@ -301,9 +298,9 @@ export class Quarantine {
     if (this.#candidate(logId)?.own.raftId !== own.raftId) return;
     try {
       if (verdict.kind === "admit") await this.#admit(candidate, verdict);
+      else if (verdict.kind === "create") await this.#adopt(candidate, verdict.configuration);
       else if (verdict.kind !== "wait") await this.#giveUp(candidate);
       if (verdict.kind === "vote") await this.#letVote(candidate, verdict);
-      if (verdict.kind === "abandon") await this.#adopt(candidate, verdict.configuration);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
     }
@@ -314,10 +311,11 @@ export class Quarantine {
     { configuration, ahead = [] }: Verdict & { kind: "admit" },
   ): Promise<void> {
     if (configuration !== undefined) {
+      const { incarnation } = replicaOf(candidate.own.raftId);
       // It votes only to let its successor in.
       if (hasLostVote(candidate.stored)) await this.#giveUp(candidate);
       await this.#adopt(candidate, configuration);
-      if (candidate.stored === null) await this.#reportGrowth(candidate.logId, configuration);
+      if (this.#parts.host.incarnationOf(candidate.logId) !== incarnation) return;
     }
     for (const raftId of ahead) await this.#replace(candidate.logId, replicaOf(raftId));
     // The newer configuration may have silenced it.
@@ -342,32 +340,16 @@ export class Quarantine {
     this.#held.delete(logId);
   }
 
-  async #adopt({ logId, own, stored }: Candidate, newer: KnownConfiguration): Promise<void> {
+  /** Stores the configuration, in an empty replica if there is none yet. Not while an earlier one awaits its removal. */
+  async #adopt({ logId, own }: Candidate, newer: KnownConfiguration): Promise<void> {
     const { host, journal } = this.#parts;
-    if (stored === null) this.#outgrown.add(logId);
-    else if (newer.index > own.configuration.index && host.replica(logId) === null) {
-      const changes = own.configuration.changes.filter((at) => at > newer.index);
-      const configuration = encodeConfiguration({ ...newer, changes });
-      await journal.enqueue({ replica: stored.replica, configuration });
-    }
-  }
-
-  /** Commits what the sole first voter failed to report: that it has let others in. #outgrown does not survive a crash. */
-  async #reportGrowth(logId: string, { state }: KnownConfiguration): Promise<void> {
-    const place = placeOf(logId)!;
-    const topic = this.#parts.controller.state.topicById(place.topicId);
-    const move = topic?.moves.get(place.partition);
-    if (topic === null || move?.initial.length !== 1 || move.grown) return;
-    const voters = votersOf(state).map(replicaOf);
-    // Naming all as learners keeps the move open and their data in place: only a leader knows who has left.
-    const learners = [...topic.assignments[place.partition], ...move.removing];
-    await this.#submit({
-      kind: "confirmReplicas",
-      ...place,
-      revision: move.revision,
-      voters,
-      learners,
-    });
+    const { incarnation } = replicaOf(own.raftId);
+    const known = { ...newer, changes: own.configuration.changes.filter((at) => at > newer.index) };
+    const stored = host.stored(logId);
+    if (stored === null) return await host.createClosed(logId, incarnation, known);
+    const isNews = newer.index > own.configuration.index || stored.configuration === null;
+    if (isNews && stored.incarnation === incarnation && host.replica(logId) === null)
+      await journal.enqueue({ replica: stored.replica, configuration: encodeConfiguration(known) });
   }
 
   async #giveUp({ logId, own, stored }: Candidate): Promise<void> {
@@ -387,11 +369,7 @@ export class Quarantine {
     const place = placeOf(logId)!;
     const topic = controller.state.topicById(place.topicId);
     if (!includes(mayStay(topic, place.partition), replica)) return;
-    await this.#submit({ kind: "replaceReplica", ...place, replica });
-  }
-
-  async #submit(command: Command): Promise<void> {
-    const outcome = await this.#parts.controller.submit(command);
+    const outcome = await controller.submit({ kind: "replaceReplica", ...place, replica });
     if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
   }
 
@@ -416,13 +394,10 @@ export class Quarantine {
   }
 
   #storedOf(logId: string): ReplicaState | null {
-    const { controller, host, journal, nodeId } = this.#parts;
-    const incarnation = host.incarnationOf(logId);
-    if (incarnation === null || isGone(controller.state, logId, { nodeId, incarnation }))
-      return null;
-    if (this.#stored.get(logId)?.incarnation !== incarnation)
-      this.#stored = new Map([...journal.replicas()].map((state) => [state.logId, state]));
-    const stored = this.#stored.get(logId);
-    return stored === undefined || stored.configuration === null ? null : stored;
+    const { controller, host, nodeId } = this.#parts;
+    const stored = host.stored(logId);
+    if (stored === null || stored.configuration === null) return null;
+    const { incarnation } = stored;
+    return isGone(controller.state, logId, { nodeId, incarnation }) ? null : stored;
   }
 }

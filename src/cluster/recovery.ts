@@ -35,6 +35,7 @@ import { bestOf, isIntact, isLost, type Candidate } from "./lost-majority.ts";
 import { lastNodeIdOf, lateSurvivorRefusal } from "./late-survivor.ts";
 import { latestState } from "./latest-state.ts";
 import { sameNumbers } from "./node-registry.ts";
+import type { Quarantine } from "./quarantine.ts";
 import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
 import type { Reassignment } from "./topic-state.ts";
@@ -136,7 +137,7 @@ export interface RecoveryParts {
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
   readonly survivor: Survivor;
-  readonly quarantine?: { keepSilent(): void; holds(logId: string): boolean } | null;
+  readonly quarantine?: Pick<Quarantine, "keepSilent" | "holds" | "doubts"> | null;
 }
 
 export class Recovery {
@@ -385,12 +386,12 @@ export class Recovery {
     }
   }
 
-  /** The quarantine has replaced it and keeps it closed, however few voters its outdated configuration names. */
+  /** The quarantine has marked it and keeps it closed, however few voters its outdated configuration names. */
   #isGivenUp(log: ReplicaState): boolean {
-    const { controller, nodeId } = this.#parts;
-    if (log.voteFloor !== null) return false;
-    if (!hasLostVote(log)) return false;
-    const isHeld = this.#parts.quarantine?.holds(log.logId) === true;
+    const { controller, nodeId, quarantine } = this.#parts;
+    if (log.voteFloor !== null || !hasLostVote(log)) return false;
+    if (quarantine?.doubts(log.logId) === true) return true;
+    const isHeld = quarantine?.holds(log.logId) === true;
     if (!isHeld && controller.state.nodes.get(nodeId)?.quarantined !== true) return false;
     const newest = initialMembersOf(controller.state, log.logId, nodeId);
     return newest !== null && newest.incarnation > log.incarnation;
@@ -532,10 +533,9 @@ function unheardOf(
 
 function nothingLost(silent: ReadonlySet<number>): Refusal {
   const detail = "Cannot recover: the cluster has a leader, and nothing is lost for good";
-  const away = [...silent].join(" and ");
+  const away = silent.size > 0 ? ` as long as node ${[...silent].join(" and ")} may come back` : "";
   const hint = "A node that is lost: rivulet cluster remove NODE";
-  if (away === "") return refuse("policy_violation", `${detail}. ${hint}`);
-  return refuse("policy_violation", `${detail} as long as node ${away} may come back. ${hint}`);
+  return refuse("policy_violation", `${detail}${away}. ${hint}`);
 }
 
 /** By node id. */

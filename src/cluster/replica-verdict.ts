@@ -1,8 +1,11 @@
 // What becomes of a partition's replica that may have forgotten votes and entries, given the copies on the other nodes.
 //
-// Forgetting does harm in one way: the replica completes a quorum in which nobody has the longest log. So it is replaced
-// where the other voters are a quorum without it, and takes part again only where no such quorum exists. The exception is a
-// sole voter: what it lost had one copy, and it goes on without the learners that are ahead of it.
+// Forgetting does harm in one way: the replica completes a quorum in which nobody has the longest log. That takes a third replica.
+//
+//   nobody is ahead of it      it goes on
+//   it is the only voter       it goes on without the learners that are ahead: what it lost had one copy
+//   there is one other         it goes on: nobody is elected without that one
+//   there are more             it is replaced. Where the log needs its vote for that, it votes above a floor, if a safe one is known
 //
 // Promise: pure. Left to others: which replicas are in doubt, and who must have answered (quarantine.ts).
 
@@ -40,10 +43,10 @@ export interface Reach extends LogEnd {
 
 export type Verdict =
   | { readonly kind: "wait" | "replace" }
+  /** It is not on the disk. It is put there empty, to be marked: the log may need its vote. */
+  | { readonly kind: "create"; readonly configuration: KnownConfiguration }
   /** It has the mark of a lost vote, and takes part until it is replaced (consensus/vote-floor.ts). */
   | { readonly kind: "vote"; readonly floor: Reach; readonly configuration: KnownConfiguration }
-  /** The log needs its vote, and that could elect a copy that lacks records: only `cluster recover` helps. */
-  | { readonly kind: "abandon"; readonly configuration: KnownConfiguration }
   | {
       readonly kind: "admit";
       /** To be stored first: the replica's own names voters that no longer decide. */
@@ -52,27 +55,24 @@ export type Verdict =
       readonly ahead?: readonly number[];
     };
 
-/** `own`: of a replica that is not on the disk, the empty log that it would begin with. */
-export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
-  const ahead = others.filter((other) => compareEnds(other, own) > 0).sort(compareEnds);
-  const longest = ahead.at(-1);
-  if (longest === undefined) return { kind: "admit" };
+/** `own`: of a replica that is not on the disk, the empty log that it would begin with. `hasThird`: the metadata names more than one
+ *  other replica. Null: its vote could do harm, so it gets the mark of a lost vote, and floorFor() decides. */
+export function verdictOn(
+  own: LogCopy,
+  others: readonly LogCopy[],
+  hasThird: boolean,
+): Verdict | null {
+  const ahead = others.filter((other) => compareEnds(other, own) > 0);
+  if (ahead.length === 0) return { kind: "admit" };
   const configuration = newestConfiguration([own, ...ahead]);
-  const { state } = configuration;
-  const isSelf = (id: number): boolean => id === own.raftId;
-  const hasVoted = isVoter(own);
-  if (!votersOf(state).some(isSelf)) return { kind: hasVoted ? "wait" : "admit" };
-  if (isQuorum(state, (id) => !isSelf(id))) return { kind: "replace" };
-  if (isQuorum(state, isSelf)) return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
-  const complete = ahead.filter((copy) => compareEnds(copy, longest) === 0);
-  const lacks = (id: number): boolean => !complete.some(({ raftId }) => raftId === id);
-  // Of two voters the other has all that is committed, even where a learner has more: unless that may have its vote by now.
-  if (
-    (votersOf(state).length > 2 || isChanging(complete, configuration.index)) &&
-    isQuorum(state, lacks)
-  )
-    return { kind: "abandon", configuration };
-  const isOutdated = hasVoted && configuration !== own.configuration;
+  const voters = votersOf(configuration.state);
+  if (voters.length === 1 && voters[0] === own.raftId)
+    return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
+  // Whatever the newest configuration says: a third may have missed its removal, or have been promoted since.
+  if (hasThird || voters.length > 2) return null;
+  if (!voters.includes(own.raftId)) return { kind: isVoter(own) ? "wait" : "admit" };
+  // Also a learner's: it would catch up through former configurations, and lead in one in which it was alone.
+  const isOutdated = configuration !== own.configuration;
   return isOutdated ? { kind: "admit", configuration } : { kind: "admit" };
 }
 

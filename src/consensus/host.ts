@@ -24,6 +24,7 @@ import { CopyThrottle, type CopyRate } from "./copy-throttle.ts";
 import { timeoutMs } from "./liveness/round-trips.ts";
 import { createSuccessor, newestReplicas } from "./successor-replica.ts";
 import { HostedReplica } from "./hosted-replica.ts";
+import type { KnownConfiguration } from "./configuration.ts";
 import { DamageReports, type KeepBatches } from "./damage-reports.ts";
 import { asksForVote, PendingVoteRequests } from "./pending-vote-requests.ts";
 import { hostMetrics } from "./host-metrics.ts";
@@ -198,29 +199,30 @@ export class Host implements ReplicaHost {
 
   async open(logId: string, machine: StateMachine): Promise<Replica> {
     this.#checkOpen();
-    const number = this.#numbers.get(logId);
-    assert(number !== undefined, () => `Log ${logId} is not in the journal`);
-    assert(!this.#replicas.has(number), () => `Log ${logId} is open already`);
-    const state = this.#journal.state(number);
+    const state = this.stored(logId);
+    assert(state !== null, () => `Log ${logId} is not in the journal`);
+    assert(!this.#replicas.has(state.replica), () => `Log ${logId} is open already`);
     if (mayLackTail(state)) await restoreTail(this.#context, state, machine);
     const replica = this.#host(state, machine);
     if (endsBeforeCommit(state) && !replica.damaged) {
-      this.#replicas.delete(number);
+      this.#replicas.delete(state.replica);
       throw lostTail(state);
     }
     await replica.recoverTail();
     return this.#opened(replica);
   }
 
-  async createLost(logId: string, incarnation: number): Promise<LocalReplicaId> {
-    const number = await createLostLog(this.#context, { logId, incarnation });
-    this.#numbers.set(logId, number);
-    return number;
+  async createLost(logId: string, incarnation: number): Promise<void> {
+    this.#numbers.set(logId, await createLostLog(this.#context, { logId, incarnation }));
+  }
+
+  async createClosed(logId: string, incarnation: number, known: KnownConfiguration): Promise<void> {
+    this.#numbers.set(logId, await createSuccessor(this.#journal, { logId, incarnation }, known));
   }
 
   async fetchLastCommands(): Promise<void> {
-    const number = this.#numbers.get(controllerLogId);
-    if (number !== undefined) await fetchLastCommands(this.#context, this.#journal.state(number));
+    const state = this.stored(controllerLogId);
+    if (state !== null) await fetchLastCommands(this.#context, state);
   }
 
   readonly awaitedLearners = () => this.#context.learnerWaits.current();
@@ -247,13 +249,16 @@ export class Host implements ReplicaHost {
 
   readonly logIds = (): readonly string[] => [...this.#numbers.keys()];
 
-  incarnationOf(logId: string): number | null {
+  stored(logId: string): ReplicaState | null {
     const number = this.#numbers.get(logId);
-    return number === undefined ? null : this.#journal.state(number).incarnation;
+    return number === undefined ? null : this.#journal.state(number);
   }
 
-  replica(logId: string): Replica | null {
-    return this.#open(logId);
+  readonly incarnationOf = (logId: string) => this.stored(logId)?.incarnation ?? null;
+
+  replica(logId: string): HostedReplica | null {
+    const number = this.#numbers.get(logId);
+    return number === undefined ? null : (this.#replicas.get(number) ?? null);
   }
 
   *led(): IterableIterator<Replica> {
@@ -429,19 +434,14 @@ export class Host implements ReplicaHost {
 
   /** The replica that a peer means; null: it is not here, and nothing is created for being asked for. */
   #addressee(logId: string, raftId: number): HostedReplica | null {
-    const replica = this.#open(logId);
+    const replica = this.replica(logId);
     if (replica?.raftId === raftId) return replica;
     this.#counters.unknownReplicas += 1;
     // A former incarnation of what is here: its sender has not heard yet that it was removed.
     if (replica === null || replica.raftId < raftId) this.#tellWanted(logId, raftId);
     // A new one is created at once.
-    const opened = this.#open(logId);
+    const opened = this.replica(logId);
     return opened?.raftId === raftId ? opened : null;
-  }
-
-  #open(logId: string): HostedReplica | null {
-    const number = this.#numbers.get(logId);
-    return number === undefined ? null : (this.#replicas.get(number) ?? null);
   }
 
   #tellWanted(logId: string, raftId: number): void {
@@ -456,7 +456,7 @@ export class Host implements ReplicaHost {
   }
 
   #onDamaged(found: DamagedReplica): void {
-    const replica = this.#open(found.logId);
+    const replica = this.replica(found.logId);
     const isHere = replica?.identity === found.identity;
     this.#damage.found(found, isHere ? replica : null);
   }
@@ -498,7 +498,7 @@ export class Host implements ReplicaHost {
       clock,
       health: () => journal.health(),
       find: (logId, raftId) => this.#addressee(logId, raftId),
-      open: (logId) => this.#open(logId),
+      open: (logId) => this.replica(logId),
       all: () => this.#replicas.values(),
       onReach: options.onReach ?? (() => undefined),
     });

@@ -5,13 +5,14 @@
 // through it; propose() never blocks. Left to others: what entries mean (partition, cluster).
 
 import type { Fault, Refusal } from "../errors.ts";
-import type { EntryKind, LogEntry, LogStart } from "../journal/journal.ts";
+import type { EntryKind, LogEntry, LogStart, ReplicaState } from "../journal/journal.ts";
 import type { Outcomes } from "../journal/lost-entries.ts";
 import type { Levels } from "../levels.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { InPacket, Lane } from "../transport/transport.ts";
 import type { Acknowledgements } from "./acknowledgements.ts";
+import type { KnownConfiguration } from "./configuration.ts";
 import type { ReplicaIdentity } from "./identity.ts";
 import type { AgreedClock } from "./liveness/agreed-clock.ts";
 import type { PeerView } from "./liveness/failure-detector.ts";
@@ -241,7 +242,11 @@ export interface ReplicaHost extends TripTimes {
   create(logId: string, machine: StateMachine, initialMembers?: InitialMembers): Replica;
   /** Puts a sole voter into the journal in place of one whose every write may be lost: its offsets begin far behind (lost-tail.ts).
    *  It is not open. Rejects as the journal's writes. */
-  createLost(logId: string, incarnation: number): Promise<LocalReplicaId>;
+  createLost(logId: string, incarnation: number): Promise<void>;
+  /** Likewise an empty replica that has been told this configuration. */
+  createClosed(logId: string, incarnation: number, known: KnownConfiguration): Promise<void>;
+  /** The log's replica in the journal, open or not; the journal keeps it current. Null: there is none. */
+  stored(logId: string): ReplicaState | null;
   /** Recovers a replica that the journal holds, O(1): its positions are known, its records are readable. The state
    *  machine is restored and replayed by the first lead(), so that a node of thousands of idle partitions starts at
    *  once. A replica with an uncommitted tail campaigns here; open() resolves when that tail is committed.

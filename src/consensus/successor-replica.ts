@@ -5,16 +5,21 @@
 
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
-import { encodeConfiguration, nobody } from "./configuration.ts";
+import { encodeConfiguration, nobody, type KnownConfiguration } from "./configuration.ts";
 
-/** Empty, without voters, and durable when it resolves. Rejects as the journal does. */
+/** Empty, by default without voters, and durable when it resolves. Rejects as the journal does. */
 export async function createSuccessor(
   journal: Journal,
   identity: Pick<ReplicaState, "logId" | "incarnation">,
+  known: KnownConfiguration = { state: nobody, index: 0, changes: [] },
 ): Promise<LocalReplicaId> {
   const replica = journal.createReplica(identity);
-  const configuration = encodeConfiguration({ state: nobody, index: 0, changes: [] });
-  await journal.enqueue({ replica, configuration });
+  try {
+    await journal.enqueue({ replica, configuration: encodeConfiguration(known) });
+  } catch (error) {
+    journal.drop(replica).catch(() => undefined);
+    throw error;
+  }
   return replica;
 }
 

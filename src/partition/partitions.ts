@@ -3,6 +3,7 @@
 // Promise: what peek() tells of a partition that nobody opened is what opening it would show, from the journal's state
 // alone (but offsets may jump behind lost writes). Left to others: which partitions there should be (broker).
 
+import { controllerLogId } from "../consensus/identity.ts";
 import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
@@ -19,9 +20,6 @@ import {
 } from "./partition.ts";
 import type { RecordMachine } from "./record-machine.ts";
 import type { TierAccess } from "./reader.ts";
-
-/** The controller's log is a replica, but no partition. */
-const controllerLogId = "controller";
 
 export interface PartitionsOptions {
   readonly host: ReplicaHost;
@@ -46,15 +44,10 @@ export interface OpenOptions {
 export class Partitions {
   readonly tier: TierAccess = { read: null };
   readonly #options: PartitionsOptions;
-  /** States of the partitions that the journal holds; the journal keeps each current. */
-  readonly #numbers = new Map<string, ReplicaState["replica"]>();
   readonly #open = new Map<string, Partition>();
 
   constructor(options: PartitionsOptions) {
     this.#options = options;
-    for (const { logId, replica } of options.journal.replicas()) {
-      if (logId !== controllerLogId) this.#numbers.set(logId, replica);
-    }
   }
 
   /** The partition; an empty one is created when the journal has none (without `initialMembers`, this node is its only
@@ -63,19 +56,12 @@ export class Partitions {
   async open(logId: string, wanted: OpenOptions = {}): Promise<Partition> {
     const { initialMembers, records, isCopy = false, place } = wanted;
     const options = { ...this.#options, logId, records, isCopy, place, tier: this.tier };
-    const known = this.#numbers.has(logId);
+    const known = options.host.stored(logId) !== null;
     const partition = known
       ? await openPartition(options)
       : createPartition(options, initialMembers);
-    this.#numbers.set(logId, partition.number);
     this.#open.set(logId, partition);
     return partition;
-  }
-
-  /** See ReplicaHost. Before any is opened; nothing happens where the journal holds the partition. */
-  async createLost(logId: string, incarnation: number): Promise<void> {
-    if (this.#numbers.has(logId)) return;
-    this.#numbers.set(logId, await this.#options.host.createLost(logId, incarnation));
   }
 
   /** The partition if it is open. */
@@ -90,37 +76,35 @@ export class Partitions {
 
   /** Null when the journal holds no such partition. Cost: a few map look-ups. */
   peek(logId: string): { readonly bounds: PartitionBounds; readonly bytes: number } | null {
-    const number = this.#numbers.get(logId);
-    if (number === undefined) return null;
-    const { journal } = this.#options;
-    const bounds = this.#open.get(logId)?.bounds() ?? boundsOf(journal.state(number));
-    return { bounds, bytes: journal.liveBytes(number) };
+    const { host, journal } = this.#options;
+    const state = host.stored(logId);
+    if (state === null) return null;
+    const bounds = this.#open.get(logId)?.bounds() ?? boundsOf(state);
+    return { bounds, bytes: journal.liveBytes(state.replica) };
   }
 
   /** Whether retention would drop anything. */
   async retentionDue(logId: string, keep: Keep): Promise<boolean> {
-    const number = this.#numbers.get(logId);
-    if (number === undefined) return false;
-    const { journal } = this.#options;
-    const endIndex = logIndex(journal.state(number).lastIndex + 1);
-    return (await journal.retentionPoint(number, keep, endIndex)) !== null;
+    const { host, journal } = this.#options;
+    const state = host.stored(logId);
+    if (state === null) return false;
+    const endIndex = logIndex(state.lastIndex + 1);
+    return (await journal.retentionPoint(state.replica, keep, endIndex)) !== null;
   }
 
   /** Of the partitions that the journal holds. */
   logIds(): Iterable<string> {
-    return this.#numbers.keys();
+    return this.#options.host.logIds().filter((logId) => logId !== controllerLogId);
   }
 
   /** Which incarnation the journal holds; null for none. */
   incarnationOf(logId: string): number | null {
-    const number = this.#numbers.get(logId);
-    return number === undefined ? null : this.#options.journal.state(number).incarnation;
+    return this.#options.host.incarnationOf(logId);
   }
 
   /** Ends the partition, open or not: its bytes are dead once this settles. */
   async remove(logId: string): Promise<void> {
     this.#open.delete(logId);
-    if (!this.#numbers.delete(logId)) return;
     await this.#options.host.remove(logId);
   }
 }

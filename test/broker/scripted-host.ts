@@ -124,6 +124,8 @@ export class ScriptedHost implements ReplicaHost {
   readonly awaitedLearners = () => [];
   readonly fetchLastCommands = () => Promise.resolve();
   readonly createLost = () => Promise.reject(new Error("No write is lost here"));
+  readonly createClosed = this.createLost;
+  readonly stored = () => null;
   readonly levels = new Levels();
   readonly logs: Map<string, LogEntry[]>;
   readonly replicas = new Map<string, ScriptedReplica>();

@@ -115,7 +115,6 @@ export class ScriptedPartitions implements Pick<Partitions, keyof Partitions> {
   readonly tier = { read: null };
   readonly logs = new Map<string, ScriptedPartition>();
   readonly removed: string[] = [];
-  readonly createLost = () => Promise.reject(new Error("No write is lost here"));
   readonly #open = new Set<string>();
   opens = 0;
   /** Appends stay uncommitted while true. */

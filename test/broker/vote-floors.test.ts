@@ -157,29 +157,38 @@ test("a copy from the change that made it the only voter does not go on", async 
   await expectRecovery(["a"]);
 });
 
-test("a restored voter does not lead when it catches up through a time as the only voter", async () => {
-  const { cluster, logId, write, moveTo, start } = await written([5, 4, 3]);
-  const [, , , holder, loser] = cluster.nodes;
-  const restore = backUp(loser);
-  await moveTo([5]);
-  const alone = loser.host.replica(logId)!.lastIndex;
-  for (let n = 0; n < 8; n += 1) await write("b".repeat(600_000));
-  await moveTo([5, 4]);
-  await write("c");
-  restore();
-  loser.diskMs.append = 50;
-  await cluster.until(loser.start());
-  await cluster.eventually(
-    "its time alone",
-    () => (loser.host.replica(logId)?.commitIndex ?? 0) > alone,
-  );
-  holder.crash();
-  const refused = await cluster.until(cluster.append(5, "t", ["x"], { timeoutMs: 8_000 }));
-  expect(refused).toMatchObject({ ok: false });
-  await start(holder);
-  await write("d");
-  expect((await cluster.until(cluster.read(1, "t"))).slice(9)).toEqual(["c", "d"]);
-});
+test.each(["voter", "learner"])(
+  "a restored %s does not lead in its past as sole voter",
+  async (as) => {
+    const { cluster, logId, write, moveTo, start } = await written(
+      as === "voter" ? [5, 4, 3] : [4],
+    );
+    const [, , , holder, loser] = cluster.nodes;
+    holder.diskMs.append = 100;
+    await move(cluster, 1, [5, 4, 3]);
+    await cluster.eventually("its records", () => (loser.host.stored(logId)?.lastIndex ?? 0) > 0);
+    const restore = backUp(loser);
+    holder.diskMs.append = 1;
+    await moveTo([5]);
+    const alone = loser.host.replica(logId)!.lastIndex;
+    for (let n = 0; n < 8; n += 1) await write("b".repeat(600_000));
+    await moveTo([5, 4]);
+    await write("c");
+    restore();
+    loser.diskMs.append = 50;
+    await cluster.until(loser.start());
+    await cluster.eventually(
+      "its time alone",
+      () => (loser.host.replica(logId)?.commitIndex ?? 0) > alone,
+    );
+    holder.crash();
+    const refused = await cluster.until(cluster.append(5, "t", ["x"], { timeoutMs: 8_000 }));
+    expect(refused).toMatchObject({ ok: false });
+    await start(holder);
+    await write("d");
+    expect((await cluster.until(cluster.read(1, "t"))).slice(9)).toEqual(["c", "d"]);
+  },
+);
 
 /** Node 5 leads. `nodeId` is down: it has acknowledged its removal, but not heard of the commit. Nor has the metadata. */
 async function removeUntold(
@@ -213,8 +222,43 @@ function keepAsLearner(leader: Replica, nodeId: number): void {
   };
 }
 
-const floorOf = ({ journal }: BrokerNode, logId: string) =>
-  [...journal.replicas()].find((one) => one.logId === logId)!.voteFloor;
+const floorOf = ({ host }: BrokerNode, logId: string) => host.stored(logId)!.voteFloor;
+
+test.each([
+  ["as one of two", [5, 4]],
+  ["without the replica", [4]],
+])("a copy %s elects no third that has missed its removal", async (_, first) => {
+  const whole = await written(first);
+  const { cluster, logId, write, moveTo, start } = whole;
+  const restore = backUp(cluster.node(5));
+  await moveTo([5, 4, 3]);
+  await cluster.until(cluster.leading(logId)!.host.replica(logId)!.transferLeadership(5));
+  await cluster.world.run(1_000);
+  await removeUntold(whole, 3);
+  await write("b");
+  restore();
+  cluster.network.isolate(3, [4]);
+  await start(cluster.node(3));
+  await cluster.until(cluster.node(5).start());
+  const { ok } = await cluster.until(cluster.append(3, "t", ["x"], { timeoutMs: 8_000 }));
+  cluster.network.heal();
+  await cluster.world.run(8_000);
+  await write("c");
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b", ...(ok ? ["x"] : []), "c"]);
+});
+
+test("a recovery does not count on a marked one of two voters that was to leave", async () => {
+  const { cluster, logId, write, start, expectRecovery } = await written([5, 4]);
+  const [, , , other, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await write("b");
+  await cluster.until(other.loseVote(logId));
+  restore();
+  await cluster.world.run(3_000);
+  await move(cluster, 1, [4, 3]);
+  await start(loser);
+  await expectRecovery(["a", "b"]);
+});
 
 test.each(["removed", "demoted"])("one of two elects no %s voter after a restart", async (fate) => {
   const whole = await written([5, 4, 3]);

@@ -260,8 +260,8 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a learner with a lost vote is opened while its promotion is under way",
     file: "src/cluster/quarantine.ts",
-    find: 'if (isLed) return { kind: "replace" };',
-    replace: "if (isLed) this.#held.delete(logId);",
+    find: 'if (told.some(({ leads }) => leads)) return { kind: "replace" };',
+    replace: "if (told.some(({ leads }) => leads)) this.#held.delete(logId);",
     test: "test/broker/promoted-learner.test.ts",
   },
   {
@@ -316,8 +316,8 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a replica with a lost vote gets its floor from some of the others",
     file: "src/cluster/quarantine.ts",
-    find: "return isSilent ? {",
-    replace: "return false ? {",
+    find: "isComplete ? this.#verdictOnLostVote",
+    replace: "true ? this.#verdictOnLostVote",
     test: "test/broker/lost-votes.test.ts",
   },
   {
@@ -398,9 +398,30 @@ export const lostWriteMutants: readonly Mutant[] = [
     test: "test/broker/vote-floors.test.ts",
   },
   {
-    id: "a verdict on one of two voters overlooks a promotion",
+    id: "a verdict on one of two voters overlooks a third",
     file: "src/cluster/replica-verdict.ts",
-    find: "isChanging(complete, configuration.index)",
+    find: "hasThird ||",
+    replace: "",
+    test: "test/broker/vote-floors.test.ts",
+  },
+  {
+    id: "a restored learner catches up through former configurations",
+    file: "src/cluster/replica-verdict.ts",
+    find: "isOutdated =",
+    replace: "isOutdated = isVoter(own) &&",
+    test: "test/broker/vote-floors.test.ts",
+  },
+  {
+    id: "a replica that a copy lacks is given up although its vote is needed",
+    file: "src/cluster/quarantine.ts",
+    find: '{ kind: "create", configuration }',
+    replace: '{ kind: "replace" }',
+    test: "test/broker/vote-floors.test.ts",
+  },
+  {
+    id: "a recovery counts on a marked replica without a successor",
+    file: "src/cluster/recovery.ts",
+    find: "quarantine?.doubts(log.logId) === true",
     replace: "false",
     test: "test/broker/vote-floors.test.ts",
   },

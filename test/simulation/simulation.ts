@@ -338,6 +338,8 @@ function watch(
       note(logId, machine, host.create(logId, machine, initialMembers)),
     open: async (logId, machine) => note(logId, machine, await host.open(logId, machine)),
     createLost: (logId, incarnation) => host.createLost(logId, incarnation),
+    createClosed: (...given) => host.createClosed(...given),
+    stored: (logId) => host.stored(logId),
     replace: (logId, machine, incarnation) => host.replace(logId, machine, incarnation),
     logIds: () => host.logIds(),
     incarnationOf: (logId) => host.incarnationOf(logId),

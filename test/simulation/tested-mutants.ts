@@ -393,8 +393,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "an older replica on the disk passes for its successor",
     file: "src/cluster/quarantine.ts",
-    find: " || isGone(controller.state, logId, { nodeId, incarnation })",
-    replace: "",
+    find: "isGone(controller.state, logId, { nodeId, incarnation })",
+    replace: "false",
     test: "test/broker/replaced-replicas.test.ts",
   },
   {
@@ -442,8 +442,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a sole voter is born again beside those that it let in",
     file: "src/cluster/quarantine.ts",
-    find: "await this.#reportGrowth(candidate.logId, configuration)",
-    replace: "void candidate",
+    find: "host.createClosed(logId, incarnation, known)",
+    replace: "host.createClosed(logId, incarnation, own.configuration)",
     test: "test/broker/restored-folders.test.ts",
   },
   {
