@@ -101,6 +101,7 @@ export function groupMachine(given: {
         misplaced: new Set(),
         searches: new Map(),
         heard: new Map(),
+        acknowledged: new Set(),
         usage: new Usage(() => countUsage(at.states, memory)),
         room,
         unheard: null,
@@ -342,7 +343,7 @@ function expire(turn: Turn, name: string): void {
     case "sync":
       return classic && syncTimeIsUp(turn, classic);
     case "session":
-      turn.memory.heard.delete(name);
+      turn.forgetSession(name);
       if (classic !== undefined) return sessionIsOver(turn, classic, memberId);
       removeShareMember(turn, { groupId, memberId });
       return dropFromConsumer(turn, { groupId, memberId }, "was not heard within its session");

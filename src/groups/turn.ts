@@ -31,6 +31,8 @@ export interface GroupMemory {
   readonly searches: Map<string, Search>;
   /** When a member's session began last, by the name of its deadline; monotonic, ms. */
   readonly heard: Map<string, number>;
+  /** Those of `heard` that have named their present assignment as what they own. */
+  readonly acknowledged: Set<string>;
   unheard: Unheard | null;
 }
 
@@ -132,8 +134,14 @@ export class Turn {
   remind(kind: DeadlineKind, groupId: string, memberId: string, inMs: number | null): void {
     const name = deadlineName(kind, groupId, memberId);
     if (kind === "session" && inMs !== null) this.memory.heard.set(name, this.now);
-    else if (kind === "session") this.memory.heard.delete(name);
+    else if (kind === "session") this.forgetSession(name);
     this.#deadlines.push([name, inMs === null ? null : this.now + inMs]);
+  }
+
+  /** By the name of its deadline. */
+  forgetSession(name: string): void {
+    this.memory.heard.delete(name);
+    this.memory.acknowledged.delete(name);
   }
 
   /** How long ago the member spoke, ms. */
@@ -164,7 +172,7 @@ export function classicGroupOf(
   return state?.type === "classic" ? ClassicGroup.fromRecord(groupId, state.value) : undefined;
 }
 
-function deadlineName(kind: DeadlineKind, groupId: string, memberId: string): string {
+export function deadlineName(kind: DeadlineKind, groupId: string, memberId: string): string {
   return `${kind}/${groupId.length}/${groupId}${memberId}`;
 }
 

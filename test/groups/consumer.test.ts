@@ -34,8 +34,8 @@ describe("a member of a consumer group", () => {
     const club = new Club();
     const { memberEpoch, assignment } = join(club, "ana");
     expect([memberEpoch, assignment]).toEqual([1, owned(0, 1, 2, 3)]);
-    expect(beat(club, "ana", 1).assignment).toBeNull();
     expect(beat(club, "ana", 1, { owned: owned(0, 1, 2, 3) }).assignment).toBeNull();
+    expect(beat(club, "ana", 1).assignment).toBeNull();
   });
 
   test("gives up what another shall have before that one gets it", () => {
@@ -67,6 +67,25 @@ describe("a member of a consumer group", () => {
     expect(beat(club, "ben", 2, { owned: [] }).assignment).toEqual(owned(2, 3));
     expect(beat(club, "ben", 2, { owned: owned(2, 3) }).assignment).toBeNull();
   });
+
+  test.each(["stays", "moves"])(
+    "hears what a delayed heartbeat was given (the leader %s)",
+    (leader) => {
+      const club = new Club();
+      join(club, "ana");
+      join(club, "ben");
+      club.trial.pass(1_000);
+      beat(club, "ben", 1, { owned: [] });
+      beat(club, "ana", 1, { owned: owned(0, 1) });
+      // Of a connection that Ben has given up: nobody reads this answer.
+      expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
+      if (leader === "moves") club.trial.moveLeader();
+      expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
+      expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
+      beat(club, "ben", 2, { owned: owned(2, 3) });
+      expect(beat(club, "ben", 2).assignment).toBeNull();
+    },
+  );
 
   test("is dropped when it does not give up in time, also by another coordinator", () => {
     const club = new Club();

@@ -20,7 +20,7 @@ import {
 import type { GroupRecord, KeyOf } from "../record-types.ts";
 import type { AnswerOf, OwnedByMember, RequestOf } from "../requests.ts";
 import { consumerMemberBytes, sumOf } from "../sizes.ts";
-import type { Turn } from "../turn.ts";
+import { deadlineName, type Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh, wantedTopics } from "./assignment.ts";
 import { assignors } from "./assignors.ts";
 import { patternFault, searchSoon } from "./patterns.ts";
@@ -85,13 +85,14 @@ export function consumerHeartbeat(
   const after = reconcile(turn, { groupId, memberId }, { owned, mustLook: why !== null });
   const timeoutMs = sessionMs(turn, groupId, after);
   turn.remind("session", groupId, memberId, timeoutMs);
+  const isKnown = noteAcknowledgement(turn, request, { before, after });
   return {
     ok: true,
     memberId,
     memberEpoch: after.current.memberEpoch,
     // A poll may wait for one interval, and its caller for another before it speaks again.
     heartbeatIntervalMs: Math.min(heartbeatMs(turn, groupId), Math.floor(timeoutMs / 3)),
-    assignment: mustTell(request, before, after) ? assignmentOf(after) : null,
+    assignment: !isKnown || mustTell(request, before, after) ? assignmentOf(after) : null,
     ...(pattern !== "" && { forbiddenTopics: metadata.forbiddenTopics }),
   };
 }
@@ -141,18 +142,33 @@ export function sizeFault(
   });
 }
 
-/** Whether the member may not know what it is assigned: an answer may have been lost, and librdkafka does not ask anew as
+/** Whether the member has named its assignment since that changed last. To have told it is not enough: the answer may have
+ *  gone to a delayed heartbeat, for which nobody waits, and later ones leave out what the member owns. */
+function noteAcknowledgement(
+  { memory: { acknowledged } }: Turn,
+  { groupId, memberId, owned }: Heartbeat,
+  { before, after }: Readonly<Record<"before" | "after", MemberState>>,
+): boolean {
+  const name = deadlineName("session", groupId, memberId);
+  const { assignedPartitions: assigned } = after.current;
+  const isKnown =
+    isEqual(assigned, before.current.assignedPartitions) &&
+    (owned === null ? acknowledged.has(name) : hasExactly(owned, assigned));
+  if (isKnown) acknowledged.add(name);
+  else acknowledged.delete(name);
+  return isKnown;
+}
+
+/** Whether even a member that has named it is told again: an answer may have been lost, and librdkafka does not ask anew as
  *  Java's client does. */
 function mustTell(request: Heartbeat, before: MemberState, { current }: MemberState): boolean {
   const { memberEpoch, owned } = request;
-  const { assignedPartitions: assigned } = current;
   return (
     request.wantsAssignment === true ||
     memberEpoch !== before.current.memberEpoch ||
     memberEpoch === epochs.join ||
     current.state === memberStates.unrevoked ||
-    !isEqual(assigned, before.current.assignedPartitions) ||
-    (owned !== null && (isWhole(request) || !hasExactly(owned, assigned)))
+    (owned !== null && isWhole(request))
   );
 }
 
