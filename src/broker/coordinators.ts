@@ -11,7 +11,7 @@ import { Coordinator, type CoordinatorParts } from "../coordinator/coordinator.t
 import { refuse, type Refusal } from "../errors.ts";
 import type { NodeRoom } from "../groups/node-room.ts";
 import { askInPortions } from "../groups/portions.ts";
-import type { AnswerOf, RequestKind, RequestOf } from "../groups/requests.ts";
+import type { AnswerOf, GroupRequest, RequestKind, RequestOf } from "../groups/requests.ts";
 import { loadLate } from "../late-load.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
 import type { StateAnswer, StateRequest } from "../shares/state-machine.ts";
@@ -41,7 +41,7 @@ const questions: ReadonlySet<RequestKind> = new Set([
   "commitHistory",
   "useShareGroup",
 ]);
-/** How long a coordinator is waited for where a client only asks who it is, ms. */
+/** How long a coordinator is waited for where a client only asks who it is, or for its offsets, ms. */
 const findMs = 3_000;
 
 /** What reads the records of an internal topic's partitions, one for each; undefined: nothing does. It is loaded at its
@@ -126,7 +126,7 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
     async ask(request, { where }) {
       const log = await logOf(parts, offsetsTopic, request.groupId);
       if ("ok" in log) return log;
-      return await askInPortions(request, (portion) => ask(log, portion, where));
+      return await askInPortions(request, (portion) => ask(log, portion as GroupRequest, where));
     },
     list: (how) => listAll(parts, how, ({ groups }) => groups),
     configured: (how) => listAll(parts, how, ({ configured }) => configured),
@@ -161,8 +161,17 @@ export function partitionOfKey({ partitions }: Topic, key: string): number {
   return Math.abs(javaHash(key)) % partitions;
 }
 
-function ask(log: PartitionLog, request: { readonly kind: RequestKind }, where: Where) {
-  return askCoordinator(log, { request, changesNothing: questions.has(request.kind) }, where);
+function ask(log: PartitionLog, request: GroupRequest, where: Where) {
+  const question = { request, changesNothing: questions.has(request.kind) };
+  const asking = askCoordinator(log, question, where);
+  if (where !== "here" || request.kind !== "fetchOffsets" || request.topics === null) return asking;
+  // librdkafka does not repeat an OffsetFetch after NOT_COORDINATOR, and never reads those partitions. It would after
+  // COORDINATOR_LOAD_IN_PROGRESS, but that keeps every client at a node that is cut off.
+  return asking.then(async (own) => {
+    if (own.ok || own.code !== "not_leader_or_follower") return own;
+    const told = await log.atLeader(verbs.coordinate, question, findMs);
+    return !told.ok && told.code === "request_timed_out" ? own : told;
+  });
 }
 
 /** With "here" it is tried once: a commit that waits for another leader may come behind the client's next one. */

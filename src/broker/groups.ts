@@ -23,8 +23,9 @@ export type {
 } from "../groups/requests.ts";
 
 export interface GroupVerbs {
-  /** "here": answers for what this node coordinates, and refuses the rest with `not_coordinator`. A JoinGroup or SyncGroup
-   *  waits for its group. Bytes in the request are the callee's from now on. */
+  /** "here": answers for what this node coordinates, and refuses the rest with `not_coordinator`; only a question
+   *  for the offsets of named partitions is passed on. A JoinGroup or SyncGroup waits for its group.
+   *  Bytes in the request are the callee's from now on. */
   ask<K extends RequestKind>(
     request: RequestOf<K>,
     how: { readonly where: Where },

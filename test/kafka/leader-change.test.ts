@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
+import { granted } from "../../src/errors.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { Writer } from "../transactions/writer.ts";
 import { WireClient } from "./wire-client.ts";
@@ -27,6 +28,25 @@ test("a producer that outlives the leader loses nothing and writes nothing twice
   await producer.disconnect();
   const records = await cluster.waitFor("orders", values.length);
   expect(records.map(({ value }) => value)).toEqual(values);
+}, 30_000);
+
+test("any node tells a consumer its offsets, but one that is cut off sends it away", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("orders");
+  const { groups } = cluster.node(1).running!.broker;
+  const coordinator = granted(await groups.coordinatorOf("g")).nodeId;
+  const other = (coordinator % 3) + 1;
+  await using near = await WireClient.connect(cluster.node(coordinator).kafka);
+  await using far = await WireClient.connect(cluster.node(other).kafka);
+  const partitions = [{ partitionIndex: 0, committedOffset: 7 }];
+  const body = { groupId: "g", topics: [{ name: "orders", partitions, partitionIndexes: [0] }] };
+  const commit = { name: "OffsetCommit", version: 8, body };
+  const fetch = { name: "OffsetFetch", version: 7, body };
+  expect(await near.ask(commit)).toMatchObject({ topics: [{ partitions: [{ errorCode: 0 }] }] });
+  expect(await far.ask(commit)).toMatchObject({ topics: [{ partitions: [{ errorCode: 16 }] }] });
+  expect(await far.ask(fetch)).toMatchObject({ errorCode: 0, topics: [{ partitions }] });
+  cluster.isolate(other);
+  expect(await far.ask(fetch)).toMatchObject({ errorCode: 16 });
 }, 30_000);
 
 interface Metadata {
