@@ -7,7 +7,8 @@ import { SqlError } from "../sql/errors.ts";
 import { tokenize } from "../sql/lexer.ts";
 import { Client, describeProblem } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure, reasonOf, WrongUsage } from "./failure.ts";
+import { ClosedPipe, Failure, reasonOf, WrongUsage } from "./failure.ts";
+import { plural } from "./format.ts";
 import { printable, SqlScreen } from "./sql-screen.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -21,9 +22,14 @@ export async function runSql(call: Invocation): Promise<number> {
   const session = sessionOf(call);
   const run = async (sql: string, signal?: AbortSignal): Promise<void> => {
     const screen = options.json ? jsonScreen(terminal) : new SqlScreen(terminal);
+    let done = 0;
     for (const part of requestsOf(sql))
       for await (const line of session.run(part, signal)) {
-        await screen.show(line);
+        await screen.show(line).catch((thrown: unknown) => {
+          if (!(thrown instanceof ClosedPipe)) throw thrown;
+          if (!("error" in line)) throw unfinished(sql, done + 1) ?? thrown;
+        });
+        if ("done" in line) done += 1;
         if ("error" in line)
           throw new Failure(
             printable(describeProblem(line.error.status, line.error, options.url), "\n"),
@@ -73,6 +79,15 @@ export function readScript(file: string): string {
   }
 }
 
+/** Of a script whose output was closed at this statement, counted from 1; null: it was the last. */
+function unfinished(sql: string, statement: number): Failure | null {
+  const left = statementEndsOf(sql).length + 1 - statement;
+  if (left <= 0) return null;
+  return new Failure(
+    `Stopped, because nobody reads the rows of statement ${statement}: ${plural(left, "statement")} after it may not have run`,
+  );
+}
+
 /** A long script, cut behind semicolons. Each part begins with the line breaks before it, so that errors name the script's lines. */
 function* requestsOf(sql: string): Generator<string> {
   let begin = { offset: 0, line: 1 };
@@ -88,10 +103,11 @@ function* requestsOf(sql: string): Generator<string> {
   yield partTo();
 }
 
-/** Behind the semicolon of each statement but the last. Throws Failure. */
+/** Behind the semicolon of each statement but the last; empty ones do not count. Throws Failure. */
 function statementEndsOf(sql: string): { offset: number; line: number }[] {
   try {
     const semicolons = tokenize(sql)
+      .filter(({ raw }, at, all) => raw !== ";" || (at > 0 && all[at - 1].raw !== ";"))
       .slice(0, -2)
       .filter(({ raw }) => raw === ";");
     return semicolons.map(({ offset, line }) => ({ offset: offset + 1, line }));

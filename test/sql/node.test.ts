@@ -152,6 +152,18 @@ test("parameters are values; a refusal has its code and place; events carry the 
   );
 }, 120_000);
 
+test("behind a closed pipe rivulet sql succeeds only at its last statement", async () => {
+  await using broker = await startBroker();
+  const run = (sql: string) => runArgs(["sql", "-e", sql, "--url", broker.url], { writesMax: 0 });
+  const live = "SELECT * FROM orders EMIT CHANGES;";
+  expect(await run(`${orders}; ${live}; -- the end`)).toMatchObject({ code: 0 });
+  for (const first of [live, "SHOW STREAMS;"])
+    expect(await run(`${first} DROP STREAM orders`)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("1 statement after it may not have run"),
+    });
+}, 120_000);
+
 test("rivulet sql runs a script of any length, shows tables, and draws a push query in its place", async () => {
   await using broker = await startBroker();
   const run = (args: string[], options = {}) =>
