@@ -221,16 +221,25 @@ class Worker {
       const reason = record.rejection;
       this.#held.settle(record, reason === null ? null : { reject: true, reason });
     } catch (thrown) {
-      const { retryDelayMs = backOffMs } = this.#options;
-      const delayMs = Math.ceil(retryDelayMs(record));
-      this.#held.settle(record, { delayMs, reason: String(thrown) });
+      this.#held.settle(record, { delayMs: this.#delayMs(record), reason: String(thrown) });
       this.#tell(thrown, record);
     }
   }
 
-  #tell(error: unknown, record: LeasedRecord | null): void {
-    if (this.#options.onError === undefined) console.error(error);
-    else this.#options.onError(error, record);
+  #delayMs(record: LeasedRecord): number {
+    try {
+      return Math.ceil((this.#options.retryDelayMs ?? backOffMs)(record));
+    } catch (thrown) {
+      this.#tell(thrown, record);
+      return backOffMs(record);
+    }
+  }
+
+  /** Whether `onError` throws or rejects, the leases in hand still have to be settled. */
+  #tell(fault: unknown, record: LeasedRecord | null): void {
+    if (this.#options.onError === undefined) return console.error(fault);
+    const telling = new Promise((resolve) => resolve(this.#options.onError!(fault, record)));
+    telling.catch((thrown: unknown) => console.error(thrown, fault));
   }
 }
 

@@ -1,4 +1,4 @@
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { connect } from "../../edge/client/client.ts";
 import { lease, leaseOnce } from "../../edge/client/queues.ts";
 import { startBroker } from "../../src/testing/index.ts";
@@ -121,6 +121,18 @@ test("lease() hands back what throws, gives up what is rejected, and lets go of 
   );
   expect([worked, errors]).toEqual([{ acknowledged: 2, failed: 2, lost: 1 }, [new Error("once")]]);
   expect((await broker.waitFor(`${queue.group}.dead`, 1))[0].value).toBe("rejected");
+});
+
+test.each(["onError", "retryDelayMs"])("a worker outlasts its %s that throws", async (hook) => {
+  using logged = spyOn(console, "error").mockReturnValue();
+  const mishap = new Error(hook);
+  const fail = (): never => {
+    throw mishap;
+  };
+  const options = { ...(await queueOf("no JSON", "1")), [hook]: fail };
+  const worked = await leaseOnce(client, options, (record) => JSON.parse(record.text()!));
+  expect(worked).toEqual({ acknowledged: 1, failed: 1, lost: 0 });
+  expect(logged.mock.calls.flat()).toEqual([mishap, expect.any(SyntaxError)]);
 });
 
 test("lease() with a short idleMs does not ask without a pause while a handler works", async () => {
