@@ -210,10 +210,15 @@ export class Reader {
     const least = { ...sought, offset: Math.max(sought.offset, this.logStart) };
     for (let baseOffset = least.offset; baseOffset < this.#parts.replica.logStart.offset;) {
       const from = { ...least, offset: baseOffset };
-      // Into the cache, and let go: a search holds no block while it waits, and no place while the store hangs.
-      await this.#readTier(from).then(() => undefined);
-      const scan = () => this.#scanBlock(from, least);
-      const found = await this.#inTurn(this.#parts.large?.tierSearches, scan);
+      // A search holds no place while the store hangs, and no block while it waits: that one is left to the cache.
+      const found = await this.#readTier(from).then((block) => {
+        const scan = async () =>
+          this.#scanBlock(block ?? (await this.#readTier(from)), { from, least });
+        const turn = block && this.#inTurn(this.#parts.large?.tierSearches, scan);
+        // With a free place the scan has taken it by now.
+        block = null;
+        return turn;
+      });
       if (typeof found !== "number") return found;
       baseOffset = found;
     }
@@ -221,8 +226,10 @@ export class Reader {
   }
 
   /** A number: the search goes on at that offset. */
-  async #scanBlock(from: FoundRecord, least: FoundRecord): Promise<FoundRecord | number | null> {
-    const block = await this.#readTier(from);
+  async #scanBlock(
+    block: TieredBlock | null,
+    { from, least }: Readonly<Record<"from" | "least", FoundRecord>>,
+  ): Promise<FoundRecord | number | null> {
     if (block === null) return null;
     const run = {
       baseOffset: from.offset,

@@ -10,6 +10,7 @@ import { granted } from "../../src/errors.ts";
 import { LargeBatches } from "../../src/partition/large-batches.ts";
 import { Reader } from "../../src/partition/reader.ts";
 import { decodeIndex } from "../../src/tier/object-format.ts";
+import { TierReader } from "../../src/tier/tier-reader.ts";
 import { batchOf, valuesIn } from "../broker/batches.ts";
 import { at, fetchOf } from "../broker/requests.ts";
 import { beginTransaction } from "../mirror/sites.ts";
@@ -507,4 +508,14 @@ test("of a crowd of searches in a partition's tier, one holds a block", () => {
   expect(find).toHaveBeenCalledTimes(1);
   turn.resolve({ offset: 33, timestamp: 35 });
   expect(site.await(all)?.filter(([one]) => one.ok && one.offset === 33)).toHaveLength(50);
+});
+
+test("a search in the tier asks for its block again only if it had to wait for its turn", () => {
+  using block = spyOn(TierReader.prototype, "block");
+  using site = evicted();
+  const search = () => site.broker.records.listOffsets([{ ...place, at: { timestamp: 35 } }]);
+  site.await(search());
+  expect(block).toHaveBeenCalledTimes(1);
+  site.await(Promise.all([search(), search()]));
+  expect(block).toHaveBeenCalledTimes(1 + 3);
 });
