@@ -463,7 +463,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a replica is dropped before its successor is durable",
     file: "src/consensus/successor-replica.ts",
-    find: "await journal.enqueue({ replica, configuration });",
+    find: "await journal.enqueue({ replica, configuration: encodeConfiguration(known) });",
     replace: "",
     test: "test/broker/restored-folders.test.ts",
   },
