@@ -9,7 +9,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import { Coordinator, type CoordinatorParts } from "../coordinator/coordinator.ts";
 import { refuse, type Refusal } from "../errors.ts";
-import type { NodeRoom } from "../groups/node-room.ts";
+import type { NodeRoom } from "../coordinator/node-room.ts";
 import { askInPortions } from "../groups/portions.ts";
 import type { AnswerOf, GroupRequest, RequestKind, RequestOf } from "../groups/requests.ts";
 import { loadLate } from "../late-load.ts";
@@ -57,7 +57,7 @@ export function recordMachineOf(
     readonly settings: BrokerSettings;
     readonly defaults: Pick<CleanupDefaults, "longestMs">;
     readonly passed: () => number;
-    readonly groupRoom: NodeRoom;
+    readonly stateRoom: NodeRoom;
     readonly transactionMetrics: TransactionMetrics;
     readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
   },
@@ -78,7 +78,7 @@ async function groupCoordinator(
   const machine = groupMachine({
     topics: parts.topics,
     settings: parts.settings.groups,
-    room: parts.groupRoom,
+    room: parts.stateRoom,
     retentionMs: () => parts.defaults.longestMs("offsets.retention.minutes"),
     passed: parts.passed,
   });
@@ -98,6 +98,7 @@ async function transactionCoordinator(
     settings: parts.settings.transactions,
     expirationMs: () => parts.defaults.longestMs("transactional.id.expiration.ms"),
     passed: parts.passed,
+    room: parts.stateRoom,
     metrics: parts.transactionMetrics,
   });
   return new Coordinator({ ...parts, machine, perform: parts.writeMarkers });
@@ -111,7 +112,10 @@ async function shareCoordinator(
     () => import("../shares/state-machine.ts"),
     parts.closing,
   );
-  const machine = shareStateMachine((topicId) => parts.topics.withId(topicId) !== null);
+  const machine = shareStateMachine(
+    (topicId) => parts.topics.withId(topicId) !== null,
+    parts.stateRoom,
+  );
   return new Coordinator({ ...parts, machine });
 }
 

@@ -46,7 +46,7 @@ import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { LargeBatches } from "../partition/large-batches.ts";
 import type { OnAbortedAtLoss } from "../partition/aborted-transactions.ts";
-import { NodeRoom } from "../groups/node-room.ts";
+import { NodeRoom } from "../coordinator/node-room.ts";
 import { Partitions } from "../partition/partitions.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { Peer } from "../transport/transport.ts";
@@ -186,7 +186,8 @@ export async function startBroker(
   const reachable = (other: number): boolean => access?.reachable(other) === true;
   const { levels } = needs.host;
   const defaults = new CleanupDefaults({ ...starting, controller, levels, reachable, settings });
-  const shared = { world, slabs, settings, defaults, groupRoom: new NodeRoom() };
+  const stateRoom = NodeRoom.of(settings.stateBytesMax);
+  const shared = { world, slabs, settings, defaults, stateRoom };
   const recordMachine = (topic: string, closing: AbortSignal) =>
     recordMachineOf(topic, {
       ...shared,

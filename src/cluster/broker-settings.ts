@@ -55,6 +55,13 @@ export const brokerSettings: readonly BrokerSetting[] = [
     why: "A Kafka client must log in again after so long; 0: only when its token expires",
   },
   {
+    name: "coordinator.state.max.bytes",
+    type: "long",
+    default: "67108864",
+    min: 1_048_576,
+    why: "What groups, offsets, transactional ids and the partitions of queues may keep in each node's memory, together",
+  },
+  {
     name: "default.replication.factor",
     type: "int",
     default: "-1",
@@ -256,6 +263,7 @@ export interface BrokerSettings {
   readonly moveBytesPerSecond: number;
   readonly secondVoter: boolean;
   readonly registryBytesMax: number;
+  readonly stateBytesMax: number;
   /** Of a Kafka client's login; Infinity: no bound. */
   readonly sessionMsMax: number;
   readonly groups: GroupNumbers;
@@ -343,6 +351,7 @@ function typed(values: ConfigValues): BrokerSettings {
     moveBytesPerSecond: numberOf(value("cluster.move.bytes.per.second")),
     secondVoter: value("replica.second.voter.enable") === "true",
     registryBytesMax: numberOf(value("schema.registry.max.bytes")),
+    stateBytesMax: numberOf(value("coordinator.state.max.bytes")),
     sessionMsMax: numberOf(value("connections.max.reauth.ms")) || Infinity,
     groups: groupNumbers((name) => numberOf(value(name))),
     transactions: {

@@ -46,6 +46,8 @@ const resumeMs = 100;
 const logBytesMin = 8 * 1024 * 1024;
 /** ... and so many times those of the states: each cut makes every replica write them. */
 const logPerState = 4;
+/** Of a divisible state, encoded at once: each repeats its names, so 20,000 offsets of one group may be 60 MB. */
+const pieceRecordsMax = 1_000;
 
 export interface CoordinatorParts<T extends MachineTypes> {
   readonly world: World;
@@ -400,8 +402,15 @@ function* encodedStates<T extends MachineTypes>(
   machine: Machine<T>,
   states: readonly (readonly [string, T["state"]])[],
 ): Generator<readonly LogRecord[], void, undefined> {
-  for (const [key, state] of states)
-    yield Array.from(machine.recordsOf(key, state), (record) => machine.encode(record));
+  for (const [key, state] of states) {
+    const recordsMax = machine.isDivisible?.(state) === true ? pieceRecordsMax : Infinity;
+    const piece: LogRecord[] = [];
+    for (const record of machine.recordsOf(key, state)) {
+      if (piece.length === recordsMax) yield piece.splice(0);
+      piece.push(machine.encode(record));
+    }
+    yield piece;
+  }
 }
 
 /** Copies: the batch is borrowed, and what a machine keeps of a record must not hold it all. */

@@ -106,6 +106,8 @@ export interface Machine<T extends MachineTypes> {
   /** Records from which apply() makes the state again, whatever the other keys hold: a snapshot is a log without its
    *  past. They are applied together. */
   recordsOf(key: string, state: T["state"]): Iterable<T["record"]>;
+  /** True: they may as well be applied a few at a time. */
+  isDivisible?(state: T["state"]): boolean;
 
   /** A leader takes over: its memory, and the deadlines that begin anew. */
   takeOver(at: Omit<Moment<T>, "memory">): Pick<Decision<T>, "deadlines"> & {

@@ -11,6 +11,9 @@ import type { StateSink } from "../consensus/replica.ts";
 import { limits } from "../limits.ts";
 import type { LogRecord } from "./machine.ts";
 
+/** A part is made in one turn of the event loop: a mebibyte of offsets took 100 ms. */
+const partBytes = limits.statePartBytesMax / 8;
+
 /** `states`: the records of each. */
 export function* savedStates(
   states: Iterable<readonly LogRecord[]>,
@@ -19,7 +22,7 @@ export function* savedStates(
   let bytes = 0;
   for (const records of states) {
     const state = bytesOf(records);
-    if (bytes > 0 && bytes + state.length > limits.statePartBytesMax) {
+    if (bytes > 0 && bytes + state.length > partBytes) {
       yield joined(waiting, bytes);
       waiting = [];
       bytes = 0;

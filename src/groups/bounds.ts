@@ -5,7 +5,7 @@ import type { ReadStates } from "../coordinator/machine.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { ClassicGroup } from "./classic/classic-group.ts";
 import { configuredGroups, groupIds, groupState, offsetsState, shareState } from "./group-state.ts";
-import type { Counts } from "./node-room.ts";
+import { nodeIsFull, type Counts } from "../coordinator/node-room.ts";
 import { countPending } from "./pending-offsets.ts";
 import type { GroupRequest, RequestOf } from "./requests.ts";
 import { classicGroupBytes, sessionBytes, stateBytes, sumOf, textBytes } from "./sizes.ts";
@@ -19,6 +19,9 @@ const smallBytes = 1_024;
 /** ... and what all members of a group say lies in memory, a classic group's also in one record. */
 const subscriptionBytesMax = 4 * 1_024 * 1_024;
 
+/** So many small ones find room at a coordinator also where its node is overfull, as after another one's failure. */
+const fewMembers = 200;
+
 /** A transaction with no more offsets than this is a small one. */
 const smallOffsets = 100;
 
@@ -27,6 +30,7 @@ const partsMax = {
   longMetadata: { own: 14 / 16, shared: 1 / 2 },
   largeMembers: { own: 15 / 16, shared: 3 / 4 },
   offsets: { own: 31 / 32, shared: 7 / 8 },
+  newGroup: { own: 1, shared: 15 / 16 },
   plain: { own: 1, shared: 1 },
 } as const;
 
@@ -62,7 +66,7 @@ export function noPlaceFor(turn: Turn, groupId: string): Refusal | null {
     offsetsState(states, groupId) !== undefined;
   if (isKnown) return null;
   if (fits(turn, "groups", settings.groupsMax - 1)) {
-    const refusal = noRoomFor(turn, textBytes(groupId), "plain");
+    const refusal = noRoomFor(turn, textBytes(groupId), "newGroup");
     if (refusal === null) memory.usage.groups += 1;
     return refusal;
   }
@@ -73,19 +77,16 @@ export function noPlaceFor(turn: Turn, groupId: string): Refusal | null {
 /** Why the state cannot grow by so many bytes; null: it can. What does not grow is never refused. */
 export function noRoomFor(turn: Turn, bytes: number, kind: keyof typeof partsMax): Refusal | null {
   if (bytes <= 0) return null;
-  const { usage, room } = turn.memory;
-  const { stateBytesMax, ownBytes, sharedBytesMax } = turn.settings;
+  const { usage, room, heard } = turn.memory;
   const { own, shared } = partsMax[kind];
-  if (!fits(turn, "bytes", stateBytesMax * own - bytes)) return full("coordinator", bytes);
-  const loan = { bytes, ownBytes, bytesMax: sharedBytesMax * shared };
-  if (!room.lends(usage, loan, turn.now)) return full("node", bytes);
-  usage.bytes += bytes;
-  return null;
-}
-
-function full(what: "coordinator" | "node", bytes: number): Refusal {
-  const detail = `This ${what} has no room for ${bytes} more bytes of offsets and members: delete groups that nobody uses`;
-  return refuse("coordinator_not_available", detail);
+  const what = `${bytes} more bytes of offsets and members`;
+  if (!fits(turn, "bytes", turn.settings.stateBytesMax * own - bytes)) {
+    const detail = `This coordinator has no room for ${what}: delete groups that nobody uses`;
+    return refuse("coordinator_not_available", detail);
+  }
+  const part = kind === "plain" && heard.size < fewMembers ? Infinity : shared;
+  if (room.lends(usage, { bytes, part }, turn)) return null;
+  return refuse("coordinator_not_available", nodeIsFull(what));
 }
 
 /** Why a transaction's offsets find no room; null: they do. One transaction may take a quarter of it, and the second half is

@@ -3,12 +3,13 @@
 // Offsets are replaced, never changed, so the first commit of each step keeps the columns it replaces, without a copy. What held
 // at a time is the first that was kept since, or else the present.
 //
-// Promise: 2 MiB a coordinator, so a wide group has a shorter past. Each offset has the time of its commit, so what
+// Promise: 2 MiB a coordinator, or what its node has left, so a wide group has a shorter past. Each offset has the time of its commit, so what
 // was not kept (no room, another leader) is left out and never guessed.
 
+import type { NodeRoom, Usage } from "../coordinator/node-room.ts";
 import { offsetOf, type GroupOffsets } from "./group-offsets.ts";
 import type { AnswerOf, RequestOf } from "./requests.ts";
-import { sumOf } from "./sizes.ts";
+import { sumOf, topicBytes } from "./sizes.ts";
 
 const stepMs = 10_000;
 const stepsKept = 60;
@@ -16,8 +17,6 @@ const stepsKept = 60;
 const stepBytesMax = 16_384;
 /** Of all steps: ten minutes of a group with 1,000 partitions. */
 const bytesMax = 2 * 1_024 * 1_024;
-/** Of the objects around a topic's columns. */
-const topicBytes = 256;
 
 interface Step {
   /** ms since the epoch. */
@@ -35,6 +34,13 @@ interface Present {
 export class CommitHistory {
   /** Oldest first. */
   #steps: readonly Step[] = [];
+  readonly #room: NodeRoom;
+  readonly #usage: Usage;
+
+  constructor(room: NodeRoom, usage: Usage) {
+    this.#room = room;
+    this.#usage = usage;
+  }
 
   /** Called before a commit replaces the offsets. */
   keep(groupId: string, { offsets, time }: Present): void {
@@ -47,8 +53,10 @@ export class CommitHistory {
       .map(([name, one]) => [name, { ...one, metadata: null }] as const);
     step.replaced.set(groupId, { ...offsets, topics: new Map(bare) });
     step.bytes += sumOf(offsets.topics.values(), ({ columns }) => topicBytes + columns.byteLength);
-    while (this.#steps.length > 1 && sumOf(this.#steps, ({ bytes }) => bytes) > bytesMax)
-      this.#steps = this.#steps.slice(1);
+    const max = Math.min(bytesMax, this.#room.cacheBytesFor(this.#usage));
+    const keptBytes = (): number => sumOf(this.#steps, ({ bytes }) => bytes);
+    while (this.#steps.length > 1 && keptBytes() > max) this.#steps = this.#steps.slice(1);
+    this.#usage.cachedBytes = keptBytes();
   }
 
   /** Steps are longer where fewer samples are wanted. Cost: samples × partitions. */

@@ -61,7 +61,9 @@ export function changedOffsets(
   topic: TopicOffsets | undefined,
   changes: readonly OffsetChange[],
 ): TopicOffsets | null {
-  return (topic && overwritten(topic, changes)) ?? rebuilt(topic, changes);
+  return (
+    (topic && (overwritten(topic, changes) ?? extended(topic, changes))) ?? rebuilt(topic, changes)
+  );
 }
 
 /** The common case, a copy of the columns; null: something is new, or gone. */
@@ -76,6 +78,18 @@ function overwritten(topic: TopicOffsets, changes: readonly OffsetChange[]): Top
     columns[row * width + 2] = committed.leaderEpoch;
     columns[row * width + 3] = committed.time;
   }
+  return { ...topic, columns };
+}
+
+/** A wide commit or snapshot comes in portions, each behind the one before; null: these changes do not. */
+function extended(topic: TopicOffsets, changes: readonly OffsetChange[]): TopicOffsets | null {
+  const last = topic.columns[topic.columns.length - width];
+  const isBehind = changes.every((one) => one.partition > last && one.topicId === topic.topicId);
+  const added = isBehind && topic.metadata === null ? rebuilt(undefined, changes) : null;
+  if (added === null || added.metadata !== null) return null;
+  const columns = new Float64Array(topic.columns.length + added.columns.length);
+  columns.set(topic.columns);
+  columns.set(added.columns, topic.columns.length);
   return { ...topic, columns };
 }
 

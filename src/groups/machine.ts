@@ -40,7 +40,7 @@ import { search } from "./consumer/patterns.ts";
 import { epochsOf, memberStates } from "./consumer/reconciliation.ts";
 import { alterConfigs, describeConfigs } from "./group-configs.ts";
 import { blankConsumer, groupIds, groupState, recordsOf, shareState } from "./group-state.ts";
-import { NodeRoom, Usage } from "./node-room.ts";
+import { NodeRoom, Usage } from "../coordinator/node-room.ts";
 import { commitHistory, commitOffsets, fetchOffsets } from "./offset-requests.ts";
 import { applyBatch, applyMarker } from "./pending-offsets.ts";
 import { decodeRecord, encodeRecord } from "./record-codec.ts";
@@ -93,22 +93,23 @@ export function groupMachine(given: {
     apply: applyBatch,
     applyMarker,
     recordsOf,
+    isDivisible: ({ type }) => type === "offsets",
     takeOver(at) {
+      const usage = new Usage(() => countUsage(at.states, memory));
       const memory: GroupMemory = {
         classic: new Map(),
-        commits: new CommitHistory(),
+        commits: new CommitHistory(room, usage),
         seen: new Map(),
         misplaced: new Set(),
         searches: new Map(),
         heard: new Map(),
         acknowledged: new Set(),
-        usage: new Usage(() => countUsage(at.states, memory)),
+        usage,
         room,
         unheard: null,
       };
       const { deadlines } = decided({ ...at, memory }, takeOver);
-      memory.usage.recount(at.now);
-      room.usages.add(memory.usage);
+      room.enter(usage, at);
       return { memory, deadlines };
     },
     resign: ({ usage }) => void room.usages.delete(usage),

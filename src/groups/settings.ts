@@ -17,10 +17,6 @@ export const groupDefaults = {
   groupsMax: 7_500,
   /** Offsets, their metadata and what members say, of one of the 50 partitions, as sizes.ts counts them. */
   stateBytesMax: 16 * 1_024 * 1_024,
-  /** Of these, so many are each coordinator's own ... */
-  ownBytes: 1_024 * 1_024,
-  /** ... and beyond them those of a node share so many (node-room.ts). */
-  sharedBytesMax: 64 * 1_024 * 1_024,
   /** Offsets in open transactions at one of the topic's 50 partitions; bounds.ts shares them out. */
   pendingOffsetsMax: 40_000,
   /** offset.metadata.max.bytes */

@@ -4,7 +4,7 @@
 
 import type { Decision, Moment, States, Ticket, VerifiedProducer } from "../coordinator/machine.ts";
 import type { Refusal } from "../errors.ts";
-import type { NodeRoom, Usage } from "./node-room.ts";
+import type { NodeRoom, Usage } from "../coordinator/node-room.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
 import type { CommitHistory } from "./commit-history.ts";
 import type { RegionsOf } from "./consumer/assignors.ts";

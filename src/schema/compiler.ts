@@ -280,14 +280,17 @@ function defaultOf(field: Field): unknown {
   );
 }
 
+/** A view of a new array costs a buffer outside of the heap, which a small copy does not. */
+const scratch = new Uint8Array(4_096);
+
 /** A key or value of an internal topic's record: an int16, then the fields, none of which may be records. Owned. */
 export function encodeVersioned<F extends Fields>(
   version: number,
   encode: Encode<F>,
   of: Write<F>,
 ): Uint8Array {
-  const writer = new WireWriter();
+  const writer = new WireWriter(scratch);
   writer.int16(version);
   encode(writer, of);
-  return writer.take()[0];
+  return writer.take()[0].slice();
 }

@@ -13,7 +13,7 @@ const two32 = 0x1_0000_0000;
 const firstBytes = 256;
 
 export class WireWriter {
-  #bytes = new Uint8Array(firstBytes);
+  #bytes: Uint8Array;
   #at = 0;
   /** Where the part under way begins. */
   #from = 0;
@@ -21,6 +21,11 @@ export class WireWriter {
   #partBytes = 0;
   /** Of texts and bytes so far; views cost nothing. */
   copied = 0;
+
+  /** `first` is written into until it is full: the whole of its buffer. */
+  constructor(first = new Uint8Array(firstBytes)) {
+    this.#bytes = first;
+  }
 
   /** Bytes written so far, views among them. */
   get length(): number {

@@ -8,6 +8,7 @@
 // Promise: pure; a deposed leader writes nothing behind its successor's first read. Left to others: log, clock and
 // deadlines (src/coordinator), members (src/groups).
 
+import { charBytes } from "../coordinator/char-bytes.ts";
 import type {
   AnswerIn,
   Decision,
@@ -17,6 +18,7 @@ import type {
   RequestIn,
   States,
 } from "../coordinator/machine.ts";
+import { nodeIsFull, NodeRoom, Usage } from "../coordinator/node-room.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { cutAt, doneCount, merged, type SavedProgress } from "./state-batches.ts";
 import {
@@ -85,7 +87,7 @@ interface ShareState {
 export interface ShareStates {
   readonly state: ShareState;
   readonly record: StateRecord;
-  readonly memory: object;
+  readonly memory: { readonly room: NodeRoom; readonly usage: Usage };
   readonly request: { readonly [K in StateKind]: StateRequest<K> }[StateKind];
   readonly answer: StateAnswer<StateKind>;
 }
@@ -96,20 +98,30 @@ interface Outcome {
   readonly answer: ShareStates["answer"];
 }
 
-/** Of one of the topic's 50 partitions; some 500 bytes each. */
+/** Of one of the topic's 50 partitions. */
 const statesMax = 50_000;
+/** Of memory, without names and batches. */
+const stateBytes = 400;
 /** How often the states of deleted topics are looked for, ms. */
 const sweepMs = 600_000;
 const done = { ok: true } as const;
 
 /** `hasTopic`: whether this node knows a topic of that id. */
-export function shareStateMachine(hasTopic: (topicId: string) => boolean): Machine<ShareStates> {
+export function shareStateMachine(
+  hasTopic: (topicId: string) => boolean,
+  room = new NodeRoom(),
+): Machine<ShareStates> {
   return {
     encode: encodeRecord,
     decode: decodeRecord,
     apply,
     recordsOf: (_, state) => [{ type: "snapshot", ...state }],
-    takeOver: ({ now }) => ({ memory: {}, deadlines: [["sweep", now + sweepMs]] }),
+    takeOver(at) {
+      const usage = new Usage(() => ({ groups: 0, bytes: bytesOf([...at.states.keys()]) }));
+      room.enter(usage, at);
+      return { memory: { room, usage }, deadlines: [["sweep", at.now + sweepMs]] };
+    },
+    resign: ({ usage }) => void room.usages.delete(usage),
     decide(request, at, ticket) {
       const { records, answer } = decide(request, at);
       return { records, answers: [[ticket, answer]], confirm: request.kind === "describe" };
@@ -177,6 +189,8 @@ function open(request: StateRequest<"open">, at: At): Outcome {
     return { answer: { ok: true, state: null } };
   if (before !== undefined && before.leaderEpoch > leaderEpoch && !request.isConfirmed)
     return { answer: laterLeader(leaderEpoch, before) };
+  const refusal = noRoomFor([key], at);
+  if (refusal !== null) return { answer: refusal };
   // A partition that was added since the group began: all of its records are new to it.
   const progress = cutAt(before ?? { startOffset: 0, stateBatches: [] }, request.endOffset);
   const value = snapshotOf(key, { ...progress, leaderEpoch }, at);
@@ -207,12 +221,27 @@ function set(groupId: string, offsets: readonly StartOffset[], at: At): Outcome 
     const value = snapshotOf(key, { startOffset, stateBatches: [], leaderEpoch: -1 }, at);
     return { type: "snapshot", key, value };
   });
-  const added = records.filter(({ key }) => at.states.get(nameOf(key)) === undefined).length;
-  if (added === 0 || [...at.states.keys()].length + added <= statesMax)
-    return { records, answer: done };
-  const detail = `This coordinator has its ${statesMax} partitions of share groups: delete groups that nobody uses`;
-  return { answer: refuse("policy_violation", detail) };
+  const keys = records.map(({ key }) => key);
+  const refusal = noRoomFor(keys, at);
+  return refusal === null ? { records, answer: done } : { answer: refusal };
 }
+
+function noRoomFor(keys: readonly ShareKey[], at: At): Refusal | null {
+  const added = keys.map(nameOf).filter((name) => at.states.get(name) === undefined);
+  if (added.length === 0) return null;
+  const { room, usage } = at.memory;
+  if (!room.lends(usage, { bytes: bytesOf(added), part: 3 / 4 }, at))
+    return refuse("policy_violation", nodeIsFull("more partitions of share groups"));
+  // Counting is a walk over all.
+  if (usage.bytes <= statesMax * stateBytes) return null;
+  if ([...at.states.keys()].length + added.length <= statesMax) return null;
+  const detail = `This coordinator has its ${statesMax} partitions of share groups: delete groups that nobody uses`;
+  return refuse("policy_violation", detail);
+}
+
+/** A state holds what its name says once more. */
+const bytesOf = (names: readonly string[]): number =>
+  names.reduce((sum, name) => sum + stateBytes + 2 * charBytes(name), 0);
 
 /** A node may not know a new topic yet; one that is unknown for so long was deleted. */
 function sweep(at: At, hasTopic: (topicId: string) => boolean): Decision<ShareStates> {

@@ -9,6 +9,7 @@
 
 import { charBytes } from "../coordinator/char-bytes.ts";
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
+import { nodeIsFull, NodeRoom, Usage } from "../coordinator/node-room.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { InternalIds, internalPrefix, isInternalId } from "./internal-ids.ts";
@@ -66,6 +67,8 @@ interface Memory {
   readonly left: Map<string, readonly TopicPartitions[]>;
   /** By weightOf(). */
   ids: number;
+  readonly usage: Usage;
+  readonly room: NodeRoom;
   openPartitions: number;
   readonly internal: InternalIds;
   /** Start times of the transactions that lack a marker, by transactional id. */
@@ -91,6 +94,8 @@ interface Parked {
 
 type DeadlineKind = "timeout" | "markers" | "parked" | "sweep" | "hold";
 
+/** Of memory, for each of weightOf(). */
+const idBytes = 384;
 /** Tombstones of one sweep. */
 const sweptMax = 1_000;
 /** Ids of one answer to `list`: the longest must fit into a call between nodes. */
@@ -106,11 +111,13 @@ export function transactionMachine(given: {
   /** The time that has surely come, ms. A turn's own stays ahead once a wrong clock has stamped the log. */
   readonly passed?: () => number;
   readonly metrics?: TransactionMetrics;
+  /** One for all machines of a node. */
+  readonly room?: NodeRoom;
 }): Machine<Transactions> {
   const { metrics = new TransactionMetrics() } = given;
   const settings = { ...transactionDefaults, ...given.settings };
   const { newProducerId, expirationMs = () => settings.idExpirationMs } = given;
-  const { passed = () => Infinity } = given;
+  const { passed = () => Infinity, room = new NodeRoom() } = given;
   const decided = (
     at: Moment<Transactions>,
     rule: (turn: Turn) => void,
@@ -132,6 +139,8 @@ export function transactionMachine(given: {
         parked: new Map(),
         left: new Map(),
         ids: 0,
+        usage: new Usage(() => ({ groups: 0, bytes: memory.ids * idBytes })),
+        room,
         openPartitions: 0,
         internal: new InternalIds(),
         open: new Map(),
@@ -140,9 +149,14 @@ export function transactionMachine(given: {
         holdableAt: 0,
       };
       metrics.open.add(memory.open);
-      return { memory, deadlines: decided({ ...at, memory }, takeOver).deadlines };
+      const { deadlines } = decided({ ...at, memory }, takeOver);
+      room.enter(memory.usage, at);
+      return { memory, deadlines };
     },
-    resign: ({ open }) => void metrics.open.delete(open),
+    resign({ open, usage }) {
+      metrics.open.delete(open);
+      room.usages.delete(usage);
+    },
     decide: (request, at, ticket) => decided(at, (turn) => decide(turn, request, ticket)),
     expire: (name, at) => decided(at, (turn) => expire(turn, name)),
   };
@@ -191,6 +205,11 @@ class Turn implements Decision<Transactions>, Circumstances {
   all(): readonly (readonly [id: string, state: TransactionState])[] {
     const { states } = this.#at;
     return Array.from(states.keys(), (id) => [id, states.get(id)!]);
+  }
+
+  findsRoomFor(id: string): boolean {
+    const { room, usage } = this.memory;
+    return room.lends(usage, { bytes: weightOf(id) * idBytes, part: 3 / 4 }, this.#at);
   }
 
   idsAfter(id: string): Iterable<string> {
@@ -324,7 +343,11 @@ function refuseInit(
     const detail = `Transaction timeout must be 1 to ${timeoutMsMax} ms (transaction.max.timeout.ms), got ${timeoutMs}`;
     return refuse("invalid_transaction_timeout", detail);
   }
-  if (turn.memory.ids < idsMax || turn.state(transactionalId) !== undefined) return null;
+  if (turn.state(transactionalId) !== undefined) return null;
+  if (turn.memory.ids < idsMax)
+    return turn.findsRoomFor(transactionalId)
+      ? null
+      : refuse("coordinator_not_available", nodeIsFull("a new transactional id"));
   const detail = `This coordinator has its ${idsMax} transactional ids; unused ones go after transactional.id.expiration.ms`;
   return refuse("coordinator_not_available", detail);
 }

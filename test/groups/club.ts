@@ -4,7 +4,7 @@
 import type { AnswerOf, GroupRequest, RequestKind, RequestOf } from "../../src/groups/requests.ts";
 import type { GroupSettings } from "../../src/groups/settings.ts";
 import { groupMachine } from "../../src/groups/machine.ts";
-import { NodeRoom } from "../../src/groups/node-room.ts";
+import { NodeRoom } from "../../src/coordinator/node-room.ts";
 import type { Groups, KnownTopic, Topics } from "../../src/groups/turn.ts";
 import { noUuid } from "../../src/schema/field.ts";
 import { Trial, type Asked } from "../coordinator/trial.ts";

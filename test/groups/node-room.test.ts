@@ -4,15 +4,20 @@ import { expect, test } from "bun:test";
 import { CommitHistory } from "../../src/groups/commit-history.ts";
 import { readSubscription } from "../../src/groups/consumer-protocol.ts";
 import { changedOffsets } from "../../src/groups/group-offsets.ts";
-import { NodeRoom } from "../../src/groups/node-room.ts";
+import { groupMachine } from "../../src/groups/machine.ts";
+import { NodeRoom, Usage } from "../../src/coordinator/node-room.ts";
+import { shareStateMachine } from "../../src/shares/state-machine.ts";
+import { transactionMachine } from "../../src/transactions/machine.ts";
+import { CoordinatorBench } from "../coordinator/bench.ts";
+import { Trial } from "../coordinator/trial.ts";
 import { Club, idOf } from "./club.ts";
 
 const full = "coordinator_not_available";
 const long = "m".repeat(4_000);
 
 function coordinators(): Club[] {
-  const [room, settings] = [new NodeRoom(), { ownBytes: 100, sharedBytesMax: 36_000 }];
-  return Array.from({ length: 10 }, () => new Club({ orders: 4 }, settings, room));
+  const room = new NodeRoom({ ownBytes: 100, sharedBytes: 36_000 });
+  return Array.from({ length: 10 }, () => new Club({ orders: 4 }, {}, room));
 }
 
 function commits(club: Club, metadata: string, groupId = "billing"): boolean {
@@ -60,7 +65,7 @@ test.each([
   [100, 60, long],
   [10_000, 7, ""],
 ])("of a group with %d partitions %d steps are remembered", (length, steps, metadata) => {
-  const history = new CommitHistory();
+  const history = new CommitHistory(new NodeRoom(), new Usage(() => ({ groups: 0, bytes: 0 })));
   const presentAt = (time: number) => {
     const committed = { offset: time, leaderEpoch: -1, metadata, time };
     const rows = Array.from({ length }, (_, partition) => ({ partition, topicId: "t", committed }));
@@ -71,6 +76,75 @@ test.each([
   const asked = { groupId: "g", partitions: [{ topic: "orders", partition: 0 }], samplesMax: 60 };
   const told = history.read({ kind: "commitHistory", ...asked }, presentAt(600_000));
   expect(told.ok && told.samples.length).toBe(steps);
+});
+
+test("ids, queues and groups fill one room, and those that exist go on", () => {
+  const room = new NodeRoom({ sharedBytes: 10_000 });
+  const club = new Club({ orders: 4 }, {}, room);
+  const settings = { idExpirationMs: 5_000 };
+  const ids = new Trial(transactionMachine({ newProducerId: () => 7, settings, room }));
+  const queues = new Trial(shareStateMachine(() => true, room));
+  const init = (transactionalId: string) =>
+    ids.ask({ kind: "init", transactionalId, timeoutMs: 1, current: null }).answer;
+  const place = { topicId: idOf("orders"), partition: 0 };
+  const set = (groupId: string) =>
+    queues.ask({ kind: "set", groupId, offsets: [{ ...place, startOffset: 0 }] }).answer;
+  const goOn = () => [commits(club, ""), init("old")?.ok, set("old")?.ok];
+  goOn();
+  for (let at = 0; at < 30; at += 1) init(`id${at}`);
+  for (const trial of [ids, queues]) trial.moveLeader();
+  for (const answer of [init("new"), set("new")])
+    expect(JSON.stringify(answer)).toContain("coordinator.state.max.bytes");
+  expect(commits(club, long)).toBe(false);
+  expect(goOn()).toEqual([true, true, true]);
+  for (const trial of [ids, queues]) trial.pass(11_000);
+  expect(set("new")?.ok).toBe(true);
+});
+
+test("a node that has inherited too much takes members of known groups only", () => {
+  const room = new NodeRoom({ sharedBytes: 10_000 });
+  const club = new Club({ orders: 4 }, {}, room);
+  commits(club, "");
+  room.enter(new Usage(() => ({ groups: 0, bytes: 20_000 })), { now: 0 });
+  expect(club.refused("joinGroup", { groupId: "new" })).toBe(full);
+  expect(club.refused("joinGroup")).toBeUndefined();
+});
+
+test("the past of commits takes only what other coordinators have left", () => {
+  const room = new NodeRoom({ sharedBytes: 12_000 });
+  for (const club of [1, 2].map(() => new Club({ orders: 4 }, {}, room)))
+    for (let step = 0; step < 20; step += 1) {
+      commits(club, "");
+      club.trial.pass(10_000);
+    }
+  expect([...room.usages].map(({ cachedBytes }) => cachedBytes / 224)).toEqual([8, 1]);
+});
+
+test("a wide group is saved in small parts, and comes back whole", async () => {
+  const topic = { name: "orders", topicId: idOf("orders"), partitions: 10_000 };
+  const topics = { named: () => topic, withId: () => topic } as never;
+  const bench = new CoordinatorBench(groupMachine({ topics }));
+  const partitions = Array.from({ length: 10_000 }, (_, partition) => {
+    return {
+      partition,
+      offset: 2 * partition,
+      leaderEpoch: 1,
+      metadata: partition === 7_500 ? "m" : "",
+    };
+  });
+  const who = { groupId: "g", memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  await bench.ask({
+    kind: "commitOffsets",
+    ...who,
+    topics: [{ topic: "orders", topicId: topic.topicId, partitions }],
+  });
+  const { coordinator } = bench;
+  const states = () => Array.from(coordinator.states.keys(), (key) => coordinator.states.get(key));
+  const [before, parts, sink] = [states(), [...coordinator.snapshot()], coordinator.restore()];
+  expect(parts.length).toBe(10);
+  for (const part of parts) sink.take(part);
+  sink.end();
+  expect(states()).toEqual(before);
 });
 
 function subscription(topics: number): Uint8Array {
