@@ -11,22 +11,27 @@ import { Rounds } from "./rounds.ts";
 export class TurnBudget {
   readonly #defer: (work: () => void) => void;
   readonly #costMax: number;
+  readonly #spare: TurnBudget | undefined;
   readonly #waiting = new Rounds<() => void>();
   #spent = 0;
   #isRenewing = false;
 
   /** `defer` calls back in the next turn of the event loop. */
-  constructor(defer: (work: () => void) => void, costMax: number) {
+  constructor(defer: (work: () => void) => void, costMax: number, spare?: TurnBudget) {
     this.#defer = defer;
     this.#costMax = costMax;
+    this.#spare = spare;
   }
 
   get isSpent(): boolean {
     return this.#spent >= this.#costMax;
   }
 
-  isAwaitedBy(address: string): boolean {
-    return this.#waiting.countOf(address) > 0;
+  /** The spare while this one is spent, unless the address waits here: fq_codel's sparse flows. Else a new connection waits for a
+   *  round of every crowd. */
+  orSpareFor(address: string): TurnBudget {
+    const isSparse = this.isSpent && this.#waiting.countOf(address) === 0;
+    return isSparse && this.#spare?.isSpent === false ? this.#spare : this;
   }
 
   spend(cost: number): void {

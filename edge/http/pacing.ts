@@ -16,9 +16,6 @@ export interface Budgets {
   readonly dearBudget: TurnBudget;
   /** ... but for large reads behind a socket's first. Else an upload waits a round of all who connect for each of its reads. */
   readonly uploadBudget: TurnBudget;
-  /** For a new connection and its first small request while `dearBudget` is spent, unless its address waits there: fq_codel's
-   *  sparse flows. Else it waits twice for a round of every crowd. */
-  readonly spareBudget: TurnBudget;
 }
 
 export interface PacingParts extends Budgets {
@@ -77,9 +74,7 @@ export class Pacing {
 
   /** For the socket, and its first request if that is small. */
   get newcomerBudget(): TurnBudget {
-    const { dearBudget, spareBudget } = this.budgets;
-    const isSparse = dearBudget.isSpent && !dearBudget.isAwaitedBy(this.#paced.address);
-    return isSparse && !spareBudget.isSpent ? spareBudget : dearBudget;
+    return this.budgets.dearBudget.orSpareFor(this.#paced.address);
   }
 
   open(): void {

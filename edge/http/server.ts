@@ -48,11 +48,11 @@ export class HttpServer {
     const table = new ConnectionTable<Connection>(world, connectionsMax);
     this.#table = table;
     const defer = (work: () => void): void => world.defer(work);
+    const spare = () => new TurnBudget(defer, costsMax.dear);
     const budgets = (): Budgets => ({
       budget: new TurnBudget(defer, costsMax.steady),
-      dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
+      dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear, spare()),
       uploadBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
-      spareBudget: new TurnBudget(defer, costsMax.dear),
     });
     const held = new Crowd(heldBytesMax, { world });
     const parts: ConnectionParts = {

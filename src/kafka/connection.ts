@@ -124,7 +124,7 @@ export class Connection implements ListedConnection {
       signal: this.#leaving.signal,
     };
     this.#silentAt = parts.now() + idleMs;
-    this.#readInTurn(this.#newcomers, costs.open);
+    this.#readInTurn(this.#newcomers.orSpareFor(this.address), costs.open);
   }
 
   /** No request is here. */

@@ -52,6 +52,7 @@ export class Listener {
     const room = new RequestRoom(world, limits.kafkaQueuedBytesMax);
     const hugeRoom = new RequestRoom(world, limits.kafkaHugeRequestBytes * 2);
     const rooms = [room, hugeRoom];
+    const spare = () => new TurnBudget((work) => world.defer(work), costsMax.dear);
     const parts: ConnectionParts = {
       dispatcher: new Dispatcher(services, deferDear),
       slabs,
@@ -61,8 +62,8 @@ export class Listener {
       answerRoom: new AnswerRoom(unsent),
       incoming: new Crowd(() => incomingBytesMax(world, rooms), { world }),
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
-      newcomers: new TurnBudget(deferDear, costsMax.dear),
-      likelyUsers: new TurnBudget(deferDear, costsMax.dear),
+      newcomers: new TurnBudget(deferDear, costsMax.dear, spare()),
+      likelyUsers: new TurnBudget(deferDear, costsMax.dear, spare()),
       userAddresses: new UserAddresses(),
       largeReads: new TurnBudget((work) => world.defer(work), costsMax.steady),
       sentAhead: new TurnBudget((work) => world.defer(work), costsMax.dear),

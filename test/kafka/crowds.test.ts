@@ -49,7 +49,12 @@ const isOffender = (address: string): boolean =>
   ["offender", "2001:db8:0:0::/64"].includes(address);
 
 /** Memory is very short there. The timers of its connections run when the test says so. */
-function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = false } = {}) {
+function openPort({
+  roomBytes = Infinity,
+  turnCost = Infinity,
+  spareCost = 0,
+  limitsIncoming = false,
+} = {}) {
   const world = { ...systemWorld, memoryShortage: () => 3, isOffender };
   const security = new Security({ world, auth: { mode: "off" } });
   const addresses = new Addresses(broker, { advertise: null });
@@ -68,7 +73,7 @@ function openPort({ roomBytes = Infinity, turnCost = Infinity, limitsIncoming = 
     answerRoom: new AnswerRoom(unsent),
     incoming: new Crowd(() => (limitsIncoming ? incomingBytesMax(world, [room]) : Infinity)),
     roomFor: () => room,
-    newcomers: new TurnBudget(defer, turnCost),
+    newcomers: new TurnBudget(defer, turnCost, new TurnBudget(defer, spareCost)),
     likelyUsers: new TurnBudget(defer, turnCost),
     userAddresses: new UserAddresses(),
     largeReads: new TurnBudget(defer, turnCost),
@@ -554,3 +559,9 @@ test("nothing is read again for a waiting fetch whose client has left", async ()
   for (let n = 0; n < 20; n += 1) await nextTurn(systemWorld);
   expect(waiting.counts.read).toBe(70);
 }, 30_000);
+
+test("a new connection does not wait behind those of other addresses while the spare lasts", () => {
+  using port = openPort({ turnCost: 1, spareCost: 1 });
+  for (const address of ["crowd", "a", "beyond the spare"]) port.call(address, Uint8Array.of(0));
+  expect([...port.paused]).toEqual([2]);
+});

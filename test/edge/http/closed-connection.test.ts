@@ -63,7 +63,6 @@ test("a closed connection leaves the queues of the budgets", () => {
   const budget = new TurnBudget(ignore, 1);
   budget.spend(1);
   const parts = partsWith({
-    spareBudget: budget,
     budget,
     dearBudget: budget,
   });
@@ -133,7 +132,6 @@ test("an upload that has begun does not wait behind those who connect", () => {
     answer: () => new Promise(ignore),
     budget,
     dearBudget,
-    spareBudget: dearBudget,
     uploadBudget: new TurnBudget(ignore, Infinity),
   });
   const paused: string[] = [];
@@ -151,7 +149,7 @@ test("an upload that has begun does not wait behind those who connect", () => {
 
 const budgets = (costMax: number) => {
   const budget = new TurnBudget(ignore, costMax);
-  return { budget, dearBudget: budget, uploadBudget: budget, spareBudget: budget };
+  return { budget, dearBudget: budget, uploadBudget: budget };
 };
 
 test("a new connection does not wait behind the crowds of other addresses", () => {
@@ -159,7 +157,7 @@ test("a new connection does not wait behind the crowds of other addresses", () =
   const parts = partsWith({
     answer: ({ address }: HttpRequest) => (asked.push(address), new Promise(ignore)),
     ...budgets(1),
-    spareBudget: new TurnBudget(ignore, 28),
+    dearBudget: new TurnBudget(ignore, 1, new TurnBudget(ignore, 28)),
   });
   parts.dearBudget.spend(1);
   parts.dearBudget.later("crowd", ignore);
