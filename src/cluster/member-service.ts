@@ -111,7 +111,7 @@ export class MemberService {
       // A folder without an identity names no cluster, and --accept-loss salvages only what is known to be the node's own.
       const advice =
         request.clusterId === null
-          ? `It has no readable identity.json: restore that from a copy; or move all that the folder holds into DIR/set-aside/old, start once with --replace ${nodeId} --join URL, and go on without these records: rivulet cluster recover. They are printed by rivulet consume TOPIC --file DIR/set-aside/old --accept-loss`
+          ? `It has no readable identity.json of this cluster: restore that from a copy. Without one, or if this is a new disk that was started without --join, move all that the folder holds into DIR/set-aside/old, start at the same peer address with --join URL, and go on without these records: rivulet cluster recover. They are printed by rivulet consume TOPIC --file DIR/set-aside/old --accept-loss`
           : `Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and go on with what is left: rivulet cluster recover shows it. Records that it does not show are printed by rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss`;
       const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else, so delete nothing. ${advice}`;
       return refuse("policy_violation", detail, { members: { nodeId } });
@@ -218,7 +218,9 @@ export class MemberService {
     const sole = this.#soleNames(nodeId);
     return sole === null
       ? null
-      : refusal(`nobody else has ${sole}. Start it again, or delete those topics first`);
+      : refusal(
+          `nobody else has ${sole}. Start it again. Or go on without these records: leave out --replace, and at another peer address first run rivulet cluster remove ${nodeId} --force. Then: rivulet cluster recover`,
+        );
   }
 
   /** A new disk is sent all that the member had, which placement.only may forbid in another region. */

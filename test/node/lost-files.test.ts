@@ -90,7 +90,7 @@ test("a member with a sole replica and no identity is given advice that works", 
   rmSync(join(folder, "identity.json"));
   const refusal = await cluster.node(3).start(cluster.node(1).url).catch(String);
   expect(refusal).toContain("move all that the folder holds into DIR/set-aside/old");
-  expect(refusal).not.toContain("--accept-loss --replace");
+  expect(refusal).not.toContain("--replace");
 
   const kept = join(folder, "set-aside", "old");
   const names = readdirSync(folder);
