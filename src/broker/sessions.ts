@@ -116,7 +116,7 @@ export class Sessions {
 }
 
 function lost({ name, partition }: Behind["place"], offset: number, found: number): Refusal {
-  const detail = `Cannot read ${name}-${partition} as the session wants: it saw the log up to ${offset}, which ends at ${found} now; records that were acknowledged are gone (acks=1, or a recovery that accepted the loss). Go on without the session`;
+  const detail = `Cannot read ${name}-${partition} as the session wants: it saw the log up to ${offset}, which ends at ${found} now; records that were acknowledged are gone (acks=1, a node restored from an older copy, or a recovery that accepted the loss). Go on without the session`;
   const members = { partition, highWatermark: found };
   return refuse("session_ahead_of_log", detail, { members });
 }
