@@ -346,8 +346,12 @@ export class PartitionLogs {
   }
 
   async #drop(logId: string): Promise<void> {
+    const { partitions, assignments, nodeId } = this.#parts;
     this.#logs.get(logId)?.host(null);
-    await this.#parts.partitions.remove(logId);
+    const [held, voters] = [this.incarnationOf(logId), assignments.settled(logId)];
+    // The only replica was filled in this one's place, so this is an older folder.
+    if (voters.length === 1 && voters[0].nodeId === nodeId) await partitions.setAside(logId);
+    if (this.incarnationOf(logId) === held) await partitions.remove(logId);
   }
 
   /** A partition that was never touched is as new as its first append will find it. */

@@ -9,7 +9,7 @@
 // to others: where it is kept (the owner), replacing the replica (cluster).
 
 import { Fault } from "../errors.ts";
-import type { Journal, LogEntry } from "../journal/journal.ts";
+import type { Journal, LogEntry, ReplicaState } from "../journal/journal.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import type { DamagedReplica } from "./replica.ts";
 
@@ -59,6 +59,18 @@ export class DamageReports {
       .then((words) => this.#tell(withWords(damaged, words)))
       .finally(() => this.#keeping.delete(logId));
     this.#keeping.set(logId, kept);
+  }
+
+  /** The replica has left its log, but the one that took its place is lost. Resolves when all its records are set aside. */
+  async outlived(state: ReplicaState, nodeId: number): Promise<void> {
+    const { logId, incarnation, replica: number, logStart } = state;
+    const detail = `Replica ${logId} is from before its partition was moved, and the only later one is not on this disk, as after a restore from an older copy`;
+    const members = { logId, partedAt: logStart.index };
+    const fault = new Fault("storage_damaged", detail, { members });
+    const here = { number, settled: () => Promise.resolve() };
+    if (!this.#keeping.has(logId))
+      this.found({ logId, identity: { nodeId, incarnation }, fault }, here);
+    await this.#keeping.get(logId);
   }
 
   /** The log's replica here ends: resolves when nothing of it is being set aside. */

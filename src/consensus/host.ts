@@ -228,14 +228,8 @@ export class Host implements ReplicaHost {
   readonly awaitedLearners = () => this.#context.learnerWaits.current();
 
   /** The node's heartbeats were heard lately: it runs, and the path from it is open. Of this node itself: false. */
-  lives(nodeId: number): boolean {
-    return this.#context.liveness?.live(nodeId) ?? false;
-  }
-
-  peers(): ReturnType<ReplicaHost["peers"]> {
-    return this.#context.liveness?.peers() ?? [];
-  }
-
+  readonly lives = (nodeId: number) => this.#context.liveness?.live(nodeId) ?? false;
+  readonly peers = () => this.#context.liveness?.peers() ?? [];
   readonly bootIdOf = (nodeId: number) => this.#context.liveness?.bootIdOf(nodeId) ?? null;
   readonly isUnfit = (nodeId: number) => this.#context.liveness?.isUnfit(nodeId) === true;
 
@@ -318,6 +312,11 @@ export class Host implements ReplicaHost {
   onDown(nodeId: number): void {
     this.#unreachable(nodeId);
     this.#context.liveness?.onDown(nodeId);
+  }
+
+  async setAside(logId: string): Promise<void> {
+    const state = this.stored(logId);
+    if (state !== null) await this.#damage.outlived(state, this.#context.nodeId);
   }
 
   async remove(logId: string): Promise<void> {

@@ -282,6 +282,8 @@ export interface ReplicaHost extends TripTimes {
   /** From now on candidates that have left their log for good get no answer. One that missed its removal still counts on its
    *  former voters, and one of those that was restored empty would elect it. */
   ignoreCandidates(hasLeft: HasLeft): void;
+  /** Keeps the records of a replica that has left its log where a person finds them, and tells onDamage() where. Never rejects. */
+  setAside(logId: string): Promise<void>;
   /** Ends the replica; its rows die. Waiters hear unknown_topic_or_partition through onLost. */
   remove(logId: string): Promise<void>;
   /** remove(), and an empty replica in its place that waits to be told who the voters are. A crash leaves one of the

@@ -65,7 +65,7 @@ export class Founding {
     if (this.#fault !== null || !this.#needs.isAlone()) return;
     const folder = this.#needs.dir === null ? "its disk" : `its folder ${this.#needs.dir}`;
     const detail =
-      `This address is known to cluster ${clusterId}: its node ${from} calls this node a member, but ${folder} was new. ` +
+      `This address is known to cluster ${clusterId}: its node ${from} calls this node a member, but ${folder} was new, or had lost its identity.json. ` +
       "A cluster of its own would take writes that the others never see.\n" +
       "If the disk was lost, start it with --join URL, the URL of another node of that cluster: it takes everything from them. " +
       "What was written here meanwhile is then only in set-aside/ of its folder.\n" +
@@ -80,7 +80,7 @@ export class Founding {
     const detail =
       "This folder was new, and at once somebody has called the peer port and refused its certificate, as the members of an older cluster do. " +
       "A cluster of its own would take writes that they never see.\n" +
-      "If the disk was lost, empty the folder again, and start it with an invitation of another node (rivulet cluster invite).\n" +
+      "If the disk or its identity.json was lost, move what the folder holds elsewhere, and start it with an invitation of another node (rivulet cluster invite).\n" +
       ifMeant;
     this.#refute(new Fault("policy_violation", detail));
   }

@@ -102,6 +102,11 @@ export class Partitions {
     return this.#options.host.incarnationOf(logId);
   }
 
+  /** See ReplicaHost. */
+  setAside(logId: string): Promise<void> {
+    return this.#options.host.setAside(logId);
+  }
+
   /** Ends the partition, open or not: its bytes are dead once this settles. */
   async remove(logId: string): Promise<void> {
     this.#open.delete(logId);

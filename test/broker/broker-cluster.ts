@@ -33,7 +33,9 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   readonly machine: string | null;
   /** What it would have logged. */
   readonly abortedAtLoss: OutcomeAtLoss[] = [];
-  /** Likewise: nodes whose learners it began to wait for. */
+  /** Values that it would have put into set-aside/. */
+  readonly setAside: string[] = [];
+  /** Nodes whose learners it began to wait for. */
   readonly awaited: number[] = [];
   /** From its next start on. */
   settings: ConfigValues;
@@ -85,6 +87,11 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     return {
       clock: clockNote === null ? {} : { note: { read: () => clockNote, write } },
       onWanted: (logId, incarnation) => this.app?.wanted(logId, incarnation),
+      keep: (_, batches) => {
+        for (const batch of batches)
+          if (!isLossAt(batch, 0)) this.setAside.push(...valuesIn(batch));
+        return Promise.resolve("set-aside");
+      },
       onAwaited: ({ nodeId }) => void this.awaited.push(nodeId),
     };
   }

@@ -125,6 +125,7 @@ export class ScriptedHost implements ReplicaHost {
   readonly fetchLastCommands = () => Promise.resolve();
   readonly createLost = () => Promise.reject(new Error("No write is lost here"));
   readonly createClosed = this.createLost;
+  readonly setAside = () => Promise.resolve();
   readonly stored = () => null;
   readonly levels = new Levels();
   readonly logs: Map<string, LogEntry[]>;

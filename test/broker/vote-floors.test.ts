@@ -495,3 +495,23 @@ test("a restored one of two voters does not elect the other while a learner may 
   await start(node);
   await expectRecovery(["a", "a", "b"]);
 });
+
+test.each([
+  { last: 5, isLate: false, kept: ["a"] },
+  { last: 5, isLate: true, kept: ["a"] },
+  { last: 3, isLate: false, kept: [] },
+])("a restored replica that has left is set aside if it is the last: %j", async (row) => {
+  const { cluster, moveTo, start } = await written([5]);
+  const node = cluster.node(5);
+  const restore = backUp(node);
+  await moveTo([4]);
+  await cluster.world.run(1_000);
+  await moveTo([row.last]);
+  await cluster.world.run(1_000);
+  restore();
+  if (row.isLate) cluster.network.isolate(5, [1, 2, 3, 4]);
+  await start(node);
+  cluster.network.heal();
+  await cluster.world.run(8_000);
+  expect(node.setAside).toEqual([...row.kept]);
+});

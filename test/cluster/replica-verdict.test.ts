@@ -27,6 +27,7 @@ test.each([
   ["one of two that come", [1, 2], [2, 3], longest],
   ["one of two that go", [2, 3], [1, 2], longest],
   ["one of three", [1, 2, 3], [2, 3], null],
+  ["one of two, where a third that cannot vote has most", [1, 2], [], null],
   ["no voter", [2, 3], [], null],
   ["one that may have committed alone", [1], [1, 2, 3], null],
 ])("floorFor() %s", (_, voters, outgoing, floor) => {

@@ -353,6 +353,13 @@ export const lostWriteMutants: readonly Mutant[] = [
     file: "src/cluster/replica-verdict.ts",
     find: "isVoter(one) && ",
     replace: "",
+    test: "test/cluster/replica-verdict.test.ts",
+  },
+  {
+    id: "a restored node deletes the last records of a partition that has moved away and back",
+    file: "src/broker/partition-logs.ts",
+    find: "await partitions.setAside(logId)",
+    replace: "void logId",
     test: "test/broker/vote-floors.test.ts",
   },
   {
