@@ -7,11 +7,11 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { batchBytes, buildBatch } from "../records/batch-builder.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import type { World } from "../world.ts";
 import type { Broker } from "./broker.ts";
+import { appendIfEndsAt } from "./conditional-append.ts";
 import { emptied } from "./fetch.ts";
 import { verbs } from "./partition-verbs.ts";
 import type { Topics } from "./topics.ts";
@@ -44,7 +44,6 @@ export interface Fold<State> {
 
 /** Folded in one turn of the event loop: about 5 ms. */
 const pageBytes = 256 * 1024;
-const appendMs = 10_000;
 
 export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
   /** When the leader was last asked, by the monotonic clock. */
@@ -91,29 +90,12 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
   }
 
   /** One batch, if the log still ends where the fold did. False: it does not, and nothing was written. */
-  async append(
+  append(
     { topicId, offset }: Pick<Fold<State>, "topicId" | "offset">,
     records: ReturnType<FoldedLog<State>["encode"]>,
   ): Promise<boolean> {
-    const { slabs, broker } = this.#parts;
-    const batch = slabs.allocate(batchBytes(records));
-    try {
-      buildBatch(batch.bytes, records);
-      const conditions = { expectedOffset: offset };
-      const [outcome] = await broker.records.produce({
-        acks: "all",
-        timeoutMs: appendMs,
-        appends: [{ topic: this.#topic, topicId: topicId ?? "", partition: 0, batch, conditions }],
-        trusted: true,
-        internal: true,
-      });
-      if (outcome.ok) return true;
-      if (outcome.code === "expected_offset_mismatch" && outcome.sideEffects === "none")
-        return false;
-      throw faultOf(outcome);
-    } finally {
-      batch.release();
-    }
+    const end = { topic: this.#topic, topicId: topicId ?? "", offset, internal: true } as const;
+    return appendIfEndsAt(this.#parts, end, records);
   }
 
   async #catchUp(): Promise<Fold<State>> {

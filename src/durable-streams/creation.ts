@@ -5,6 +5,7 @@
 // Promise: nobody sees a stream without its first content. After a crash the empty topic is taken by the next try, and a row
 // that stays "creating" expires, unless that content is there. A topic that has records and no row is somebody else's, and is never touched.
 
+import { appendMs } from "../broker/conditional-append.ts";
 import { granted } from "../errors.ts";
 import { sleep } from "../world.ts";
 import { rows, type Fork, type Stream } from "./catalog-table.ts";
@@ -12,7 +13,6 @@ import { deadlineOf } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
 import { isJsonType, mediaTypeOf, topicOf } from "./names.ts";
 import { invalid, Rejection } from "./rejection.ts";
-import { appendMs } from "./stream-log.ts";
 import type { Extent, StreamParts, Streams } from "./streams.ts";
 
 /** What is null is inherited by a fork, or has its default. */

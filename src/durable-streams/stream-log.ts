@@ -5,10 +5,11 @@
 // Left to others: forks, expiry and deletion (streams.ts).
 
 import type { RecordVerbs } from "../broker/broker.ts";
+import { appendIfEndsAt, appendMs } from "../broker/conditional-append.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { batchBytes, buildBatch, type NewRecord } from "../records/batch-builder.ts";
+import { batchBytes, type NewRecord } from "../records/batch-builder.ts";
 import { openRecords, type RecordCursor } from "../records/record-iterator.ts";
 import { nextTurn, sleep, type World } from "../world.ts";
 import { Head, newestStateFrom, type Append, type Verdict } from "./head.ts";
@@ -31,8 +32,6 @@ interface Waiting {
   readonly append: Append;
   readonly answer: PromiseWithResolvers<Outcome>;
 }
-
-export const appendMs = 10_000;
 
 export class StreamLog {
   readonly topic: string;
@@ -161,40 +160,21 @@ export class StreamLog {
 
   /** The outcomes of the first of them, as many as one batch holds. */
   async #writeSome(appends: readonly Append[]): Promise<Outcome[]> {
+    const parts = { slabs: this.#broker.forJobs.slabs, broker: this.#broker };
     const deadline = this.#world.monotonic() + appendMs;
     // The head that is known is tried first. It is the newest if the write succeeds; a refusal alone proves nothing.
     for (let tries = 0; this.#world.monotonic() < deadline; tries += 1) {
       const before = tries === 0 ? this.known : await this.head();
       const { head, records, outcomes } = plan(before, appends, this.#world.now());
       if (records.length > streamLimits.messagesPerStep) await nextTurn(this.#world);
-      if (records.length === 0 ? tries > 0 : await this.#produce(records, before.end)) {
+      const end = { topic: this.topic, topicId: this.#topicId, offset: before.end };
+      if (records.length === 0 ? tries > 0 : await appendIfEndsAt(parts, end, records)) {
         this.#adopt(head);
         return outcomes;
       }
       if (tries > 0) await sleep(this.#world, this.#world.random() * Math.min(tries * 5, 100));
     }
     throw new Fault("overloaded", `Cannot append to ${this.topic}: others keep writing to it`);
-  }
-
-  /** False: the log ends elsewhere, and nothing was written. */
-  async #produce(records: readonly NewRecord[], expectedOffset: number): Promise<boolean> {
-    const batch = this.#broker.forJobs.slabs.allocate(batchBytes(records));
-    try {
-      buildBatch(batch.bytes, records);
-      const place = { topic: this.topic, topicId: this.#topicId, partition: 0 };
-      const [outcome] = await this.#broker.records.produce({
-        acks: "all",
-        timeoutMs: appendMs,
-        appends: [{ ...place, batch, conditions: { expectedOffset } }],
-        trusted: true,
-      });
-      if (outcome.ok) return true;
-      if (outcome.code === "expected_offset_mismatch" && outcome.sideEffects === "none")
-        return false;
-      throw faultOf(outcome);
-    } finally {
-      batch.release();
-    }
   }
 }
 

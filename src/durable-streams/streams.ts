@@ -3,6 +3,7 @@
 // Promise: a call sees all that was answered before it, at whichever node. Offsets are the stream's: a fork's go on from its
 // source's. Methods reject with a Rejection or a Fault. Left to others: creation.ts, lifetimes.ts, who may ask (the door).
 
+import { appendMs } from "../broker/conditional-append.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { Fault, granted } from "../errors.ts";
@@ -16,7 +17,7 @@ import type { Lifetimes } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
 import { topicOf } from "./names.ts";
 import { invalid, Rejection } from "./rejection.ts";
-import { appendMs, StreamLog, type Outcome, type Range } from "./stream-log.ts";
+import { StreamLog, type Outcome, type Range } from "./stream-log.ts";
 
 export interface StreamParts {
   readonly world: World;

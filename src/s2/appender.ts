@@ -5,10 +5,10 @@
 // Promise: an append is acknowledged or refused against the very end that the stream had, at whichever node it came in. Those of
 // one node are written in the order of the calls.
 
+import { appendIfEndsAt, appendMs } from "../broker/conditional-append.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { SlabPool } from "../bytes/slab.ts";
-import { faultOf, granted } from "../errors.ts";
-import { batchBytes, buildBatch, type NewRecord } from "../records/batch-builder.ts";
+import { granted } from "../errors.ts";
 import { nextTurn, sleep, type World } from "../world.ts";
 import { streamRecord, type Catalog, type Stream } from "./catalog.ts";
 import { s2Error, S2Error } from "./errors.ts";
@@ -29,7 +29,6 @@ interface Waiting extends Append, PromiseWithResolvers<AppendAck> {
   readonly from: "caller" | "node";
 }
 
-const appendMs = 10_000;
 const waitingBytesMax = 64 * batchLimits.bytesMax;
 /** With what we add to each record, a batch stays within its topic's max.message.bytes. */
 const groupRecordsMax = 5_000;
@@ -108,10 +107,11 @@ export class Appender {
       const guess = tries === 0 ? this.#log.knownEnd : null;
       const before = guess ?? (await this.#log.end());
       const sequenced = sequence(before, group, world.now());
+      const end = { topic: this.#log.topic, topicId: this.#stream.topicId, offset: before.seqNum };
       if (sequenced.records.length === 0) {
         // Nothing is written that would prove the guess right.
         if (guess === null) return sequenced;
-      } else if (await this.#produce(sequenced.records, before.seqNum)) {
+      } else if (await appendIfEndsAt(this.#parts, end, sequenced.records)) {
         this.#log.knownEnd = sequenced.end;
         await this.#carryOut(sequenced, before);
         return sequenced;
@@ -121,28 +121,6 @@ export class Appender {
       "unavailable",
       `Others kept writing first for ${appendMs} ms; nothing was written`,
     );
-  }
-
-  /** False: the log ends elsewhere, and nothing was written. */
-  async #produce(records: readonly NewRecord[], expectedOffset: number): Promise<boolean> {
-    const { slabs, broker } = this.#parts;
-    const batch = slabs.allocate(batchBytes(records));
-    try {
-      buildBatch(batch.bytes, records);
-      const place = { topic: this.#log.topic, topicId: this.#stream.topicId, partition: 0 };
-      const [outcome] = await broker.records.produce({
-        acks: "all",
-        timeoutMs: appendMs,
-        appends: [{ ...place, batch, conditions: { expectedOffset } }],
-        trusted: true,
-      });
-      if (outcome.ok) return true;
-      if (outcome.code === "expected_offset_mismatch" && outcome.sideEffects === "none")
-        return false;
-      throw faultOf(outcome);
-    } finally {
-      batch.release();
-    }
   }
 
   /** Commands that are written. The token is copied first: a trim may take the last record that tells it. */

@@ -8,7 +8,7 @@ const file = "src/broker/folded-log.ts";
 export const registryMutants: readonly Mutant[] = [
   {
     id: "registry: appends at any offset",
-    file,
+    file: "src/broker/conditional-append.ts",
     find: "{ expectedOffset: offset }",
     replace: "{}",
     test,
