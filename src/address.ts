@@ -27,3 +27,6 @@ export function isLoopback(host: string): boolean {
 export function addressText({ host, port }: Pick<Address, "host" | "port">): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
+
+/** Whether the host stands for every interface: one to listen on, not to tell others. */
+export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";

@@ -5,7 +5,7 @@
 // (src/transport), its certificates (start-tls.ts).
 
 import { readFileSync } from "node:fs";
-import { parseAddress, type Address } from "../address.ts";
+import { isWildcard, parseAddress, type Address } from "../address.ts";
 import { optionTable, peerOptionNames, type Options } from "../options.ts";
 import { isRegionName, placeName } from "../cluster/regions.ts";
 import type { PeerOptions } from "../node/peering.ts";
@@ -86,19 +86,17 @@ function addressOf(text: string): Address {
   return address;
 }
 
-const isWildcard = ({ host }: Address): boolean => host === "0.0.0.0" || host === "::";
-
 /** null: the address that the port is bound to. */
 function advertisedPeer(peer: Address, { advertisePeer }: Options): PeerOptions["advertisePeer"] {
   if (advertisePeer === null) {
-    if (!isWildcard(peer)) return null;
+    if (!isWildcard(peer.host)) return null;
     throw new WrongUsage(
       `--peer ${peer.host}:${peer.port} is every address of this machine; which one should the other nodes call?\n` +
         "Name it: --advertise-peer HOST:PORT",
     );
   }
   const told = addressOf(advertisePeer);
-  if (told.port !== 0 && !isWildcard(told)) return { host: told.host, port: told.port };
+  if (told.port !== 0 && !isWildcard(told.host)) return { host: told.host, port: told.port };
   throw new WrongUsage(
     `--advertise-peer must be an address that other nodes can call, got "${advertisePeer}"`,
   );

@@ -3,7 +3,7 @@
 // Promise: nothing is written; a node that joins knows the cluster's authority before it says anything secret.
 
 import { hostname, networkInterfaces } from "node:os";
-import { addressText, parseAddress } from "../address.ts";
+import { addressText, isWildcard, parseAddress } from "../address.ts";
 import { ClusterTls } from "../node/cluster-tls.ts";
 import { authorityFile, readOrNull } from "../node/data-folder.ts";
 import { findAuthority, withPatience, type Joining } from "../node/joining.ts";
@@ -127,8 +127,6 @@ function fingerprintIn(dir: string, pem: string): string {
     });
   }
 }
-
-const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
 /** Every name under which a client or a peer may call this node. */
 function namesOf(options: Options): readonly string[] {

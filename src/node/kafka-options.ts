@@ -1,6 +1,6 @@
 // Where a node speaks Kafka's protocol, and what it tells others of that.
 
-import { addressText } from "../address.ts";
+import { addressText, isWildcard } from "../address.ts";
 
 export interface KafkaOptions {
   /** Port 0: any free one. */
@@ -20,8 +20,6 @@ export interface KafkaOptions {
 
 /** How many ports are tried, the first one among them. */
 export const kafkaPortsTried = 100;
-
-const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
 /** "host:port" that the other nodes of a cluster tell their clients; of "every address" the host of the peer port. */
 export function advertisedKafka({ listen, advertise }: KafkaOptions, peerHost: string): string {

@@ -2,7 +2,7 @@
 // network on which they meet: HTTP/2 between processes, or one in memory for tests (PeerNetwork is that seam).
 
 import type { Fetch } from "../../edge/client/client.ts";
-import type { Address } from "../address.ts";
+import { isWildcard, type Address } from "../address.ts";
 import { Fault, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { NodeKey } from "../node-key.ts";
@@ -114,8 +114,6 @@ export async function processNetwork(
       askToJoin({ world, address, secret, tls, key, invitations, request }),
   };
 }
-
-const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
 /** The URL to tell others for a door that is bound to `http`: what was advertised; else the address itself; of "every
  *  address" the host under which the peers reach this node. null when only this machine could use it and the peers are
