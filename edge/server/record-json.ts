@@ -121,7 +121,7 @@ function notTheLine({ column, what }: JsonFault): Refusal {
   ]);
 }
 
-export function invalidRecords(detail: string, errors: readonly InputError[]): Refusal {
+function invalidRecords(detail: string, errors: readonly InputError[]): Refusal {
   return refuse("invalid_request", detail, { members: { errors } });
 }
 

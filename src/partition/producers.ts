@@ -120,7 +120,7 @@ export function stateFor<T>(
 }
 
 /** Last sequence of a batch; wraps like Kafka's DefaultRecordBatch.incrementSequence. */
-export function lastSequenceOf(batch: ProducerBatch): number {
+function lastSequenceOf(batch: ProducerBatch): number {
   return (batch.baseSequence + batch.recordCount - 1) % sequenceCount;
 }
 

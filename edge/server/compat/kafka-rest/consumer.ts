@@ -25,7 +25,7 @@ import {
 import { byTopic, keyOf, type KnownPlace } from "./places.ts";
 
 /** How long a request waits to hear that the answer before it has gone out, ms; then those records count as not delivered. */
-export const handOutMsMax = 3_000;
+const handOutMsMax = 3_000;
 
 export interface PlacedOffset extends KnownPlace {
   readonly offset: number;
