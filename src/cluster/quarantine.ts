@@ -85,6 +85,8 @@ export class Quarantine {
   #held = new Map<string, number>();
   /** Incarnation of the metadata's replica by whose current state #held was chosen; 0: none yet. */
   #chosenBy = 0;
+  /** Logs whose replica is being put on the disk: the host does not know of it yet, and would create another. */
+  readonly #creating = new Set<string>();
   /** Set until the round that it starts is over. */
   #timer: Timer | null = null;
   /** Monotonic ms. */
@@ -108,6 +110,7 @@ export class Quarantine {
   /** Whether the log's replica must be neither opened nor created now. Cost as a rule: O(1). */
   holds(logId: string): boolean {
     const { host, isRecovering } = this.#parts;
+    if (this.#creating.has(logId)) return true;
     // With another that is created as a voter it would elect a leader beside the copy that the recovery has chosen.
     if (isRecovering?.() === true && host.incarnationOf(logId) === null) return true;
     const isUnsure = host.recollection?.isWaiting === true || (!this.#isChosen && this.#hasLost);
@@ -278,7 +281,7 @@ export class Quarantine {
     const configuration = newestConfiguration([copy, ...told]);
     // One that is open when it is marked stays silent until the next start.
     if (host.replica(logId) !== null) return { kind: "replace" };
-    if (stored === null) return { kind: "create", configuration };
+    if (stored === null) return { kind: "create" };
     if (told.some(({ leads }) => leads)) return { kind: "replace" };
     // A recovery has counted on its silence. A warning would take the floor away.
     if (isRecovering?.() === true || host.recollection?.isWaiting === true) return { kind: "wait" };
@@ -298,7 +301,7 @@ export class Quarantine {
     if (this.#candidate(logId)?.own.raftId !== own.raftId) return;
     try {
       if (verdict.kind === "admit") await this.#admit(candidate, verdict);
-      else if (verdict.kind === "create") await this.#adopt(candidate, verdict.configuration);
+      else if (verdict.kind === "create") await this.#adopt(candidate, own.configuration);
       else if (verdict.kind !== "wait") await this.#giveUp(candidate);
       if (verdict.kind === "vote") await this.#letVote(candidate, verdict);
     } catch (error) {
@@ -346,10 +349,22 @@ export class Quarantine {
     const { incarnation } = replicaOf(own.raftId);
     const known = { ...newer, changes: own.configuration.changes.filter((at) => at > newer.index) };
     const stored = host.stored(logId);
-    if (stored === null) return await host.createClosed(logId, incarnation, known);
+    if (stored === null) return await this.#create(logId, incarnation, known);
     const isNews = newer.index > own.configuration.index || stored.configuration === null;
     if (isNews && stored.incarnation === incarnation && host.replica(logId) === null)
       await journal.enqueue({ replica: stored.replica, configuration: encodeConfiguration(known) });
+  }
+
+  async #create(logId: string, incarnation: number, known: KnownConfiguration): Promise<void> {
+    const { host } = this.#parts;
+    this.#creating.add(logId);
+    try {
+      await host.createClosed(logId, incarnation, known);
+      // Whoever has called it gone meanwhile found nothing to remove.
+      if (!this.#candidate(logId)?.stored) await host.remove(logId);
+    } finally {
+      this.#creating.delete(logId);
+    }
   }
 
   async #giveUp({ logId, own, stored }: Candidate): Promise<void> {

@@ -3,7 +3,8 @@
 // Forgetting does harm in one way: the replica completes a quorum in which nobody has the longest log. That takes a third replica.
 //
 //   nobody is ahead of it      it goes on
-//   it is the only voter       it goes on without the learners that are ahead: what it lost had one copy
+//   it is the only voter       it goes on without the learners that are ahead: what it lost had one copy. Not if it knows
+//                              other voters, or a learner may have become one
 //   there is one other         it goes on: nobody is elected without that one
 //   there are more             it is replaced. Where the log needs its vote for that, it votes above a floor, if a safe one is known
 //
@@ -43,8 +44,9 @@ export interface Reach extends LogEnd {
 
 export type Verdict =
   | { readonly kind: "wait" | "replace" }
-  /** It is not on the disk. It is put there empty, to be marked: the log may need its vote. */
-  | { readonly kind: "create"; readonly configuration: KnownConfiguration }
+  /** It is not on the disk. It is put there empty, to be marked: the log may need its vote. It knows only the first voters:
+   *  with newer ones it would look up to date after a crash. */
+  | { readonly kind: "create" }
   /** It has the mark of a lost vote, and takes part until it is replaced (consensus/vote-floor.ts). */
   | { readonly kind: "vote"; readonly floor: Reach; readonly configuration: KnownConfiguration }
   | {
@@ -66,8 +68,12 @@ export function verdictOn(
   if (ahead.length === 0) return { kind: "admit" };
   const configuration = newestConfiguration([own, ...ahead]);
   const voters = votersOf(configuration.state);
-  if (voters.length === 1 && voters[0] === own.raftId)
+  if (voters.length === 1 && voters[0] === own.raftId) {
+    const hasFormerVoters = votersOf(own.configuration.state).some((id) => id !== own.raftId);
+    if (hasFormerVoters || ahead.some((one) => endsBehindChange(one, configuration.index)))
+      return null;
     return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
+  }
   // Whatever the newest configuration says: a third may have missed its removal, or have been promoted since.
   if (hasThird || voters.length > 2) return null;
   if (!voters.includes(own.raftId)) return { kind: isVoter(own) ? "wait" : "admit" };
@@ -126,6 +132,10 @@ function isWitnessed(own: LogCopy, others: readonly LogCopy[], mayLack: boolean)
 /** One of them has a change of configuration behind that index. */
 const isChanging = (copies: readonly LogCopy[], index: number): boolean =>
   copies.some(({ configuration }) => configuration.changes.some((at) => at > index));
+
+/** It has entries behind a change after that index. If that was its promotion, they may have been committed with its help. */
+const endsBehindChange = ({ configuration, lastIndex }: LogCopy, index: number): boolean =>
+  configuration.changes.some((at) => at > index && at < lastIndex);
 
 const isVoter = ({ raftId, configuration }: LogCopy): boolean =>
   votersOf(configuration.state).includes(raftId);

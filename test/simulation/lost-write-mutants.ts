@@ -421,9 +421,45 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a replica that a copy lacks is given up although its vote is needed",
     file: "src/cluster/quarantine.ts",
-    find: '{ kind: "create", configuration }',
+    find: '{ kind: "create" }',
     replace: '{ kind: "replace" }',
     test: "test/broker/vote-floors.test.ts",
+  },
+  {
+    id: "a closed replica outlives its topic",
+    file: "src/cluster/quarantine.ts",
+    find: "!this.#candidate(logId)?.stored",
+    replace: "false",
+    test: "test/broker/closed-replicas.test.ts",
+  },
+  {
+    id: "a closed replica is overtaken by its successor",
+    file: "src/cluster/quarantine.ts",
+    find: "this.#creating.has(logId)",
+    replace: "false",
+    test: "test/broker/closed-replicas.test.ts",
+  },
+  {
+    id: "a closed replica looks up to date before it is marked",
+    file: "src/cluster/quarantine.ts",
+    find: "(candidate, own.configuration)",
+    replace:
+      "(candidate, newestConfiguration([own, ...[...answers.values()].flatMap((one) => one?.get(logId) ?? [])]))",
+    test: "test/broker/closed-replicas.test.ts",
+  },
+  {
+    id: "a seeming sole voter goes on with former voters",
+    file: "src/cluster/replica-verdict.ts",
+    find: "hasFormerVoters ||",
+    replace: "",
+    test: "test/broker/closed-replicas.test.ts",
+  },
+  {
+    id: "a seeming sole voter gives up a promoted learner",
+    file: "src/cluster/replica-verdict.ts",
+    find: "at < lastIndex",
+    replace: "false",
+    test: "test/broker/closed-replicas.test.ts",
   },
   {
     id: "a recovery counts on a marked replica without a successor",

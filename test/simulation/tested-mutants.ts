@@ -442,8 +442,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a sole voter is born again beside those that it let in",
     file: "src/cluster/quarantine.ts",
-    find: "host.createClosed(logId, incarnation, known)",
-    replace: "host.createClosed(logId, incarnation, own.configuration)",
+    find: "this.#create(logId, incarnation, known)",
+    replace: "this.#create(logId, incarnation, own.configuration)",
     test: "test/broker/restored-folders.test.ts",
   },
   {

@@ -1,0 +1,127 @@
+// What the quarantine keeps closed: replicas that a restored folder lacks, and those that only seem to decide alone.
+
+import { expect, test } from "bun:test";
+
+import { placeOf } from "../../src/cluster/initial-members.ts";
+import { refuse } from "../../src/errors.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+import { move } from "./lost-vote-sweep.ts";
+import { backUp, written } from "./written-partition.ts";
+
+/** Node 5 lacks its replica. The write that creates it lasts until `finish`. */
+async function duringCreation() {
+  const whole = await written([4]);
+  const { cluster, moveTo, write, start } = whole;
+  const node = cluster.node(5);
+  const restore = backUp(node);
+  await moveTo([4, 5]);
+  await write("b");
+  restore();
+  cluster.network.isolate(5, [4]);
+  await start(node);
+  const { journal } = node;
+  const enqueue = journal.enqueue.bind(journal);
+  const [begun, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  journal.enqueue = (queued) => {
+    if (journal.state(queued.replica).logId !== whole.logId) return enqueue(queued);
+    journal.enqueue = enqueue;
+    begun.resolve();
+    return enqueue(queued).then((done) => finished.promise.then(() => done));
+  };
+  cluster.network.heal();
+  await cluster.until(begun.promise);
+  return { ...whole, node, finish: finished.resolve };
+}
+
+test("a replica goes whose topic is deleted while it is being created", async () => {
+  const { cluster, logId, node, finish } = await duringCreation();
+  must(await cluster.until(cluster.broker(1).topics.delete("t")));
+  await cluster.world.run(500);
+  finish();
+  await cluster.world.run(8_000);
+  expect(node.host.incarnationOf(logId)).toBeNull();
+  expect(node.broker.controller.state.deletionsAwaiting(5).size).toBe(0);
+});
+
+test("no successor overtakes a replica that is being created", async () => {
+  const { cluster, logId, node, write, finish } = await duringCreation();
+  const { controller } = cluster.node(1).broker;
+  const [, replica] = controller.state.topic("t")!.assignments[0];
+  const command = { kind: "replaceReplica", ...placeOf(logId)!, replica } as const;
+  must(await cluster.until(controller.submit(command)));
+  await cluster.eventually("the successor", () => node.broker.controller.state.unsettled > 0);
+  await cluster.until(cluster.append(5, "t", ["x"], { timeoutMs: 500 }));
+  finish();
+  await cluster.eventually("the replacement", () => controller.state.unsettled === 0);
+  await write("c");
+});
+
+test("a crash between a replica's creation and its mark does not end the doubt", async () => {
+  const cluster = await BrokerCluster.of(5);
+  const [{ broker }, , lagging, holder, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  must(await cluster.until(broker.topics.create({ name: "t", replicas: [[4, 5]] })));
+  const logId = `${broker.topics.named("t")!.topicId}/0`;
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await move(cluster, 1, [4, 5, 3]);
+  await cluster.world.run(4_000);
+  lagging.crash();
+  must(await cluster.until(cluster.append(1, "t", ["b"])));
+  restore();
+  // Nobody remembers its disk.
+  for (const node of cluster.living) node.crash();
+  cluster.network.isolate(3, [4]);
+  await cluster.until(Promise.all(cluster.nodes.slice(0, 4).map((node) => node.start())));
+  await cluster.world.run(3_000);
+  await cluster.until(loser.start());
+  await cluster.eventually("the creation", () => loser.host.stored(logId));
+  loser.crash();
+  holder.crash();
+  await cluster.until(loser.start());
+  await cluster.until(cluster.append(3, "t", ["x"], { timeoutMs: 8_000 }));
+  cluster.network.heal();
+  await cluster.until(holder.start());
+  await cluster.world.run(10_000);
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b"]);
+});
+
+test("a restored sole voter gives up no learner that may have its vote by now", async () => {
+  const { cluster, logId, start, expectRecovery } = await written([5]);
+  const node = cluster.node(5);
+  const restore = backUp(node);
+  const leader = node.host.replica(logId)!;
+  const { lastIndex } = leader;
+  node.diskMs.append = 100;
+  await move(cluster, 1, [5, 4]);
+  await cluster.eventually("the promotion", () => leader.lastIndex === lastIndex + 2);
+  const appended = cluster.append(5, "t", ["b"]);
+  await cluster.world.run(30);
+  cluster.network.isolate(5, [4]);
+  must(await cluster.until(appended));
+  await cluster.world.run(500);
+  restore();
+  cluster.network.heal();
+  node.diskMs.append = 1;
+  await start(node);
+  node.crash();
+  await start(node);
+  await expectRecovery(["a", "b"]);
+});
+
+test("a copy from before it became the only voter elects none of its former voters", async () => {
+  const { cluster, logId, write, start, moveTo, expectRecovery } = await written([5, 4]);
+  const [, , , lagging, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await moveTo([5, 4, 3]);
+  await cluster.world.run(500);
+  lagging.crash();
+  await write("b");
+  loser.host.replica(logId)!.confirmMembers = () =>
+    Promise.resolve(refuse("request_timed_out", "a test says so"));
+  await move(cluster, 1, [5]);
+  await cluster.world.run(5_000);
+  restore();
+  await start(lagging, loser);
+  await expectRecovery(["a", "b"]);
+});
