@@ -137,7 +137,7 @@ export interface RecoveryParts {
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
   readonly survivor: Survivor;
-  readonly quarantine?: Pick<Quarantine, "keepSilent" | "holds" | "doubts"> | null;
+  readonly quarantine?: Pick<Quarantine, "keepSilent" | "doubts"> | null;
 }
 
 export class Recovery {
@@ -391,8 +391,7 @@ export class Recovery {
     const { controller, nodeId, quarantine } = this.#parts;
     if (log.voteFloor !== null || !hasLostVote(log)) return false;
     if (quarantine?.doubts(log.logId) === true) return true;
-    const isHeld = quarantine?.holds(log.logId) === true;
-    if (!isHeld && controller.state.nodes.get(nodeId)?.quarantined !== true) return false;
+    if (controller.state.nodes.get(nodeId)?.quarantined !== true) return false;
     const newest = initialMembersOf(controller.state, log.logId, nodeId);
     return newest !== null && newest.incarnation > log.incarnation;
   }

@@ -398,13 +398,6 @@ export const lostWriteMutants: readonly Mutant[] = [
     test: "test/broker/vote-floors.test.ts",
   },
   {
-    id: "a recovery counts on a replica that is kept closed",
-    file: "src/cluster/recovery.ts",
-    find: "!isHeld && ",
-    replace: "",
-    test: "test/broker/vote-floors.test.ts",
-  },
-  {
     id: "a verdict on one of two voters overlooks a third",
     file: "src/cluster/replica-verdict.ts",
     find: "hasThird ||",
@@ -462,7 +455,7 @@ export const lostWriteMutants: readonly Mutant[] = [
     test: "test/broker/closed-replicas.test.ts",
   },
   {
-    id: "a recovery counts on a marked replica without a successor",
+    id: "a recovery counts on a replica that is kept closed",
     file: "src/cluster/recovery.ts",
     find: "quarantine?.doubts(log.logId) === true",
     replace: "false",
