@@ -6,7 +6,7 @@
 // Promise: the rows are durable before the file goes; what dies or is cut meanwhile is left out. Left to others: when,
 // and the segments themselves.
 
-import { controlRow, movedRow, packSealed, type SealedTo } from "./control-rows.ts";
+import { controlRow, damageRow, movedRow, packSealed, type SealedTo } from "./control-rows.ts";
 import type { LogRow } from "./frame.ts";
 import { nowhere, type LogTable } from "./log-table.ts";
 import type { Reading } from "./reading.ts";
@@ -77,7 +77,12 @@ export class FullFiles {
   /** Segments hold these logs up to there: durable when it settles. */
   async noteSealed(ends: readonly SealedTo[]): Promise<void> {
     const row = controlRow("sealed", { meta: packSealed(ends) });
-    if (ends.length > 0) await this.#parts.writer.note([{ log: -1, row }]);
+    // No flat file will tell a start where a hole right behind begins (recovery.ts).
+    const holes = ends.flatMap(([log, lastIndex]) => {
+      const range = this.#parts.table.logs.get(log)?.damageAt(lastIndex + 1);
+      return range === undefined ? [] : { log, row: damageRow(range) };
+    });
+    if (ends.length > 0) await this.#parts.writer.note([...holes, { log: -1, row }]);
   }
 
   /** Writes again what the file still has of a log. */

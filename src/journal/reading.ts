@@ -307,7 +307,7 @@ const passedBytesMax = 2 * 1024 * 1024;
 
 /** What is known of a lost entry. */
 function rangeAt(log: ReplicaLog, index: number): DamagedRange {
-  const known = log.damagedRanges.find((one) => one.firstIndex <= index && one.lastIndex >= index);
+  const known = log.damageAt(index);
   const firstOffset = log.rows.baseOffset(index);
   const bounds = { firstIndex: index, lastIndex: index, firstOffset, nextOffset: firstOffset };
   return known ?? { ...bounds, detail: "it is missing" };

@@ -279,6 +279,9 @@ const placeOf = (
 /** Entries that no file has are lost. Called when the last frame's rows were followed too. */
 export function nameHoles(log: ReplicaLog): void {
   const { rows } = log;
+  // Its offset is the checkpoint's: too low if the entries before it were sealed since.
+  const noted = log.damageAt(rows.first)?.firstOffset ?? 0;
+  if (noted > log.flatOffset && noted <= log.nextOffset) rows.offsetOfHole(rows.first, noted);
   for (let index = rows.first; index < rows.end; index++) {
     if (rows.file(index) !== 0) continue;
     const firstIndex = index;

@@ -145,6 +145,10 @@ export class ReplicaLog implements ReplicaState {
     return { log: this.sealedAs, logId: this.logId };
   }
 
+  damageAt(index: number): DamagedRange | undefined {
+    return this.damagedRanges.find((one) => one.firstIndex <= index && index <= one.lastIndex);
+  }
+
   /** Remembers a loss once. Returns whether it is news. */
   noteDamage(range: DamagedRange): boolean {
     const known = this.damagedRanges.some(
@@ -238,19 +242,19 @@ export class ReplicaLog implements ReplicaState {
 
   /** An entry was written again elsewhere. Ignored unless the log has exactly this one. */
   move(entry: EntryNumbers, kind: number, place: RowPlace): void {
-    const { index } = entry;
-    if (index < this.rows.first || index > this.lastIndex) return;
-    if (this.termAt(index) === entry.term) this.rows.set(entry, kind, place);
+    const { rows } = this;
+    const { index, baseOffset, offsetCount } = entry;
+    if (index < rows.first || index > this.lastIndex || this.termAt(index) !== entry.term) return;
+    rows.set(entry, kind, place);
+    if (index + 1 < rows.end) rows.offsetOfHole(index + 1, baseOffset + offsetCount);
   }
 
   /** At a start: an older file has the entry too. The newest one that has it counts. */
   locate(entry: EntryNumbers, kind: number, place: RowPlace): void {
     const { rows } = this;
-    const { index, baseOffset, offsetCount } = entry;
-    if (index < rows.first || index >= rows.end || this.termAt(index) !== entry.term) return;
-    if (rows.file(index) !== 0 && rows.file(index) !== place.file) return;
-    this.move(entry, kind, place);
-    if (index + 1 < rows.end) rows.offsetOfHole(index + 1, baseOffset + offsetCount);
+    const { index } = entry;
+    if (index < rows.first || index >= rows.end) return;
+    if (rows.file(index) === 0 || rows.file(index) === place.file) this.move(entry, kind, place);
   }
 
   locatePart(index: number, number: number, place: RowPlace): void {

@@ -1,11 +1,11 @@
 // A flipped bit in a flat file costs the entry that it hit, whatever happens around it: no other, and it is never served.
 
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import type { Journal } from "../../src/journal/journal.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import type { JournalSettings } from "../../src/journal/settings.ts";
-import { logIndex, term } from "../../src/quantities.ts";
+import { logIndex, offset, term } from "../../src/quantities.ts";
 import { batchOf } from "../partition/batches.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { entryOf } from "./entries.ts";
@@ -75,4 +75,28 @@ test("the last answered flush gets no new sums when a torn one lies behind it", 
   after.flipStates();
   const found = await open(after);
   expect(await world.until(readState(found, found.state(replica)))).toBeNull();
+});
+
+// The entries before the hole are written again, sealed, or sealed with it.
+describe.each(["a start", "sealing"])("a lost flush that %s has found", (finder) => {
+  test.each([0, 1, 2, 3])("keeps its offsets at a restart, with %d committed", async (commit) => {
+    const { world, store, open, journal, replica, append } = await threeEntries({
+      fileRowsMax: 12,
+    });
+    const hardState = { term: term(1), vote: 1, commit: logIndex(commit) };
+    await world.until(journal.enqueue({ replica, hardState }));
+    await append(4);
+    store.loseFlush({ log: replica, index: 3 });
+    const running = finder === "sealing" ? store : store.crash("power");
+    const first = finder === "sealing" ? journal : await open(running);
+    if (finder === "sealing") for (let index = 5; index < 14; index += 1) await append(index);
+    await world.run(3_000);
+    expect(first.metrics()["files_sealed"]).toBeGreaterThan(0);
+    const found = await open(running.crash("power"));
+    const holes = found.state(replica).damage.filter(({ index }) => index !== null);
+    const range = { from: { offset: offset(1) }, endIndex: logIndex(3) };
+    const page = await world.until(found.read({ replica, ...range, maxBytes: 1, dataOnly: true }));
+    expect(page.entries).toMatchObject([{ index: 2 }]);
+    expect(holes).toMatchObject([{ index: 3, baseOffset: 2, offsetCount: 1 }]);
+  });
 });

@@ -6,6 +6,20 @@ const test = "test/simulation/lost-writes.test.ts";
 
 export const lostWriteMutants: readonly Mutant[] = [
   {
+    id: "a hole takes the offsets of the entries that were written again before it",
+    file: "src/journal/replica-log.ts",
+    find: "if (index + 1 < rows.end) rows.offsetOfHole(",
+    replace: "if (index + 1 < rows.end && place.file === 1) rows.offsetOfHole(",
+    test: "test/journal/damage-alone.test.ts",
+  },
+  {
+    id: "a hole takes the offsets of the entries that were sealed before it",
+    file: "src/journal/full-files.ts",
+    find: "[...holes, { log: -1, row }]",
+    replace: "[{ log: -1, row }]",
+    test: "test/journal/damage-alone.test.ts",
+  },
+  {
     id: "a sole voter cuts its log without a copy of its state",
     file: "src/consensus/state-store.ts",
     find: "await this.#keepCopy(cutIndex);",
