@@ -20,6 +20,7 @@
 // voter, which needs nobody to acknowledge, also waits for current metadata, and one or two voters are compared if that names
 // further replicas. Left to others: the comparison (replica-verdict.ts), removing what was replaced (reconciler.ts).
 
+import { endsBeforeCommit } from "../consensus/committed-index.ts";
 import {
   encodeConfiguration,
   initialConfiguration,
@@ -283,6 +284,8 @@ export class Quarantine {
     if (host.replica(logId) !== null) return { kind: "replace" };
     if (stored === null) return { kind: "create" };
     if (told.some(({ leads }) => leads)) return { kind: "replace" };
+    // It takes no part, whatever its floor.
+    if (endsBeforeCommit(stored)) return { kind: "replace" };
     // A recovery has counted on its silence. A warning would take the floor away.
     if (isRecovering?.() === true || host.recollection?.isWaiting === true) return { kind: "wait" };
     const own = { ...copy, isEndUnsure: stored.lossesAtEnd > 0 || this.#hasLost };

@@ -358,6 +358,21 @@ test.each([{ to: [5, 4, 3] }, { to: [5, 4] }])(
   },
 );
 
+test("a node starts that has lost a committed change which left it one of two voters", async () => {
+  const { cluster, logId, start, expectRecovery } = await written([5, 3, 4]);
+  const node = cluster.node(5);
+  const leader = node.host.replica(logId)!;
+  // That would append an entry behind the change.
+  leader.confirmMembers = () => Promise.resolve(refuse("request_timed_out", "a test says so"));
+  await move(cluster, 1, [5, 3]);
+  await cluster.world.run(3_000);
+  const { number, lastIndex } = leader;
+  node.crash();
+  node.store.loseFlush({ log: number, index: lastIndex });
+  await start(node);
+  await expectRecovery(["a"]);
+});
+
 type Written = Awaited<ReturnType<typeof written>>;
 
 /** Node 5 loses a flush of another log, which marks its replicas. "t" gets "a" twice more. */

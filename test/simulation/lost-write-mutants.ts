@@ -6,6 +6,13 @@ const test = "test/simulation/lost-writes.test.ts";
 
 export const lostWriteMutants: readonly Mutant[] = [
   {
+    id: "a replica that ends before its commit index gets a vote floor",
+    file: "src/cluster/quarantine.ts",
+    find: "if (endsBeforeCommit(stored))",
+    replace: "if (false)",
+    test: "test/broker/vote-floors.test.ts",
+  },
+  {
     id: "a hole takes the offsets of the entries that were written again before it",
     file: "src/journal/replica-log.ts",
     find: "if (index + 1 < rows.end) rows.offsetOfHole(",
