@@ -1,37 +1,67 @@
 // Partitions move among one to three replicas, their lines break in the middle of changes, and one node comes back from an older copy.
 //
-//   bun test/broker/broken-moves.ts [--seeds N] [--from N] [--trace PARTITION]        broken-moves.test.ts runs a few
+//   bun test/broker/broken-moves.ts [--seeds N] [--from N] [--trace PARTITION] [--twists A,B|drawn]        broken-moves.test.ts runs a few
 //
 // The other simulators hardly ever stop a change between its entry and its commit. Here each log has lines of its own, which break
 // at just such messages. Node 1 holds no partition and never stops, so the restored node is always warned.
 //
-// Afterwards each partition goes on, by itself or after `cluster recover`, and its replicas agree. They have every acknowledged
-// record. The exception is a partition whose only voter was the restored node at its last commit: that keeps what the copy has.
-// In every fourth world the node only crashes: there nothing may be lost, and nobody runs `cluster recover`.
+// Afterwards each partition goes on, by itself or after `cluster recover`, and its replicas agree. They have every record that was
+// acknowledged or read, once and at its offset.
+// The exception is a partition whose only voter was the restored node at its last commit: that keeps what the copy has.
+// In every fourth world the node only crashes: there nothing may be lost, and `cluster recover` finds nothing to do.
 
 import { parseArgs } from "node:util";
 
 import type { Message } from "../../raft/types.ts";
 import { logIdOf, placeOf } from "../../src/cluster/initial-members.ts";
-import { copyOf } from "../../src/cluster/peer-copies.ts";
 import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
-import { nodeOf, raftIdOf, replicaOf } from "../../src/consensus/identity.ts";
+import { nodeOf, raftIdOf } from "../../src/consensus/identity.ts";
 import { releaseBatches, type Payload } from "../../src/consensus/payload.ts";
 import { hasLostVote } from "../../src/consensus/recollection.ts";
 import { compareEnds } from "../../src/consensus/vote-floor.ts";
 import { refuse } from "../../src/errors.ts";
+import { rowKinds } from "../../src/journal/control-rows.ts";
 import { Stream } from "../world/random.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
+import { committedEndOf, namesOf, recordsOn, traceReplica } from "./replica-views.ts";
 
 const partitionCount = 16;
-const restoredId = 5;
-const otherIds = [2, 3, 4];
-const holderIds = [...otherIds, restoredId];
+
+/** What else a world may have. */
+const allTwists = [
+  "calm", // all moves have ended at the restore, as the docs ask for
+  "crashes", // of the restored node, in the middle of its quarantine
+  "cuts", // between whole nodes
+  "deletions", // of records, so that followers need snapshots
+  "full", // the restored node's disk
+  "hasty", // `cluster recover` while lines are broken
+  "idle", // half of the partitions get no writes in a round
+  "lostFlush", // instead of the restore
+  "next", // afterwards another node is restored, from a copy of the same time
+  "readers", // at each replica
+  "removal", // of the restored node, by force
+  "twice", // the same copy is put back again, or one from the quarantine
+  "wide", // up to five replicas
+] as const;
+type Twist = (typeof allTwists)[number];
+
+interface Options {
+  /** The partition whose replicas are printed after each step. */
+  readonly traced?: number;
+  readonly twists?: readonly Twist[];
+}
 
 interface Acknowledged {
   readonly value: string;
   readonly offset: number;
+}
+
+/** Of the restored node's folder. */
+interface Copy {
+  readonly store: BrokerNode["store"];
+  /** By partition. */
+  readonly ends: readonly ReturnType<typeof committedEndOf>[];
 }
 
 /** One partition, and the lines between its replicas. */
@@ -39,6 +69,15 @@ class Log {
   readonly partition: number;
   readonly logId: string;
   acknowledged: Acknowledged[] = [];
+  /** Records before this offset may have been deleted. */
+  deletedEnd = 0;
+  isIdle = false;
+  /** It was alone at a restore. */
+  isExposed = false;
+  /** The docs allow that it needs `cluster recover`: it has moved at the restore or since, or has a second fault. */
+  mayBeLost = false;
+  /** `cluster recover` called it lost, without one of those reasons. */
+  wasGivenUp = false;
   /** The restored node was its only voter, and nothing has been committed with others since. */
   wasAlone = false;
   /** That a line breaks at a message about a change. */
@@ -64,6 +103,10 @@ class BrokenMoves {
   readonly #cluster: BrokerCluster;
   readonly #random: Stream;
   readonly #traced: number;
+  readonly #twists: readonly Twist[];
+  #restoredId = 5;
+  #removed: BrokerNode | null = null;
+  readonly #holderIds: readonly number[];
   /** False: nodes only crash. */
   readonly #forgets: boolean;
   #logs: readonly Log[] = [];
@@ -71,7 +114,9 @@ class BrokenMoves {
   /** Partitions that needed `cluster recover`. */
   recovered = 0;
 
-  constructor(cluster: BrokerCluster, traced: number) {
+  constructor(cluster: BrokerCluster, { traced = -1, twists = [] }: Options) {
+    this.#twists = twists;
+    this.#holderIds = cluster.nodes.slice(1).map(({ nodeId }) => nodeId);
     this.#cluster = cluster;
     this.#random = new Stream(cluster.world.seed, "broken moves");
     this.#traced = traced;
@@ -83,28 +128,34 @@ class BrokenMoves {
     const [cluster, random] = [this.#cluster, this.#random];
     // A topic keeps as many replicas as it began with.
     const first = random.pick([1, 1, 1, 2]);
-    const replicas = Array.from({ length: partitionCount }, () => random.some(holderIds, first));
+    const replicas = Array.from({ length: partitionCount }, () =>
+      random.some(this.#holderIds, first),
+    );
     must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })));
     this.#logs = replicas.map((_, partition) => new Log(this.#topic.topicId, partition));
     for (let left = random.between(1, 2); left > 0; left -= 1) await this.#moveRound(first);
-    const node = cluster.node(restoredId);
-    const copy = node.store.copy();
-    const ends = this.#logs.map(({ logId }) => committedEndOf(node, logId));
-    this.#trace("copied");
+    let copy = this.#copy();
+    const next = this.#draws("next") ? this.#copy(4) : null;
     for (let left = random.between(1, 3); left > 0; left -= 1) await this.#moveRound(first);
-    // Peers learn once a heartbeat how far its disk has come.
-    await cluster.world.run(400);
-    this.#trace("before the restore");
-    const exposed = this.#logs.filter((log) => this.#isAlone(log) || log.wasAlone);
-    for (const log of this.#forgets ? exposed : []) {
-      const { incarnation, end } = ends[log.partition];
-      const kept = incarnation === node.host.incarnationOf(log.logId) ? end : 0;
-      log.acknowledged = log.acknowledged.filter(({ offset }) => offset < kept);
+    if (this.#draws("calm")) await this.#heal();
+    await this.#restore(copy);
+    if (this.#draws("twice")) {
+      await this.#restart(cluster.node(this.#restoredId));
+      await cluster.world.run(random.below(1_000));
+      if (random.chance(0.5)) copy = this.#copy();
+      await this.#restartRound(first);
+      await this.#restore(copy);
     }
-    node.crash();
-    if (this.#forgets) node.store = copy;
     for (let left = random.between(1, 3); left > 0; left -= 1) await this.#restartRound(first);
+    if (next === null && this.#forgets && this.#draws("removal")) await this.#remove();
     await this.#heal();
+    if (next !== null) {
+      this.#restoredId = 4;
+      for (const log of this.#logs) log.wasAlone = false;
+      await this.#restore(next);
+      await this.#restartRound(first);
+      await this.#heal();
+    }
     return (await cluster.until(Promise.all(this.#logs.map((log) => this.#faultsOf(log))))).flat();
   }
 
@@ -132,8 +183,92 @@ class BrokenMoves {
     return kind === "before" ? null : entries.length;
   }
 
+  get #otherIds(): readonly number[] {
+    return this.#holderIds.filter((nodeId) => nodeId !== this.#restoredId);
+  }
+
   get #topic() {
     return this.#cluster.node(1).broker.controller.state.topic("t")!;
+  }
+
+  #draws(twist: Twist, chance = 1): boolean {
+    return this.#twists.includes(twist) && this.#random.chance(chance);
+  }
+
+  #copy(nodeId = this.#restoredId): Copy {
+    const node = this.#cluster.node(nodeId);
+    const ends = this.#logs.map(({ logId }) => committedEndOf(node, logId));
+    this.#trace("copied");
+    return { store: node.store.copy(), ends };
+  }
+
+  /** Leaves the node down. */
+  async #restore({ store, ends }: Copy): Promise<void> {
+    const node = this.#cluster.node(this.#restoredId);
+    // Peers learn once a heartbeat how far its disk has come.
+    await this.#cluster.world.run(400);
+    this.#trace("before the restore");
+    for (const log of this.#logs)
+      log.mayBeLost = this.#topic.moves.get(log.partition)?.settled === false || this.#hasMark(log);
+    if (!this.#forgets) return node.crash();
+    if (this.#draws("lostFlush")) return this.#loseFlush(node);
+    for (const log of this.#expose()) {
+      const { incarnation, end } = ends[log.partition];
+      const kept = incarnation === node.host.incarnationOf(log.logId) ? end : 0;
+      log.acknowledged = log.acknowledged.filter(({ offset }) => offset < kept);
+    }
+    node.crash();
+    node.store = store.copy();
+  }
+
+  /** It may cost the records that stood in it, where they had no other copy. */
+  #loseFlush(node: BrokerNode): void {
+    const exposed = new Map(
+      this.#expose().map((log) => [Number(node.host.stored(log.logId)?.replica), log]),
+    );
+    for (const log of this.#logs)
+      log.mayBeLost ||= this.#topic.assignments[log.partition].length < 3;
+    node.crash();
+    // Without its checkpoint a journal does not open.
+    const flushes = node.store
+      .flushes()
+      .filter(({ heads }) => heads.every(({ kind }) => kind !== rowKinds.checkpoint));
+    const { heads, garble } = this.#random.pick(flushes.slice(-20));
+    garble();
+    for (const { log: replica, baseOffset, offsetCount, batchBytes } of heads) {
+      const log = exposed.get(replica);
+      if (log !== undefined && batchBytes > 0)
+        log.acknowledged = log.acknowledged.filter(
+          ({ offset }) => offset < baseOffset || offset >= baseOffset + offsetCount,
+        );
+    }
+  }
+
+  async #remove(): Promise<void> {
+    const cluster = this.#cluster;
+    const node = cluster.node(this.#restoredId);
+    this.#expose();
+    for (const log of this.#logs) {
+      log.mayBeLost = true;
+      if (log.isExposed) log.acknowledged = [];
+    }
+    node.crash();
+    await cluster.world.run(5_000);
+    must(await cluster.until(cluster.broker(1).cluster.removeNode(node.nodeId, { force: true })));
+    this.#removed = node;
+  }
+
+  /** The logs that may have records on the restored node alone. */
+  #expose(): readonly Log[] {
+    const exposed = this.#logs.filter((log) => this.#isAlone(log) || log.wasAlone);
+    for (const log of exposed) log.isExposed = true;
+    return exposed;
+  }
+
+  /** Another node's replica has lost a write. */
+  #hasMark({ logId }: Log): boolean {
+    const others = this.#otherIds.map((nodeId) => this.#cluster.node(nodeId));
+    return others.some((node) => !node.alive || hasLostVote(node.host.stored(logId)));
   }
 
   async #moveRound(sizeMin: number): Promise<void> {
@@ -141,12 +276,13 @@ class BrokenMoves {
     for (const log of this.#logs) {
       if (random.chance(0.6)) log.broken.clear();
       log.breakChance = random.pick([0, 0.15, 0.3, 0.5]);
+      log.isIdle = this.#draws("idle", 0.5);
       log.isUnreported = random.chance(0.5);
-      log.unlucky = random.pick([0, ...otherIds]);
+      log.unlucky = random.pick([0, ...this.#otherIds]);
     }
     for (const { diskMs } of cluster.nodes.slice(1)) diskMs.append = random.pick([0, 0, 10, 30]);
     if (random.chance(0.25)) {
-      const node = cluster.node(random.pick([...holderIds, restoredId]));
+      const node = cluster.node(random.pick([...this.#holderIds, this.#restoredId]));
       // As after a lost write of some other log.
       const marked = random.chance(0.4) && this.#forgets ? this.#logs : [];
       await cluster.until(Promise.all(marked.map(({ logId }) => node.loseVote(logId))));
@@ -163,25 +299,59 @@ class BrokenMoves {
     const [cluster, random] = [this.#cluster, this.#random];
     for (const log of this.#logs) {
       log.broken.clear();
-      log.unlucky = random.pick([0, restoredId]);
-      const cutOff = random.chance(0.7) ? this.#longestOf(log) : random.pick(otherIds);
-      for (const other of random.some(holderIds, random.pick([0, 0, 2, 4, 4])))
+      log.isIdle = this.#draws("idle", 0.5);
+      log.unlucky = random.pick([0, this.#restoredId]);
+      const cutOff = random.chance(0.7) ? this.#longestOf(log) : random.pick(this.#otherIds);
+      for (const other of random.some(this.#holderIds, random.pick([0, 0, 2, 4, 4])))
         log.broken.add(lineOf(cutOff, other)).add(lineOf(other, cutOff));
     }
-    const down = otherIds.filter((nodeId) => !cluster.node(nodeId).alive);
+    const down = this.#otherIds.filter((nodeId) => !cluster.node(nodeId).alive);
     for (const nodeId of down) await this.#restart(cluster.node(nodeId));
-    if (random.chance(0.5)) await this.#restart(cluster.node(random.pick(otherIds)));
-    if (random.chance(0.3)) cluster.node(random.pick(otherIds)).crash();
-    const node = cluster.node(restoredId);
+    if (random.chance(0.5)) await this.#restart(cluster.node(random.pick(this.#otherIds)));
+    if (random.chance(0.3)) cluster.node(random.pick(this.#otherIds)).crash();
+    const node = cluster.node(this.#restoredId);
     if (!node.alive || random.chance(0.6)) await this.#restart(node);
+    await this.#disturb(node);
     await this.#move(0.1, sizeMin);
     for (let left = random.between(1, 3); left > 0; left -= 1) {
       await cluster.world.run(1_000);
       this.#suspectLeaders(0.8);
       await cluster.world.run(200);
       await this.#writeAll();
+      if (this.#draws("hasty", 0.4)) await this.#recover();
     }
+    if (this.#draws("cuts")) cluster.network.heal();
+    node.store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
     this.#trace("restored");
+  }
+
+  async #disturb(node: BrokerNode): Promise<void> {
+    const [{ world, network }, random] = [this.#cluster, this.#random];
+    while (this.#draws("crashes", 0.7)) {
+      await world.run(random.below(random.pick([50, 700])));
+      await this.#restart(node);
+    }
+    while (this.#draws("cuts", 0.6)) {
+      const [a, b] = random.some(this.#holderIds, 2);
+      network.cut(a, b);
+    }
+    if (this.#draws("full", 0.7)) {
+      const { disk } = node.store;
+      disk.capacityBytes = disk.usedBytes() + random.below(20_000);
+    }
+  }
+
+  async #recover(): Promise<void> {
+    const cluster = this.#cluster;
+    const { broker } = cluster.node(1);
+    this.#trace("before a recovery");
+    const plan = await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!));
+    if (plan.ok) this.recovered += plan.partitions.length;
+    for (const { partition } of plan.ok ? plan.partitions : []) {
+      const log = this.#logs[partition];
+      log.wasGivenUp ||= !this.#forgets || !(log.mayBeLost || log.isExposed);
+    }
+    for (const node of cluster.nodes) if (node.order !== null) await this.#restart(node);
   }
 
   /** Node id. */
@@ -206,6 +376,7 @@ class BrokenMoves {
 
   async #restart(node: BrokerNode): Promise<void> {
     if (node.alive) node.crash();
+    node.store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
     await this.#cluster.until(node.start());
     this.#trace(`node ${node.nodeId} has started`);
   }
@@ -216,10 +387,12 @@ class BrokenMoves {
     const moves = this.#logs
       .filter(() => random.chance(share))
       .map(({ partition }) => {
+        this.#logs[partition].mayBeLost = true;
         const now = this.#topic.assignments[partition].map(({ nodeId }) => nodeId);
-        const first = [restoredId, ...random.some(now, 3)].filter(() => random.chance(0.8));
-        const ranked = [...new Set([...first, ...random.some(holderIds, 4)])];
-        const nodes = random.some(ranked.slice(0, random.pick([sizeMin, 2, 2, 2, 3, 3, 3])), 3);
+        const first = [this.#restoredId, ...random.some(now, 3)].filter(() => random.chance(0.8));
+        const ranked = [...new Set([...first, ...random.some(this.#holderIds, 4)])];
+        const sizes = this.#draws("wide", 0.5) ? [4, 5] : [sizeMin, 2, 2, 2, 3, 3, 3];
+        const nodes = random.some(ranked.slice(0, random.pick(sizes)), sizes.at(-1)!);
         return { topic: "t", partition, nodes };
       });
     await cluster.until(cluster.broker(1).cluster.reassign(moves));
@@ -229,10 +402,23 @@ class BrokenMoves {
   async #writeAll(): Promise<void> {
     const writes = this.#logs.flatMap((log) =>
       this.#cluster.living
-        .filter(({ host }) => host.incarnationOf(log.logId) !== null)
-        .map(({ nodeId }) => this.#write(log, nodeId)),
+        .filter(({ host }) => !log.isIdle && host.incarnationOf(log.logId) !== null)
+        .map(({ nodeId }) => this.#use(log, nodeId)),
     );
     await this.#cluster.until(Promise.all(writes));
+  }
+
+  async #use(log: Log, nodeId: number): Promise<void> {
+    const node = this.#cluster.node(nodeId);
+    const { broker } = node;
+    if (this.#draws("readers") && !log.isExposed)
+      for (const [offset, value] of await recordsOn(node, log).catch(() => []))
+        if (!log.acknowledged.some((one) => one.offset === offset && one.value === value))
+          log.acknowledged.unshift({ value, offset });
+    if (!(await this.#write(log, nodeId)) || !this.#draws("deletions", 0.2)) return;
+    const { offset } = log.acknowledged.at(-1)!;
+    log.deletedEnd = Math.max(log.deletedEnd, offset);
+    void broker.records.deleteRecords("t", log.partition, offset);
   }
 
   async #write(log: Log, nodeId: number, timeoutMs = 200): Promise<boolean> {
@@ -249,36 +435,33 @@ class BrokenMoves {
   }
 
   #isAlone({ logId }: Log): boolean {
-    const node = this.#cluster.node(restoredId);
+    const node = this.#cluster.node(this.#restoredId);
     const members = node.alive ? node.host.replica(logId)?.members : undefined;
-    return members?.voters.length === 1 && members.voters[0].nodeId === restoredId;
+    return members?.voters.length === 1 && members.voters[0].nodeId === this.#restoredId;
   }
 
   async #heal(): Promise<void> {
     const cluster = this.#cluster;
     for (const log of this.#logs) {
       log.broken.clear();
-      Object.assign(log, { breakChance: 0, isUnreported: false });
+      Object.assign(log, { breakChance: 0, isUnreported: false, isIdle: false });
     }
     // Real messages are lost only with a connection, which both ends notice.
-    for (const from of holderIds)
-      for (const to of holderIds) if (from < to) cluster.network.reset(from, to);
-    for (const node of cluster.nodes) if (!node.alive) await this.#restart(node);
+    for (const from of this.#holderIds)
+      for (const to of this.#holderIds) if (from < to) cluster.network.reset(from, to);
+    for (const node of cluster.nodes)
+      if (!node.alive && node !== this.#removed) await this.#restart(node);
     const { broker } = cluster.node(1);
     const isOver = (): boolean =>
       broker.controller.state.unsettled === 0 &&
-      !broker.controller.state.nodes.get(restoredId)!.quarantined;
+      broker.controller.state.nodes.get(this.#restoredId)?.quarantined !== true;
     for (const msMax of [6_000, 15_000, 40_000]) {
       await this.#writeAll();
       if (await cluster.eventually("the moves", isOver, msMax).catch(() => false)) {
         const writes = this.#logs.map((log) => this.#write(log, 1, 3_000));
         if ((await cluster.until(Promise.all(writes))).every(Boolean)) break;
       }
-      if (!this.#forgets) continue;
-      this.#trace("before a recovery");
-      const plan = await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!));
-      if (plan.ok) this.recovered += plan.partitions.length;
-      for (const node of cluster.nodes) if (node.order !== null) await this.#restart(node);
+      if (this.#forgets) await this.#recover();
     }
     this.#trace("at the end");
   }
@@ -290,13 +473,17 @@ class BrokenMoves {
     if (!takesWrite) return [`${partition}: takes no write`];
     if (this.#topic.moves.get(partition)?.settled === false) return [`${partition}: still moves`];
     await new Promise<void>((resolve) => void cluster.world.setTimer(1_000, resolve));
-    const all = await cluster.read(1, "t", { partition });
-    const lost = log.acknowledged.map(({ value }) => value).filter((one) => !all.includes(one));
+    const [all, ...others] = await Promise.all(
+      this.#topic.assignments[partition].map(({ nodeId }) => recordsOn(cluster.node(nodeId), log)),
+    );
+    const lost = log.acknowledged
+      .filter(({ offset, value }) => offset >= log.deletedEnd && all.get(offset) !== value)
+      .map(({ offset, value }) => `${value}@${offset}`);
     const faults = lost.length > 0 ? [`${partition}: lost ${lost.join(" ")}`] : [];
-    for (const { nodeId } of this.#topic.assignments[partition]) {
-      const own = await cluster.read(nodeId, "t", { partition, consistency: "local" });
-      if (String(own) !== String(all)) faults.push(`${partition}: node ${nodeId} has parted`);
-    }
+    if (log.wasGivenUp) faults.push(`${partition}: was recovered`);
+    if (new Set(all.values()).size < all.size) faults.push(`${partition}: has a record twice`);
+    if (others.some((own) => String([...own]) !== String([...all])))
+      faults.push(`${partition}: its replicas have parted`);
     return faults;
   }
 
@@ -313,36 +500,10 @@ class BrokenMoves {
   }
 }
 
-/** The offset behind what the node's disk has and knows to be committed. */
-function committedEndOf({ host, journal }: BrokerNode, logId: string) {
-  const open = host.replica(logId);
-  const end = open ? Math.min(open.highWatermark, journal.state(open.number).nextOffset) : 0;
-  return { incarnation: host.incarnationOf(logId), end };
-}
-
-function traceReplica({ host, nodeId }: BrokerNode, logId: string): void {
-  const stored = host.stored(logId);
-  if (!stored?.configuration) return;
-  const { raftId, lastTerm, lastIndex, configuration } = copyOf(stored, nodeId);
-  const { state, index, changes } = configuration;
-  const members = [state.voters, state.votersOutgoing, state.learners].map(namesOf).join("");
-  const open = host.replica(logId);
-  const words = [
-    `  ${namesOf([raftId])} term ${stored.hardState.term} ends ${lastTerm}/${lastIndex}`,
-    `${members} at ${[index, ...changes].join(", ")}`,
-    open === null ? "closed" : open.role.leader && "leads",
-    hasLostVote(stored) && "marked",
-    stored.voteFloor && `floor ${stored.voteFloor.lastTerm}/${stored.voteFloor.lastIndex}`,
-  ];
-  console.log(words.filter(Boolean).join(" "));
-}
-
-const namesOf = (raftIds: readonly number[]): string =>
-  `[${raftIds.map((id) => `${nodeOf(id)}.${replicaOf(id).incarnation}`).join(" ")}]`;
-
-/** One at a time in a process. `traced`: the partition whose replicas are printed after each step. */
-export async function runBrokenMoves(seed: number, traced = -1) {
-  const world = new BrokenMoves(await BrokerCluster.of(5, { seed }), traced);
+/** One at a time in a process. */
+export async function runBrokenMoves(seed: number, options: Options = {}) {
+  const nodes = options.twists?.includes("wide") === true ? 6 : 5;
+  const world = new BrokenMoves(await BrokerCluster.of(nodes, { seed }), options);
   const { prototype } = HostedReplica;
   // oxlint-disable-next-line typescript/unbound-method -- both are called with their replica
   const { receive, confirmMembers } = prototype;
@@ -371,15 +532,23 @@ if (import.meta.main) {
       seeds: { type: "string", default: "1" },
       from: { type: "string", default: "1" },
       trace: { type: "string", default: "-1" },
+      twists: { type: "string", default: "" },
     },
   });
   const [from, seeds] = [Number(values.from), Number(values.seeds)];
   const counts = { partitions: seeds * partitionCount, recovered: 0, faults: 0 };
   for (let seed = from; seed < from + seeds; seed += 1) {
-    const { faults, recovered } = await runBrokenMoves(seed, Number(values.trace)).catch(
-      (error: unknown) => ({ faults: [String(error)], recovered: 0 }),
-    );
-    if (faults.length > 0) console.log(`seed ${seed}, partition ${faults.join("; ")}`);
+    const twists =
+      values.twists === "drawn"
+        ? new Stream(seed, "twists").some(allTwists, 3)
+        : allTwists.filter((twist) => values.twists.split(",").includes(twist));
+    const options = { traced: Number(values.trace), twists };
+    const { faults, recovered } = await runBrokenMoves(seed, options).catch((error: unknown) => ({
+      faults: [String(error)],
+      recovered: 0,
+    }));
+    if (faults.length > 0)
+      console.log(`seed ${seed} [${twists.join()}], partition ${faults.join("; ")}`);
     counts.faults += faults.length;
     counts.recovered += recovered;
   }

@@ -95,7 +95,8 @@ describe.each(["a start", "sealing"])("a lost flush that %s has found", (finder)
     const found = await open(running.crash("power"));
     const holes = found.state(replica).damage.filter(({ index }) => index !== null);
     const range = { from: { offset: offset(1) }, endIndex: logIndex(3) };
-    const page = await world.until(found.read({ replica, ...range, maxBytes: 1, dataOnly: true }));
+    const reading = found.read({ replica, ...range, maxBytes: 1, dataOnly: true });
+    const page = await world.until(Promise.resolve(reading));
     expect(page.entries).toMatchObject([{ index: 2 }]);
     expect(holes).toMatchObject([{ index: 3, baseOffset: 2, offsetCount: 1 }]);
   });
