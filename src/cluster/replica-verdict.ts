@@ -4,7 +4,7 @@
 //
 //   nobody is ahead of it      it goes on
 //   it is the only voter       it goes on without the learners that are ahead: what it lost had one copy. Not if it knows
-//                              other voters, or a learner may have become one
+//                              other voters, or one that is ahead may have been one
 //   there is one other         it goes on: nobody is elected without that one
 //   there are more             it is replaced. Where the log needs its vote for that, it votes above a floor, if a safe one is known
 //
@@ -70,8 +70,10 @@ export function verdictOn(
   const voters = votersOf(configuration.state);
   if (voters.length === 1 && voters[0] === own.raftId) {
     const hasFormerVoters = votersOf(own.configuration.state).some((id) => id !== own.raftId);
-    if (hasFormerVoters || ahead.some((one) => endsBehindChange(one, configuration.index)))
-      return null;
+    const mayHaveVoted = (one: LogCopy): boolean =>
+      !configuration.state.learners.includes(one.raftId) ||
+      endsBehindChange(one, configuration.index);
+    if (hasFormerVoters || ahead.some(mayHaveVoted)) return null;
     return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
   }
   // Whatever the newest configuration says: a third may have missed its removal, or have been promoted since.

@@ -7,15 +7,16 @@
 //
 // Afterwards each partition goes on, by itself or after `cluster recover`, and its replicas agree. They have every record that was
 // acknowledged or read, once and at its offset.
-// The exception is a partition whose only voter was the restored node at its last commit: that keeps what the copy has.
+// The exception is a partition whose only voter was the restored node at its last commit: that keeps what the copy has,
+// and what was committed with a voter that is still there.
 // In every fourth world the node only crashes: there nothing may be lost, and `cluster recover` finds nothing to do.
 
 import { parseArgs } from "node:util";
 
 import type { Message } from "../../raft/types.ts";
-import { logIdOf, placeOf } from "../../src/cluster/initial-members.ts";
+import { isGone, logIdOf, placeOf } from "../../src/cluster/initial-members.ts";
 import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
-import { nodeOf, raftIdOf } from "../../src/consensus/identity.ts";
+import { nodeOf, raftIdOf, type ReplicaIdentity } from "../../src/consensus/identity.ts";
 import { releaseBatches, type Payload } from "../../src/consensus/payload.ts";
 import { hasLostVote } from "../../src/consensus/recollection.ts";
 import { compareEnds } from "../../src/consensus/vote-floor.ts";
@@ -24,7 +25,7 @@ import { rowKinds } from "../../src/journal/control-rows.ts";
 import { Stream } from "../world/random.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
-import { committedEndOf, namesOf, recordsOn, traceReplica } from "./replica-views.ts";
+import { committedEndOf, holdersOf, namesOf, recordsOn, traceReplica } from "./replica-views.ts";
 
 const partitionCount = 16;
 
@@ -38,6 +39,7 @@ const allTwists = [
   "hasty", // `cluster recover` while lines are broken
   "idle", // half of the partitions get no writes in a round
   "lostFlush", // instead of the restore
+  "narrow", // half of the moves are to one replica
   "next", // afterwards another node is restored, from a copy of the same time
   "readers", // at each replica
   "removal", // of the restored node, by force
@@ -55,6 +57,8 @@ interface Options {
 interface Acknowledged {
   readonly value: string;
   readonly offset: number;
+  /** The voters whose disks had it when it was acknowledged. */
+  readonly holders?: readonly ReplicaIdentity[];
 }
 
 /** Of the restored node's folder. */
@@ -212,13 +216,22 @@ class BrokenMoves {
       log.mayBeLost = this.#topic.moves.get(log.partition)?.settled === false || this.#hasMark(log);
     if (!this.#forgets) return node.crash();
     if (this.#draws("lostFlush")) return this.#loseFlush(node);
-    for (const log of this.#expose()) {
+    const exposed = this.#expose().map((log) => {
       const { incarnation, end } = ends[log.partition];
-      const kept = incarnation === node.host.incarnationOf(log.logId) ? end : 0;
-      log.acknowledged = log.acknowledged.filter(({ offset }) => offset < kept);
-    }
+      return { log, kept: incarnation === node.host.incarnationOf(log.logId) ? end : 0 };
+    });
     node.crash();
     node.store = store.copy();
+    // Its last report may still let a replica go.
+    await this.#cluster.world.run(200);
+    for (const { log, kept } of exposed) {
+      const { state } = this.#cluster.node(1).broker.controller;
+      const isLeft = (one: ReplicaIdentity): boolean =>
+        one.nodeId !== node.nodeId && !isGone(state, log.logId, one);
+      log.acknowledged = log.acknowledged.filter(
+        ({ offset, holders = [] }) => offset < kept || holders.some(isLeft),
+      );
+    }
   }
 
   /** It may cost the records that stood in it, where they had no other copy. */
@@ -392,7 +405,8 @@ class BrokenMoves {
         const first = [this.#restoredId, ...random.some(now, 3)].filter(() => random.chance(0.8));
         const ranked = [...new Set([...first, ...random.some(this.#holderIds, 4)])];
         const sizes = this.#draws("wide", 0.5) ? [4, 5] : [sizeMin, 2, 2, 2, 3, 3, 3];
-        const nodes = random.some(ranked.slice(0, random.pick(sizes)), sizes.at(-1)!);
+        const size = this.#draws("narrow", 0.5) ? sizeMin : random.pick(sizes);
+        const nodes = random.some(ranked.slice(0, size), sizes.at(-1)!);
         return { topic: "t", partition, nodes };
       });
     await cluster.until(cluster.broker(1).cluster.reassign(moves));
@@ -430,7 +444,8 @@ class BrokenMoves {
     const outcome = await cluster.node(nodeId).whileAlive(sent);
     if (outcome?.ok !== true) return false;
     log.wasAlone = wasAlone || this.#isAlone(log);
-    log.acknowledged.push({ value, offset: outcome.baseOffset });
+    const offset = outcome.baseOffset;
+    log.acknowledged.push({ value, offset, holders: holdersOf(cluster, log.logId, outcome) });
     return true;
   }
 

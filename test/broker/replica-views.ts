@@ -6,7 +6,7 @@ import { hasLostVote } from "../../src/consensus/recollection.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { isLossAt } from "../../src/records/loss-batch.ts";
 import { valuesIn } from "./batches.ts";
-import type { BrokerNode } from "./broker-cluster.ts";
+import type { BrokerCluster, BrokerNode } from "./broker-cluster.ts";
 
 /** The values of the node's own replica, by offset. Throws if they cannot be read. */
 export async function recordsOn(
@@ -62,3 +62,20 @@ export function traceReplica({ host, nodeId }: BrokerNode, logId: string): void 
 
 export const namesOf = (raftIds: readonly number[]): string =>
   `[${raftIds.map((id) => `${nodeOf(id)}.${replicaOf(id).incarnation}`).join(" ")}]`;
+
+/** The voters whose disks have a record that was just acknowledged, and reach beyond the change that made them voters. */
+export function holdersOf(
+  cluster: BrokerCluster,
+  logId: string,
+  written: { readonly baseOffset: number; readonly leaderEpoch: number },
+) {
+  const leader = cluster.leading(logId);
+  if (leader === null) return [];
+  const { index, changes } = copyOf(leader.host.stored(logId)!, leader.nodeId).configuration;
+  return leader.host.replica(logId)!.members.voters.filter(({ nodeId }) => {
+    const node = cluster.node(nodeId);
+    const stored = node.alive ? node.host.stored(logId) : null;
+    if (stored === null || stored.lastIndex <= Math.max(index, ...changes)) return false;
+    return stored.lastTerm === written.leaderEpoch && stored.nextOffset > written.baseOffset;
+  });
+}

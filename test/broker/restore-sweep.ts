@@ -120,6 +120,8 @@ async function check(cluster: BrokerCluster, { to }: Move, promised: string[]): 
   await cluster.eventually("the end of the move and of the quarantine", isOver, 40_000);
   must(await cluster.until(cluster.append(1, "t", ["last"])));
   await cluster.world.run(1_500);
+  // A loss too small for a warning is found by the leader, later.
+  await cluster.eventually("the end of a replacement", isOver);
   const all = await cluster.until(cluster.read(1, "t"));
   deepStrictEqual(
     { lost: [...promised, "last"].filter((one) => !all.includes(one)) },

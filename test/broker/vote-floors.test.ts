@@ -491,3 +491,18 @@ test.each([
   await cluster.world.run(8_000);
   expect(node.setAside).toEqual([...row.kept]);
 });
+
+test("a restored sole voter does not go on without what a former voter still has", async () => {
+  const { cluster, logId, write, moveTo, start, expectRecovery } = await written([5]);
+  const node = cluster.node(5);
+  const restore = backUp(node);
+  await moveTo([5, 4]);
+  await write("b");
+  node.host.replica(logId)!.confirmMembers = () =>
+    Promise.resolve(refuse("request_timed_out", "a test says so"));
+  await move(cluster, 1, [5]);
+  await cluster.world.run(2_000);
+  restore();
+  await start(node);
+  await expectRecovery(["a", "b"]);
+});

@@ -483,6 +483,13 @@ export const lostWriteMutants: readonly Mutant[] = [
     test: "test/broker/vote-floors.test.ts",
   },
   {
+    id: "a restored sole voter takes a former voter for a learner",
+    file: "src/cluster/replica-verdict.ts",
+    find: "!configuration.state.learners.includes(one.raftId)",
+    replace: "false",
+    test: "test/broker/vote-floors.test.ts",
+  },
+  {
     id: "a floor overlooks a removal",
     file: "src/cluster/replica-verdict.ts",
     find: "mayHaveShrunk &&",
