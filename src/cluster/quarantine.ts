@@ -125,9 +125,9 @@ export class Quarantine {
     return isSole || (this.#hasLost && this.#isInDoubt(candidate));
   }
 
-  /** holds(), and not just until the metadata is current. */
+  /** holds(), for a better reason than that the node has just started. */
   doubts(logId: string): boolean {
-    return this.#isChosen && this.#held.has(logId);
+    return this.#isChosen ? this.#held.has(logId) : this.#hasLost && this.holds(logId);
   }
 
   /** A recovery counts on the silence of the replicas with a lost vote: they would elect a leader beside the copy that it chooses. */

@@ -388,12 +388,8 @@ export class Recovery {
 
   /** The quarantine has marked it and keeps it closed, however few voters its outdated configuration names. */
   #isGivenUp(log: ReplicaState): boolean {
-    const { controller, nodeId, quarantine } = this.#parts;
-    if (log.voteFloor !== null || !hasLostVote(log)) return false;
-    if (quarantine?.doubts(log.logId) === true) return true;
-    if (controller.state.nodes.get(nodeId)?.quarantined !== true) return false;
-    const newest = initialMembersOf(controller.state, log.logId, nodeId);
-    return newest !== null && newest.incarnation > log.incarnation;
+    const { quarantine } = this.#parts;
+    return log.voteFloor === null && hasLostVote(log) && quarantine?.doubts(log.logId) === true;
   }
 
   /** A partition that belongs here and was never used is an empty copy: perhaps nobody has ever written to it. */
