@@ -9,8 +9,8 @@ import type { MachineTypes, Moment } from "./machine.ts";
 
 /** What has gone is noticed by counting again, which a flood of requests must not cause each time. */
 const recountMs = 1_000;
-/** Coordinators that are counted again for one request. */
-const recountedMax = 4;
+/** For one request, other coordinators are counted again until so much was found: what has gone costs nothing. */
+const recountedBytesMax = 4 * 1_048_576;
 
 export interface Counts {
   groups: number;
@@ -79,7 +79,13 @@ export class NodeRoom {
       const stalest = [...this.usages]
         .filter((one) => borrowedBy(one) > 0)
         .sort((a, b) => a.countedAt - b.countedAt);
-      for (const one of [asker, ...stalest].slice(0, recountedMax)) one.recount(now);
+      asker.recount(now);
+      let found = 0;
+      for (const one of stalest) {
+        if (found >= recountedBytesMax) break;
+        one.recount(now);
+        if (one !== asker) found += one.bytes;
+      }
       if (!fits()) return false;
     }
     asker.bytes += bytes;

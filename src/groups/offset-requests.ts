@@ -58,9 +58,10 @@ function kindOf({ topics }: Commit): "longMetadata" | "offsets" {
   return topics.some(({ partitions }) => partitions.some(isLong)) ? "longMetadata" : "offsets";
 }
 
-/** Bytes by which the commit makes the state larger, at most. */
+/** Bytes by which the commit makes the state larger. */
 function growthOf({ states }: Turn, { groupId, topics, transaction }: Commit): number {
   const stored = offsetsState(states, groupId)?.topics;
+  const isFirst = transaction && firstPendingOf(states, groupId);
   return sumOf(
     topics,
     ({ topic, partitions }) =>
@@ -69,10 +70,24 @@ function growthOf({ states }: Turn, { groupId, topics, transaction }: Commit): n
         const bytes = textBytes(metadata);
         const before = offsetOf(stored?.get(topic), partition);
         if (before === null) return offsetBytes + bytes;
-        // A pending offset lies beside the stored one.
-        return transaction === undefined ? Math.max(0, bytes - textBytes(before.metadata)) : bytes;
+        // A pending offset lies beside the stored one. The first short one is let off, or a full node would stop Kafka Streams.
+        if (isFirst && (metadata.length > shortCharsMax || !isFirst(topic, partition)))
+          return bytes;
+        return Math.max(0, bytes - textBytes(before.metadata));
       }),
   );
+}
+
+/** Tells whether no offset of the partition is pending, once for each: a commit may name it many times. */
+function firstPendingOf(states: Turn["states"], groupId: string) {
+  const isPending = pendingOf(states, groupId);
+  const named = new Set<string>();
+  return (topic: string, partition: number): boolean => {
+    const place = `${partition}/${topic}`;
+    const isFirst = !named.has(place) && !isPending(topic, partition);
+    named.add(place);
+    return isFirst;
+  };
 }
 
 export function commitHistory(

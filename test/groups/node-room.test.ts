@@ -48,8 +48,7 @@ test("a new leader counts what it has once, and what was deleted is room for all
   expect(commits(clubs[9], long)).toBe(false);
   clubs[0].now("deleteGroup");
   for (const { trial } of clubs) trial.pass(1_000);
-  // One attempt has only a few counted again.
-  expect(commits(clubs[9], long) || commits(clubs[9], long)).toBe(true);
+  expect(commits(clubs[9], long)).toBe(true);
 });
 
 test("large members and plain offsets are bounded too, and leave room for small members", () => {
@@ -108,6 +107,37 @@ test("a node that has inherited too much takes members of known groups only", ()
   room.enter(new Usage(() => ({ groups: 0, bytes: 20_000 })), { now: 0 });
   expect(club.refused("joinGroup", { groupId: "new" })).toBe(full);
   expect(club.refused("joinGroup")).toBeUndefined();
+});
+
+test("members that have come and gone at many coordinators keep no queue out", () => {
+  const room = new NodeRoom({ sharedBytes: 20_000 });
+  const clubs = Array.from({ length: 30 }, () => new Club({ orders: 4 }, {}, room));
+  for (const club of clubs) commits(club, "");
+  for (const club of clubs) {
+    const who = { memberId: "m", topics: ["orders"], owned: [], rebalanceTimeoutMs: 1_000 };
+    club.now("consumerHeartbeat", { ...who, memberEpoch: 0 });
+    club.now("consumerHeartbeat", { ...who, memberEpoch: -1 });
+  }
+  const queues = new Trial(shareStateMachine(() => true, room));
+  queues.pass(60_000);
+  const offsets = [{ topicId: idOf("orders"), partition: 0, startOffset: 0 }];
+  expect(queues.ask({ kind: "set", groupId: "new", offsets }).answer).toEqual({ ok: true });
+});
+
+test("on a full node a transaction replaces short metadata, as Kafka Streams does, but piles none up", () => {
+  const room = new NodeRoom({ sharedBytes: 10_000 });
+  const club = new Club({ orders: 4 }, {}, room);
+  const metadata = "AgAAAYzK7Q0A";
+  commits(club, metadata);
+  room.enter(new Usage(() => ({ groups: 0, bytes: 20_000 })), { now: 0 });
+  const partitions = [{ partition: 0, offset: 9, leaderEpoch: -1, metadata }];
+  const topic = { topic: "orders", topicId: idOf("orders"), partitions };
+  const refused = (producerId: number, topics = [topic]) =>
+    club.refused("commitOffsets", {
+      topics,
+      transaction: { producerId, producerEpoch: 0, serial: 1, version: 2 },
+    });
+  expect([refused(1, [topic, topic]), refused(1), refused(2)]).toEqual([full, undefined, full]);
 });
 
 test("the past of commits takes only what other coordinators have left", () => {
