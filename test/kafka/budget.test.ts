@@ -317,3 +317,18 @@ test("more than 8 MiB of text end the connection", async () => {
   await client.send(named(263));
   expect((await client.frame()) === null).toBe(true);
 });
+
+test("the producers of many partitions are not all listed in one turn", async () => {
+  const known = { epoch: 0, lastSequence: 0, time: 0, transactionOffset: -1, coordinatorEpoch: -1 };
+  const many = Array.from({ length: listLength }, (_, producerId) => ({ ...known, producerId }));
+  using _ = spyOn(Records.prototype, "producers").mockImplementation(() => {
+    count("lists");
+    return Promise.resolve({ ok: true, producers: watched(many) as typeof many });
+  });
+  await using client = await connect();
+  most.clear();
+  const body = { topics: [{ name: wideTopic.name, partitionIndexes: [0, 1, 2, 3, 4, 5] }] };
+  await client.ask({ name: "DescribeProducers", version: 0, body });
+  expect(most.get("lists")).toBeLessThanOrEqual(2);
+  expect(most.get("elements")).toBeLessThan(workMax);
+});

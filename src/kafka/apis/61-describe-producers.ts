@@ -2,6 +2,7 @@
 
 import { errorCode, errorCodes } from "../errors.ts";
 import { api, type Call } from "../api.ts";
+import { stepsPerTurn } from "../budget.ts";
 import { distinctPartitions } from "../request-lists.ts";
 import { array, int16, int32, int64, list, string } from "../../schema/field.ts";
 
@@ -36,10 +37,15 @@ export const describeProducers = api({
       await distinctPartitions(asked, call.budget),
       async ({ name, partitionIndexes }) => ({
         name,
-        partitions: await call.budget.each(partitionIndexes, async (partitionIndex) => ({
-          partitionIndex,
-          ...(await producersOf(name, partitionIndex, call)),
-        })),
+        partitions: await call.budget.each(
+          partitionIndexes,
+          async (partitionIndex) => ({
+            partitionIndex,
+            ...(await producersOf(name, partitionIndex, call)),
+          }),
+          // Each may list 100,000.
+          () => stepsPerTurn,
+        ),
       }),
     );
     return { topics };
@@ -52,7 +58,7 @@ async function producersOf(name: string, partition: number, { services, ...call 
   const found = await services.records.producers(name, partition);
   if (!found.ok)
     return { errorCode: errorCode(found), errorMessage: found.detail, activeProducers: [] };
-  const activeProducers = found.producers.map((one) => ({
+  const activeProducers = await call.budget.map(found.producers, (one) => ({
     producerId: one.producerId,
     producerEpoch: one.epoch,
     lastSequence: one.lastSequence,
