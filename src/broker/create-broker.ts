@@ -146,9 +146,11 @@ interface Needs {
 export async function createBroker(
   needs: Needs & { readonly slabs: SlabPool; readonly access?: PeerAccess },
 ): Promise<LocalBroker> {
-  const { replicaLagMsMax: lagMsMax } = settingsOrFault(needs.options.settings ?? {});
+  const { replicaLagMsMax: lagMsMax, producerIdsMax } = settingsOrFault(
+    needs.options.settings ?? {},
+  );
   const large = new LargeBatches(needs.world);
-  const partitions = new Partitions({ ...needs, lagMsMax, large });
+  const partitions = new Partitions({ ...needs, lagMsMax, producerIdsMax, large });
   return await startBroker({ ...needs, partitions, large });
 }
 

@@ -188,6 +188,13 @@ export const brokerSettings: readonly BrokerSetting[] = [
     why: "Offsets that nobody has committed for so long are forgotten",
   },
   {
+    name: "producer.ids.max",
+    type: "long",
+    default: "200000",
+    min: 0,
+    why: "Producers that the partitions of a node may remember together, beyond 100 each. One takes up to 1.1 KB",
+  },
+  {
     name: "remote.log.manager.task.interval.ms",
     type: "long",
     default: "30000",
@@ -264,6 +271,7 @@ export interface BrokerSettings {
   readonly secondVoter: boolean;
   readonly registryBytesMax: number;
   readonly stateBytesMax: number;
+  readonly producerIdsMax: number;
   /** Of a Kafka client's login; Infinity: no bound. */
   readonly sessionMsMax: number;
   readonly groups: GroupNumbers;
@@ -352,6 +360,7 @@ function typed(values: ConfigValues): BrokerSettings {
     secondVoter: value("replica.second.voter.enable") === "true",
     registryBytesMax: numberOf(value("schema.registry.max.bytes")),
     stateBytesMax: numberOf(value("coordinator.state.max.bytes")),
+    producerIdsMax: numberOf(value("producer.ids.max")),
     sessionMsMax: numberOf(value("connections.max.reauth.ms")) || Infinity,
     groups: groupNumbers((name) => numberOf(value(name))),
     transactions: {

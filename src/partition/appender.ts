@@ -40,6 +40,7 @@ import {
   type PendingCommand,
   type PendingKey,
 } from "./pending-state.ts";
+import { noRoomForProducer, type ProducerRoom } from "./producer-room.ts";
 import type { ProducerBatch, ProducerState } from "./producers.ts";
 import { behindEarlier, RefusedBatches } from "./refused-batches.ts";
 import { isInSync } from "./report.ts";
@@ -60,6 +61,7 @@ export interface AppenderParts {
   readonly levels: Levels;
   /** replica.lag.time.max.ms. */
   readonly lagMsMax: number;
+  readonly room?: ProducerRoom;
 }
 
 export class Appender {
@@ -122,7 +124,10 @@ export class Appender {
           this.#refused.refused(producer, refusal, this.#now());
         answer(refusal);
       });
-    const refusal = decision.kind === "append" ? this.#refuseAppend(request, header) : null;
+    const refusal =
+      decision.kind === "append"
+        ? (this.#refuseNewProducer(producer) ?? this.#refuseAppend(request, header))
+        : null;
     if (refusal !== null) return this.turnAway(request, refusal, answer);
     if (producer !== null) this.#refused.appended(producer);
     if (decision.kind !== "append") return this.#answerAtOnce(decision, header, answer);
@@ -271,6 +276,14 @@ export class Appender {
 
   #now(): number {
     return this.#parts.replica.clock();
+  }
+
+  /** To refuse one in a transaction would save nothing: the marker of its abort makes it known. */
+  #refuseNewProducer(batch: ProducerBatch | null): Refusal | null {
+    if (batch === null || batch.transactional === true) return null;
+    const { room, state } = this.#parts;
+    if (room === undefined || this.producer(batch.producerId) !== undefined) return null;
+    return room.admits(state, this.#now()) ? null : noRoomForProducer;
   }
 
   #refuseAppend(request: AppendRequest, { totalBytes }: BatchHeader): Refusal | null {

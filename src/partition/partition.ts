@@ -35,6 +35,7 @@ import {
 } from "./committed-reader.ts";
 import { isAlone, PartitionMachine } from "./partition-machine.ts";
 import type { LargeBatches } from "./large-batches.ts";
+import type { ProducerCount, ProducerRoom } from "./producer-room.ts";
 import { checkSequence, hasOpen, type KnownProducer } from "./producers.ts";
 import {
   nothing,
@@ -76,6 +77,7 @@ export interface PartitionOptions {
   /** Unpacks what takes long; left out: all is unpacked here. */
   readonly large?: LargeBatches;
   readonly tier?: TierAccess;
+  readonly room?: ProducerRoom;
   readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
 
@@ -141,9 +143,9 @@ export class Partition {
     this.#machine = machine;
     this.replica = replica;
     const { state } = machine;
-    this.#appender = new Appender({ replica, slabs, state, lagMsMax, levels: options.host.levels });
+    const { host, place, room } = options;
+    this.#appender = new Appender({ replica, slabs, state, lagMsMax, room, levels: host.levels });
     const logEnd = () => this.#logEnd();
-    const { place } = options;
     const reader = new Reader({ replica, journal, logEnd, state, large, tier, place });
     this.#reader = reader;
     this.#committed = new CommittedReader({ replica, reader, state, place });
@@ -170,6 +172,10 @@ export class Partition {
   /** Live batch bytes on this node. */
   get bytes(): number {
     return this.#journal.liveBytes(this.number);
+  }
+
+  get producerCount(): ProducerCount {
+    return this.#machine.state;
   }
 
   /** What the leader tells of its log. */

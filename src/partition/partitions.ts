@@ -18,6 +18,7 @@ import {
   type Partition,
   type PartitionOptions,
 } from "./partition.ts";
+import { ProducerRoom } from "./producer-room.ts";
 import type { RecordMachine } from "./record-machine.ts";
 import type { TierAccess } from "./reader.ts";
 
@@ -27,6 +28,8 @@ export interface PartitionsOptions {
   readonly slabs: SlabPool;
   /** replica.lag.time.max.ms. */
   readonly lagMsMax: number;
+  /** producer.ids.max; left out: no bound. */
+  readonly producerIdsMax?: number;
   readonly large?: LargeBatches;
   readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
@@ -43,11 +46,13 @@ export interface OpenOptions {
 
 export class Partitions {
   readonly tier: TierAccess = { read: null };
-  readonly #options: PartitionsOptions;
+  readonly #options: PartitionsOptions & { readonly room: ProducerRoom };
   readonly #open = new Map<string, Partition>();
 
   constructor(options: PartitionsOptions) {
-    this.#options = options;
+    const counts = () => this.#open.values().map((one) => one.producerCount);
+    const room = new ProducerRoom(options.producerIdsMax ?? Infinity, counts);
+    this.#options = { ...options, room };
   }
 
   /** The partition; an empty one is created when the journal has none (without `initialMembers`, this node is its only

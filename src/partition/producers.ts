@@ -22,7 +22,7 @@ const sequenceCount = 2 ** 31;
 /** Kafka's ProducerStateEntry keeps as many batches as a client may have in flight. */
 const batchesKept = 5;
 /** Kafka's producer.id.expiration.ms, counted in entry time. */
-const producerAgeMsMax = 24 * 3_600_000;
+export const producerAgeMsMax = 24 * 3_600_000;
 /** A producer in doubt is kept so much longer, from the entry that finds it expired: that may be the first after a long
  *  downtime, during which its transaction has committed. */
 const graceMs = 3_600_000;
@@ -275,17 +275,24 @@ export class ProducerTable {
     }
   }
 
-  /** Columns, for a snapshot: five numbers a producer, four a batch. */
+  /** Columns, for a snapshot: four numbers a producer, four a batch. */
   columns(): { readonly producers: Float64Array; readonly batches: Float64Array } {
-    const producers: number[] = [];
-    const batches: number[] = [];
+    const producers = new Float64Array(4 * this.size);
+    const batches = new Float64Array(4 * batchesKept * this.size);
+    let [p, b] = [0, 0];
     for (const [producerId, state] of this.#states) {
-      producers.push(producerId, state.epoch, state.time, state.batches.length);
-      for (const b of state.batches) {
-        batches.push(b.firstSequence, b.lastSequence, b.baseOffset, b.maxTimestamp);
+      producers[p++] = producerId;
+      producers[p++] = state.epoch;
+      producers[p++] = state.time;
+      producers[p++] = state.batches.length;
+      for (const batch of state.batches) {
+        batches[b++] = batch.firstSequence;
+        batches[b++] = batch.lastSequence;
+        batches[b++] = batch.baseOffset;
+        batches[b++] = batch.maxTimestamp;
       }
     }
-    return { producers: Float64Array.from(producers), batches: Float64Array.from(batches) };
+    return { producers, batches: batches.subarray(0, b) };
   }
 
   /** Rebuilds an empty table from columns(). */

@@ -8,6 +8,7 @@
 // minute at most (its producer may have given it up). Left to others: what is in order (producers.ts).
 
 import { codes, refuse, type Refusal } from "../errors.ts";
+import { noRoomForProducer, ownProducers } from "./producer-room.ts";
 import { precedes, type ProducerBatch } from "./producers.ts";
 
 /** How long an earlier batch is waited for, ms. */
@@ -47,7 +48,9 @@ export class RefusedBatches {
     this.#refused.delete(producerId);
     const kept = [...others, { epoch, baseSequence, refusal, until }].slice(-inFlightMax);
     this.#refused.set(producerId, kept);
-    if (this.#refused.size > producersMax) this.#refused.delete(this.#refused.keys().next().value!);
+    // Else those without room would take as much here. Kafka's clients are kept in order all the same (broker/batch-order.ts).
+    const sizeMax = refusal === noRoomForProducer ? ownProducers : producersMax;
+    if (this.#refused.size > sizeMax) this.#refused.delete(this.#refused.keys().next().value!);
   }
 
   /** A batch got in: it, and what should have come before it, is held against nobody any more. */

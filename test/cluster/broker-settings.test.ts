@@ -18,6 +18,7 @@ test("the defaults are Kafka's", () => {
     sessionMsMax: Infinity,
     secondVoter: false,
     stateBytesMax: 67_108_864,
+    producerIdsMax: 200_000,
     registryBytesMax: 268_435_456,
     absentMs: { node: 15 * 60_000, region: 6 * 3_600_000 },
     moveBytesPerSecond: 50_000_000,
