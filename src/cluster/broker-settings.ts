@@ -192,7 +192,7 @@ export const brokerSettings: readonly BrokerSetting[] = [
     type: "long",
     default: "200000",
     min: 0,
-    why: "Producers that the partitions of a node may remember together, beyond 100 each. One takes up to 1.1 KB",
+    why: "Producers that the partitions of a node may remember together, beyond 100 each; then as many more are let in over a day. One takes up to 1.1 KB",
   },
   {
     name: "remote.log.manager.task.interval.ms",

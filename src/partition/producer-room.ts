@@ -2,6 +2,8 @@
 //
 // Why: a batch of 68 bytes with a fresh producer id keeps 230 bytes of heap, five of them 570, for a day (the problem of KIP-936).
 //
+// A full node has a spare: as many again, spread over a day. Else one minute's flood would keep new producers out for that day.
+//
 // Promise: only a leader asks, before it proposes, so no state depends on it and nobody is forgotten for it. What the node
 // follows counts too. Left to others: forgetting (producers.ts), who asks (appender.ts).
 
@@ -14,6 +16,8 @@ import { producerAgeMsMax } from "./producers.ts";
 export const ownProducers = 100;
 /** A count walks all partitions, which a flood of requests must not cause each time. */
 const recountMs = 1_000;
+/** The spare of so long may be used at once. */
+const spareMsMax = 3_600_000;
 
 export const noRoomForProducer = refuse(
   "overloaded",
@@ -31,6 +35,8 @@ export class ProducerRoom {
   /** What was counted, and all that was admitted since. */
   #shared = 0;
   #countedAt = -Infinity;
+  /** Entry time up to which the spare is used. */
+  #spentUntil = Infinity;
 
   constructor(sharedMax: number, states: () => Iterable<ProducerCount>) {
     this.#sharedMax = sharedMax;
@@ -43,9 +49,17 @@ export class ProducerRoom {
     // A full partition forgets one for it.
     if (count < ownProducers || count >= limits.producersPerPartitionMax) return true;
     if (Math.abs(time - this.#countedAt) >= recountMs) this.#recount(time);
-    if (this.#shared >= this.#sharedMax) return false;
+    if (this.#shared >= this.#sharedMax && !this.#takesSpare(time)) return false;
     this.#shared += 1;
     return true;
+  }
+
+  /** A token bucket, which is empty when the node is first full. */
+  #takesSpare(time: number): boolean {
+    this.#spentUntil = Math.min(time, Math.max(this.#spentUntil, time - spareMsMax));
+    const due = this.#spentUntil + producerAgeMsMax / this.#sharedMax;
+    if (due <= time) this.#spentUntil = due;
+    return due <= time;
   }
 
   #recount(time: number): void {

@@ -55,6 +55,14 @@ test("a partition that was silent for a day takes no room", () => {
   expect(room.admits(busy, producerAgeMsMax)).toBe(true);
 });
 
+test("a full node takes as many again in a day, and an hour's worth at once", () => {
+  const busy = { time: 0, producers: { size: 1_000 } };
+  const room = new ProducerRoom(240, () => [busy]);
+  const admittedAt = (minute: number): number =>
+    Array.from({ length: 50 }).filter(() => room.admits(busy, minute * 60_000)).length;
+  expect([0, 5, 6, 18, 600].map(admittedAt)).toEqual([0, 0, 1, 2, 10]);
+});
+
 test("a partition that forgets one producer for another needs no room", () => {
   const full = { time: 0, producers: { size: limits.producersPerPartitionMax } };
   expect(new ProducerRoom(0, () => [full]).admits(full, 0)).toBe(true);

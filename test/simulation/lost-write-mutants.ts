@@ -513,8 +513,8 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a recovery takes a replica with a floor for silent",
     file: "src/cluster/recovery.ts",
-    find: "log.voteFloor !== null",
-    replace: "false",
+    find: "log.voteFloor === null && hasLostVote(log) &&",
+    replace: "hasLostVote(log) ||",
     test: "test/broker/vote-floors.test.ts",
   },
   {
