@@ -2,7 +2,6 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 
-import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { Fault } from "../../src/errors.ts";
 import { handOver } from "../../src/node/handover.ts";
 import { offset } from "../../src/quantities.ts";
@@ -186,7 +185,7 @@ test("a deletion beside a replica that takes no part and a full one that lags sa
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, [followers[0]]);
   must(await cluster.until(cluster.append(leader.nodeId, "t", ["b"])));
-  (replicaOn(followers[1]) as HostedReplica).end(new Fault("storage_damaged", "For the test"));
+  replicaOn(followers[1]).end(new Fault("storage_damaged", "For the test"));
   const answer = await cluster.until(leader.broker.records.deleteRecords("t", 0, 1), 15_000);
   expect(answer).toMatchObject({ code: "storage_full" });
   must(await cluster.until(leader.broker.topics.delete("t")));
