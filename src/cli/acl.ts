@@ -1,7 +1,7 @@
 // rivulet acl: add, remove, list.
 
 import { topicNameFault } from "../cluster/topic-names.ts";
-import type { Options } from "../options.ts";
+import type { Options } from "../options/table.ts";
 import { clusterName, type Acl } from "../security/acls.ts";
 import { principalOf } from "../security/principals.ts";
 import { Client } from "./client.ts";

@@ -7,15 +7,15 @@
 
 import { parseArgs } from "node:util";
 import { nearestName } from "../cluster/nearest-name.ts";
-import { readOptions } from "../option-values.ts";
+import { readOptions } from "../options/values.ts";
+import type { Option } from "../options/option.ts";
 import {
   optionTable,
   type FileLayer,
   type GivenFlag,
-  type Option,
   type Options,
   type Origins,
-} from "../options.ts";
+} from "../options/table.ts";
 import { commands, type Command } from "./commands.ts";
 
 export type Parsed =

@@ -3,7 +3,7 @@
 // Promise: a run is bounded in time, in records, in bytes written and in requests under way; what cannot be done is
 // refused here, with the words that make it possible. Pure.
 
-import type { Options } from "../options.ts";
+import type { Options } from "../options/table.ts";
 import { Failure } from "./failure.ts";
 
 export const phaseNames = ["write", "read", "tail"] as const;

@@ -5,7 +5,7 @@
 
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
 import { Fault } from "../errors.ts";
-import type { Options } from "../options.ts";
+import type { Options } from "../options/table.ts";
 import { Failure } from "./failure.ts";
 
 /** One answer; `json` is null when the body is none. */

@@ -2,10 +2,10 @@
 //
 // Promise: the command line knows nothing that is not here; a command's code is loaded only when it runs.
 
-import { peerOptionNames, type OptionName, type Options, type Origins } from "../options.ts";
-import { jobOptionNames } from "../job-options.ts";
+import { peerOptionNames, type OptionName, type Options, type Origins } from "../options/table.ts";
+import { jobOptionNames } from "../options/job.ts";
 import { accessCommands } from "./access-commands.ts";
-import { tlsOptionNames } from "../tls-options.ts";
+import { tlsOptionNames } from "../options/tls.ts";
 import type { Terminal } from "./terminal.ts";
 import { tokenCommands } from "./token-commands.ts";
 import { userCommands } from "./user-commands.ts";

@@ -7,7 +7,8 @@
 import { brokerSettingNames } from "../cluster/broker-settings.ts";
 import { nearestName } from "../cluster/nearest-name.ts";
 import { topicConfigs } from "../cluster/topic-configs.ts";
-import { optionTable, type Option, type OptionName } from "../options.ts";
+import type { Option } from "../options/option.ts";
+import { optionTable, type OptionName } from "../options/table.ts";
 import { commands, type Invocation, type Command } from "./commands.ts";
 import { bashScript } from "./completion-bash.ts";
 import { fishScript } from "./completion-fish.ts";

@@ -15,13 +15,8 @@ import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
 import { parseBrokerSettings } from "../cluster/broker-settings.ts";
 import { nearestName } from "../cluster/nearest-name.ts";
-import {
-  optionTable,
-  type FileLayer,
-  type FileValue,
-  type Option,
-  type OptionFault,
-} from "../options.ts";
+import type { Option } from "../options/option.ts";
+import { optionTable, type FileLayer, type FileValue, type OptionFault } from "../options/table.ts";
 
 /** A config file is a page of text; what is larger was named by mistake. */
 const fileBytesMax = 1_000_000;

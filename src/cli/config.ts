@@ -5,7 +5,8 @@
 
 import { resolve } from "node:path";
 import { brokerSettings, parseBrokerSettings } from "../cluster/broker-settings.ts";
-import { optionTable, type Option, type OptionName } from "../options.ts";
+import type { Option } from "../options/option.ts";
+import { optionTable, type OptionName } from "../options/table.ts";
 import { commands, type Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { tableLines } from "./format.ts";

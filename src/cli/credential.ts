@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { readOrNull } from "../node/data-folder.ts";
 import { localKeyFile } from "../node/local-key.ts";
-import type { Options } from "../options.ts";
+import type { Options } from "../options/table.ts";
 import { keyIdOf } from "../security/api-keys.ts";
 import { Failure, reasonOf } from "./failure.ts";
 import type { Terminal } from "./terminal.ts";

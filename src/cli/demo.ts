@@ -6,7 +6,7 @@ import process from "node:process";
 import { parseAddress } from "../address.ts";
 import { startDemo } from "../demo/demo.ts";
 import { freePort } from "../node/free-port.ts";
-import { optionTable } from "../options.ts";
+import { optionTable } from "../options/table.ts";
 import { systemWorld } from "../world.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";

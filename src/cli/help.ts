@@ -1,6 +1,7 @@
 // --help, made from the tables of commands and options, for a person who sees Rivulet for the first time.
 
-import { optionTable, type Option, type OptionName } from "../options.ts";
+import type { Option } from "../options/option.ts";
+import { optionTable, type OptionName } from "../options/table.ts";
 import { commands, type Command } from "./commands.ts";
 
 /** What `rivulet --help` prints. */

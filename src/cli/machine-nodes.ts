@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { addressText, parseAddress } from "../address.ts";
 import { isThere } from "../file-presence.ts";
 import { authorityFile, identityFile, readOrNull, writeSecret } from "../node/data-folder.ts";
-import type { Options } from "../options.ts";
+import type { Options } from "../options/table.ts";
 import { systemWorld } from "../world.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";

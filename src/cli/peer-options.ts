@@ -6,7 +6,7 @@
 
 import { readFileSync } from "node:fs";
 import { isWildcard, parseAddress, type Address } from "../address.ts";
-import { optionTable, peerOptionNames, type Options } from "../options.ts";
+import { optionTable, peerOptionNames, type Options } from "../options/table.ts";
 import { isRegionName, placeName } from "../cluster/regions.ts";
 import type { PeerOptions } from "../node/peering.ts";
 import type { Invocation } from "./commands.ts";

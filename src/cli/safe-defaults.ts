@@ -8,7 +8,7 @@ import { isIP } from "node:net";
 import { parseAddress } from "../address.ts";
 import { isThere } from "../file-presence.ts";
 import { authorityFile } from "../node/data-folder.ts";
-import type { Options } from "../options.ts";
+import type { Options } from "../options/table.ts";
 import type { AuthOptions } from "../security/auth-mode.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";

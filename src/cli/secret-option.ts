@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isThere } from "../file-presence.ts";
-import { optionTable } from "../options.ts";
+import { optionTable } from "../options/table.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
 

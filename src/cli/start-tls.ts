@@ -10,7 +10,7 @@ import { findAuthority, withPatience, type Joining } from "../node/joining.ts";
 import type { Log } from "../node/logs.ts";
 import type { NodeOptions } from "../node/node.ts";
 import type { PeerOptions } from "../node/peering.ts";
-import type { Options } from "../options.ts";
+import type { Options } from "../options/table.ts";
 import { CertificateFiles } from "../tls/certificate-files.ts";
 import { fingerprintOf } from "../tls/certificate.ts";
 import { parseInvitation, type Invitation } from "../tls/invitation.ts";

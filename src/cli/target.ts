@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
 import { isLoopback } from "../address.ts";
 import { authorityFile } from "../node/data-folder.ts";
-import type { Options } from "../options.ts";
+import type { Options } from "../options/table.ts";
 import type { Invocation } from "./commands.ts";
 import { credentialOf, holdsFolder, urlOfFolder } from "./credential.ts";
 

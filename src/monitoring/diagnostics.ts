@@ -5,7 +5,8 @@
 // is taken out of them.
 
 import { brokerSettings } from "../cluster/broker-settings.ts";
-import { optionTable, type Option, type OptionName, type Origins } from "../options.ts";
+import type { Option } from "../options/option.ts";
+import { optionTable, type OptionName, type Origins } from "../options/table.ts";
 import { withoutKeySecrets } from "../security/api-keys.ts";
 
 export interface Diagnostics {

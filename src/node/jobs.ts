@@ -17,12 +17,12 @@ import type { ClusterJobs } from "../jobs/cluster-jobs.ts";
 import { jobVerb } from "../jobs/messages.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
-import { jobOptions } from "../job-options.ts";
+import { jobOptions } from "../options/job.ts";
 import { topicUse } from "./lazy-parts.ts";
 import { Lazy } from "./lazy.ts";
 import type { Parts } from "./node.ts";
 
-/** As job-options.ts describes them. */
+/** As options/job.ts describes them. */
 export interface JobOptions {
   readonly connect?: Address | null;
   readonly ksql?: Address | null;
@@ -31,7 +31,7 @@ export interface JobOptions {
   readonly secrets?: string | null;
   readonly files?: string | null;
   readonly allowPrivate?: readonly string[];
-  /** As push-options.ts describes it. */
+  /** As options/push.ts describes it. */
   readonly pushAllow?: readonly string[];
   readonly allowDeploy?: boolean;
   readonly jobMemoryMb?: number;

@@ -4,7 +4,8 @@ import { describe, expect, test } from "bun:test";
 import manifest from "../../package.json" with { type: "json" };
 import { commands } from "../../src/cli/commands.ts";
 import { parseCommandLine } from "../../src/cli/arguments.ts";
-import { optionTable, type Option } from "../../src/options.ts";
+import type { Option } from "../../src/options/option.ts";
+import { optionTable } from "../../src/options/table.ts";
 import { runLine } from "./memory-terminal.ts";
 
 describe("a wrong command line ends with 2 and names the nearest word:", () => {

@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { commands } from "../../src/cli/commands.ts";
 import { knownCommands } from "../../src/cli/completion.ts";
-import { optionTable, type Option } from "../../src/options.ts";
+import type { Option } from "../../src/options/option.ts";
+import { optionTable } from "../../src/options/table.ts";
 import { startBroker, type TestBroker } from "../../src/testing/index.ts";
 import { runLine } from "./memory-terminal.ts";
 

@@ -15,7 +15,7 @@ import { readLevel } from "../../src/node/known-level.ts";
 import { metadataCopyIn } from "../../src/node/metadata-copy.ts";
 import { startNode } from "../../src/node/node.ts";
 import { storedTopics, topicNames } from "../../src/node/topic-names.ts";
-import { optionTable, type Options } from "../../src/options.ts";
+import { optionTable, type Options } from "../../src/options/table.ts";
 import { functionFiles } from "../../src/plugin-files.ts";
 import { seal } from "../../src/sealed-secrets.ts";
 

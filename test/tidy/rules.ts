@@ -13,6 +13,7 @@ export interface SourceFile {
 export const directions: Readonly<Record<string, readonly string[]>> = {
   raft: [],
   "src/bytes": ["."],
+  "src/options": ["."],
   "src/records": ["src/bytes", "."],
   "src/journal": ["src/records", "src/bytes", "drizzle", "."],
   "src/transport": ["src/sockets", "src/bytes", "."],
@@ -147,6 +148,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/monitoring": [
+    "src/options",
     "src/broker",
     "src/cluster",
     "src/partition",
@@ -200,6 +202,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   edge: ["edge/server", "edge/http", "edge/contract", "src/sockets", "."],
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
+    "src/options",
     "src/push",
     "src/monitoring",
     "src/s2",
@@ -238,6 +241,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
+    "src/options",
     "src/monitoring",
     "src/backup",
     "src/sql",
@@ -275,7 +279,6 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
 const roofs: Readonly<Record<string, readonly string[]>> = {
   "src/main.ts": ["src/launcher", "."],
   "src/command.ts": ["src/cli"],
-  "src/options.ts": [],
   "src/launcher/embedded-files.ts": ["src/connect", "src/sql", "src/streams", "edge/client", "."],
 };
 

@@ -1,6 +1,6 @@
-// Options about backups and restores: rows of the one table (options.ts).
+// Options about backups and restores: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 const text = (flag: string, unit: string, why: string) =>
   ({ flag, env: null, kind: "text", default: null, unit, why }) as const;

@@ -1,20 +1,20 @@
 // Values of options: from flags, variables, a config file and defaults to what a command sees.
 //
 // Promise: a value is parsed once, strictly, wherever it came from, and the message of a bad one says where that was,
-// what was wanted and what was found. Pure. Left to others: which options there are (options.ts).
+// what was wanted and what was found. Pure. Left to others: which options there are (table.ts).
 
-import { parseAddress } from "./address.ts";
+import { parseAddress } from "../address.ts";
+import type { Option } from "./option.ts";
 import {
   optionTable,
   type Given,
   type GivenFlag,
-  type Option,
   type OptionFault,
   type OptionName,
   type Options,
   type OptionSources,
   type Origins,
-} from "./options.ts";
+} from "./table.ts";
 
 /** The values that the sources and defaults give to `names`. The last of two equal flags wins, lists gather. */
 export function readOptions(

@@ -1,6 +1,6 @@
-// Options that say where a node stands, and what lies on it: rows of the table in options.ts.
+// Options that say where a node stands, and what lies on it: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 export const machineOptions = {
   region: {

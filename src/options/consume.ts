@@ -1,6 +1,6 @@
-// Options that choose the records of `rivulet consume`: rows of the one table (options.ts).
+// Options that choose the records of `rivulet consume`: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 export const consumeOptions = {
   last: {

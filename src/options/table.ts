@@ -3,28 +3,26 @@
 //   flag  >  variable  >  config file  >  default        (a layered list: all of them, name by name)
 //
 // Promise: an option that is not in the table does not exist. Left to others: how values are read and checked
-// (option-values.ts), which command takes which option (cli/commands.ts), what an option does, how a file is read
+// (values.ts), which command takes which option (cli/commands.ts), what an option does, how a file is read
 // (cli/config-file.ts).
 
-import { accessOptions } from "./access-options.ts";
-import { consumeOptions } from "./consume-options.ts";
-import { groupOptions } from "./group-options.ts";
-import { jobOptions } from "./job-options.ts";
-import { machineOptions } from "./machine-options.ts";
-import { tokenOptions } from "./token-options.ts";
-import { upgradeOptions } from "./upgrade-options.ts";
-import { userOptions } from "./user-options.ts";
-import { registryOptions } from "./registry-options.ts";
-import { tlsOptions } from "./tls-options.ts";
-import { schemaOptions } from "./schema-options.ts";
+import { accessOptions } from "./access.ts";
+import { backupOptions } from "./backup.ts";
+import { consumeOptions } from "./consume.ts";
+import { groupOptions } from "./group.ts";
+import { jobOptions } from "./job.ts";
+import { machineOptions } from "./machine.ts";
+import { mirrorOptions } from "./mirror.ts";
+import { monitoringOptions } from "./monitoring.ts";
 import type { Option } from "./option.ts";
-import { sqlOptions } from "./sql-options.ts";
-import { pushOptions } from "./push-options.ts";
-import { monitoringOptions } from "./monitoring-options.ts";
-import { backupOptions } from "./backup-options.ts";
-import { mirrorOptions } from "./mirror-options.ts";
-
-export type { Option };
+import { pushOptions } from "./push.ts";
+import { registryOptions } from "./registry.ts";
+import { schemaOptions } from "./schema.ts";
+import { sqlOptions } from "./sql.ts";
+import { tlsOptions } from "./tls.ts";
+import { tokenOptions } from "./token.ts";
+import { upgradeOptions } from "./upgrade.ts";
+import { userOptions } from "./user.ts";
 
 /** Every option of every command, in the order of --help. */
 export const optionTable = {

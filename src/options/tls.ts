@@ -1,6 +1,6 @@
-// The options that say who reaches a node and how: rows of the one table (options.ts).
+// The options that say who reaches a node and how: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 export const tlsOptions = {
   secure: {

@@ -1,6 +1,6 @@
-// Options of the schema registry's port: rows of the one table (options.ts).
+// Options of the schema registry's port: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 export const registryOptions = {
   registry: {

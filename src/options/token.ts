@@ -1,7 +1,7 @@
-// Options about signing keys, tokens and OIDC providers: rows of the one table (options.ts).
+// Options about signing keys, tokens and OIDC providers: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
-import { tokenTimes } from "./token-times.ts";
+import type { Option } from "./option.ts";
+import { tokenTimes } from "../token-times.ts";
 
 const text = { env: null, kind: "text", default: null } as const;
 const life = {

@@ -1,6 +1,6 @@
-// Options about SCRAM users and quotas: rows of the one table (options.ts).
+// Options about SCRAM users and quotas: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 const text = { env: null, kind: "text", default: null } as const;
 

@@ -1,6 +1,6 @@
-// Options of `rivulet sql`: rows of the one table (options.ts).
+// Options of `rivulet sql`: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 const text = { env: null, kind: "text", default: null } as const;
 

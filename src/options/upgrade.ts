@@ -1,6 +1,6 @@
-// Options of `rivulet cluster upgrade`: rows of the table in options.ts.
+// Options of `rivulet cluster upgrade`: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 export const upgradeOptions = {
   each: {

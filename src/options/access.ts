@@ -1,7 +1,7 @@
-// Options about credentials, API keys and ACLs: rows of the one table (options.ts).
+// Options about credentials, API keys and ACLs: rows of the one table (table.ts).
 
-import { actions } from "./authorize.ts";
-import type { Option } from "./options.ts";
+import { actions } from "../authorize.ts";
+import type { Option } from "./option.ts";
 
 const text = { env: null, kind: "text", default: null } as const;
 const list = { env: null, kind: "list", default: null } as const;

@@ -1,6 +1,6 @@
-// Options of the commands about consumer groups: rows of the one table (options.ts).
+// Options of the commands about consumer groups: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 export const groupOptions = {
   group: {

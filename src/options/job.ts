@@ -1,6 +1,6 @@
-// Options of what a node runs for its users (connectors, apps, queries): rows of the one table (options.ts).
+// Options of what a node runs for its users (connectors, apps, queries): rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 const folder = { kind: "text", default: null, unit: "DIR" } as const;
 

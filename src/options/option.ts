@@ -1,4 +1,4 @@
-// One row of the table of options (options.ts).
+// One row of the table of options (table.ts).
 
 export interface Option {
   /** Without the dashes. */

@@ -1,6 +1,6 @@
-// Options of `rivulet schema`, and those of produce and consume about schemas: rows of the one table (options.ts).
+// Options of `rivulet schema`, and those of produce and consume about schemas: rows of the one table (table.ts).
 
-import type { Option } from "./options.ts";
+import type { Option } from "./option.ts";
 
 const text = { env: null, kind: "text", default: null } as const;
 const list = { ...text, kind: "list" } as const;

@@ -1,4 +1,4 @@
-// Options of alerts: rows of the one table (options.ts).
+// Options of alerts: rows of the one table (table.ts).
 
 import type { Option } from "./option.ts";
 
