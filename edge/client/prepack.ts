@@ -1,5 +1,5 @@
 // Makes what `rivulet/client`, `rivulet/streams` and `rivulet/test` are in the package that npm packs: dist/client.js,
-// dist/streams, and declarations of all exports.
+// dist/streams, dist/test, and declarations of all exports.
 //
 // Promise: Bun needs none of it: it takes the sources, by the condition "bun" in package.json.
 // Why: Node and Deno run no TypeScript that lies in node_modules, and a strict compiler would check all of ours.

@@ -1,4 +1,4 @@
-// Makes dist/client.js, its extras and dist/streams, so that Node can import `rivulet/client`, `rivulet/streams` and `rivulet/test`:
+// Makes dist/client.js, its extras, dist/streams and dist/test, so that Node can import `rivulet/client`, `rivulet/streams` and `rivulet/test`:
 // `npm install` in a checkout does, and `npm pack`.
 //
 // Left to others: the declarations, which take a compiler (prepack.ts).
@@ -19,4 +19,17 @@ await Bun.build({
   target: "node",
   packages: "external",
   splitting: true,
+});
+// With the package's own client and streams, not copies: their classes must be those that the test's code has.
+const exported = { "client/client.ts": "rivulet/client", "streams/drive.ts": "rivulet/streams" };
+await Bun.build({
+  entrypoints: [join(dist, "../src/testing/outside-bun.ts")],
+  outdir: join(dist, "test"),
+  naming: "index.js",
+  target: "node",
+  plugins: Object.entries(exported).map(([file, path]) => ({
+    name: path,
+    setup: (build) =>
+      void build.onResolve({ filter: new RegExp(`/${file}$`) }, () => ({ path, external: true })),
+  })),
 });

@@ -5,8 +5,8 @@
 //   const [order] = await broker.waitFor("orders", 1);
 //
 // Promise: the same node as `rivulet start` runs, with the same HTTP door on a port of its own; nothing is left behind
-// when it is disposed of, not even a folder that it made. Works in bun test, in Deno's tests, and beside any runner.
-// Left to others: nothing is mocked; what the node does is the node's business.
+// when it is disposed of, not even a folder that it made. Nothing is mocked.
+// Left to others: test runners of Node and Deno, which get outside-bun.ts.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -107,8 +107,13 @@ export class TestBroker extends TestClient implements AsyncDisposable {
     this.#node = await startOn(this.#setup, port, kafkaPort);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Stops it and removes the folder that it made; `await using` does that too. */
+  async stop(): Promise<void> {
     await this.#node.stop({ graceMs: 0 });
     if (this.#setup.scratch !== null) rmSync(this.#setup.scratch, { recursive: true, force: true });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
   }
 }

@@ -161,11 +161,47 @@ test.skipIf(!posix)(
   60_000,
 );
 
-test.skipIf(!posix)("rivulet/test says under Node that it needs Bun", async () => {
-  const file = join(app, "test.mjs");
-  writeFileSync(file, 'import { startBroker } from "rivulet/test"; await startBroker();');
-  expect(output(["node", file], app)).rejects.toThrow("needs Bun");
-});
+const outsideBun = `
+import { deepEqual, rejects, throws } from "node:assert/strict";
+import { RivuletError } from "rivulet/client";
+import { startBroker, startCluster } from "rivulet/test";
+const broker = await startBroker({ settings: { "num.partitions": "2" } });
+await broker.send("t", { value: "x", partition: 1 });
+await broker.restart();
+deepEqual((await broker.waitFor("t", 1)).map(({ partition, value }) => [partition, value]), [[1, "x"]]);
+await rejects(broker.createTopic("t"), RivuletError);
+await rejects(startBroker({ port: broker.port }), { code: "EADDRINUSE" });
+await broker.stop();
+await rejects(broker.fetch("/livez"));
+await rejects(startBroker({ settings: { "num.partitions": "x" } }), { code: "invalid_config" });
+throws(startCluster, /needs Bun/);
+console.log("done");`;
+
+test.skipIf(!posix).each(["node", "node node_modules/deno/bin.cjs run -A"])(
+  "rivulet/test starts, restarts and stops a broker under %s",
+  async (runtime) => {
+    writeFileSync(join(app, "test.mjs"), outsideBun);
+    expect(await output([...runtime.split(" "), "test.mjs"], app)).toBe("done\n");
+  },
+  60_000,
+);
+
+test.skipIf(!posix)(
+  "a broker ends with the Node that was killed, and removes its folder",
+  async () => {
+    const code = `
+  import { startBroker } from "rivulet/test";
+  await startBroker({ storage: "disk" });
+  process.kill(process.pid, "SIGKILL");`;
+    writeFileSync(join(app, "killed.mjs"), code);
+    const scratch = mkdtempSync(join(folder, "scratch-"));
+    const env = { ...process.env, TMPDIR: scratch };
+    const child = Bun.spawn(["node", "killed.mjs"], { cwd: app, env, stderr: "pipe" });
+    // The broker's process holds this pipe too.
+    expect(await new Response(child.stderr).text()).toBe("");
+    expect([await child.exited, readdirSync(scratch)]).toEqual([137, []]);
+  },
+);
 
 const typed = `
 import { connect, type NewRecord, type Receipt } from "rivulet/client";

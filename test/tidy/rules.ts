@@ -369,9 +369,9 @@ export function outward(file: SourceFile): string[] {
   );
 }
 
-/** The first asks for a module of Bun's own, the second builds the console in a checkout. */
+/** The first asks for a module of Bun's own, the second builds the console in a checkout, the third is never in the executable. */
 const findOwnFiles =
-  /^(src\/journal\/file-sync|edge\/server\/console|src\/main|src\/program-files)\.ts$|^(src\/launcher|edge\/(client|console|deploy))\//;
+  /^(src\/journal\/file-sync|edge\/server\/console|src\/testing\/outside-bun|src\/main|src\/program-files)\.ts$|^(src\/launcher|edge\/(client|console|deploy))\//;
 
 /** The executable has no sources beside it, and is no Bun that runs a script. */
 export function ownFiles(file: SourceFile): string[] {
