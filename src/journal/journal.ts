@@ -220,7 +220,7 @@ export interface JournalHealth {
   readonly detail: string;
   /** Bytes waiting for the writer. */
   readonly queuedBytes: number;
-  /** Age of the oldest flush that is under way, ms. */
+  /** Age of the oldest flush that is under way, or of the wait for the next file, ms. */
   readonly oldestFlushMs: number;
 }
 

@@ -78,6 +78,8 @@ export class Writer {
   /** Replicas of the flush that is under way. */
   #underWay: ReadonlySet<ReplicaLog> = new Set();
   #flushStart: number | null = null;
+  /** Entries wait for a roll as for a flush, and a disk can hang in either. */
+  #rollStart: number | null = null;
   #flushBytes = 0;
   /** Null while running. */
   #fault: Fault | null = null;
@@ -108,7 +110,8 @@ export class Writer {
   }
 
   get oldestFlushMs(): number {
-    return this.#flushStart === null ? 0 : this.#parts.world.monotonic() - this.#flushStart;
+    const start = this.#rollStart ?? this.#flushStart;
+    return start === null ? 0 : this.#parts.world.monotonic() - start;
   }
 
   /** Something of the replica waits or is under way: what comes now settles behind it. */
@@ -235,14 +238,17 @@ export class Writer {
   /** False: the full files before this one cannot be sealed, so that it takes what comes. That is not much: clients are
    *  refused. But on a full disk nothing could be deleted if it had to wait. */
   async #roll(): Promise<boolean> {
-    const { wal } = this.#parts;
-    const hasRoom = await this.#holdEntries(this.#parts.roomForFullFile());
-    if (this.#fault !== null || this.#closed) return true;
-    if (hasRoom === false && !wal.ended) return false;
+    const { wal, world } = this.#parts;
+    this.#rollStart = world.monotonic();
     try {
+      const hasRoom = await this.#holdEntries(this.#parts.roomForFullFile());
+      if (this.#fault !== null || this.#closed) return true;
+      if (hasRoom === false && !wal.ended) return false;
       await this.begin([]);
     } catch (error) {
       this.#stop(asFault(error));
+    } finally {
+      this.#rollStart = null;
     }
     return true;
   }
@@ -313,7 +319,7 @@ export class Writer {
 
   #count({ rows, notes, repeats }: Flush, grownBytes: number): void {
     this.counters.flushes++;
-    const ms = this.oldestFlushMs;
+    const ms = this.#parts.world.monotonic() - this.#flushStart!;
     this.counters.flushMs += ms;
     this.durations.add(ms);
     this.counters.rows += rows.length;

@@ -232,6 +232,21 @@ describe("a node whose disk hangs", () => {
     expect(cluster.node(1).host.unfit).toBeNull();
   });
 
+  test.each([
+    ["the next file is begun", "create"],
+    ["full files are sealed", "write"],
+  ] as const)("hands over also when it hangs as %s", async (_, verb) => {
+    const cluster = await rested();
+    cluster.node(1).diskMs[verb] = 600_000;
+    const { replica } = cluster.on(1);
+    for (let file = 0; file < 4; file += 1) {
+      replica.propose(command(replica, "a".repeat(400_000)), replica.role.term);
+      await cluster.world.run(100);
+    }
+    expect(await took(cluster, () => ledBy(cluster, [2, 3]))).toBeLessThan(6_500);
+    await cluster.say(await cluster.leader(), ["b"]);
+  });
+
   test("offers its leadership to the next voter when the first does not take it", async () => {
     const cluster = await TestCluster.of(4);
     cluster.group("g");

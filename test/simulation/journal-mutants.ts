@@ -326,8 +326,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "a disk that is full while a file begins stops the journal for good",
     file: "src/journal/writer.ts",
-    find: "      this.#stop(asFault(error));\n    }\n    return true;",
-    replace: "      this.#fail(asFault(error));\n    }\n    return true;",
+    find: "      this.#stop(asFault(error));\n    } finally {\n      this.#rollStart",
+    replace: "      this.#fail(asFault(error));\n    } finally {\n      this.#rollStart",
     faults: ["disk-full"],
     test: "test/journal/journal-faults.test.ts",
   },
