@@ -118,6 +118,8 @@ export class CatchUpReads {
   readonly #fillIn: FillIn;
   /** By follower. */
   readonly #fetched = new Map<number, Fetched>();
+  /** By follower: where the page begins that is being read, or whose read has just failed. */
+  readonly #awaited = new Map<number, number>();
   readonly #isThrottled: (to: number) => boolean;
   /** By throttled follower. Its history ends where the log did at its first page. What is written later goes at full speed, or a
    *  partition that is written faster than the limit could never be moved. */
@@ -140,6 +142,11 @@ export class CatchUpReads {
     this.#isThrottled = of.isThrottled ?? (() => false);
     this.#onFetched = onFetched;
     this.#fillIn = fillIn;
+  }
+
+  /** The first entry that the disk was asked for and has not given; 0: none. A read that waits its turn does not count. */
+  get awaitedIndex(): number {
+    return this.#awaited.size === 0 ? 0 : Math.min(...this.#awaited.values());
   }
 
   /** The page's caller releases it. */
@@ -196,20 +203,25 @@ export class CatchUpReads {
 
   async #fetch(wanted: EntriesWanted): Promise<void> {
     if (this.#ended) return;
+    const { to, lo } = wanted;
+    this.#awaited.set(to, lo);
     const page = await readForFollower(this.#journal, wanted, this.#fillIn);
     if (this.#ended) {
       page?.release();
       return;
     }
     if (page === null) {
-      this.#world.setTimer(retryMs, () => {
-        if (!this.#ended) this.#onFetched(wanted.to);
-      });
+      this.#world.setTimer(retryMs, () => this.#tell(to));
       return;
     }
-    this.forget(wanted.to);
-    this.#fetched.set(wanted.to, { lo: wanted.lo, page });
-    this.#onFetched(wanted.to);
+    this.forget(to);
+    this.#fetched.set(to, { lo, page });
+    this.#tell(to);
+  }
+
+  #tell(to: number): void {
+    this.#awaited.delete(to);
+    if (!this.#ended) this.#onFetched(to);
   }
 }
 

@@ -14,6 +14,7 @@
 
 import type { RawNode } from "../../raft/index.ts";
 import type { LocalReplicaId } from "../quantities.ts";
+import type { Applier } from "./applier.ts";
 import { campaignSpreadMs, campaignRank } from "./liveness/election-throttle.ts";
 import { nodeOf } from "./identity.ts";
 import { nearMs } from "./liveness/round-trips.ts";
@@ -32,6 +33,8 @@ const electingTicks = 5;
 /** From the last offer of a round that nobody took to the next round. Each offer refuses proposals for an election timeout, also
  *  those that would free a full disk. */
 const offersPauseMs = 5_000;
+/** Ten seconds without the page of its own log that a leader waits for: its disk holds the read, or fails it each time. */
+const stalledTicksMax = 100;
 
 /** Nodes that were offered the leadership of a term, and have not taken it; when the last one was, monotonic ms. */
 interface Offers {
@@ -66,6 +69,8 @@ export class ElectionTrigger {
   /** Its rank while the liveness lets it wait for its turn: whoever else campaigned meanwhile would split the votes. */
   #paced: number | null = null;
   #offered = noOffer;
+  /** The entry that it last waited to read as the leader, and for how long. */
+  #stalled = { index: 0, ticks: 0 };
 
   constructor(parts: ElectionTriggerParts) {
     this.#parts = parts;
@@ -143,6 +148,18 @@ export class ElectionTrigger {
     driver.guarded(() => node.transferLeader(to));
     changed();
     return "offered";
+  }
+
+  /** At each tick: a leader that cannot read its log, for its own replay or for a follower, hands over. Only this log is handed
+   *  over, for the fault may lie in one file. True: it waits for a read, so the ticks must go on. */
+  watchReads({ core }: RawNode<unknown>, feed: Pick<Applier, "loaded" | "applied">): boolean {
+    const { context, driver } = this.#parts;
+    const index = feed.loaded ? driver.awaitedIndex : feed.applied + 1;
+    if (core.role !== "leader" || index === 0) return false;
+    if (index !== this.#stalled.index) this.#stalled = { index, ticks: 0 };
+    else if (++this.#stalled.ticks > stalledTicksMax)
+      this.handOver((nodeId) => context.liveness?.canLead(nodeId) === true);
+    return true;
   }
 
   /** A successor needs the very appends that do not arrive. So when an offer has failed, the others elect one among themselves,

@@ -292,7 +292,8 @@ export class HostedReplica implements Replica, LivenessListener {
       this.#lose(this.#damage!.fault);
       return false;
     }
-    const rests = !this.#standsIn && !needsTicks(node, liveness);
+    const isBusy = this.#standsIn || this.#elections.watchReads(node, this.#log.feed);
+    const rests = !isBusy && !needsTicks(node, liveness);
     if (rests && !this.#membership.commitUntold(node)) return false;
     if (!this.#elections.waits(node)) this.#driver.guarded(() => tickCore(node, liveness));
     if (rests) this.#membership.commitTold(node);
@@ -563,8 +564,7 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#ready = false;
     this.#driver.end();
     this.#context.liveness?.forget(this, this.logId);
-    const leaderId = this.#alone ? this.identity.nodeId : 0;
-    this.#role = { ...this.#role, leader: false, leaderId };
+    this.#role = { ...this.#role, leader: false, leaderId: this.#alone ? this.identity.nodeId : 0 };
     const refusal: Refusal = { ...refusalOf(fault), sideEffects: "unknown" };
     this.#log.starts.lost(refusal);
     this.#membership.lost(refusal);

@@ -111,6 +111,11 @@ export class RaftDriver {
     }));
   }
 
+  /** As CatchUpReads tells it. */
+  get awaitedIndex(): number {
+    return this.#run?.storage.awaitedIndex ?? 0;
+  }
+
   /** A start was put off. */
   get startWanted(): boolean {
     return this.#startWanted;

@@ -110,6 +110,10 @@ export class ReplicaStorage implements Storage<Payload> {
     return this.#parts.snapshot(to);
   }
 
+  get awaitedIndex(): number {
+    return this.#parts.reads.awaitedIndex;
+  }
+
   /** A read for the follower is over. A core that leads no longer, or has given the follower up, never asks for the page. */
   fetched(to: NodeId, node: RawNode<Payload>): void {
     node.entriesFetched(to);

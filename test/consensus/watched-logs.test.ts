@@ -3,6 +3,7 @@
 import { describe, expect, test } from "bun:test";
 
 import { silentMs } from "../../src/consensus/liveness/failure-detector.ts";
+import { storageFault } from "../../src/journal/disk.ts";
 import { command, TestCluster, type TestNode } from "./cluster.ts";
 
 const groups = ["g", "h", "i", "j"];
@@ -259,5 +260,47 @@ describe("a node whose disk hangs", () => {
     void replica.changeMembers({ voters, learners: [] });
     await cluster.eventually("a successor", () => cluster.leading("g")?.nodeId === 3, 10_000);
     await cluster.say(cluster.node(3), ["a"]);
+  });
+});
+
+describe.each(["hang", "fail"])("a leader whose reads %s", (how) => {
+  /** Node 2 is restarted, so that it has "a" on its disk alone. */
+  async function restarted(cluster: TestCluster): Promise<TestNode> {
+    await cluster.say(cluster.node(1), ["a"]);
+    await cluster.world.run(1_000);
+    const node = cluster.node(2);
+    node.crash();
+    await node.start();
+    return node;
+  }
+
+  function breakReads(node: TestNode): void {
+    const cause = Object.assign(new Error("i/o error"), { code: "EIO" });
+    if (how === "hang") node.diskMs.read = 600_000;
+    else node.store.disk.read = () => Promise.reject(storageFault("read", cause, "none"));
+  }
+
+  test("hands over when it cannot replay its log", async () => {
+    const cluster = await rested();
+    breakReads(await restarted(cluster));
+    await cluster.world.run(1_000);
+    await cluster.until(cluster.on(1).replica.transferLeadership(2));
+    expect(cluster.leading("g")).toBeNull();
+    await cluster.say(await cluster.leader("g", 12_000), ["b"]);
+  });
+
+  test("hands over when a follower lacks what it cannot read", async () => {
+    const cluster = await rested();
+    cluster.node(3).crash();
+    const node = await restarted(cluster);
+    await cluster.world.run(1_000);
+    await cluster.until(cluster.on(1).replica.transferLeadership(2));
+    await cluster.leader();
+    breakReads(node);
+    await cluster.node(3).start();
+    const hasIt = (): boolean => cluster.on(3).machine.said.includes("a");
+    await cluster.world.run(9_000);
+    expect([hasIt(), cluster.leading("g")]).toEqual([false, node]);
+    expect(await took(cluster, hasIt)).toBeLessThan(3_000);
   });
 });
