@@ -215,9 +215,10 @@ export async function clusterAdd({ options, terminal }: Invocation): Promise<num
 
 function startCommand(nodes: readonly NodeRow[], asked: string): string {
   const doors = nodes.flatMap(({ http }) => (http === null ? [] : [new URL(http)]));
-  const join = doors.length === 0 ? asked : doors[0].origin;
+  const up = nodes.find(({ state, http }) => state === "up" && http !== null)?.http ?? null;
+  const join = up === null ? asked : new URL(up).origin;
   const here = doors.every(({ hostname }) => /^(127\.|localhost$|\[::1\]$)/.test(hostname));
-  const data = `--data ./rivulet-data-${nodes.length + 1}`;
+  const data = `--data ./rivulet-data-${Math.max(...nodes.map(({ nodeId }) => nodeId)) + 1}`;
   if (!here)
     return `rivulet start --data ./rivulet-data --http HOST:7480 --insecure --peer HOST:7490 --cluster-secret-file FILE --join ${join}`;
   const http = nextPort(doors.map(({ port }) => Number(port)));

@@ -156,6 +156,13 @@ describe("cluster add", () => {
     expect(code).toBe(0);
   });
 
+  test("joins through a node that is up, in a folder that no member has", async () => {
+    const { url } = openDoor({ nodes: [node(1, { state: "down" }), node(3), node(4)] });
+    expect((await runLine(`cluster add --url ${url}`)).out).toBe(
+      "rivulet start --data ./rivulet-data-5 --http 127.0.0.1:7484 --peer 127.0.0.1:7494 --join http://127.0.0.1:7482\n",
+    );
+  });
+
   test("names a region, and the status warns of a node that came without one", async () => {
     const nodes = [node(1, { region: "eu/a" }), node(2, { region: "us" }), node(3)];
     const { url } = openDoor({ nodes });
