@@ -5,8 +5,8 @@
 //
 // Every stored record is shown: nothing here says for certain which were acknowledged, or whose transaction committed.
 
-import { existsSync, readFileSync } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
 import type { RecordJson } from "../../edge/client/read-record.ts";
 import { recordText } from "../../edge/server/record-text.ts";
 import { createSlabPool } from "../bytes/slab-pool.ts";
@@ -41,10 +41,11 @@ export interface Wanted {
 /** Partition after partition. Throws Fault: invalid_request, and where what is stored is damaged. */
 export async function* setAsideRecords(given: string, wanted: Wanted): AsyncGenerator<RecordJson> {
   const path = resolve(given);
-  if (path.endsWith(".log") && existsSync(path)) {
-    const partition = Number(/-(\d+)$/.exec(dirname(path))?.[1] ?? 0);
+  const files = logFilesAt(path);
+  if (files.length > 0) {
+    const partition = Number(/-(\d+)$/.exec(dirname(files[0]))?.[1] ?? 0);
     if ((wanted.partition ?? partition) === partition)
-      yield* recordsIn(readFileSync(path), partition, wanted);
+      for (const file of files) yield* recordsIn(readFileSync(file), partition, wanted);
     return;
   }
   // Opening a journal writes a frame, which must not happen to a member behind its peers' backs.
@@ -67,6 +68,15 @@ export async function* setAsideRecords(given: string, wanted: Wanted): AsyncGene
     await (journal?.close() ?? closeStore(opened.store));
     opened.lock?.release();
   }
+}
+
+/** The .log file that `path` is, or those of one log's folder, by offset. */
+function logFilesAt(path: string): readonly string[] {
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found === undefined) return [];
+  if (!found.isDirectory()) return path.endsWith(".log") ? [path] : [];
+  const names = readdirSync(path).filter((name) => /^\d{20}\.log$/.test(name));
+  return names.toSorted().map((name) => join(path, name));
 }
 
 function logsOf(

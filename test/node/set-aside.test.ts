@@ -48,6 +48,9 @@ test("consume --file prints a journal and a file that were set aside, and opens 
     ]);
     const { out } = await consume(`${join(folder, readdirSync(folder)[0])} --json`);
     expect(JSON.parse(out)).toMatchObject({ partition: 3, value: "d" });
+    // The node's log names the folder.
+    await setAsideIn(dir)({ logId: `${topicId}/3`, offset: 1 }, [batchOf("e").bytes]);
+    expect((await consume(folder)).out).toBe("d\ne\n");
   } finally {
     rmSync(dir, { recursive: true });
   }
