@@ -62,7 +62,7 @@ export const rules: readonly Rule[] = [
     forSeconds: 1 * minutes,
     summary: "Node {node} is down",
     meaning:
-      "The others have taken over, and clients are served. In a cluster of three, one more loss stops all writes.",
+      "The others serve every partition that has a majority without it. In a cluster of three, one more loss stops all writes.",
     steps: [
       "`rivulet cluster status` shows its address. Read the end of its log there (`journalctl -u rivulet`, `docker logs`).",
       "Start it with its usual command. It catches up by itself.",
