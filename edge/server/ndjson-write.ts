@@ -6,6 +6,7 @@
 //
 // A body with a Content-Length is no conversation: nginx passes on no more of it once the answer has begun, and Python's
 // `requests` reads nothing before it has sent all. Its receipts wait in a backlog until it is over, or that is full.
+// Nor is a body in chunks that came through a proxy: it is not read on once its answer has begun (streamed.ts says why).
 //
 // Promise: one batch is under way at a time, of all lines that came meanwhile, so that lines are appended in order and
 // a failure leaves nothing behind it in its partition; each line appended has its receipt, in order, unless ranges were
@@ -30,7 +31,7 @@ import type { RouteContext } from "./route-context.ts";
 import type { Utf16Chunks } from "./charset.ts";
 import { bodyEncoding } from "./content-encoding.ts";
 import type { Deadline } from "./deadlines.ts";
-import { streamed } from "./streamed.ts";
+import { isProxied, streamed } from "./streamed.ts";
 import { LineIntake } from "./ndjson-intake.ts";
 import { LineRecords, parseJsonLine, type LineBatch, type ParseLine } from "./ndjson-records.ts";
 import { checkRecords, placeRecords, refuseMisfits, type Placed } from "./placement.ts";
@@ -72,10 +73,12 @@ export async function writeLines(call: RouteContext, plan: LinePlan): Promise<Ht
     writer.end(first.refused);
     return call.refuse(first.refused);
   }
+  const inChunks = !("content-length" in headers);
+  const mayBeCut = inChunks && isProxied(headers);
   // A sender that names no length may be waiting for receipts before it goes on.
-  if (plan.atEnd !== true && !("content-length" in headers))
+  if (plan.atEnd !== true && inChunks && !mayBeCut)
     return streamed(call, mediaTypes.lines, writer.stream(first));
-  const last = await writer.gather(first);
+  const last = await writer.gather(first, mayBeCut ? tooManyBehindProxy : null);
   if (plan.atEnd === true && last.failed !== null) return call.refuse(last.failed);
   if (!last.over || backlog.text === null)
     return streamed(call, mediaTypes.lines, writer.stream(last));
@@ -209,14 +212,17 @@ class LineWriter {
     return isRead;
   }
 
-  /** Steps until it is over or the backlog is full. Returns the last one, whose text is not in the backlog. */
-  async gather(first: Step): Promise<Step> {
+  /** Steps until it is over or the backlog is full. Returns the last one, whose text is not in the backlog.
+   *  `whenFull`: what ends it then; null: it goes on beside its answer. */
+  async gather(first: Step, whenFull: Refusal | null): Promise<Step> {
     let step = first;
     while (!step.over && this.#backlog.bytes < limits.receiptBacklogBytesMax) {
       this.#backlog.add(step.text);
       await this.#throttle();
       step = await this.#step();
     }
+    if (!step.over && whenFull !== null)
+      step = this.#ending(whenFull, { line: this.#lines.line + 1, receipts: step.text });
     if (step.failed !== null) this.end(step.failed);
     else if (step.over) this.#left();
     else this.#answersEarly = true;
@@ -413,6 +419,11 @@ const stopping = refuse("shutting_down", "The node is stopping; what was receipt
 const notRead = refuse(
   "receipts_not_read",
   `More than ${limits.unreadReceiptBytesMax} bytes of receipts lay unread for ${limits.receiptsWaitMsMax} ms; read them while you write, or ask for receipts=summary`,
+);
+
+const tooManyBehindProxy = refuse(
+  "receipts_not_read",
+  "Behind a proxy the receipts wait for the end of the body, and there is no room for more: ask for receipts=summary, and go on at this line",
 );
 
 const heldUp = refuse(

@@ -1,6 +1,6 @@
 // An answer that is made as it is read: its head.
 
-import type { HttpAnswer } from "../http/message.ts";
+import type { HeaderTable, HttpAnswer } from "../http/message.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -17,4 +17,10 @@ export function streamed(
   // Proxies that hold back what is small would hold back receipts.
   call.setHeader("x-accel-buffering", "no");
   return respond(call.context, { status: 200, type }, body);
+}
+
+/** Then the answer must not begin while the body is still read: proxies in Go (Caddy, Traefik) throw away up to 256 KB of it at that
+ *  moment, and pass on the rest as if nothing were missing. A caller that sets such a header itself only has its answer later. */
+export function isProxied(headers: HeaderTable): boolean {
+  return "x-forwarded-for" in headers || "forwarded" in headers || "via" in headers;
 }

@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { connect } from "node:net";
 import * as fc from "fast-check";
 import { JsonObjects } from "../../edge/server/compat/rest-proxy/v3/json-objects.ts";
 import { startBroker } from "../../src/testing/index.ts";
@@ -170,6 +171,17 @@ test("v3 reports each record of a stream while the stream is open, and goes on b
     { error_code: 200, offset: 1 },
     { error_code: 400, message: "A record must be a JSON object" },
   ]);
+});
+
+test("v3 takes a stream that came through a proxy as a whole: one that breaks off gets no reports", async () => {
+  await ask(`POST ${v3}/topics`, { topic_name: "proxied" });
+  const { hostname, port } = new URL(broker.url);
+  const record = '{"value":{"type":"STRING","data":"a"}}';
+  const socket = connect(Number(port), hostname).end(
+    `POST /compat/rest-proxy${v3}/topics/proxied/records HTTP/1.1\r\nHost: node\r\nX-Forwarded-For: 192.0.2.1\r\n` +
+      `Content-Type: application/json\r\nContent-Length: ${2 * record.length}\r\n\r\n${record}`,
+  );
+  expect((await Array.fromAsync(socket)).join("")).toStartWith("HTTP/1.1 400");
 });
 
 const writeBatch = (...values: object[]) => {

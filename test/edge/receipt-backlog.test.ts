@@ -52,14 +52,11 @@ class Upload implements HttpBody {
   }
 
   /** Resolves when the answer begins. */
-  async send(): Promise<Response> {
+  async send(headers: Record<string, string> = this.#length()): Promise<Response> {
     const { status, body } = await node.door.answer({
       method: "POST",
       target: "/v1/topics/t/records",
-      headers: {
-        "content-type": "application/x-ndjson",
-        "content-length": String(this.unsent.join("").length),
-      },
+      headers: { "content-type": "application/x-ndjson", ...headers },
       body: this,
       ip: "127.0.0.1",
       address: "127.0.0.1",
@@ -67,6 +64,8 @@ class Upload implements HttpBody {
     });
     return new Response(sendable(body) as BodyInit, { status });
   }
+
+  #length = () => ({ "content-length": String(this.unsent.join("").length) });
 }
 
 /** The last line, behind one receipt for each record of the log, in order. */
@@ -123,5 +122,28 @@ test("beyond the bound one whose proxy passes on no more of the body is told wha
   await until(() => (node.world.advance(limits.bodyMsMax / 10), last !== undefined), "the end");
   expect(last).toMatchObject({
     error: { code: "request_body_timeout", detail: expect.stringContaining("receipts=summary") },
+  });
+});
+
+// Caddy and Traefik throw away up to 256 KB of the body when the answer begins, and pass on the rest.
+test.each(["x-forwarded-for", "forwarded", "via"])(
+  "chunks that a proxy has marked by %s are answered when all have come",
+  async (name) => {
+    const upload = new Upload(pieces(40));
+    const answer = await upload.send({ [name]: "proxy" });
+    expect(upload.unsent.length).toBe(0);
+    expect(await lastLineOf(answer)).toEqual({ done: true, count: 40 * linesPerPiece });
+  },
+);
+
+test("beyond the bound chunks through a proxy are read no more, and the last line says where to go on", async () => {
+  Object.assign(limits, { receiptBacklogBytesMax: 20_000 });
+  const upload = new Upload(pieces(40));
+  const answer = await upload.send({ "x-forwarded-for": "192.0.2.1" });
+  expect(upload.isCancelled).toBe(true);
+  const [{ highWatermark }] = (await node.ask("GET /v1/topics/t/partitions")).json.items;
+  expect(await lastLineOf(answer)).toMatchObject({
+    error: { code: "receipts_not_read", detail: expect.stringContaining("receipts=summary") },
+    line: Number(highWatermark) + 1,
   });
 });

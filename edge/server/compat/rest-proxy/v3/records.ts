@@ -10,7 +10,7 @@ import { Fault, granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { members, objectOf, text } from "../../../../../src/registry/json-fields.ts";
 import type { RouteContext } from "../../../route-context.ts";
-import { streamed } from "../../../streamed.ts";
+import { isProxied, streamed } from "../../../streamed.ts";
 import { payDebt } from "../../../throttling.ts";
 import { writableTopic } from "../../kafka-rest/append.ts";
 import { listUpTo, parseJson, recordsBody } from "../../kafka-rest/json-body.ts";
@@ -35,8 +35,8 @@ async function produceStream({ http }: RestCall) {
   if (request.body === null || headers["content-length"] === "0")
     fail("unprocessable", "The body is empty: a record is wanted");
   await writableTopic(http);
-  // What is compressed is unpacked as a whole, within the limit of a body.
-  const isWhole = headers["content-encoding"] !== undefined;
+  // What is compressed or came through a proxy is read as a whole, within the limit of a body.
+  const isWhole = headers["content-encoding"] !== undefined || isProxied(headers);
   const texts = reportTexts(http, isWhole ? [granted(await http.body())] : piecesOf(http));
   const body = new ReadableStream<Uint8Array>(
     {
