@@ -44,7 +44,10 @@ export const commonHeaders = {
   },
 } as const satisfies Fields;
 
-export function parseQuery(search: string, { query: declared, takesAnyQuery }: Route): Outcome {
+export function parseQuery(
+  search: string,
+  { query: declared, takesAnyQuery }: Pick<Route, "query" | "takesAnyQuery">,
+): Outcome {
   if (search === "") return missingOf(declared, "query parameter", {}) ?? nothing;
   const values: Record<string, Value | Value[]> = Object.create(null);
   for (const part of search.split("&")) {

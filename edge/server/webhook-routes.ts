@@ -2,6 +2,7 @@
 // And the other methods of a topic's webhook: PUT, PATCH, and the GET by which senders verify its URL.
 
 import { mediaTypes } from "../contract/names.ts";
+import { parseQuery } from "./query-and-headers.ts";
 import { respond } from "./response-headers.ts";
 import { route, type Route } from "./route.ts";
 import { webhookQuery, writeWebhook } from "./write.ts";
@@ -12,12 +13,7 @@ const one = { path: "/v1/webhooks/{name}", resource: "cluster", query: {}, heade
 
 const ignored = { schema: { type: "string", description: "Ignored" } } as const;
 
-/** How Meta and Strava verify a URL. */
-const hubQuery = {
-  "hub.challenge": { schema: { type: "string", description: "Echoed" } },
-  "hub.mode": ignored,
-  "hub.verify_token": ignored,
-} as const;
+const echoed = { schema: { type: "string", description: "Echoed" } } as const;
 
 const asPost = { ...writeWebhook, summary: "The same as POST, for senders that use this method" };
 
@@ -34,14 +30,20 @@ export const webhookRoutes: readonly Route[] = [
     byKey: true,
     byNameOnly: true,
     takesBasic: true,
-    // Not any query: a device that sends its data by GET must not be told 200.
-    query: { ...webhookQuery, ...hubQuery },
+    // Meta, Strava and WebSub's hubs; Dropbox. Each sends more beside it, Meta everything in two spellings.
+    query: { ...webhookQuery, "hub.challenge": echoed, challenge: echoed },
+    takesAnyQuery: true,
     headers: {},
     answers: {
-      200: { description: "hub.challenge, or nothing", shape: null, mediaType: mediaTypes.text },
+      200: { description: "The challenge, or nothing", shape: null, mediaType: mediaTypes.text },
     },
-    handle: ({ context, query }) =>
-      respond(context, { status: 200, type: mediaTypes.text }, query["hub.challenge"] ?? ""),
+    handle(call) {
+      const challenge = call.query["hub.challenge"] ?? call.query.challenge;
+      // A device that sends its data by GET must not be told 200.
+      const own = parseQuery(call.context.search, { query: webhookQuery });
+      if (challenge === undefined && !own.ok) return call.refuse(own);
+      return respond(call.context, { status: 200, type: mediaTypes.text }, challenge ?? "");
+    },
   }),
   route({
     ...one,

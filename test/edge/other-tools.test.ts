@@ -274,3 +274,12 @@ test("a webhook's line of one byte is not lost to the search for a byte order ma
   await node.ask(`${webhook}?each=line`, Uint8Array.of(0xff));
   expect(await stored()).toMatchObject([{ valueBase64: "/w==" }]);
 });
+
+test.each([
+  "hub.mode=subscribe&hub.challenge=12&hub.verify_token=v&hub_mode=subscribe&hub_challenge=12&hub_verify_token=v",
+  "hub.mode=subscribe&hub.topic=https%3A%2F%2Fexample.com&hub.challenge=12&hub.lease_seconds=60",
+  "source=shop&challenge=12",
+])("a webhook echoes a challenge whatever stands beside it: %s", async (query) => {
+  const { status, text } = await node.ask(`GET /v1/topics/t/webhook?${query}`);
+  expect([status, text, await stored()]).toEqual([200, "12", []]);
+});
