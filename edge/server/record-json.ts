@@ -153,6 +153,7 @@ const textMaxOf = (messageBytesMax: number): number => 6 * messageBytesMax + 65_
 
 /** Who posts a document of their own, as most HTTP logs take it. */
 const ownJson = `A body is {"records":[{"valueJson":...}]}; POST /v1/topics/{topic}/webhook takes any JSON as one record`;
+const ownLines = `A line is {"valueJson":...}; POST /v1/topics/{topic}/webhook?each=line takes each line as it is`;
 
 class RecordsParser {
   readonly #reader: JsonReader;
@@ -241,8 +242,9 @@ class RecordsParser {
 
   line(): { readonly ok: true; readonly record: RecordInput } | Refusal {
     this.#reader.bound = this.#textMax;
+    let seen = 0;
     try {
-      this.#record();
+      seen = this.#record();
       if (this.#reader.kind() === "object")
         this.#reader.fail(
           "the end of the line (curl --data drops line ends, --data-binary keeps them)",
@@ -253,7 +255,8 @@ class RecordsParser {
     }
     if (this.#errors.length === 0) return { ok: true, record: this.#records[0] };
     const errors = this.#errors.map(({ code, detail }) => ({ code, detail }));
-    return invalidRecords(`Cannot write the record: ${errors[0].detail}`, errors);
+    const advice = (seen & valueFields) !== 0 || this.#isCommit ? "" : `. ${ownLines}`;
+    return invalidRecords(`Cannot write the record: ${errors[0].detail}${advice}`, errors);
   }
 
   #outcome(): RecordsInput {
@@ -267,7 +270,8 @@ class RecordsParser {
     );
   }
 
-  #record(): void {
+  /** Returns the bits of its fields. */
+  #record(): number {
     const reader = this.#reader;
     const record: RecordInput = {
       partition: -1,
@@ -281,7 +285,7 @@ class RecordsParser {
     if (reader.kind() !== "object") {
       this.#error("a record must be an object", index);
       reader.raw();
-      return;
+      return 0;
     }
     let seen = 0;
     reader.open("object");
@@ -299,6 +303,7 @@ class RecordsParser {
     if (count(seen & valueFields) !== 1) this.#error(valueCount(seen), index);
     if (this.#isCommit && (seen & bit("topic")) === 0) this.#error("topic is missing", index);
     if (count(seen & keyFields) > 1) this.#error("only one of key, keyJson, keyBase64", index);
+    return seen;
   }
 
   /** Reads one field and returns `seen` with its bit. */

@@ -17,6 +17,7 @@ import { keyOf, type RawCall } from "./raw-record.ts";
 import type { ParseLine } from "./ndjson-records.ts";
 import type { RecordInput, RecordsInput } from "./record-json.ts";
 import { parseJsonBody } from "./route-context.ts";
+import { clipped } from "./validate.ts";
 import type { HeaderTable } from "../http/message.ts";
 import type { RequestContext } from "./request-context.ts";
 
@@ -46,6 +47,10 @@ export function webhookRecord(call: WebhookCall, value: Uint8Array): RecordsInpu
 
 /** `each=line`: what a log shipper gathers into one body are many records. */
 export function webhookLine(call: WebhookCall): ParseLine | Refusal {
+  if (isBinary(call)) {
+    const detail = `each=line is for text, got ${clipped(call.mediaType)}: send lines (Fluent Bit: format json_lines), name their compression in Content-Encoding, or leave out each=line`;
+    return refuse("unsupported_media_type", detail);
+  }
   const frame = frameOf(call);
   if ("ok" in frame) return frame;
   const bytes = frame.headers.reduce(
@@ -57,6 +62,12 @@ export function webhookLine(call: WebhookCall): ParseLine | Refusal {
     return refuse("header_fields_too_large", detail);
   }
   return (line) => ({ ok: true, record: { ...frame, value: valueOf(line) } });
+}
+
+/** Cut wherever a byte happens to be a line feed, such a body would be stored as pieces that nobody can read. */
+function isBinary({ mediaType, context }: WebhookCall): boolean {
+  if (/^multipart\/|msgpack|protobuf|cbor/.test(mediaType)) return true;
+  return /(?:zip|zstd)$/.test(mediaType) && context.headers["content-encoding"] === undefined;
 }
 
 /** One line in a Windows code page must not cost the lines behind it: shippers drop a body that was refused. */

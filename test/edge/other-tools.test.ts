@@ -283,3 +283,26 @@ test.each([
   const { status, text } = await node.ask(`GET /v1/topics/t/webhook?${query}`);
   expect([status, text, await stored()]).toEqual([200, "12", []]);
 });
+
+test.each([
+  "application/msgpack",
+  "application/x-protobuf",
+  "application/gzip",
+  "multipart/form-data",
+])("a body of type %s is not cut into lines", async (type) => {
+  const { status } = await node.ask(`${webhook}?each=line`, "a\nb", { "content-type": type });
+  expect([status, await stored()]).toEqual([415, []]);
+});
+
+test("lines whose type and coding both say gzip are written", async () => {
+  const headers = { "content-type": "application/gzip", "content-encoding": "gzip" };
+  await node.ask(`${webhook}?each=line`, gzipSync("a\nb"), headers);
+  expect(await stored()).toMatchObject([{ value: "a" }, { value: "b" }]);
+});
+
+test("a shipper that sends its own lines as records is told of the webhook", async () => {
+  const { json } = await node.ask(write, '{"log":"a"}\n', {
+    "content-type": "application/x-ndjson",
+  });
+  expect(json.detail).toContain("webhook?each=line");
+});
