@@ -16,6 +16,7 @@ import {
   type AtomicRecord,
   type Fence,
 } from "./atomic.ts";
+import { isDate } from "./built-ins.ts";
 import { Consumer } from "./consumer.ts";
 import { Group } from "./group.ts";
 import { defaultEnvironment, type Environment, type Fetch } from "./environment.ts";
@@ -224,7 +225,7 @@ export class Client {
     topic: string,
     { before = "latest", ...options }: BackwardOptions = {},
   ): Promise<BackwardPage> {
-    const from = { before: before instanceof Date ? before.toISOString() : before };
+    const from = { before: isDate(before) ? before.toISOString() : before };
     const answer = await this.#transport.request(readAsk(topic, { ...options, from }));
     return pageOf(answer) as BackwardPage;
   }

@@ -4,6 +4,7 @@
 // awaited), is refused by its place. Two things pass as JSON has them: a member that is undefined is no member, and an
 // object with toJSON() says itself what it is. Costs about as much as JSON.stringify itself.
 
+import { isDate } from "./built-ins.ts";
 import { RivuletError } from "./errors.ts";
 
 /** Throws RivuletError `invalid_record`. */
@@ -42,7 +43,7 @@ function checkValue(value: unknown, place: Place): void {
 function checkObject(value: object, place: Place): void {
   const { path, within } = place;
   if ("toJSON" in value && typeof value.toJSON === "function") {
-    if (value instanceof Date && Number.isNaN(value.getTime())) refuse("an invalid Date", place);
+    if (isDate(value) && Number.isNaN(value.getTime())) refuse("an invalid Date", place);
     return;
   }
   if (within.includes(value)) refuse("an object that holds itself", place);

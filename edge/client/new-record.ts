@@ -6,6 +6,7 @@
 // once, so that what a program changes afterwards changes nothing. Left to others: what is valid (the node says).
 
 import { toBase64 } from "./base64.ts";
+import { bytesOf, isDate } from "./built-ins.ts";
 import { RivuletError } from "./errors.ts";
 import { jsonText } from "./json-text.ts";
 
@@ -79,21 +80,13 @@ function headerList(headers: NonNullable<NewRecord["headers"]>): unknown[] {
 }
 
 function timestampField(timestamp: number | Date): string {
-  const ms = timestamp instanceof Date ? timestamp.getTime() : timestamp;
+  const ms = isDate(timestamp) ? timestamp.getTime() : timestamp;
   if (Number.isSafeInteger(ms)) return `"timestamp":${ms}`;
   return refuse(`its timestamp must be whole ms or a valid Date, got ${String(timestamp)}`);
 }
 
 function refuse(why: string): never {
   throw new RivuletError(`Cannot write the record: ${why}`, { code: "invalid_record" });
-}
-
-/** Borrowed; null when it is none. Numbers of several bytes are none: their order is the machine's. */
-function bytesOf(value: unknown): Uint8Array | null {
-  if (value instanceof Uint8Array) return value;
-  if (value instanceof ArrayBuffer) return new Uint8Array(value);
-  const single = value instanceof DataView || value instanceof Uint8ClampedArray;
-  return single ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength) : null;
 }
 
 /** A key's bytes, which decide its partition; null: no key. */

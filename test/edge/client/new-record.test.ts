@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { runInNewContext } from "node:vm";
 import { connect, RivuletError, type NewRecord } from "../../../edge/client/client.ts";
 import { recordText } from "../../../edge/client/new-record.ts";
 import { scripted } from "./scripted-node.ts";
@@ -87,6 +88,13 @@ test("what has no place in a record is refused, not left out", () => {
   expect(wrong({ value: "x", headers: { a: undefined } })).toContain('header "a" must be text');
   expect(wrong({ value: "x", timestamp: new Date("never") })).toContain("timestamp must be whole");
   expect(wrong({ value: "x", timestamp: null })).toContain("timestamp must be whole");
+});
+
+test("bytes and dates of another realm, as under Jest or from an iframe, are bytes and dates", () => {
+  const made = "({ key: new ArrayBuffer(1), value: Uint8Array.of(1), timestamp: new Date(7) })";
+  expect(recordText(runInNewContext(made) as NewRecord)).toBe(
+    '{"valueBase64":"AQ==","keyBase64":"AA==","timestamp":7}',
+  );
 });
 
 test("headers may be any pairs", () => {
