@@ -263,17 +263,17 @@ describe("a node whose disk hangs", () => {
   });
 });
 
-describe.each(["hang", "fail"])("a leader whose reads %s", (how) => {
-  /** Node 2 is restarted, so that it has "a" on its disk alone. */
-  async function restarted(cluster: TestCluster): Promise<TestNode> {
-    await cluster.say(cluster.node(1), ["a"]);
-    await cluster.world.run(1_000);
-    const node = cluster.node(2);
-    node.crash();
-    await node.start();
-    return node;
-  }
+/** Node 2 is restarted, so that it has "a" on its disk alone. */
+async function restarted(cluster: TestCluster): Promise<TestNode> {
+  await cluster.say(cluster.node(1), ["a"]);
+  await cluster.world.run(1_000);
+  const node = cluster.node(2);
+  node.crash();
+  await node.start();
+  return node;
+}
 
+describe.each(["hang", "fail"])("a leader whose reads %s", (how) => {
   function breakReads(node: TestNode): void {
     const cause = Object.assign(new Error("i/o error"), { code: "EIO" });
     if (how === "hang") node.diskMs.read = 600_000;
