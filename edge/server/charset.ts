@@ -23,9 +23,17 @@ export function asUtf8(body: Uint8Array, contentType = ""): Uint8Array {
   }
 }
 
+/** Changes a body on its way to being cut into lines. */
+export interface ChunkConverter {
+  /** The chunk is used up; the answer is owned, and may be empty. */
+  convert(chunk: Uint8Array): Uint8Array;
+  /** What was held back. */
+  end(): Uint8Array;
+}
+
 /** The chunks of a body in UTF-16 as UTF-8, so that it can be cut at its line feeds; half a character becomes U+FFFD. Other
  *  bodies pass unchanged. */
-export class Utf16Chunks {
+export class Utf16Chunks implements ChunkConverter {
   readonly #named: string | null;
   /** undefined: fewer bytes have come than a byte order mark has. null: it is not UTF-16. */
   #decoder: TextDecoder | null | undefined;
@@ -36,7 +44,6 @@ export class Utf16Chunks {
     this.#named = /^utf-16(?:[bl]e)?$/i.test(charset) ? charset : null;
   }
 
-  /** The chunk is used up; the answer is owned, and may be empty. */
   convert(chunk: Uint8Array): Uint8Array {
     const bytes = this.#begun.length === 0 ? chunk : Buffer.concat([this.#begun, chunk]);
     if (this.#decoder === undefined) {
@@ -51,7 +58,6 @@ export class Utf16Chunks {
     return encodeUtf8(text);
   }
 
-  /** What was held back. */
   end(): Uint8Array {
     return this.#decoder ? encodeUtf8(this.#decoder.decode()) : this.#begun;
   }

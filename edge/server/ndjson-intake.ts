@@ -13,7 +13,7 @@ import { appendPiece } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpBody, HttpRequest } from "../http/message.ts";
-import type { Utf16Chunks } from "./charset.ts";
+import type { ChunkConverter } from "./charset.ts";
 import type { Deadline } from "./deadlines.ts";
 import { isRawDeflate, unpaddedLength, zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
@@ -41,7 +41,7 @@ export type Lines = Uint8Array | null | Refusal;
 
 interface LineSource extends Pick<HttpRequest, "address" | "body"> {
   /** Left out: nothing is converted. */
-  readonly utf16?: Utf16Chunks | undefined;
+  readonly converter?: ChunkConverter | undefined;
 }
 
 export class LineIntake {
@@ -79,7 +79,7 @@ export class LineIntake {
 
   constructor(
     services: Services,
-    { address, body, utf16 }: LineSource,
+    { address, body, converter }: LineSource,
     encoding: BodyEncoding | null,
   ) {
     this.#services = services;
@@ -88,7 +88,7 @@ export class LineIntake {
     this.#chunks = encoding === null ? chunksOf(body) : decoded(body, encoding, this.#progress);
     this.#silence = { dueAt: 0, expire: () => this.stop(tooQuiet()) };
     body?.onGone(() => this.#forget());
-    void this.#run(encoding, utf16);
+    void this.#run(encoding, converter);
   }
 
   /** Whole lines, as many as are here; waits for one. Many come in a step of their own. */
@@ -139,7 +139,7 @@ export class LineIntake {
     return this.#aheadBytes > 0 && this.#aheadBytes + this.#heldBytes >= aheadBytesMax;
   }
 
-  async #run(encoding: BodyEncoding | null, utf16?: Utf16Chunks): Promise<void> {
+  async #run(encoding: BodyEncoding | null, converter?: ChunkConverter): Promise<void> {
     const { deadlines } = this.#services;
     let inStep = 0;
     try {
@@ -152,7 +152,7 @@ export class LineIntake {
         deadlines.remove(this.#silence);
         this.#newest = chunk.buffer;
         inStep += encoding === null ? 0 : chunk.length;
-        this.#addAhead(utf16?.convert(chunk) ?? chunk);
+        this.#addAhead(converter?.convert(chunk) ?? chunk);
         this.#tellKept();
         this.#arrived();
         while (this.#isFull && this.#over === "no") {
@@ -168,7 +168,7 @@ export class LineIntake {
         if (this.#over !== "no") return;
         this.#listen();
       }
-      if (utf16 !== undefined && this.#over === "no") this.#addAhead(utf16.end());
+      if (converter !== undefined && this.#over === "no") this.#addAhead(converter.end());
       this.#end("end");
     } catch (thrown) {
       this.#end(whyBroken(thrown, encoding));

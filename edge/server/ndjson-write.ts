@@ -6,7 +6,7 @@
 //
 // A body with a Content-Length is no conversation: nginx passes on no more of it once the answer has begun, and Python's
 // `requests` reads nothing before it has sent all. Its receipts wait in a backlog until it is over, or that is full.
-// Nor is a body in chunks that came through a proxy: it is not read on once its answer has begun (streamed.ts says why).
+// No body that came through a proxy is read on once its answer has begun (streamed.ts says why).
 //
 // Promise: one batch is under way at a time, of all lines that came meanwhile, so that lines are appended in order and
 // a failure leaves nothing behind it in its partition; each line appended has its receipt, in order, unless ranges were
@@ -28,7 +28,7 @@ import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/ba
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
-import type { Utf16Chunks } from "./charset.ts";
+import type { ChunkConverter } from "./charset.ts";
 import { bodyEncoding } from "./content-encoding.ts";
 import type { Deadline } from "./deadlines.ts";
 import { isProxied, streamed } from "./streamed.ts";
@@ -54,7 +54,7 @@ export interface LinePlan {
   /** What a line becomes; left out: it holds a record as JSON. */
   readonly parse?: ParseLine;
   /** Left out: the body is cut into lines as it is. */
-  readonly utf16?: Utf16Chunks;
+  readonly converter?: ChunkConverter;
   /** Answer when all is over, and by the status how: for senders that read nothing else. */
   readonly atEnd?: boolean;
 }
@@ -65,7 +65,7 @@ export async function writeLines(call: RouteContext, plan: LinePlan): Promise<Ht
   if (encoding !== null && typeof encoding === "object") return call.refuse(encoding);
   const { request, headers } = call.context;
   const backlog = new ReceiptBacklog(request.body);
-  const source = { address: request.address, body: backlog.body, utf16: plan.utf16 };
+  const source = { address: request.address, body: backlog.body, converter: plan.converter };
   const intake = new LineIntake(call.services, source, encoding);
   const writer = new LineWriter(call, plan, { intake, backlog });
   const first = await writer.begin();
@@ -73,10 +73,9 @@ export async function writeLines(call: RouteContext, plan: LinePlan): Promise<Ht
     writer.end(first.refused);
     return call.refuse(first.refused);
   }
-  const inChunks = !("content-length" in headers);
-  const mayBeCut = inChunks && isProxied(headers);
+  const mayBeCut = isProxied(headers);
   // A sender that names no length may be waiting for receipts before it goes on.
-  if (plan.atEnd !== true && inChunks && !mayBeCut)
+  if (plan.atEnd !== true && !("content-length" in headers) && !mayBeCut)
     return streamed(call, mediaTypes.lines, writer.stream(first));
   const last = await writer.gather(first, mayBeCut ? tooManyBehindProxy : null);
   if (plan.atEnd === true && last.failed !== null) return call.refuse(last.failed);

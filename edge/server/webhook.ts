@@ -1,7 +1,7 @@
-// A webhook's request as one record, or one a line: the body is the value, byte for byte, and the sender's headers are
+// A webhook's request as one record, or one for each line or item: the body is the value, byte for byte, and the sender's headers are
 // the record's.
 //
-//   POST /v1/topics/{topic}/webhook      GitHub, Stripe, CloudEvents (both modes), alert managers; log shippers with ?each=line
+//   POST /v1/topics/{topic}/webhook      GitHub, Stripe, CloudEvents (both modes), alert managers; log shippers with ?each=
 //
 // Why a route of its own: such senders let nobody choose their Content-Type, wrap their body or add a header.
 // Promise: whoever checks a signature later finds the bytes and the headers that were signed; well-known credentials are
@@ -14,7 +14,9 @@ import { limits } from "../../src/limits.ts";
 import type { RecordHeader } from "../../src/records/batch-builder.ts";
 import { headerNames, ownHeaderPrefix } from "../contract/names.ts";
 import { keyOf, type RawCall } from "./raw-record.ts";
-import type { ParseLine } from "./ndjson-records.ts";
+import { Utf16Chunks } from "./charset.ts";
+import { JsonItems } from "./json-items.ts";
+import type { LinePlan } from "./ndjson-write.ts";
 import type { RecordInput, RecordsInput } from "./record-json.ts";
 import { parseJsonBody } from "./route-context.ts";
 import { clipped } from "./validate.ts";
@@ -45,10 +47,13 @@ export function webhookRecord(call: WebhookCall, value: Uint8Array): RecordsInpu
   return "ok" in frame ? frame : { ok: true, records: [{ ...frame, value }] };
 }
 
-/** `each=line`: what a log shipper gathers into one body are many records. */
-export function webhookLine(call: WebhookCall): ParseLine | Refusal {
+/** What a log shipper gathers into one body are many records: its lines, or the items of its JSON list. */
+export function webhookLines(
+  call: WebhookCall,
+  each: "line" | "item",
+): Pick<LinePlan, "parse" | "converter"> | Refusal {
   if (isBinary(call)) {
-    const detail = `each=line is for text, got ${clipped(call.mediaType)}: send lines (Fluent Bit: format json_lines), name their compression in Content-Encoding, or leave out each=line`;
+    const detail = `each=${each} is for text, got ${clipped(call.mediaType)}: send lines (Fluent Bit: format json_lines), name their compression in Content-Encoding, or leave out each`;
     return refuse("unsupported_media_type", detail);
   }
   const frame = frameOf(call);
@@ -58,10 +63,17 @@ export function webhookLine(call: WebhookCall): ParseLine | Refusal {
     frame.key?.length ?? 0,
   );
   if (bytes > repeatedBytesMax) {
-    const detail = `With each=line every record repeats the key and headers: they may have ${repeatedBytesMax} bytes, got ${bytes}`;
+    const detail = `With each=${each} every record repeats the key and headers: they may have ${repeatedBytesMax} bytes, got ${bytes}`;
     return refuse("header_fields_too_large", detail);
   }
-  return (line) => ({ ok: true, record: { ...frame, value: valueOf(line) } });
+  const utf8 = new Utf16Chunks(call.context.headers[headerNames.contentType]);
+  return {
+    converter: each === "item" ? new JsonItems(utf8) : utf8,
+    parse(line) {
+      const value = valueOf(each === "item" && typeof line === "string" ? line.trim() : line);
+      return { ok: true, record: { ...frame, value } };
+    },
+  };
 }
 
 /** Cut wherever a byte happens to be a line feed, such a body would be stored as pieces that nobody can read. */
@@ -101,28 +113,30 @@ function frameOf(call: WebhookCall): Omit<RecordInput, "value"> | Refusal {
 const notStoredParameter =
   /^$|^(?:acks|each|key|keyBase64|ticket|token|access_token|api_?key|secret|password)=/i;
 
-/** Of the connection, the way here, or this node; and what must not lie in a log. */
+/** How the names end by which senders, and proxies that log users in, pass credentials. A signature is none: it is checked later.
+ *  Nor is any `ce-` header, which is a part of a CloudEvent. */
+const credentialEndings = [
+  "authorization|cookie|secret|password|jwt-assertion",
+  "(?:access|api|auth|gitlab|id|refresh|sas|secret|security|webhook)[-_]?token",
+  "(?:access|api|auth|functions|sas|secret|subscription)[-_]?key",
+];
+const credential = new RegExp(`^(?!ce-)(?:.*[-_])?(?:${credentialEndings.join("|")})$`);
+
+/** Of the connection, the way here, or this node. */
 const notStored = new Set<string>([
   "accept",
   "accept-encoding",
   "accept-language",
-  "authorization",
   "connection",
   "content-encoding",
   "content-length",
-  "cookie",
   "expect",
   "host",
   "keep-alive",
-  "proxy-authorization",
   "te",
   "trailer",
   "transfer-encoding",
   "upgrade",
-  "x-api-key",
-  "x-auth-token",
-  "x-gitlab-token",
-  "x-telegram-bot-api-secret-token",
   headerNames.idempotencyKey,
 ]);
 
@@ -130,6 +144,7 @@ function sendersHeaders(headers: HeaderTable): RecordHeader[] {
   return (
     Object.entries(headers)
       .filter(([name]) => !notStored.has(name) && !name.startsWith(ownHeaderPrefix))
+      .filter(([name]) => !credential.test(name))
       // A header's text has a character for each byte that was sent: UTF-8 stays what it was.
       .map(([name, value]) => [name, Buffer.from(value, "latin1")])
   );

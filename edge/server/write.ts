@@ -27,7 +27,7 @@ import { headerNames, mediaTypes } from "../contract/names.ts";
 import { fenceSchema, offsetSchema, timestampSchema } from "../contract/schemas.ts";
 import { setReachedHeader } from "./reached.ts";
 import { wrongMediaType, type RouteContext } from "./route-context.ts";
-import { asUtf8, Utf16Chunks } from "./charset.ts";
+import { asUtf8 } from "./charset.ts";
 import { writeLines, type LinePlan } from "./ndjson-write.ts";
 import {
   placeRecords,
@@ -44,7 +44,7 @@ import { writeBatches, type BatchesPlan } from "./record-batches.ts";
 import { parseRecords, type RecordsInput } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 import { carryTrace, produce, traceField } from "./traces.ts";
-import { challengeOf, webhookLine, webhookMechanism, webhookRecord } from "./webhook.ts";
+import { challengeOf, webhookLines, webhookMechanism, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { ownStepBytesMin, partitionsPerStep, stepBytesMin } from "./steps.ts";
 import { partitionCountOf } from "./throttling.ts";
@@ -127,10 +127,10 @@ export const webhookQuery = {
   each: {
     schema: {
       type: "string",
-      enum: ["body", "line"],
+      enum: ["body", "line", "item"],
       default: "body",
       description:
-        "What a record is: the body, or each of its lines, as log shippers gather them. Lines are answered when all are written",
+        "What a record is: the body, each of its lines, or each item of its JSON list, as log shippers gather them. These are answered when all are written",
     },
   },
 } as const satisfies Fields;
@@ -170,7 +170,7 @@ export const writeWebhook = route({
   id: "writeWebhook",
   method: "POST",
   path: "/v1/topics/{topic}/webhook",
-  summary: "Write any body as one record, or each of its lines, with the sender's headers",
+  summary: "Write any body as one record, or each of its lines or items, with the sender's headers",
   action: "write",
   resource: "topic",
   byKey: true,
@@ -187,7 +187,7 @@ export const writeWebhook = route({
     ...answers,
     200: { ...answers[200], also: { ...answers[200].also, [mediaTypes.text]: null } },
   },
-  handle: (call) => handleWebhook(call as unknown as WriteCall, call.query.each === "line"),
+  handle: (call) => handleWebhook(call as unknown as WriteCall, call.query.each ?? "body"),
 });
 
 export const writeRoutes: readonly Route[] = [
@@ -235,14 +235,13 @@ function handleWrite(call: WriteCall): Answering {
 }
 
 /** A webhook's sender chooses neither the form of its body nor its Content-Type: whatever comes is one record. */
-async function handleWebhook(call: WriteCall, eachLine: boolean): Promise<HttpAnswer> {
-  const refused = refusedOptions(call) ?? (eachLine ? notOfLines(call) : null);
+async function handleWebhook(call: WriteCall, each: "body" | "line" | "item"): Promise<HttpAnswer> {
+  const refused = refusedOptions(call) ?? (each === "body" ? null : notOfLines(call));
   if (refused !== null) return call.refuse(refused);
-  if (!eachLine) return await writeWebhookBody(call, await call.body());
-  const parse = webhookLine(call);
-  if ("ok" in parse) return call.refuse(parse);
-  const utf16 = new Utf16Chunks(call.context.headers[headerNames.contentType]);
-  return writeLines(call, { ...planOf(call), receipts: "summary", parse, utf16, atEnd: true });
+  if (each === "body") return await writeWebhookBody(call, await call.body());
+  const lines = webhookLines(call, each);
+  if ("ok" in lines) return call.refuse(lines);
+  return writeLines(call, { ...planOf(call), ...lines, receipts: "summary", atEnd: true });
 }
 
 /** As one record; a challenge is echoed instead. `routed` is of the route writeWebhook. */

@@ -86,6 +86,10 @@ export const dearBodies: readonly Dear[] = [
   write("blank lines", { ...lines, ...gzip }, () => gzipSync(many("\n", decoded))),
   { ...write("a webhook", json, () => "x".repeat(whole)), path: "/v1/topics/small/webhook" },
   {
+    ...write("a webhook's items", json, () => `[${many(`${numbers},`, whole)}1]`),
+    path: "/v1/topics/small/webhook?each=item",
+  },
+  {
     ...write("configs that there are not", json, () => `{"name":"x","configs":{${configs}}}`),
     path: "/v1/topics",
   },

@@ -306,3 +306,42 @@ test("a shipper that sends its own lines as records is told of the webhook", asy
   });
   expect(json.detail).toContain("webhook?each=line");
 });
+
+test.each([
+  ['[{"a":[1,2]},"],\\"",3]', ['{"a":[1,2]}', '"],\\""', "3"]],
+  ['\uFEFF[\r\n {\r\n"a": 1},\n {}\n]\n', ['{  "a": 1}', "{}"]],
+  ['{\n"a":1,"b":[2]}\n{"c":3}', ['{ "a":1,"b":[2]}', '{"c":3}']],
+  ["[[1,2]][3]", ["[1,2]", "3"]],
+  ["[]", []],
+])("each=item cuts %j into its items", async (body, values) => {
+  const { status } = await node.ask(`${webhook}?each=item`, body);
+  expect([status, await stored()]).toMatchObject([200, values.map((value) => ({ value }))]);
+});
+
+test("each=item takes a packed list that is larger than a record may be", async () => {
+  const items = Array.from({ length: 300 }, (_, i) => ({ i, text: "é,]".repeat(1_000) }));
+  const body = gzipSync(Buffer.from(`\uFEFF${JSON.stringify(items)}`, "utf16le"));
+  await node.ask(`${webhook}?each=item`, body, { "content-encoding": "gzip" });
+  const records = await stored("?as=json&maxBytes=4000000");
+  expect(records).toMatchObject(items.map((valueJson) => ({ valueJson })));
+});
+
+test("a webhook stores signatures and the parts of a CloudEvent, and no credentials", async () => {
+  const kept = ["ce-secret", "x-continuation-token", "x-hub-signature-256", "x-partition-key"];
+  const credentials = [
+    "aeg-sas-key",
+    "cf-access-client-secret",
+    "cf-access-jwt-assertion",
+    "x-amz-firehose-access-key",
+    "x-amz-security-token",
+    "x-api-key",
+    "x-forwarded-access-token",
+    "x-gitlab-token",
+    "x-telegram-bot-api-secret-token",
+  ];
+  const headers = Object.fromEntries([...kept, ...credentials].map((name) => [name, "1"]));
+  await node.ask(webhook, "x", headers);
+  const [record] = await stored();
+  const names = (record.headers as [string, string][]).map(([name]) => name);
+  expect(names.filter((name) => name in headers)).toEqual(kept);
+});
