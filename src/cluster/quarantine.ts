@@ -71,6 +71,8 @@ interface Candidate {
   readonly stored: ReplicaState | null;
   /** The metadata names a later replica on this node. */
   readonly hasSuccessor: boolean;
+  /** The partition's assignment was ever changed. */
+  readonly wasMoved: boolean;
   /** Assigned or leaving, on other members. */
   readonly others: readonly ReplicaIdentity[];
   /** The log's voters; null: they are being changed. */
@@ -217,9 +219,11 @@ export class Quarantine {
 
   #isInDoubt(candidate: Candidate): boolean {
     if (this.#mayBeMissed(candidate)) return true;
-    const { own, stored, hasSuccessor, others } = candidate;
+    const { own, stored, hasSuccessor, wasMoved, others } = candidate;
     const voters = votersOf(own.configuration.state);
     const votes = voters.includes(own.raftId);
+    // A third may have come and gone: catching up through that time, it could be elected without the other.
+    if (votes && voters.length === 2 && wasMoved && this.#hasLost) return true;
     if (votes && voters.length <= 2) return others.some((one) => !voters.includes(raftIdOf(one)));
     if (votes && hasSuccessor && !hasLostVote(stored)) return this.#hasLost;
     if (!this.#hasLost || (votes && stored !== null && own.lastIndex > 0)) return false;
@@ -408,7 +412,8 @@ export class Quarantine {
     const empty = { raftId, lastTerm: 0, lastIndex: 0, configuration };
     const own = stored === null ? empty : copyOf(stored, nodeId);
     const settled = move?.settled === false ? null : assignments[partition];
-    return { logId, own, stored, hasSuccessor: own.raftId < raftId, others, settled };
+    const hasSuccessor = own.raftId < raftId;
+    return { logId, own, stored, hasSuccessor, wasMoved: move !== undefined, others, settled };
   }
 
   #storedOf(logId: string): ReplicaState | null {

@@ -1,8 +1,9 @@
 // What the quarantine keeps closed: replicas that a restored folder lacks, and those that only seem to decide alone.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 import { placeOf } from "../../src/cluster/initial-members.ts";
+import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { refuse } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -124,4 +125,35 @@ test("a copy from before it became the only voter elects none of its former vote
   restore();
   await start(lagging, loser);
   await expectRecovery(["a", "b"]);
+});
+
+test("a restored one of two voters is not elected by a third that has come and gone since", async () => {
+  const { cluster, logId, write, moveTo, start } = await written([4, 5]);
+  const [, , former, , loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await moveTo([4, 5, 3]);
+  await write("b");
+  const { lastIndex } = loser.host.replica(logId)!;
+  former.crash();
+  await moveTo([4, 5]);
+  await write("c");
+  restore();
+  // As in a log of many pages, it learns of the promotion before the removal.
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its replica
+  const { receive } = HostedReplica.prototype;
+  using paged = spyOn(HostedReplica.prototype, "receive");
+  paged.mockImplementation(function (this: HostedReplica, message) {
+    const isSent = ({ index }: { index: number }) => this.logId !== logId || index <= lastIndex;
+    receive.call(this, { ...message, entries: message.entries.filter(isSent) });
+  });
+  await cluster.until(loser.start());
+  await cluster.eventually("that page", () => loser.host.replica(logId)?.commitIndex === lastIndex);
+  for (const nodeId of [3, 5]) cluster.network.isolate(nodeId, [1, 2, 4]);
+  paged.mockRestore();
+  await start(former);
+  const refused = await cluster.until(cluster.append(5, "t", ["x"], { timeoutMs: 8_000 }));
+  expect(refused).toMatchObject({ ok: false });
+  cluster.network.heal();
+  await write("d");
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b", "c", "d"]);
 });

@@ -437,6 +437,12 @@ test("nor on one that an old mark silences while it becomes the sole voter", asy
   node.diskMs.append = 30;
   const [own, other] = [5, 4].map((id) => cluster.node(id).host.replica(logId)!);
   const stored = node.journal.state(own.number);
+  // The entry that ends the joint step never reaches its disk.
+  const [enqueue, jointAt] = [node.journal.enqueue.bind(node.journal), own.lastIndex + 1];
+  node.journal.enqueue = (write) =>
+    write.replica === own.number && write.entries?.some(({ index }) => index > jointAt) === true
+      ? new Promise(() => undefined)
+      : enqueue(write);
   await move(cluster, 1, [5]);
   await cluster.eventually("the joint step", () => own.members.joint);
   await cluster.eventually("its entries", () => other.lastIndex === own.lastIndex);

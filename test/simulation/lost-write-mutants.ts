@@ -6,6 +6,13 @@ const test = "test/simulation/lost-writes.test.ts";
 
 export const lostWriteMutants: readonly Mutant[] = [
   {
+    id: "a restored one of two voters catches up through a time of three",
+    file: "src/cluster/quarantine.ts",
+    find: "wasMoved && this.#hasLost",
+    replace: "false",
+    test: "test/broker/closed-replicas.test.ts",
+  },
+  {
     id: "a replica that ends before its commit index gets a vote floor",
     file: "src/cluster/quarantine.ts",
     find: "if (endsBeforeCommit(stored))",
