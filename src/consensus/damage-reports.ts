@@ -9,7 +9,7 @@
 // to others: where it is kept (the owner), replacing the replica (cluster).
 
 import { Fault } from "../errors.ts";
-import type { Journal, LogEntry, ReplicaState } from "../journal/journal.ts";
+import type { Journal, LogEntry, ReadResult, ReplicaState } from "../journal/journal.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import type { DamagedReplica } from "./replica.ts";
 
@@ -90,13 +90,11 @@ export class DamageReports {
     let records = 0;
     try {
       for (let index = from; index <= this.#journal.state(replica).lastIndex;) {
-        const page = await this.#journal.read({
-          replica,
-          from: { index: logIndex(index) },
-          endIndex: logIndex(this.#journal.state(replica).lastIndex + 1),
-          maxBytes: pageBytesMax,
-          dataOnly: false,
-        });
+        const page = await this.#pageAt(replica, index);
+        if (page === null) {
+          index += 1;
+          continue;
+        }
         const data = page.entries.filter(({ batch }) => batch !== null);
         if (data.length > 0) place = await this.#keepEntries(logId, data);
         records += data.reduce((sum, { offsetCount }) => sum + offsetCount, 0);
@@ -107,6 +105,22 @@ export class DamageReports {
       return `Records that only this node has could not be set aside (${String(thrown)})`;
     }
     return records === 0 ? "" : `${records} records that the others have lost are kept in ${place}`;
+  }
+
+  /** Null: that entry is damaged, which must not cost those behind it. */
+  async #pageAt(replica: LocalReplicaId, index: number): Promise<ReadResult | null> {
+    try {
+      return await this.#journal.read({
+        replica,
+        from: { index: logIndex(index) },
+        endIndex: logIndex(this.#journal.state(replica).lastIndex + 1),
+        maxBytes: pageBytesMax,
+        dataOnly: false,
+      });
+    } catch (thrown) {
+      if (thrown instanceof Fault && thrown.code === "storage_damaged") return null;
+      throw thrown;
+    }
   }
 
   #keepEntries(logId: string, entries: readonly LogEntry[]): Promise<string> {

@@ -157,3 +157,23 @@ test("a restored one of two voters is not elected by a third that has come and g
   await write("d");
   expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b", "c", "d"]);
 });
+
+test("what lies behind a lost entry is set aside too", async () => {
+  const { cluster, logId, write, moveTo, start } = await written([5]);
+  const node = cluster.node(5);
+  await write("lost");
+  const { number, lastIndex } = node.host.replica(logId)!;
+  await write("b");
+  await write("c");
+  node.crash();
+  node.store.loseFlush({ log: number, index: lastIndex });
+  const restore = backUp(node);
+  await start(node);
+  for (const nodeId of [4, 5]) {
+    await moveTo([nodeId]);
+    await cluster.world.run(1_000);
+  }
+  restore();
+  await start(node);
+  expect(node.setAside).toEqual(["a", "b", "c"]);
+});
