@@ -64,7 +64,11 @@ export function verdictOn(
   others: readonly LogCopy[],
   hasThird: boolean,
 ): Verdict | null {
-  const ahead = others.filter((other) => compareEnds(other, own) > 0);
+  // A new learner is told the voters before it has the entries.
+  const known = Math.max(own.lastIndex, own.configuration.index);
+  const ahead = others.filter(
+    (other) => compareEnds(other, own) > 0 || other.configuration.index > known,
+  );
   if (ahead.length === 0) return { kind: "admit" };
   const configuration = newestConfiguration([own, ...ahead]);
   const voters = votersOf(configuration.state);

@@ -127,6 +127,17 @@ test("a copy from before it became the only voter elects none of its former vote
   await expectRecovery(["a", "b"]);
 });
 
+/** No replica of the log gets an entry behind that index. */
+function sendUpTo(logId: string, lastIndex: number) {
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its replica
+  const { receive } = HostedReplica.prototype;
+  const spy = spyOn(HostedReplica.prototype, "receive");
+  return spy.mockImplementation(function (this: HostedReplica, message) {
+    const isSent = ({ index }: { index: number }) => this.logId !== logId || index <= lastIndex;
+    receive.call(this, { ...message, entries: message.entries.filter(isSent) });
+  });
+}
+
 test("a restored one of two voters is not elected by a third that has come and gone since", async () => {
   const { cluster, logId, write, moveTo, start } = await written([4, 5]);
   const [, , former, , loser] = cluster.nodes;
@@ -139,13 +150,7 @@ test("a restored one of two voters is not elected by a third that has come and g
   await write("c");
   restore();
   // As in a log of many pages, it learns of the promotion before the removal.
-  // oxlint-disable-next-line typescript/unbound-method -- it is called with its replica
-  const { receive } = HostedReplica.prototype;
-  using paged = spyOn(HostedReplica.prototype, "receive");
-  paged.mockImplementation(function (this: HostedReplica, message) {
-    const isSent = ({ index }: { index: number }) => this.logId !== logId || index <= lastIndex;
-    receive.call(this, { ...message, entries: message.entries.filter(isSent) });
-  });
+  using paged = sendUpTo(logId, lastIndex);
   await cluster.until(loser.start());
   await cluster.eventually("that page", () => loser.host.replica(logId)?.commitIndex === lastIndex);
   for (const nodeId of [3, 5]) cluster.network.isolate(nodeId, [1, 2, 4]);
@@ -176,4 +181,20 @@ test("what lies behind a lost entry is set aside too", async () => {
   restore();
   await start(node);
   expect(node.setAside).toEqual(["a", "b", "c"]);
+});
+
+test("a copy with former voters is recovered beside a learner that ends where it does", async () => {
+  const { cluster, logId, moveTo, start, expectRecovery } = await written([3, 5]);
+  const [, , , learner, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  const { lastIndex } = loser.host.replica(logId)!;
+  await moveTo([5]);
+  using paged = sendUpTo(logId, lastIndex);
+  await move(cluster, 1, [5, 4]);
+  await cluster.eventually("that page", () => learner.host.stored(logId)?.lastIndex === lastIndex);
+  restore();
+  await cluster.world.run(500);
+  paged.mockRestore();
+  await start(loser);
+  await expectRecovery(["a"]);
 });

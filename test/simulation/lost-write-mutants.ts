@@ -6,6 +6,13 @@ const test = "test/simulation/lost-writes.test.ts";
 
 export const lostWriteMutants: readonly Mutant[] = [
   {
+    id: "a restored voter passes over the voters that a learner was told",
+    file: "src/cluster/replica-verdict.ts",
+    find: "other.configuration.index > known",
+    replace: "known < 0",
+    test: "test/broker/closed-replicas.test.ts",
+  },
+  {
     id: "a restored one of two voters catches up through a time of three",
     file: "src/cluster/quarantine.ts",
     find: "wasMoved && this.#hasLost",
