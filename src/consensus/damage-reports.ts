@@ -96,10 +96,13 @@ export class DamageReports {
           continue;
         }
         const data = page.entries.filter(({ batch }) => batch !== null);
-        if (data.length > 0) place = await this.#keepEntries(logId, data);
+        try {
+          if (data.length > 0) place = await this.#keepEntries(logId, data);
+        } finally {
+          page.release();
+        }
         records += data.reduce((sum, { offsetCount }) => sum + offsetCount, 0);
         index = page.entries.at(-1)!.index + 1;
-        page.release();
       }
     } catch (thrown) {
       return `Records that only this node has could not be set aside (${String(thrown)})`;
