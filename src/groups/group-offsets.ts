@@ -41,6 +41,7 @@ export interface OffsetChange {
 }
 
 const width = 4;
+const noOffsets: TopicOffsets = { topicId: noUuid, columns: new Float64Array(0), metadata: null };
 
 export function* offsetsOf(topic: TopicOffsets): Generator<CommittedOffset, void, undefined> {
   const count = topic.columns.length / width;
@@ -61,9 +62,7 @@ export function changedOffsets(
   topic: TopicOffsets | undefined,
   changes: readonly OffsetChange[],
 ): TopicOffsets | null {
-  return (
-    (topic && (overwritten(topic, changes) ?? extended(topic, changes))) ?? rebuilt(topic, changes)
-  );
+  return (topic && overwritten(topic, changes)) ?? rebuilt(topic ?? noOffsets, changes);
 }
 
 /** The common case, a copy of the columns; null: something is new, or gone. */
@@ -81,55 +80,62 @@ function overwritten(topic: TopicOffsets, changes: readonly OffsetChange[]): Top
   return { ...topic, columns };
 }
 
-/** A wide commit or snapshot comes in portions, each behind the one before; null: these changes do not. */
-function extended(topic: TopicOffsets, changes: readonly OffsetChange[]): TopicOffsets | null {
-  const last = topic.columns[topic.columns.length - width];
-  const isBehind = changes.every((one) => one.partition > last && one.topicId === topic.topicId);
-  const added = isBehind && topic.metadata === null ? rebuilt(undefined, changes) : null;
-  if (added === null || added.metadata !== null) return null;
-  const columns = new Float64Array(topic.columns.length + added.columns.length);
-  columns.set(topic.columns);
-  columns.set(added.columns, topic.columns.length);
-  return { ...topic, columns };
+function rebuilt(topic: TopicOffsets, changes: readonly OffsetChange[]): TopicOffsets | null {
+  let kept = topic;
+  const newest = new Map<number, OffsetChange>();
+  for (const change of changes) {
+    const { partition, committed, topicId } = change;
+    if (committed !== null && topicId !== noUuid && topicId !== kept.topicId) {
+      if (kept.topicId !== noUuid) newest.clear();
+      kept = { ...(kept.topicId === noUuid ? kept : noOffsets), topicId };
+    }
+    newest.set(partition, change);
+  }
+  const sorted = [...newest.values()].sort((a, b) => a.partition - b.partition);
+  return merged(kept, sorted);
 }
 
-function rebuilt(
-  topic: TopicOffsets | undefined,
-  changes: readonly OffsetChange[],
-): TopicOffsets | null {
-  let topicId = topic?.topicId ?? noUuid;
-  const rows = new Map<number, CommittedOffset>();
-  if (topic !== undefined) for (const row of offsetsOf(topic)) rows.set(row.partition, row);
-  for (const { partition, committed, topicId: named } of changes) {
-    if (committed !== null && named !== noUuid && named !== topicId) {
-      if (topicId !== noUuid) rows.clear();
-      topicId = named;
-    }
-    if (committed === null) rows.delete(partition);
-    else rows.set(partition, { partition, ...committed });
+/** `changes`: by partition, one for each. Rows between them are copied in blocks: a start applies thousands of small commits in
+ *  one turn, and an object for each of 10,000 rows took milliseconds a commit. */
+function merged(topic: TopicOffsets, changes: readonly OffsetChange[]): TopicOffsets | null {
+  const { topicId, columns: before, metadata } = topic;
+  let length = before.length / width;
+  for (const { partition, committed } of changes)
+    length += Number(committed !== null) - Number(rowOf(before, partition) >= 0);
+  if (length === 0) return null;
+  const columns = new Float64Array(length * width);
+  const texts: string[] = [];
+  let read = 0;
+  const copyUntil = (end: number): void => {
+    if (read < end) columns.set(before.subarray(read * width, end * width), texts.length * width);
+    for (; read < end; read += 1) texts.push(metadata?.[read] ?? "");
+  };
+  for (const { partition, committed } of changes) {
+    copyUntil(rowsBelow(before, partition));
+    if (before[read * width] === partition) read += 1;
+    if (committed === null) continue;
+    const { offset, leaderEpoch, time } = committed;
+    columns.set([partition, offset, leaderEpoch, time], texts.length * width);
+    texts.push(committed.metadata);
   }
-  return rows.size === 0 ? null : columnsOf(topicId, [...rows.values()]);
+  copyUntil(before.length / width);
+  return { topicId, columns, metadata: texts.every((text) => text === "") ? null : texts };
 }
 
 /** -1: it has none. */
 function rowOf(columns: Float64Array, partition: number): number {
+  const row = rowsBelow(columns, partition);
+  return columns[row * width] === partition ? row : -1;
+}
+
+function rowsBelow(columns: Float64Array, partition: number): number {
   let [from, to] = [0, columns.length / width];
   while (from < to) {
     const middle = (from + to) >>> 1;
     if (columns[middle * width] < partition) from = middle + 1;
     else to = middle;
   }
-  return columns[from * width] === partition ? from : -1;
-}
-
-function columnsOf(topicId: string, rows: CommittedOffset[]): TopicOffsets {
-  rows.sort((a, b) => a.partition - b.partition);
-  const columns = new Float64Array(rows.length * width);
-  rows.forEach(({ partition, offset, leaderEpoch, time }, at) =>
-    columns.set([partition, offset, leaderEpoch, time], at * width),
-  );
-  const isPlain = rows.every(({ metadata }) => metadata === "");
-  return { topicId, columns, metadata: isPlain ? null : rows.map(({ metadata }) => metadata) };
+  return from;
 }
 
 function rowAt({ columns, metadata }: TopicOffsets, row: number): CommittedOffset {

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 
 import { changedOffsets, offsetsOf, type OffsetChange } from "../../src/groups/group-offsets.ts";
 import { applyMarker } from "../../src/groups/pending-offsets.ts";
@@ -189,5 +189,17 @@ describe("columns of offsets", () => {
         [...byPartition].sort(([a], [b]) => a - b).map(([, row]) => row) as typeof rows,
       );
     }
+  });
+
+  test("are copied in blocks, also where one of many has metadata, comes or goes", () => {
+    const committed = { offset: 1, leaderEpoch: -1, metadata: "m", time: 0 };
+    const rowOf = (partition: number): OffsetChange => ({ partition, topicId: noUuid, committed });
+    const wide = changedOffsets(
+      undefined,
+      Array.from({ length: 1_000 }, (_, at) => rowOf(2 * at)),
+    )!;
+    using copies = spyOn(Float64Array.prototype, "set");
+    changedOffsets(wide, [rowOf(10), rowOf(101), { ...rowOf(1_000), committed: null }]);
+    expect(copies).toHaveBeenCalledTimes(6);
   });
 });
