@@ -1,10 +1,12 @@
 // Configs of single groups, under Kafka's names: what is left out is as in settings.ts.
 
 import { refuse, type Refusal } from "../errors.ts";
+import { noRoomFor } from "./bounds.ts";
 import { configsState } from "./group-state.ts";
 import type { AnswerOf, RequestOf } from "./requests.ts";
 import type { GroupSettings } from "./settings.ts";
 import { refuseShareConfig, shareConfigRows } from "./share/share-configs.ts";
+import { configsBytes } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
 
 interface ConfigRow {
@@ -79,6 +81,8 @@ export function alterConfigs(
       value === null ? [] : [{ name, value: shareRow(name) ? value : String(Number(value)) }],
     ),
   ];
+  const refusal = noRoomFor(turn, configsBytes(configs) - configsBytes(kept), "offsets");
+  if (refusal !== null) return refusal;
   const value = configs.length === 0 ? null : { configs };
   turn.write([{ type: "groupConfigs", key: { groupId }, value }]);
   return { ok: true };

@@ -5,7 +5,7 @@
 import { int32At } from "../bytes/big-endian.ts";
 import { charBytes } from "../coordinator/char-bytes.ts";
 import type { ClassicGroup, ClassicMember } from "./classic/classic-group.ts";
-import type { GroupState, MemberState } from "./group-state.ts";
+import type { ConfigsState, GroupState, MemberState } from "./group-state.ts";
 import type { ClassicProtocol } from "./requests.ts";
 import type { ShareMember } from "./share/share-state.ts";
 
@@ -20,6 +20,7 @@ const nameBytes = 16;
 
 /** A classic group counts as its leader has it in memory (classicGroupBytes). */
 export function stateBytes(state: GroupState | undefined): number {
+  if (state?.type === "configs") return configsBytes(state.configs);
   if (state?.type === "consumer") return sumOf(state.members.values(), consumerMemberBytes);
   if (state?.type === "share") return sumOf(state.members.values(), shareMemberBytes);
   if (state?.type === "pending")
@@ -30,6 +31,10 @@ export function stateBytes(state: GroupState | undefined): number {
     ([topic, { columns, metadata }]) =>
       topicBytes + topic.length + columns.byteLength + sumOf(metadata ?? [], textBytes),
   );
+}
+
+export function configsBytes(configs: ConfigsState["configs"]): number {
+  return sumOf(configs, ({ name, value }) => namesBytes([name, value]));
 }
 
 export function classicGroupBytes({ members }: ClassicGroup): number {

@@ -77,6 +77,17 @@ test.each([
   expect(told.ok && told.samples.length).toBe(steps);
 });
 
+test("configs of groups take room, also at the next leader, and can always be deleted", () => {
+  const club = new Club({}, {}, new NodeRoom({ sharedBytes: 1_000 }));
+  const alter = (groupId: string, value: string | null = "t".repeat(249)) => {
+    const changes = [{ name: "errors.deadletterqueue.topic.name", value }];
+    return club.refused("alterConfigs", { groupId, changes });
+  };
+  expect([alter("a"), alter("b"), alter("c")]).toEqual([undefined, undefined, full]);
+  club.trial.moveLeader();
+  expect([alter("c"), alter("a", null)]).toEqual([full, undefined]);
+});
+
 test("ids, queues and groups fill one room, and those that exist go on", () => {
   const room = new NodeRoom({ sharedBytes: 10_000 });
   const club = new Club({ orders: 4 }, {}, room);

@@ -44,6 +44,7 @@ test.each([
   ["share.isolation.level", "constructor", null],
   ["share.renew.acknowledge.enable", "false", { mayRenew: false }],
   ["share.delivery.count.limit", "0", null],
+  ["share.delivery.count.limit", "00000000005", null],
   ["errors.deadletterqueue.topic.name", "__consumer_offsets", null],
 ])("%s=%s", (name, value, configs) => {
   const club = new Club();

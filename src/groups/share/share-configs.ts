@@ -32,7 +32,7 @@ interface Row<T> {
 
 function integer(name: string, byDefault: number, [min, max]: [number, number]): Row<number> {
   const read = (text: string): number | null =>
-    /^\d+$/.test(text) && min <= Number(text) && Number(text) <= max ? Number(text) : null;
+    /^\d{1,10}$/.test(text) && min <= Number(text) && Number(text) <= max ? Number(text) : null;
   const wanted = `an integer from ${min} to ${max}`;
   return { name, type: "int", default: String(byDefault), wanted, read };
 }
