@@ -7,9 +7,10 @@ import type { ClassicGroup } from "./classic/classic-group.ts";
 import { configuredGroups, groupIds, groupState, offsetsState, shareState } from "./group-state.ts";
 import { nodeIsFull, type Counts } from "../coordinator/node-room.ts";
 import { countPending } from "./pending-offsets.ts";
+import type { KeyOf } from "./record-types.ts";
 import type { GroupRequest, RequestOf } from "./requests.ts";
 import { classicGroupBytes, sessionBytes, stateBytes, sumOf, textBytes } from "./sizes.ts";
-import type { GroupMemory, Groups, Turn } from "./turn.ts";
+import { deadlineName, type GroupMemory, type Groups, type Turn } from "./turn.ts";
 
 /** Of groups, members, clients, protocols, topics: each stands in many records, whose keys hold 32,767 bytes. */
 const nameCharsMax = 1_024;
@@ -18,6 +19,9 @@ const nameCharsMax = 1_024;
 const smallBytes = 1_024;
 /** ... and what all members of a group say lies in memory, a classic group's also in one record. */
 const subscriptionBytesMax = 4 * 1_024 * 1_024;
+
+/** A consumer group whose partitions take no more is a small one: some 300. */
+const smallTargetBytes = 8_192;
 
 /** So many small ones find room at a coordinator also where its node is overfull, as after another one's failure. */
 const fewMembers = 200;
@@ -116,16 +120,21 @@ export function countUsage(
 ): Counts {
   const names = new Set([...groupIds(states), ...configuredGroups(states), ...classic.keys()]);
   const stored = sumOf(states.keys(), (key) => stateBytes(states.get(key)));
-  const members = sumOf(classic.values(), classicGroupBytes) + heard.size * sessionBytes;
+  const members = sumOf(classic.values(), classicGroupBytes) + sumOf(heard.keys(), sessionBytes);
   return { groups: names.size, bytes: sumOf(names, textBytes) + stored + members };
 }
 
 /** Why a group with so many members takes no new one; null: it does. */
-export function noPlaceForMember(turn: Turn, groupId: string, members: number): Refusal | null {
+export function noPlaceForMember(
+  turn: Turn,
+  { groupId, memberId }: KeyOf<"consumerMember">,
+  members: number,
+): Refusal | null {
   const { membersMax, sessionsMax } = turn.settings;
   if (members >= membersMax)
     return refuse("group_max_size_reached", `Group ${groupId} has its ${membersMax} members`);
-  if (turn.memory.heard.size < sessionsMax) return noRoomFor(turn, sessionBytes, "plain");
+  const bytes = sessionBytes(deadlineName("session", groupId, memberId));
+  if (turn.memory.heard.size < sessionsMax) return noRoomFor(turn, bytes, "plain");
   return refuse("coordinator_not_available", `This coordinator has its ${sessionsMax} members`);
 }
 
@@ -142,6 +151,15 @@ export function tooMuchAssigned(
   if (total <= subscriptionBytesMax) return noRoomFor(turn, total - before, kind);
   const detail = `Assignments of group ${groupId} may have ${subscriptionBytesMax} bytes together, got ${total}`;
   return refuse("message_too_large", detail);
+}
+
+/** Why the partitions of a consumer group find no room; null: they do. */
+export function tooMuchWanted(
+  turn: Turn,
+  wanted: { readonly bytes: number; readonly bytesBefore: number },
+): Refusal | null {
+  const kind = wanted.bytes <= smallTargetBytes ? "plain" : "largeMembers";
+  return noRoomFor(turn, wanted.bytes - wanted.bytesBefore, kind);
 }
 
 /** Why a member may not say so much; null: it may. */

@@ -5,7 +5,7 @@
 import { int32At } from "../bytes/big-endian.ts";
 import { charBytes } from "../coordinator/char-bytes.ts";
 import type { ClassicGroup, ClassicMember } from "./classic/classic-group.ts";
-import type { ConfigsState, GroupState, MemberState } from "./group-state.ts";
+import type { ConfigsState, ConsumerState, GroupState, MemberState } from "./group-state.ts";
 import type { ClassicProtocol } from "./requests.ts";
 import type { ShareMember } from "./share/share-state.ts";
 
@@ -13,15 +13,17 @@ import type { ShareMember } from "./share/share-state.ts";
 export const offsetBytes = 32;
 /** Of the objects around the offsets that a group has of one topic. */
 export const topicBytes = 192;
-/** Of a member's objects and deadlines. */
-export const sessionBytes = 512;
+/** Of a partition in a consumer group: in a member's target, among what it has, and since when. */
+const assignedBytes = 24;
 /** Beside the characters of a name: an empty one is not free. */
 const nameBytes = 16;
 
-/** A classic group counts as its leader has it in memory (classicGroupBytes). */
+/** The members of a classic group count as its leader has them in memory (classicGroupBytes). */
 export function stateBytes(state: GroupState | undefined): number {
   if (state?.type === "configs") return configsBytes(state.configs);
-  if (state?.type === "consumer") return sumOf(state.members.values(), consumerMemberBytes);
+  if (state?.type === "consumer") return consumerGroupBytes(state);
+  if (state?.type === "classic")
+    return textBytes(state.value.protocolType) + textBytes(state.value.rebalanceReason);
   if (state?.type === "share") return sumOf(state.members.values(), shareMemberBytes);
   if (state?.type === "pending")
     return sumOf(state.records, ({ value }) => offsetBytes + textBytes(value?.metadata ?? ""));
@@ -32,6 +34,23 @@ export function stateBytes(state: GroupState | undefined): number {
       topicBytes + topic.length + columns.byteLength + sumOf(metadata ?? [], textBytes),
   );
 }
+
+function consumerGroupBytes({ group, members, patterns }: ConsumerState): number {
+  const ofMember = (member: MemberState): number =>
+    consumerMemberBytes(member) +
+    sumOf(member.target, ({ partitions }) => assignedTopicBytes(partitions.length));
+  return (
+    textBytes(group.rebalanceReason) +
+    sumOf(members.values(), ofMember) +
+    sumOf(patterns.values(), ({ topics }) => namesBytes(topics))
+  );
+}
+
+export const assignedTopicBytes = (partitions: number): number =>
+  topicBytes + partitions * assignedBytes;
+
+/** Of a member's objects and deadlines, by the name of its session, which holds its own id and its group's. */
+export const sessionBytes = (name: string): number => 512 + 2 * charBytes(name);
 
 export function configsBytes(configs: ConfigsState["configs"]): number {
   return sumOf(configs, ({ name, value }) => namesBytes([name, value]));

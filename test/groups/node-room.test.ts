@@ -88,6 +88,38 @@ test("configs of groups take room, also at the next leader, and can always be de
   expect([alter("c"), alter("a", null)]).toEqual([full, undefined]);
 });
 
+const joiner = { memberId: "m", memberEpoch: 0, owned: [], rebalanceTimeoutMs: 1_000 };
+
+test.each([{ topics: ["wide"] }, { pattern: "w.*" }])(
+  "what is assigned for %j takes room, once for a group",
+  (wish) => {
+    const club = new Club({ wide: 400, orders: 4 }, {}, new NodeRoom({ sharedBytes: 36_000 }));
+    const join = (groupId: string, more = {}) => {
+      club.trial.pass(1_000);
+      return club.refused("consumerHeartbeat", { groupId, ...joiner, ...wish, ...more });
+    };
+    expect([join("a"), join("b"), join("c")]).toEqual([undefined, undefined, full]);
+    club.trial.moveLeader();
+    expect([join("c"), join("a", { memberId: "other" })]).toEqual([full, undefined]);
+    expect(join("c", { topics: ["orders"], pattern: null })).toBeUndefined();
+  },
+);
+
+test.each([
+  ["stay", [0], 4],
+  ["leave", [0, -1], 10],
+])("long ids of members that %s take room", (_, epochs, count) => {
+  const club = new Club({}, {}, new NodeRoom({ sharedBytes: 10_000 }));
+  const member = { ...joiner, memberId: "m".repeat(1_000), topics: [] };
+  const admitted = Array.from({ length: 12 }, (_, at) => `g${at}`).filter((groupId) => {
+    club.trial.pass(1_000);
+    return epochs.every(
+      (memberEpoch) => !club.refused("consumerHeartbeat", { groupId, ...member, memberEpoch }),
+    );
+  });
+  expect(admitted.length).toBe(count);
+});
+
 test("ids, queues and groups fill one room, and those that exist go on", () => {
   const room = new NodeRoom({ sharedBytes: 10_000 });
   const club = new Club({ orders: 4 }, {}, room);

@@ -48,8 +48,9 @@ function refusalOf(turn: Turn, group: ClassicGroup, request: Join): Refusal | nu
     group.members.get(memberId) ??
     (instanceId === null ? undefined : group.withInstance(instanceId));
   const isNew = before === undefined && !group.expected.has(memberId);
+  const joiner = { groupId, memberId: request.newMemberId };
   const refusal =
-    (isNew ? noPlaceForMember(turn, groupId, group.members.size + group.expected.size) : null) ??
+    (isNew ? noPlaceForMember(turn, joiner, group.members.size + group.expected.size) : null) ??
     tooMuchSaid(turn, groupId, {
       bytes: classicMemberBytes(request),
       bytesBefore: before === undefined ? 0 : classicMemberBytes(before),

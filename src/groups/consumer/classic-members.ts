@@ -107,7 +107,7 @@ function joining(turn: Turn, group: ConsumerState, request: Join): MemberState |
   }
   return (
     group.members.get(memberId) ??
-    noPlaceForMember(turn, groupId, group.members.size) ??
+    noPlaceForMember(turn, request, group.members.size) ??
     blankMember
   );
 }

@@ -6,7 +6,7 @@
 // classic members of the same group (classic-members.ts).
 
 import { refuse, type Refusal } from "../../errors.ts";
-import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
+import { noPlaceForMember, tooMuchSaid, tooMuchWanted } from "../bounds.ts";
 import { settingsOf } from "../group-configs.ts";
 import {
   blankConsumer,
@@ -21,7 +21,7 @@ import type { GroupRecord, KeyOf } from "../record-types.ts";
 import type { AnswerOf, OwnedByMember, RequestOf } from "../requests.ts";
 import { consumerMemberBytes, sumOf } from "../sizes.ts";
 import { deadlineName, type Turn } from "../turn.ts";
-import { assignWhenDue, consumerState, refresh, wantedTopics } from "./assignment.ts";
+import { assignWhenDue, consumerState, refresh, targetBytes, wantedTopics } from "./assignment.ts";
 import { assignors } from "./assignors.ts";
 import { patternFault, searchSoon } from "./patterns.ts";
 import { hasExactly, hasSince, memberStates, reconciled, withoutTaken } from "./reconciliation.ts";
@@ -103,7 +103,7 @@ export function joinFault(turn: Turn, group: ConsumerState, request: Heartbeat):
   const hasPlace = instanceId !== null && withInstance(group, instanceId) !== null;
   const metadata = updated(blankMember.metadata, request);
   return (
-    (hasPlace ? null : noPlaceForMember(turn, groupId, group.members.size)) ??
+    (hasPlace ? null : noPlaceForMember(turn, request, group.members.size)) ??
     (pattern ? patternFault(group, pattern) : null) ??
     sizeFault(turn, group, { groupId, memberId, metadata })
   );
@@ -128,18 +128,22 @@ export function forbidTopics(
   return { ok: true };
 }
 
-/** Why the member may not say so much about itself; null: it may. */
+/** Why the member may not say so much about itself, or want so much; null: it may. */
 export function sizeFault(
   turn: Turn,
-  { members }: ConsumerState,
+  group: ConsumerState,
   { groupId, memberId, metadata }: KeyOf<"consumerMember"> & Pick<MemberState, "metadata">,
 ): Refusal | null {
+  const { members } = group;
   const before = members.get(memberId);
-  return tooMuchSaid(turn, groupId, {
+  const refusal = tooMuchSaid(turn, groupId, {
     bytes: consumerMemberBytes({ metadata }),
     bytesBefore: before === undefined ? 0 : consumerMemberBytes(before),
     groupBytes: () => sumOf(members.values(), consumerMemberBytes),
   });
+  if (refusal !== null || (before && changeOf(before.metadata, metadata, memberId) === null))
+    return refusal;
+  return tooMuchWanted(turn, targetBytes(group, metadata, turn.topics));
 }
 
 /** Whether the member has named its assignment since that changed last. To have told it is not enough: the answer may have
@@ -195,7 +199,7 @@ function joining(turn: Turn, group: ConsumerState, request: Heartbeat): MemberSt
   }
   return (
     group.members.get(memberId) ??
-    noPlaceForMember(turn, groupId, group.members.size) ??
+    noPlaceForMember(turn, request, group.members.size) ??
     blankMember
   );
 }

@@ -129,7 +129,7 @@ function refuseMember(turn: Turn, group: ShareState, request: Heartbeat): Refusa
     return refuse("unknown_member_id", `Member ${memberId} is not in group ${groupId}`);
   if (current === undefined)
     return group.members.size < shareMembersMax
-      ? noPlaceForMember(turn, groupId, group.members.size)
+      ? noPlaceForMember(turn, request, group.members.size)
       : refuse("group_max_size_reached", `Group ${groupId} has its ${shareMembersMax} members`);
   if ([-1, 0, current.memberEpoch, current.previousMemberEpoch].includes(memberEpoch)) return null;
   const detail = `Member ${memberId} must be in epoch ${current.memberEpoch}, got ${memberEpoch}`;
