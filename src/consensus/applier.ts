@@ -3,8 +3,9 @@
 //   |-- snapshot --|---- replay, in pages of 1 MiB ----|---- live ---->
 //                  ^ restore()                         ^ loaded: apply() follows each commit
 //
-// Promise: the machine sees every committed entry once, in order, whatever failed or restarted meanwhile; replay yields
-// to the event loop between pages. Nothing is read before load(). Left to others: what is committed (hosted-replica).
+// Promise: the machine sees every committed entry once, in order, whatever failed or restarted meanwhile; a replay,
+// and a follower that catches up, yield to the event loop every `turnMs`. Nothing is read before load().
+// Left to others: what is committed (hosted-replica).
 
 import { assert } from "../assert.ts";
 import { Fault } from "../errors.ts";
@@ -28,6 +29,10 @@ import { lostStateAdvice } from "./replica-faults.ts";
 import { openFirst, partsToStore, type NumberedPart } from "./state-parts.ts";
 
 const pageBytesMax = 1024 * 1024;
+/** A page's bytes say nothing of its work: a thousand small commits of a wide group took seconds. */
+const turnMs = 10;
+/** Between two looks at the clock. */
+const entriesPerSlice = 8;
 const knownKinds: ReadonlySet<number> = new Set(Object.values(entryKinds));
 
 export interface ApplierParts {
@@ -41,6 +46,8 @@ export interface ApplierParts {
   readonly onLogStart: (start: LogStart, index: LogIndex) => void;
   /** The saved state is lost, and its copy has taken its place. */
   readonly onStateLost: () => void;
+  /** A leader's machine never falls behind: it answers by its state. */
+  readonly leads: () => boolean;
   /** Nobody else has to have what is damaged here. */
   readonly alone: () => boolean;
   /** A page of such entries, if a learner gives one. */
@@ -86,12 +93,14 @@ export class Applier {
     return this.#hasPassedOver;
   }
 
-  /** Committed entries, in order. Left alone while the machine is behind them: load() reads them from the journal. Those
-   *  that a leader's snapshot held are passed over. */
+  /** Committed entries, in order. Left alone while the machine is behind them: load() reads them from the journal. So it does
+   *  with what a follower has no time for. Those that a leader's snapshot held are passed over. */
   feed(entries: readonly LogEntry[]): void {
     if (!this.#restored || this.#stopped !== null) return;
     const fresh = entries[0].index > this.#applied ? entries : this.#unseen(entries);
-    if (fresh[0]?.index === this.#applied + 1) this.#apply(fresh);
+    if (fresh[0]?.index !== this.#applied + 1) return;
+    if (fresh.length <= entriesPerSlice || this.#parts.leads()) this.#apply(fresh);
+    else this.#applyForOneTurn(fresh);
   }
 
   #unseen(entries: readonly LogEntry[]): readonly LogEntry[] {
@@ -246,8 +255,7 @@ export class Applier {
       if (page.entries.some(isCleaned)) return this.restart();
       assert(page.entries.length > 0, () => `Replay found no entry at ${this.#applied + 1}`);
       // What committed meanwhile may have been fed already.
-      const fresh = this.#unseen(page.entries);
-      if (fresh.length > 0) this.#apply(fresh);
+      this.#applyForOneTurn(this.#unseen(page.entries));
     } finally {
       page.release();
     }
@@ -304,6 +312,15 @@ export class Applier {
     if (typeof nextOffset === "number") machine.passOver?.(nextOffset);
     this.#hasPassedOver = true;
     this.#applied = index;
+  }
+
+  #applyForOneTurn(entries: readonly LogEntry[]): void {
+    const { world } = this.#parts;
+    const end = world.monotonic() + turnMs;
+    for (let at = 0; at < entries.length; at += entriesPerSlice) {
+      this.#apply(entries.slice(at, at + entriesPerSlice));
+      if (this.#stopped !== null || world.monotonic() >= end) return;
+    }
   }
 
   #apply(entries: readonly LogEntry[]): void {

@@ -112,6 +112,7 @@ export class DurableLog {
       committed: () => this.commitIndex,
       onLogStart: (start, index) => this.starts.applied(start, index),
       onStateLost: () => context.schedule.lost(replica),
+      leads: () => parts.node()?.core.role === "leader",
       alone: () => this.isSoleVoter,
       ofLearners: (range) => entriesToReplay(this.#learners(), range),
       fetch: (range) => fetchFromLearners(() => this.#learners(), this, range),
