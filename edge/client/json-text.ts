@@ -4,7 +4,7 @@
 // awaited), is refused by its place. Two things pass as JSON has them: a member that is undefined is no member, and an
 // object with toJSON() says itself what it is. Costs about as much as JSON.stringify itself.
 
-import { isDate } from "./built-ins.ts";
+import { isDate, isError } from "./built-ins.ts";
 import { RivuletError } from "./errors.ts";
 
 /** Throws RivuletError `invalid_record`. */
@@ -56,7 +56,7 @@ function checkObject(value: object, place: Place): void {
     }
   } else {
     const names = Object.keys(value);
-    if (isOpaque(value, names.length)) refuse(kindOf(value), place);
+    if (isOpaque(value, names.length)) refuse(kindOf(value) || "an object", place);
     for (const name of names) {
       const member = (value as Readonly<Record<string, unknown>>)[name];
       if (member === undefined) continue;
@@ -71,15 +71,15 @@ function checkObject(value: object, place: Place): void {
 /** What it holds is not in its members. */
 function isOpaque(value: object, members: number): boolean {
   if (kindOf(value) === "Object") return false;
-  if (value instanceof Error || ArrayBuffer.isView(value)) return true;
+  if (isError(value) || ArrayBuffer.isView(value)) return true;
   // A boxed number is one.
   return members === 0 && typeof value.valueOf() === "object";
 }
 
-/** The name of its class; by name, since an iframe or a vm has an Object of its own. */
+/** The name of its class; by name, since an iframe or a vm has an Object of its own. Fastify's queries have a prototype and no class. */
 function kindOf(value: object): string {
-  const prototype = Object.getPrototypeOf(value) as object | null;
-  return prototype === null ? "Object" : prototype.constructor.name || "an object of its own kind";
+  const prototype = Object.getPrototypeOf(value) as { constructor?: { name: string } } | null;
+  return prototype?.constructor?.name ?? "Object";
 }
 
 function refuse(found: string, { path }: Place): never {

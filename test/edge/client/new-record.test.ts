@@ -33,6 +33,7 @@ const lost: readonly (readonly [found: string, value: unknown])[] = [
   ["value.pattern must be JSON, got RegExp", { pattern: /x/ }],
   ["value.error must be JSON, got TypeError", { error: new TypeError("x") }],
   ["value.error must be JSON, got Error", { error: Object.assign(new Error("x"), { code: "E" }) }],
+  ["value must be JSON, got RangeError", runInNewContext("e = new RangeError(); e.code = 1; e")],
   ["value.items[1].row must be JSON, got Promise", { items: [0, { row: Promise.resolve(1) }] }],
   ["value must be JSON, got Blob", new Blob(["x"])],
   ["value must be JSON, got Request", new Request("http://one/")],
@@ -57,11 +58,14 @@ class Order {
 }
 
 const shared = { a: 1 };
+/** As Fastify makes `request.query` and `request.params`. */
+const bare = (): object => Object.create(Object.create(null) as object) as object;
 
 const kept: readonly (readonly [text: string, value: unknown])[] = [
   ['{"at":"1970-01-01T00:00:00.000Z"}', { at: new Date(0) }],
   ['{"total":12}', new Order()],
   ["{}", Object.create(null)],
+  ['{"query":{"a":"1"},"params":{}}', { query: Object.assign(bare(), { a: "1" }), params: bare() }],
   ["{}", { note: undefined }],
   ['[{"a":1},{"a":1}]', [shared, shared]],
   ['{"link":"http://one/"}', { link: new URL("http://one/") }],
