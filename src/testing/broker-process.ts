@@ -14,6 +14,9 @@ export type BrokerReport = BrokerAddresses | { readonly message: string; readonl
 
 const report = (told: BrokerReport): void => console.log(JSON.stringify(told));
 
+// The end of the input is the only way out, so that the folder is always removed.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
+
 try {
   await using broker = await startBroker(JSON.parse(process.argv[2]) as TestBrokerOptions);
   const addresses = { url: broker.url, kafka: broker.kafka };

@@ -8,8 +8,10 @@
 //   stop(), or any end    -- EOF -->  stops it and removes its folder
 //
 // Promise: the same TestBroker as index.ts gives. It is packed as dist/test/index.js (edge/client/prepare.ts).
+// The child keeps this process alive only while it is waited for: a test that fails before its stop() ends all the same.
 
 import { spawn, type ChildProcessByStdio } from "node:child_process";
+import type { Socket } from "node:net";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
@@ -17,6 +19,7 @@ import { fileURLToPath } from "node:url";
 import { packageUrl } from "../program-files.ts";
 import type { BrokerAddresses, BrokerReport } from "./broker-process.ts";
 import type { TestBroker, TestBrokerOptions } from "./index.ts";
+import { realTime } from "./surroundings.ts";
 import { TestClient } from "./test-client.ts";
 
 export { drive } from "../streams/drive.ts";
@@ -40,6 +43,8 @@ class ChildBroker extends TestClient implements Pick<TestBroker, keyof TestBroke
   readonly #reports: AsyncIterator<string>;
   readonly #ended: Promise<unknown>;
   #addresses: BrokerAddresses = { url: "", kafka: "" };
+  /** What is said when no report comes. */
+  #silence = "The broker was stopped, or its process has ended";
 
   constructor(options: TestBrokerOptions) {
     super();
@@ -53,7 +58,16 @@ class ChildBroker extends TestClient implements Pick<TestBroker, keyof TestBroke
     this.#ended = new Promise((resolve) => this.#child.on("close", resolve).on("error", resolve));
     // A child that has ended shows by its missing report.
     this.#child.stdin.on("error", () => undefined);
-    this.#reports = createInterface(this.#child.stdout)[Symbol.asyncIterator]();
+    const lines = createInterface(this.#child.stdout);
+    this.#child.on("error", ({ message }) => {
+      this.#silence = `Cannot start the broker: it needs \`node\`, and Deno needs --allow-run for that: ${message}`;
+      lines.close();
+    });
+    this.#reports = lines[Symbol.asyncIterator]();
+    this.#child.on("spawn", () => {
+      this.#child.unref();
+      for (const pipe of [this.#child.stdin, this.#child.stdout]) (pipe as Socket).unref();
+    });
     this.started = this.#readReport();
   }
 
@@ -76,7 +90,7 @@ class ChildBroker extends TestClient implements Pick<TestBroker, keyof TestBroke
 
   async stop(): Promise<void> {
     this.#child.stdin.end();
-    await this.#ended;
+    await stayingFor(this.#ended);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -84,10 +98,8 @@ class ChildBroker extends TestClient implements Pick<TestBroker, keyof TestBroke
   }
 
   async #readReport(): Promise<void> {
-    const line = await this.#reports.next();
-    const ended = {
-      message: "The broker's process has ended, or could not begin: it needs `node`",
-    };
+    const line = await stayingFor(this.#reports.next());
+    const ended = { message: this.#silence };
     const report = line.done === true ? ended : (JSON.parse(line.value) as BrokerReport);
     if ("message" in report) {
       await this.stop();
@@ -95,4 +107,12 @@ class ChildBroker extends TestClient implements Pick<TestBroker, keyof TestBroke
     }
     this.#addresses = report;
   }
+}
+
+const longestTimerMs = 2 ** 31 - 1;
+
+/** Keeps the process alive meanwhile. */
+function stayingFor<T>(wait: Promise<T>): Promise<T> {
+  const timer = realTime.setTimer(longestTimerMs, () => undefined);
+  return wait.finally(() => timer.cancel());
 }

@@ -1,7 +1,7 @@
 // Records as tests write and read them, over the HTTP door.
 
-import { fetchFrom } from "./fetch.ts";
-import { sleep, systemWorld } from "../world.ts";
+import { fetchFrom, realTime } from "./surroundings.ts";
+import { sleep } from "../world.ts";
 
 export interface TestRecord {
   readonly partition: number;
@@ -44,11 +44,11 @@ export async function readTopic(
     readonly waitMsMax: number;
   },
 ): Promise<readonly TestRecord[]> {
-  const deadline = systemWorld.monotonic() + options.waitMsMax;
+  const deadline = realTime.monotonic() + options.waitMsMax;
   const records: TestRecord[] = [];
   let cursor: string | null = null;
   for (;;) {
-    const leftMs = Math.max(0, Math.ceil(deadline - systemWorld.monotonic()));
+    const leftMs = Math.max(0, Math.ceil(deadline - realTime.monotonic()));
     const page = await readPage(url, topic, {
       ...options,
       cursor,
@@ -62,7 +62,7 @@ export async function readTopic(
       page === null ||
       page.partitions.every((one) => one.nextOffset >= (one.lastStableOffset ?? one.highWatermark));
     if (options.enough(records) || (atEnd && leftMs === 0)) return records;
-    if (page === null) await sleep(systemWorld, 10);
+    if (page === null) await sleep(realTime, 10);
   }
 }
 
@@ -70,7 +70,11 @@ export async function readTopic(
 async function readPage(
   url: string,
   topic: string,
-  options: ReadOptions & { readonly cursor: string | null; readonly waitMs: number },
+  options: ReadOptions & {
+    readonly cursor: string | null;
+    readonly waitMs: number;
+    readonly waitMsMax: number;
+  },
 ): Promise<Page | null> {
   const query = new URLSearchParams({ maxRecords: "1000", waitMs: String(options.waitMs) });
   if (options.cursor !== null) query.set("cursor", options.cursor);
@@ -82,7 +86,7 @@ async function readPage(
   const response = await fetchFrom(url + path, { headers });
   const json: unknown = await response.json();
   if (response.status === 200) return json as Page;
-  if (response.status === 404 && options.waitMs > 0) return null;
+  if (response.status === 404 && options.waitMsMax > 0) return null;
   throw new Error(`Reading ${topic} answered ${response.status}: ${JSON.stringify(json)}`);
 }
 

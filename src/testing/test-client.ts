@@ -7,8 +7,8 @@ import {
   type Receipt,
   type TopicOptions,
 } from "../../edge/client/client.ts";
-import { sleep, systemWorld } from "../world.ts";
-import { fetchFrom } from "./fetch.ts";
+import { sleep } from "../world.ts";
+import { fetchFrom, realTime } from "./surroundings.ts";
 import { readTopic, type ReadOptions, type TestRecord } from "./records.ts";
 
 /** Between two looks at a lag. */
@@ -82,15 +82,15 @@ export abstract class TestClient {
     lag = 0,
     { timeoutMs = 5_000 }: { readonly timeoutMs?: number } = {},
   ): Promise<void> {
-    const until = systemWorld.monotonic() + timeoutMs;
+    const until = realTime.monotonic() + timeoutMs;
     for (;;) {
       const found = await this.lagOf(group);
       if (found !== null && found <= lag) return;
-      if (systemWorld.monotonic() >= until) {
+      if (realTime.monotonic() >= until) {
         const what = found === null ? "there is no such group" : `it has ${found}`;
         throw new Error(`Waited ${timeoutMs} ms for ${group} to have ${lag} records left: ${what}`);
       }
-      await sleep(systemWorld, lookMs);
+      await sleep(realTime, lookMs);
     }
   }
 

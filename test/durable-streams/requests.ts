@@ -1,6 +1,6 @@
 // Short ways to speak the Durable Streams protocol to a node.
 
-import { fetchFrom } from "../../src/testing/fetch.ts";
+import { fetchFrom } from "../../src/testing/surroundings.ts";
 
 export const root = "/compat/durable-streams/v1/stream/";
 

@@ -174,7 +174,15 @@ await rejects(startBroker({ port: broker.port }), { code: "EADDRINUSE" });
 await broker.stop();
 await rejects(broker.fetch("/livez"));
 await rejects(startBroker({ settings: { "num.partitions": "x" } }), { code: "invalid_config" });
+await rejects(broker.restart(), /was stopped/);
 throws(startCluster, /needs Bun/);
+// One that is never stopped, beside timers that are faked; the topic and the group never come.
+const left = await startBroker();
+const real = setTimeout;
+globalThis.setTimeout = () => real(() => {}, 1);
+performance.now = () => 0;
+await rejects(left.waitFor("none", 1, { timeoutMs: 50 }), /Waited 50 ms/);
+await rejects(left.waitForLag("none", 0, { timeoutMs: 50 }), /Waited 50 ms/);
 console.log("done");`;
 
 test.skipIf(!posix).each(["node", "node node_modules/deno/bin.cjs run -A"])(
@@ -186,21 +194,32 @@ test.skipIf(!posix).each(["node", "node node_modules/deno/bin.cjs run -A"])(
   60_000,
 );
 
-test.skipIf(!posix)(
-  "a broker ends with the Node that was killed, and removes its folder",
-  async () => {
+test.skipIf(!posix)("a Deno that may run no program is told so by rivulet/test", async () => {
+  writeFileSync(join(app, "denied.mjs"), outsideBun);
+  const deno = "node node_modules/deno/bin.cjs run -A --deny-run denied.mjs".split(" ");
+  expect(await output(deno, app).catch(String)).toContain("needs --allow-run");
+});
+
+test.skipIf(!posix).each([
+  ["killed", 'process.pid, "SIGKILL"', 137],
+  ["interrupted with its whole group", '0, "SIGINT"', 130],
+])(
+  "a broker ends with the Node that was %s, and removes its folder",
+  async (_, signal, exitCode) => {
     const code = `
   import { startBroker } from "rivulet/test";
   await startBroker({ storage: "disk" });
-  process.kill(process.pid, "SIGKILL");`;
+  process.kill(${signal});`;
     writeFileSync(join(app, "killed.mjs"), code);
     const scratch = mkdtempSync(join(folder, "scratch-"));
     const env = { ...process.env, TMPDIR: scratch };
-    const child = Bun.spawn(["node", "killed.mjs"], { cwd: app, env, stderr: "pipe" });
+    const options = { cwd: app, env, stderr: "pipe", detached: true } as const;
+    const child = Bun.spawn(["node", "killed.mjs"], options);
     // The broker's process holds this pipe too.
     expect(await new Response(child.stderr).text()).toBe("");
-    expect([await child.exited, readdirSync(scratch)]).toEqual([137, []]);
+    expect([await child.exited, readdirSync(scratch)]).toEqual([exitCode, []]);
   },
+  60_000,
 );
 
 const typed = `

@@ -357,6 +357,7 @@ const adapters = new Set([
   "src/cli/terminal.ts",
   "src/launcher/rivulet.js",
   "src/node/port-owner.ts",
+  "src/testing/surroundings.ts",
 ]);
 
 export function outward(file: SourceFile): string[] {
