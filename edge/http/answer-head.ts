@@ -19,6 +19,8 @@ const reasons: Readonly<Record<number, string>> = {
   202: "Accepted",
   204: "No Content",
   207: "Multi-Status",
+  302: "Found",
+  303: "See Other",
   304: "Not Modified",
   307: "Temporary Redirect",
   400: "Bad Request",
