@@ -282,6 +282,6 @@ export function askedPartitions(
 export function tooManyToTail(count: number): Refusal | null {
   if (count <= limits.tailPartitionsMax) return null;
   const { tailPartitionsMax } = limits;
-  const detail = `One tail follows at most ${tailPartitionsMax} partitions, got ${count}; name some by partition=`;
+  const detail = `One tail follows at most ${tailPartitionsMax} partitions of a topic, got ${count}; name some: /v1/topics/{topic}/tail?partition=0&partition=1`;
   return refuse("invalid_request", detail, { members: { partitionsMax: tailPartitionsMax } });
 }

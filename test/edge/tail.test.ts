@@ -194,6 +194,9 @@ describe("GET .../tail", () => {
   test("more partitions than one tail follows is 400", async () => {
     await node.ask("PATCH /v1/topics/t", { partitions: limits.tailPartitionsMax + 1 });
     expect((await node.ask("GET /v1/topics/t/tail")).status).toBe(400);
+    // That route has no `partition`: the advice names the one that has.
+    const ofMany = await node.send("GET /v1/tail?topic=t");
+    expect(await ofMany.text()).toContain("/v1/topics/{topic}/tail?partition=0");
     await (await tail("?partition=200")).next();
   });
 
