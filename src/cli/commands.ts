@@ -224,7 +224,7 @@ const rows: readonly Command[] = [
       "With --json each record's receipt (partition, offset, timestamp) is printed. A line of --format json is an object\n" +
       "with value, valueJson or valueBase64, and may have key, headers, timestamp, partition. What consume printed is copied:\n" +
       "records are partitioned by key; those without a key keep their partition, modulo the partition count.\n" +
-      "A line that exceeds max.message.bytes is skipped and reported, and the exit code is 1.\n" +
+      "A line that exceeds max.message.bytes is skipped and reported, and the exit code is 1. One of over 16 MiB ends it.\n" +
       "A node that goes away is waited for, about half a minute; a partition without a leader, about five. After Ctrl-C or\n" +
       "SIGTERM the whole lines that are there are still written; the exit code is then 130 or 143.",
     options: [

@@ -2,7 +2,8 @@
 //
 // Promise: a line's bytes are as they came (no decoding), without the line end, which is LF or, as Windows has it, CR LF;
 // the last line needs none; a byte order mark before the first line is no part of it; memory is bounded by `lineBytesMax`,
-// beyond which the line is refused by its number. Input that begins with the byte order mark of UTF-16 is converted to UTF-8.
+// beyond which the line is refused by its number. Input that begins with the byte order mark of UTF-16 is converted to UTF-8;
+// a packed file is refused.
 
 import { joinBytes } from "../bytes/join.ts";
 import { encodeUtf8, utf16Of } from "../bytes/unicode.ts";
@@ -18,7 +19,7 @@ export async function* lineGroups(
   let rest: Uint8Array[] = [];
   let restBytes = 0;
   let count = 0;
-  for await (const chunk of fromUtf16(input)) {
+  for await (const chunk of asText(input)) {
     const lines: Uint8Array[] = [];
     let from = 0;
     for (let end = chunk.indexOf(lineFeed); end >= 0; end = chunk.indexOf(lineFeed, from)) {
@@ -51,13 +52,30 @@ function lineOf(parts: readonly Uint8Array[], isFirst: boolean): Uint8Array {
 }
 
 /** Windows PowerShell's `>` and Excel's "Unicode text" write UTF-16. Other input passes unchanged. */
-async function* fromUtf16(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* asText(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let decoder: TextDecoder | null = null;
   let isFirst = true;
   for await (const chunk of input) {
+    if (isFirst) refusePacked(chunk);
     const charset = isFirst ? utf16Of(chunk) : null;
     if (charset !== null) decoder = new TextDecoder(charset);
     isFirst = false;
     yield decoder === null ? chunk : encodeUtf8(decoder.decode(chunk, { stream: true }));
   }
+}
+
+/** How packed files begin, and what unpacks them. None of these is the beginning of a text in UTF-8. */
+const packings = [
+  { name: "gzip", magic: [0x1f, 0x8b], unpack: "gzip -dc" },
+  { name: "zstd", magic: [0x28, 0xb5, 0x2f, 0xfd], unpack: "zstd -dc" },
+  { name: "xz", magic: [0xfd, 0x37, 0x7a, 0x58, 0x5a], unpack: "xz -dc" },
+] as const;
+
+/** Cut wherever a byte happens to be a line feed, it would be stored as pieces that nobody can read. */
+function refusePacked(first: Uint8Array): void {
+  const packing = packings.find(({ magic }) => magic.every((byte, i) => first[i] === byte));
+  if (packing === undefined) return;
+  throw new Failure(
+    `The input is packed with ${packing.name}, and lines are wanted: pipe it through ${packing.unpack}`,
+  );
 }

@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { readable } from "../../src/cli/terminal.ts";
 import { Readable } from "node:stream";
+import { gzipSync, zstdCompressSync } from "node:zlib";
 import { lineGroups } from "../../src/cli/lines.ts";
 import { recordOfLine, wrapped } from "../../src/cli/record-line.ts";
 
@@ -27,4 +28,12 @@ test("writes that wait in standard input come as one chunk", async () => {
   const input = new Readable({ read() {} });
   for (const chunk of ["a\n", "b\n", "c\n", null]) input.push(chunk);
   expect(await Array.fromAsync(readable(input), String)).toEqual(["a\nb\nc\n"]);
+});
+
+test.each([
+  ["gzip -dc", gzipSync("a\n")],
+  ["zstd -dc", zstdCompressSync("a\n")],
+])("a packed file is not cut into lines, and is told of %s", async (advice, bytes) => {
+  const groups = lineGroups(Readable.from([bytes]), 100);
+  expect(await Array.fromAsync(groups).catch(String)).toContain(advice);
 });
