@@ -42,6 +42,7 @@ import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { Fault, type Refusal } from "../errors.ts";
+import type { KeepBatches } from "../consensus/damage-reports.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { LargeBatches } from "../partition/large-batches.ts";
@@ -138,6 +139,8 @@ interface Needs {
   readonly host: ReplicaHost;
   readonly options: BrokerOptions;
   readonly onAbortedAtLoss?: OnAbortedAtLoss;
+  /** For the records that a recovery goes on without. */
+  readonly keep?: KeepBatches | undefined;
 }
 
 /** The broker over an open journal and host, both of which it closes at the end. Without `access` this node is alone: a
@@ -402,15 +405,15 @@ function startCleanup(parts: RetentionParts & CompactionParts) {
 
 /** Who takes nodes in and lets them go, and who goes on without those that are lost. */
 function membersOf(
-  { world, access, controller, journal, quarantine, options: { nodeId } }: BuildNeeds,
+  { world, access, controller, journal, host, keep, quarantine, options: { nodeId } }: BuildNeeds,
   reachable: (nodeId: number) => boolean,
 ): { readonly members: MemberService; readonly recovery: Recovery | null } {
   const known = { controller, journal, nodeId, reachable, recovery: access?.recovery ?? 0 };
   const members = new MemberService({ ...known, world });
   if (!access?.survivor) return { members, recovery: null };
   const { calls, survivor, peerIds } = access;
-  const recovery = new Recovery({ ...known, world, calls, survivor, peerIds, quarantine });
-  return { members, recovery };
+  const parts = { ...known, world, host, keep, calls, survivor, peerIds, quarantine };
+  return { members, recovery: new Recovery(parts) };
 }
 
 /** What takes requests about records. */

@@ -1,7 +1,8 @@
 // Going on without a majority that is lost for good. A person asks for it, with the cluster's id: what was answered and lies on
 // lost nodes alone is gone. It is a two-phase commit among the survivors, under a ballot as in Paxos: the recovery number.
 //
-//   survey    each survivor halts its replicas, then tells its copies; the best of each log is to be its only voter
+//   survey    each survivor halts its replicas, then tells its copies; the best of each log is to be its only voter,
+//             and gets the entries that it has lost and another has (holes.ts)
 //   prepare   each writes down a notice of its order, unless it knows of a higher number, and stays halted until it knows the outcome
 //   decide    the holder of the best metadata writes down its order, if that notice is still its latest. This one write is the recovery
 //   obey      the others start anew by their orders (recovery-order.ts), when the command or a node that has obeyed says so
@@ -21,17 +22,14 @@
 // Left to others: a survivor's notices, and how its doubt ends (node/survivor.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
-import { decodeConfiguration } from "../consensus/configuration.ts";
-import { replicaOf } from "../consensus/identity.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
-import { damageOf } from "../consensus/replica-faults.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
-import type { Journal, ReplicaState } from "../journal/journal.ts";
-import type { Calls } from "../transport/calls.ts";
+import type { ReplicaState } from "../journal/journal.ts";
 import { sleep, type World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
-import { bestOf, isIntact, isLost, type Candidate } from "./lost-majority.ts";
+import { Holes, holesIn, type HoledCopy, type HolesParts } from "./holes.ts";
+import { bestOf, isIntact, isLost, standingOf } from "./lost-majority.ts";
 import { lastNodeIdOf, lateSurvivorRefusal } from "./late-survivor.ts";
 import { latestState } from "./latest-state.ts";
 import { sameNumbers } from "./node-registry.ts";
@@ -54,7 +52,7 @@ const verbs = {
 } as const;
 
 /** One replica's log, as far as it tells which is the best. */
-export interface Copy extends Candidate {
+export interface Copy extends HoledCopy {
   readonly nextOffset: number;
   /** Time of its last entry, ms; 0: it has none. */
   readonly lastTime: number;
@@ -125,15 +123,12 @@ export interface Survivor {
   obey(order: RecoveryOrder): void;
 }
 
-export interface RecoveryParts {
+export interface RecoveryParts extends HolesParts {
   readonly world: World;
   readonly controller: Controller;
-  readonly journal: Journal;
-  readonly nodeId: number;
   readonly reachable: (nodeId: number) => boolean;
   /** The nodes that this one connects with; its metadata may not name them yet. */
   readonly peerIds?: (() => readonly number[]) | undefined;
-  readonly calls: Calls;
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
   readonly survivor: Survivor;
@@ -142,6 +137,7 @@ export interface RecoveryParts {
 
 export class Recovery {
   readonly #parts: RecoveryParts;
+  readonly #holes: Holes;
   /** A recovery of partitions was asked for here, and has not given all its orders yet. */
   #isOrdering = false;
   /** It ends with the restart that the order causes. */
@@ -149,6 +145,7 @@ export class Recovery {
 
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
+    this.#holes = new Holes(parts);
     const { calls, survivor } = parts;
     calls.serve(verbs.copies, async ({ head }) => {
       const own = await this.#own(head === true);
@@ -195,7 +192,7 @@ export class Recovery {
       return refuse("policy_violation", "Cannot recover: no survivor has the cluster's metadata");
     try {
       if (plan.controller !== null) return await this.#recoverCluster(plan.survivors);
-      return await this.#recoverPartitions(plan);
+      return await this.#recoverPartitions(found);
     } catch (thrown) {
       return refusalOf(thrown);
     }
@@ -212,6 +209,7 @@ export class Recovery {
     const { plan, told } = found;
     if (!plan.controller?.best || !sameNumbers(plan.survivors, survivors))
       return changedMeanwhile("the cluster");
+    await this.#fillHoles(found);
     const orders = clusterOrders(plan, told, nextNumber(told, { nodeId, now: world.now() }));
     const own = orders.get(nodeId)!;
     survivor.expect(own);
@@ -226,13 +224,14 @@ export class Recovery {
   }
 
   /** Each command shows itself before it looks for another, so of two at once at least one sees the other. */
-  async #recoverPartitions(plan: RecoveryPlan): Promise<RecoveryPlan | Refusal> {
+  async #recoverPartitions({ plan, told }: Survey): Promise<RecoveryPlan | Refusal> {
     if (this.#isBusy) return underWay;
     this.#isOrdering = true;
     try {
       const { controller, nodeId, recovery } = this.#parts;
       // A partition without a copy begins there, whichever node is asked.
       const home = controller.leaderId;
+      await this.#fillHoles({ plan, told });
       if (!(await this.#isStillLost(plan, home))) return changedMeanwhile("a partition");
       const stay = keptOf(plan.partitions, home);
       const orders = partitionOrders(plan, stay, recovery);
@@ -244,6 +243,14 @@ export class Recovery {
     } finally {
       this.#isOrdering = false;
     }
+  }
+
+  async #fillHoles({ plan, told }: Survey): Promise<void> {
+    await Promise.all(
+      plan.partitions.map(({ logId, best }) =>
+        this.#holes.save(logId, best, copiesOf(told, logId)),
+      ),
+    );
   }
 
   get #isBusy(): boolean {
@@ -411,27 +418,13 @@ export class Recovery {
       if (isUnused && copies.get(logId)?.replica.incarnation === incarnation) continue;
       const replica = { nodeId, incarnation };
       const standing = standingOf({ journal, nodeId }, log);
-      const part = this.#isGivenUp(log) ? "none" : standing.part;
-      copies.set(logId, { replica, lastTerm, lastIndex, nextOffset, lastTime, ...standing, part });
+      const isAside = standing.part === "leads" && this.#holes.staysAside(log);
+      const part = this.#isGivenUp(log) ? "none" : isAside ? "votes" : standing.part;
+      const end = { lastTerm, lastIndex, nextOffset, lastTime };
+      copies.set(logId, { replica, ...end, ...standing, part, hasHoles: holesIn(log).length > 0 });
     }
     return copies;
   }
-}
-
-/** What the replica may do in an election, and who else may. */
-function standingOf(
-  of: { readonly journal: Journal; readonly nodeId: number },
-  log: ReplicaState,
-): Pick<Copy, "part" | "voters" | "floor"> {
-  const { configuration, replica, voteFloor: floor } = log;
-  if (configuration === null) return { part: "leads", voters: [] };
-  const { voters, votersOutgoing } = decodeConfiguration(configuration).state;
-  const halves = [voters, votersOutgoing].filter((half) => half.length > 0);
-  const lostState = of.journal.stateCopies.lost.includes(log) ? { votes: true } : null;
-  // A sole voter goes on past damaged entries, but not without its state.
-  const damage = voters.length === 1 ? lostState : damageOf(of, replica);
-  const part = damage === null ? "leads" : damage.votes ? "votes" : "none";
-  return { part, voters: halves.map((half) => half.map(replicaOf)), ...(floor && { floor }) };
 }
 
 const stillLed = new Fault(

@@ -17,6 +17,7 @@ import type { IndexRange, Journal, LogEntry } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
 import { raftIdOf } from "./identity.ts";
+import { hasLostVote } from "./recollection.ts";
 import { damageOf, type FoundDamage } from "./replica-faults.ts";
 import type { Replica } from "./replica.ts";
 import type { StandIn } from "./stand-in.ts";
@@ -85,7 +86,7 @@ export class Mending {
     // A replay cannot wait for them.
     const applied = Math.max(snapshotIndex, log.feed.applied);
     if (damage.some(({ lastIndex }) => (lastIndex ?? 0) > applied)) return found;
-    if (journal.copies.isSmall(replica) || !journal.copies.isMendable(replica)) return found;
+    if (journal.copies.isSmall(replica) || !this.#isMendable(replica)) return found;
     if (attempt === undefined) void this.mend(replica, log);
     return null;
   }
@@ -96,7 +97,7 @@ export class Mending {
     log: OpenLog,
     { standIn }: { readonly standIn: StandIn },
   ): Promise<boolean> {
-    const { world, journal } = this.#parts;
+    const { world } = this.#parts;
     if (role.leaderId !== 0 || standIn.isAsked || this.#attempts.get(log) === "under way") {
       this.#leaderlessAt.delete(log);
       return false;
@@ -105,7 +106,7 @@ export class Mending {
     if (world.monotonic() - this.#leaderlessAt.get(log)! < leaderlessMsMax) return false;
     this.#leaderlessAt.delete(log);
     if (damageOf(this.#parts, replica)?.votes !== true) return false;
-    return journal.copies.isMendable(replica) && (await this.mend(replica, log));
+    return this.#isMendable(replica) && (await this.mend(replica, log));
   }
 
   /** A page of the first peer that has the log's own entries there; nothing is stored. Empty: each has answered without them.
@@ -161,6 +162,12 @@ export class Mending {
     const isMended = !this.#attempts.has(log);
     onEnd(replica);
     return isMended;
+  }
+
+  /** One that may have lost its vote too is rather replaced: that ends the mark. */
+  #isMendable(replica: LocalReplicaId): boolean {
+    const { journal } = this.#parts;
+    return !hasLostVote(journal.state(replica)) && journal.copies.isMendable(replica);
   }
 
   #nameOf(replica: LocalReplicaId): Omit<Asker, "peers"> {

@@ -77,7 +77,8 @@ export class LogCopies implements Copies {
   isMendable(replica: LocalReplicaId): boolean {
     const { damagedRanges, cleaned, hardState, isBeingCleaned } = this.#log(replica);
     if (isBeingCleaned) return false;
-    return damagedRanges.every(
+    const holes = damagedRanges.filter(({ firstIndex }) => firstIndex > 0);
+    return holes.every(
       ({ firstIndex, lastIndex }) => firstIndex > cleaned.index && lastIndex <= hardState.commit,
     );
   }

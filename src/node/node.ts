@@ -77,7 +77,7 @@ import { peerMetrics } from "./peer-metrics.ts";
 import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
-import { setAsideIn } from "./set-aside.ts";
+import { setAsideAloud, setAsideIn } from "./set-aside.ts";
 import { forgetOrder, leftBehind, orderObeyed, readOrder, takeOrder } from "./recovering.ts";
 import { openStorage, peek, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
@@ -446,7 +446,8 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       ...toldOf(parts, core),
     };
     const access = peers === null ? {} : { access: seatOf(peers, host, parts) };
-    const needs = { world, journal, host, slabs, options: brokerOptions, ...access };
+    const keep = opened.dir === null ? undefined : setAsideAloud(opened.dir, parts.log);
+    const needs = { world, journal, host, slabs, keep, options: brokerOptions, ...access };
     const broker = await createBroker({ ...needs, onAbortedAtLoss: tellAborted(parts.log) });
     begun.broker = broker;
     peers?.follow(ownerOf(broker));

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import type { KeepBatches } from "../consensus/damage-reports.ts";
 import { syncFolder } from "../journal/file-sync.ts";
 import { writeWhole } from "./data-folder.ts";
+import type { Log } from "./logs.ts";
 
 const offsetDigits = 20;
 
@@ -20,5 +21,15 @@ export function setAsideIn(dir: string): KeepBatches {
     writeWhole(folder, join(folder, name), Buffer.concat(batches));
     for (const parent of [all, dir]) syncFolder(parent);
     return Promise.resolve(folder);
+  };
+}
+
+/** For a recovery (cluster/holes.ts), whose answer does not tell of it. */
+export function setAsideAloud(dir: string, log: Log): KeepBatches {
+  return async (of, batches) => {
+    const place = await setAsideIn(dir)(of, batches);
+    const words = `Records that the best copy of a partition has lost, and could not take from here, are kept in ${place}`;
+    log.write("warn", words, { log: of.logId, offset: of.offset });
+    return place;
   };
 }

@@ -128,6 +128,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       journal,
       host,
       slabs,
+      keep: this.hostOptions().keep,
       onAbortedAtLoss: (_, aborted) => void this.abortedAtLoss.push(aborted),
       access: {
         calls,

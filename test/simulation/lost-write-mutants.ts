@@ -6,6 +6,13 @@ const test = "test/simulation/lost-writes.test.ts";
 
 export const lostWriteMutants: readonly Mutant[] = [
   {
+    id: "a recovery keeps a copy with a hole, and deletes the whole one",
+    file: "src/cluster/holes.ts",
+    find: "best?.hasHoles !== true",
+    replace: "best?.hasHoles !== false",
+    test: "test/broker/recovered-holes.test.ts",
+  },
+  {
     id: "a restored voter passes over the voters that a learner was told",
     file: "src/cluster/replica-verdict.ts",
     find: "other.configuration.index > known",

@@ -1,0 +1,108 @@
+// The longest copy has lost an entry that a shorter one has: `cluster recover` does not destroy it.
+
+import { expect, spyOn, test } from "bun:test";
+
+import { must } from "./harness.ts";
+import { recover } from "./restore-sweep.ts";
+import { written } from "./written-partition.ts";
+
+/** Nodes 4 and 5 have "a", "b" and "c". Node 5 alone has "tail", has lost "b", and is down. */
+async function withHole(nodes: readonly number[]) {
+  const whole = await written(nodes);
+  const { cluster, logId, write } = whole;
+  const node = cluster.node(5);
+  await write("b");
+  const { number, lastIndex } = node.host.replica(logId)!;
+  await write("c");
+  cluster.network.isolate(5, nodes.slice(1));
+  await cluster.until(cluster.append(5, "t", ["tail"], { timeoutMs: 300 }));
+  await cluster.world.run(300);
+  for (const nodeId of nodes) cluster.node(nodeId).crash();
+  cluster.network.heal();
+  node.store.loseFlush({ log: number, index: lastIndex });
+  await cluster.until(cluster.node(4).start());
+  const read = async () => {
+    must(await cluster.until(cluster.append(1, "t", ["d"], { timeoutMs: 30_000 }), 60_000));
+    return await cluster.until(cluster.read(1, "t"));
+  };
+  return { ...whole, node, read };
+}
+
+const all = ["a", "b", "c", "tail", "d"];
+
+test("a recovery just after the start of one of two voters loses no record", async () => {
+  const { cluster, node, read } = await withHole([5, 4]);
+  await cluster.until(node.start());
+  await recover(cluster).catch((error: unknown) => expect(String(error)).toContain("meanwhile"));
+  expect(await read()).toEqual(all);
+});
+
+test("the hole is filled where the cluster's majority is lost too", async () => {
+  const { cluster, node, read } = await withHole([5, 4]);
+  await cluster.until(node.start());
+  for (const nodeId of [2, 3]) cluster.node(nodeId).crash();
+  await cluster.eventually("a leader to be missed", () =>
+    cluster.living.every(({ broker }) => !broker.controller.reachesLeader),
+  );
+  const { broker } = cluster.node(1);
+  must(await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!)));
+  const survivors = cluster.living;
+  for (const one of survivors) one.crash();
+  await cluster.until(Promise.all(survivors.map((one) => one.start())));
+  expect(await read()).toEqual(all);
+});
+
+/** The third voter is removed, and node 5 is silent for its lost write. */
+async function withoutThird() {
+  const whole = await withHole([5, 4, 3]);
+  const { cluster, node, start } = whole;
+  await start(node);
+  must(await cluster.until(cluster.broker(1).cluster.removeNode(3, { force: true }), 60_000));
+  await cluster.world.run(1_000);
+  return whole;
+}
+
+test("and where the partition's is, also by two commands at once", async () => {
+  const { cluster, node, read } = await withoutThird();
+  const { broker } = node;
+  const rival = broker.cluster.recover(broker.controller.state.clusterId!);
+  await recover(cluster).catch(() => undefined);
+  await cluster.until(rival);
+  expect(cluster.node(4).setAside).toEqual([]);
+  if (node.order === null) await recover(cluster);
+  node.crash();
+  await cluster.until(node.start());
+  expect(await read()).toEqual(all);
+});
+
+test("a replica that has stepped aside for its hole is recovered all the same", async () => {
+  const { cluster, node, logId, read } = await withHole([5, 4]);
+  await cluster.until(node.start());
+  await cluster.eventually("its damage", () => node.host.replica(logId)?.damaged);
+  await recover(cluster);
+  expect(await read()).toEqual(all);
+});
+
+test("nothing is recovered while the entries do not get through", async () => {
+  const { cluster, read } = await withoutThird();
+  cluster.network.cut(4, 5);
+  expect(await recover(cluster).catch(() => "refused")).toBe("refused");
+  cluster.network.heal();
+  await cluster.world.run(5_000);
+  await recover(cluster);
+  expect(await read()).toEqual(all);
+});
+
+test("what cannot be filled in is set aside, or else nothing is recovered", async () => {
+  const { cluster, node } = await withoutThird();
+  const { setAside } = cluster.node(4);
+  spyOn(node.journal.copies, "isMendable").mockReturnValue(false);
+  const full = spyOn(setAside, "push").mockImplementation(() => {
+    throw new Error("ENOSPC");
+  });
+  expect(await recover(cluster).catch(() => "refused")).toBe("refused");
+  expect(node.order).toBeNull();
+  full.mockRestore();
+  await recover(cluster);
+  expect([...setAside]).toEqual(["b"]);
+});
