@@ -64,11 +64,7 @@ export function verdictOn(
   others: readonly LogCopy[],
   hasThird: boolean,
 ): Verdict | null {
-  // A new learner is told the voters before it has the entries.
-  const known = Math.max(own.lastIndex, own.configuration.index);
-  const ahead = others.filter(
-    (other) => compareEnds(other, own) > 0 || other.configuration.index > known,
-  );
+  const ahead = others.filter((other) => compareEnds(other, own) > 0 || knowsLater(other, own));
   if (ahead.length === 0) return { kind: "admit" };
   const configuration = newestConfiguration([own, ...ahead]);
   const voters = votersOf(configuration.state);
@@ -86,6 +82,15 @@ export function verdictOn(
   // Also a learner's: it would catch up through former configurations, and lead in one in which it was alone.
   const isOutdated = configuration !== own.configuration;
   return isOutdated ? { kind: "admit", configuration } : { kind: "admit" };
+}
+
+/** A new learner is told the voters before it has the entries. But a recovery leaves a sole voter, and copies that know no voters,
+ *  at indexes that say nothing of which came later. */
+function knowsLater(other: LogCopy, own: LogCopy): boolean {
+  const isAlone = votersOf(own.configuration.state).length === 1 && isVoter(own);
+  if (isAlone || votersOf(other.configuration.state).length === 0) return false;
+  const known = Math.max(own.lastIndex, own.configuration.index);
+  return other.configuration.index > known;
 }
 
 /** Of a replica that the mark of a lost vote keeps from taking part, in a log without a leader; `others` are all that there are.

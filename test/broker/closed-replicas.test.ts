@@ -127,13 +127,14 @@ test("a copy from before it became the only voter elects none of its former vote
   await expectRecovery(["a", "b"]);
 });
 
-/** No replica of the log gets an entry behind that index. */
-function sendUpTo(logId: string, lastIndex: number) {
+/** No replica of the log gets an entry behind that index; or only that on `nodeId` gets none. */
+function sendUpTo(logId: string, lastIndex: number, nodeId?: number) {
   // oxlint-disable-next-line typescript/unbound-method -- it is called with its replica
   const { receive } = HostedReplica.prototype;
   const spy = spyOn(HostedReplica.prototype, "receive");
   return spy.mockImplementation(function (this: HostedReplica, message) {
-    const isSent = ({ index }: { index: number }) => this.logId !== logId || index <= lastIndex;
+    const isMeant = this.logId === logId && [undefined, this.identity.nodeId].includes(nodeId);
+    const isSent = ({ index }: { index: number }) => !isMeant || index <= lastIndex;
     receive.call(this, { ...message, entries: message.entries.filter(isSent) });
   });
 }
@@ -197,4 +198,42 @@ test("a copy with former voters is recovered beside a learner that ends where it
   paged.mockRestore();
   await start(loser);
   await expectRecovery(["a"]);
+});
+
+test("a recovered copy goes on beside a learner that was told of later voters", async () => {
+  const { cluster, logId, write, moveTo, start, expectRecovery } = await written([5]);
+  const [, , lost, learner, loser] = cluster.nodes;
+  await moveTo([5, 3]);
+  const restore = backUp(loser);
+  const lastIndex = loser.host.replica(logId)!.lastIndex - 1;
+  for (const value of "lost") await write(value);
+  using paged = sendUpTo(logId, lastIndex, 4);
+  await move(cluster, 1, [5, 3, 4]);
+  await cluster.eventually("that page", () => learner.host.stored(logId)?.lastIndex === lastIndex);
+  restore();
+  lost.crash();
+  await cluster.world.run(5_000);
+  paged.mockRestore();
+  must(await cluster.until(cluster.broker(1).cluster.removeNode(3, { force: true })));
+  await start(loser);
+  await expectRecovery(["a"]);
+});
+
+test("and beside a survivor whose log is longer, but of an earlier term", async () => {
+  const { cluster, write } = await written([5, 4, 3, 2, 1]);
+  cluster.network.isolate(5, [1, 2, 3, 4]);
+  for (let n = 0; n < 12; n += 1)
+    await cluster.until(cluster.append(5, "t", ["tail"], { timeoutMs: 5 }));
+  await cluster.world.run(5_000);
+  await write("b");
+  for (const nodeId of [1, 2, 3]) cluster.node(nodeId).crash();
+  cluster.network.heal();
+  await cluster.world.run(5_000);
+  const { broker } = cluster.node(4);
+  must(await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!)));
+  const survivors = cluster.living;
+  for (const node of survivors) node.crash();
+  await cluster.until(Promise.all(survivors.map((node) => node.start())));
+  must(await cluster.until(cluster.append(4, "t", ["c"], { timeoutMs: 20_000 })));
+  expect(await cluster.until(cluster.read(4, "t"))).toEqual(["a", "b", "c"]);
 });

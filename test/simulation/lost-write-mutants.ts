@@ -6,6 +6,13 @@ const test = "test/simulation/lost-writes.test.ts";
 
 export const lostWriteMutants: readonly Mutant[] = [
   {
+    id: "a recovered copy heeds the voters of those that were given up",
+    file: "src/cluster/replica-verdict.ts",
+    find: "isAlone || votersOf(other",
+    replace: "votersOf(other",
+    test: "test/broker/closed-replicas.test.ts",
+  },
+  {
     id: "a recovery keeps a copy with a hole, and deletes the whole one",
     file: "src/cluster/holes.ts",
     find: "best?.hasHoles !== true",
