@@ -271,7 +271,8 @@ export class Quarantine {
       if (settled !== null && settled.length >= 3) return { kind: "replace" };
       return isComplete ? verdict : { kind: "wait" };
     }
-    // Of one or two voters each has a change before it commits, so one that the log here lacks proves a loss.
+    // Of one or two voters each has a change before it commits, so one that the log here lacks proves a loss. Not behind a
+    // promotion whose commit it has missed; but a copy from that moment looks the same, and would lose what it has acknowledged since.
     const isProven = copies.some(({ configuration }) => configuration.index > own.lastIndex);
     if (isProven) return verdict;
     // Without any sign of a loss, a node that is down must not stop a partition that is only being moved to it.

@@ -416,6 +416,27 @@ test("one of two voters with a lost vote elects a voter that has come since", as
   expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "a", "a", "b", "c"]);
 });
 
+test("a voter that has missed two moves waits for the leader's node: it may be an older copy", async () => {
+  const whole = await written([4, 5]);
+  const { cluster, write, start } = whole;
+  const [first, lagging, third, holder, loser] = cluster.nodes;
+  let restore!: () => void;
+  await missTwoMoves(whole, () => (restore = backUp(loser)));
+  await start(holder);
+  lagging.crash();
+  await write("c");
+  restore();
+  // Nobody remembers its disk, which is as after a crash at the time of the copy.
+  for (const node of cluster.living) node.crash();
+  await cluster.until(Promise.all([first, lagging, third].map((node) => node.start())));
+  await start(loser);
+  const refused = await cluster.until(cluster.append(1, "t", ["x"], { timeoutMs: 8_000 }));
+  await start(holder);
+  await write("d");
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b", "c", "d"]);
+  expect(refused).toMatchObject({ ok: false });
+});
+
 test("a recovery does not count on a voter that is kept closed for having missed two moves", async () => {
   const whole = await written([4, 5]);
   const { cluster, start, expectRecovery } = whole;
