@@ -42,7 +42,7 @@ import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { Fault, type Refusal } from "../errors.ts";
-import type { KeepBatches } from "../consensus/damage-reports.ts";
+import type { KeepBatches } from "../consensus/keep-records.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { LargeBatches } from "../partition/large-batches.ts";

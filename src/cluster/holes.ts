@@ -7,21 +7,20 @@
 // log's (journal/log-copies.ts).
 
 import { decodeConfiguration, participants } from "../consensus/configuration.ts";
-import type { KeepBatches } from "../consensus/damage-reports.ts";
 import { replicaOf, type ReplicaIdentity } from "../consensus/identity.ts";
+import { keepRecords, type KeepBatches } from "../consensus/keep-records.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { compareEnds } from "../consensus/vote-floor.ts";
 import { decodeBlocks, encodeBlocks } from "../consensus/wire/block-pages.ts";
 import { Fault } from "../errors.ts";
 import type { Block } from "../journal/block.ts";
 import type { IndexRange, Journal, ReplicaState } from "../journal/journal.ts";
-import { logIndex, type LocalReplicaId } from "../quantities.ts";
+import type { LocalReplicaId } from "../quantities.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { Candidate } from "./lost-majority.ts";
 
 /** Outlasts a journal that cannot seal, and two in a row end within a survivor's halt. What is filled later counts for the next command. */
 const askMs = 12_000;
-const pageBytesMax = 8 * 1024 * 1024;
 const verbs = { fill: "recovery-fill", page: "recovery-page", keep: "recovery-keep" } as const;
 /** The next command may get the entries. */
 const unanswered: ReadonlySet<Fault["code"]> = new Set([
@@ -132,32 +131,11 @@ export class Holes {
   }
 
   async #keep(asked: Keep): Promise<null> {
-    const log = this.#stored(asked);
-    for (const hole of asked.holes) {
-      const endIndex = Math.min(hole.endIndex, log.lastIndex + 1);
-      for (let index = Math.max(hole.index, log.logStart.index); index < endIndex;)
-        index = await this.#keepPage(log, { index, endIndex });
-    }
-    return null;
-  }
-
-  /** Resolves with the next index. */
-  async #keepPage({ replica, logId }: ReplicaState, { index, endIndex }: IndexRange) {
     const { journal, keep } = this.#parts;
-    const range = { from: { index: logIndex(index) }, endIndex: logIndex(endIndex) };
-    let page;
-    try {
-      page = await journal.read({ replica, ...range, maxBytes: pageBytesMax, dataOnly: false });
-      const data = page.entries.filter(({ batch }) => batch !== null);
-      const batches = data.map(({ batch }) => batch!.bytes);
-      if (data.length > 0) await keep?.({ logId, offset: data[0].baseOffset }, batches);
-      return Math.max(index, page.entries.at(-1)?.index ?? endIndex) + 1;
-    } catch (error) {
-      if (error instanceof Fault && error.code === "storage_damaged") return index + 1;
-      throw error;
-    } finally {
-      page?.release();
-    }
+    const log = this.#stored(asked);
+    if (keep !== undefined)
+      for (const hole of asked.holes) await keepRecords({ journal, keep }, log, hole);
+    return null;
   }
 
   #stored({ logId, replica }: Question): ReplicaState {

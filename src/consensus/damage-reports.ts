@@ -9,18 +9,10 @@
 // to others: where it is kept (the owner), replacing the replica (cluster).
 
 import { Fault } from "../errors.ts";
-import type { Journal, LogEntry, ReadResult, ReplicaState } from "../journal/journal.ts";
-import { logIndex, type LocalReplicaId } from "../quantities.ts";
+import type { Journal, ReplicaState } from "../journal/journal.ts";
+import type { LocalReplicaId } from "../quantities.ts";
+import { keepRecords, type KeepBatches } from "./keep-records.ts";
 import type { DamagedReplica } from "./replica.ts";
-
-const pageBytesMax = 8 * 1024 * 1024;
-
-/** Keeps record batches of a log for a person, back to back as Kafka writes them; `offset` is that of the first record.
- *  They are borrowed. Resolves to the place's name when they are on the disk. */
-export type KeepBatches = (
-  of: { readonly logId: string; readonly offset: number },
-  batches: readonly Uint8Array[],
-) => Promise<string>;
 
 export class DamageReports {
   readonly #journal: Journal;
@@ -55,7 +47,7 @@ export class DamageReports {
     const { logId } = damaged;
     const kept = here
       .settled()
-      .then(() => this.#setAside(logId, here.number, partedAt))
+      .then(() => this.#setAside(here.number, partedAt))
       .then((words) => this.#tell(withWords(damaged, words)))
       .finally(() => this.#keeping.delete(logId));
     this.#keeping.set(logId, kept);
@@ -85,50 +77,17 @@ export class DamageReports {
   }
 
   /** What became of the records from the entry on, for a person. Never rejects. */
-  async #setAside(logId: string, replica: LocalReplicaId, from: number): Promise<string> {
-    let place = "";
-    let records = 0;
+  async #setAside(replica: LocalReplicaId, index: number): Promise<string> {
+    const parts = { journal: this.#journal, keep: this.#keep! };
     try {
-      for (let index = from; index <= this.#journal.state(replica).lastIndex;) {
-        const page = await this.#pageAt(replica, index);
-        if (page === null) {
-          index += 1;
-          continue;
-        }
-        const data = page.entries.filter(({ batch }) => batch !== null);
-        try {
-          if (data.length > 0) place = await this.#keepEntries(logId, data);
-        } finally {
-          page.release();
-        }
-        records += data.reduce((sum, { offsetCount }) => sum + offsetCount, 0);
-        index = page.entries.at(-1)!.index + 1;
-      }
+      const log = this.#journal.state(replica);
+      const { records, place } = await keepRecords(parts, log, { index, endIndex: Infinity });
+      return records === 0
+        ? ""
+        : `${records} records that the others have lost are kept in ${place}`;
     } catch (thrown) {
       return `Records that only this node has could not be set aside (${String(thrown)})`;
     }
-    return records === 0 ? "" : `${records} records that the others have lost are kept in ${place}`;
-  }
-
-  /** Null: that entry is damaged, which must not cost those behind it. */
-  async #pageAt(replica: LocalReplicaId, index: number): Promise<ReadResult | null> {
-    try {
-      return await this.#journal.read({
-        replica,
-        from: { index: logIndex(index) },
-        endIndex: logIndex(this.#journal.state(replica).lastIndex + 1),
-        maxBytes: pageBytesMax,
-        dataOnly: false,
-      });
-    } catch (thrown) {
-      if (thrown instanceof Fault && thrown.code === "storage_damaged") return null;
-      throw thrown;
-    }
-  }
-
-  #keepEntries(logId: string, entries: readonly LogEntry[]): Promise<string> {
-    const batches = entries.map(({ batch }) => batch!.bytes);
-    return this.#keep!({ logId, offset: entries[0].baseOffset }, batches);
   }
 }
 

@@ -5,7 +5,7 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { KeepBatches } from "../consensus/damage-reports.ts";
+import type { KeepBatches } from "../consensus/keep-records.ts";
 import { syncFolder } from "../journal/file-sync.ts";
 import { writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";

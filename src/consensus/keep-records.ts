@@ -1,0 +1,58 @@
+// Copies the records of a range of entries to a place where a person finds them, before their replica is given up.
+//
+// Promise: a damaged entry costs only its own records. Left to others: the place (node/set-aside.ts), and when records are kept
+// (damage-reports.ts, cluster/holes.ts).
+
+import { Fault } from "../errors.ts";
+import type { IndexRange, Journal, ReadResult, ReplicaState } from "../journal/journal.ts";
+import { logIndex } from "../quantities.ts";
+
+const pageBytesMax = 8 * 1024 * 1024;
+
+/** Keeps record batches of a log for a person, back to back as Kafka writes them; `offset` is that of the first record.
+ *  They are borrowed. Resolves to the place's name when they are on the disk. */
+export type KeepBatches = (
+  of: { readonly logId: string; readonly offset: number },
+  batches: readonly Uint8Array[],
+) => Promise<string>;
+
+/** Resolves with how many records were kept, and where; entries that the log does not have are passed over. Rejects with what
+ *  `keep` or the journal throws. Cost: reads the range, a page at a time. */
+export async function keepRecords(
+  { journal, keep }: { readonly journal: Journal; readonly keep: KeepBatches },
+  log: ReplicaState,
+  range: IndexRange,
+): Promise<{ readonly records: number; readonly place: string }> {
+  const kept = { records: 0, place: "" };
+  const endIndex = Math.min(range.endIndex, log.lastIndex + 1);
+  for (let index = Math.max(range.index, log.logStart.index); index < endIndex; index += 1) {
+    const page = await pageAt(journal, log, { index, endIndex });
+    if (page === null) continue;
+    try {
+      const data = page.entries.filter(({ batch }) => batch !== null);
+      const batches = data.map(({ batch }) => batch!.bytes);
+      if (data.length > 0)
+        kept.place = await keep({ logId: log.logId, offset: data[0].baseOffset }, batches);
+      kept.records += data.reduce((sum, { offsetCount }) => sum + offsetCount, 0);
+      index = Math.max(index, page.entries.at(-1)?.index ?? endIndex);
+    } finally {
+      page.release();
+    }
+  }
+  return kept;
+}
+
+/** Null: the first entry is damaged. */
+async function pageAt(
+  journal: Journal,
+  { replica }: ReplicaState,
+  { index, endIndex }: IndexRange,
+): Promise<ReadResult | null> {
+  const range = { from: { index: logIndex(index) }, endIndex: logIndex(endIndex) };
+  try {
+    return await journal.read({ replica, ...range, maxBytes: pageBytesMax, dataOnly: false });
+  } catch (thrown) {
+    if (thrown instanceof Fault && thrown.code === "storage_damaged") return null;
+    throw thrown;
+  }
+}
