@@ -1,5 +1,6 @@
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { connect } from "node:net";
+import { RE2JS } from "re2js";
 import { serve, type Served } from "../../edge/serve.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { addAcls } from "../../src/security/acls.ts";
@@ -45,6 +46,20 @@ test("a pattern follows topics that come and go, and a cursor goes on exactly", 
   expect((await again.take(1)).values).toEqual(["a1:anew"]);
   await served.stop({ graceMs: 5_000 });
   expect(await again.closed).toBe(1012);
+});
+
+test("tails that wait keep no compiled pattern, which may weigh 14 MB", async () => {
+  await write("a1", "old");
+  const compile = spyOn(RE2JS, "compile");
+  for (let i = 0; i < 20; i++) await openTail(served.url, "pattern=a.");
+  const made = compile.mock.results.map(({ value }) => new WeakRef(value as RE2JS));
+  compile.mockRestore();
+  // A WeakRef keeps its target for the turn in which it was made.
+  await write("b1", "other");
+  Bun.gc(true);
+  expect(made.length).toBeGreaterThanOrEqual(20);
+  // The collector takes what it finds on the stack for alive.
+  expect(made.filter((one) => one.deref() !== undefined).length).toBeLessThan(5);
 });
 
 test("each credit brings one message, and topics that are behind take turns", async () => {

@@ -38,7 +38,6 @@ export class TopicChoice {
   readonly #as: ShownAs;
   /** null: there is a pattern. */
   readonly #names: ReadonlySet<string> | null;
-  readonly #matches: (name: string) => boolean;
 
   constructor(call: ManyTopicsCall) {
     const { topic, pattern } = call.query;
@@ -49,7 +48,6 @@ export class TopicChoice {
     granted(filterOf({ query: call.query, keys: null }) ?? {});
     const names = topic === undefined ? null : new Set(topic);
     this.#names = names;
-    this.#matches = names === null ? matcherOf(pattern!) : (name) => names.has(name);
     for (const name of names ?? []) granted(this.forbidden(name) ?? {});
   }
 
@@ -59,17 +57,34 @@ export class TopicChoice {
   }
 
   /** Those of the names that are to be followed. In steps: a pattern may be slow, and there may be thousands. */
-  async among(names: Iterable<string>): Promise<readonly TopicView[]> {
-    const { broker, world } = this.#call.services;
+  async among(names: readonly string[]): Promise<readonly TopicView[]> {
     const chosen: string[] = [];
-    let began = world.monotonic();
-    for (const name of names) {
-      if (this.#mayRead(name) && this.#matches(name)) chosen.push(name);
-      if (world.monotonic() - began < stepMs) continue;
-      await this.#call.step();
-      began = world.monotonic();
+    for (let at = this.#choose(names, 0, chosen); at < names.length;) {
+      await this.step();
+      at = this.#choose(names, at, chosen);
     }
-    return chosen.flatMap((name) => broker.topics.named(name) ?? []);
+    return chosen.flatMap((name) => this.#call.services.broker.topics.named(name) ?? []);
+  }
+
+  /** Throws as soon as the caller has left: callers come and go faster than the line of steps moves. */
+  async step(): Promise<void> {
+    const { address, signal } = this.#call.context.request;
+    await this.#call.services.steps.next(address, { signal });
+    if (signal.aborted) throw new Fault("overloaded", "The caller left before its turn");
+  }
+
+  /** One step's work; returns where to go on. The pattern is compiled anew for each: its tables take up to 14 MB, so that 200
+   *  tails which kept theirs took 1.7 GB. */
+  #choose(names: readonly string[], from: number, chosen: string[]): number {
+    const { query, services } = this.#call;
+    const named = this.#names;
+    const matches = named === null ? matcherOf(query.pattern!) : (name: string) => named.has(name);
+    const until = services.world.monotonic() + stepMs;
+    for (let at = from; at < names.length; at += 1) {
+      if (this.#mayRead(names[at]) && matches(names[at])) chosen.push(names[at]);
+      if (services.world.monotonic() >= until) return at + 1;
+    }
+    return names.length;
   }
 
   /** Where the request wants to begin in each topic that is there now, and the names that were looked at. */
@@ -82,6 +97,8 @@ export class TopicChoice {
     if (missing() !== undefined || [...(cursors?.keys() ?? [])].some((id) => !topics.withId(id)))
       granted(await cluster.catchUp());
     if (cursors === null && missing() !== undefined) granted(unknownTopic(call, missing()));
+    // Compiling is long work too.
+    if (this.#names === null) await this.step();
     const names = this.candidates();
     const views = await this.among(names);
     granted(tooMany(views) ?? {});
