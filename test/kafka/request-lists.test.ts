@@ -28,6 +28,15 @@ test.each<[string, number, (n: number) => Record<string, unknown>]>([
   expect(await ask(3)).toEqual(await ask(1));
 });
 
+test("DescribeConfigs describes a thousand groups, and refuses further ones alone", async () => {
+  await using client = await WireClient.connect(broker.kafka);
+  const groups = times(1_001, 0).map((_, at) => ({ resourceType: 32, resourceName: `g${at}` }));
+  const body = { resources: [...groups, { resourceType: 2, resourceName: "t" }] };
+  const { results } = await client.ask({ name: "DescribeConfigs", version: 4, body });
+  const errors = (results as { errorCode: number }[]).map(({ errorCode }) => errorCode);
+  expect(errors.slice(999)).toEqual([0, 42, 0]);
+});
+
 test("a request with too many elements ends its connection", async () => {
   await using client = await WireClient.connect(broker.kafka);
   const body = { groups: times(limits.kafkaRequestElementsMax + 1, "") };

@@ -10,6 +10,13 @@ import { api } from "../api.ts";
 import { groupConfigs } from "../group-configs.ts";
 import { array, bool, int16, int32, int8, list, string } from "../../schema/field.ts";
 
+/** Every name has a group's configs, so nothing that the node stores bounds the answer: one for 59,000 names took 340 MB. */
+const groupsMax = shortList.max;
+const tooManyGroups = {
+  error: errorCodes.invalidRequest,
+  detail: `One request describes ${groupsMax} groups at most`,
+};
+
 export const describeConfigs = api({
   key: 32,
   name: "DescribeConfigs",
@@ -43,29 +50,33 @@ export const describeConfigs = api({
       }),
     }),
   },
-  handle: async ({ resources, includeSynonyms, includeDocumentation }, call) => ({
-    results: await call.budget.each(
-      await distinct(resources, (one) => `${one.resourceType}/${one.resourceName}`, call.budget),
-      async ({ resourceType: type, resourceName: name, configurationKeys: keys }) => {
-        const found = await (type === resourceType.group
-          ? groupConfigs(name, call)
-          : configsOf(type, name, call));
-        const resource = { resourceType: type, resourceName: name };
-        if ("error" in found)
-          return { ...resource, errorCode: found.error, errorMessage: found.detail, configs: [] };
-        const named = new Set(keys);
-        const wanted = named.size === 0 ? found : found.filter((one) => named.has(one.name));
-        const configs = wanted.map((one) => ({
-          ...one,
-          synonyms: includeSynonyms ? one.synonyms : [],
-          documentation: includeDocumentation ? one.documentation : null,
-        }));
-        return { ...resource, errorCode: 0, configs };
-      },
-      // A topic has some thirty configs.
-      ({ configurationKeys }) => 30 + (configurationKeys?.length ?? 0),
-    ),
-  }),
+  handle: async ({ resources, includeSynonyms, includeDocumentation }, call) => {
+    let groupsLeft = groupsMax;
+    const ofGroup = (name: string) => (groupsLeft-- > 0 ? groupConfigs(name, call) : tooManyGroups);
+    return {
+      results: await call.budget.each(
+        await distinct(resources, (one) => `${one.resourceType}/${one.resourceName}`, call.budget),
+        async ({ resourceType: type, resourceName: name, configurationKeys: keys }) => {
+          const found = await (type === resourceType.group
+            ? ofGroup(name)
+            : configsOf(type, name, call));
+          const resource = { resourceType: type, resourceName: name };
+          if ("error" in found)
+            return { ...resource, errorCode: found.error, errorMessage: found.detail, configs: [] };
+          const named = new Set(keys);
+          const wanted = named.size === 0 ? found : found.filter((one) => named.has(one.name));
+          const configs = wanted.map((one) => ({
+            ...one,
+            synonyms: includeSynonyms ? one.synonyms : [],
+            documentation: includeDocumentation ? one.documentation : null,
+          }));
+          return { ...resource, errorCode: 0, configs };
+        },
+        // A topic has some thirty configs.
+        ({ configurationKeys }) => 30 + (configurationKeys?.length ?? 0),
+      ),
+    };
+  },
 });
 
 function configsOf(
