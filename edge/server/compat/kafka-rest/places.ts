@@ -45,15 +45,19 @@ export async function known<T extends Place>(
   return found;
 }
 
-/** In the order asked for; -1: there is no such record. */
+/** In the order asked for; -1: there is no such record. For a place that is named again its last question counts: one search
+ *  may have to unpack 64 MiB. */
 export async function offsetsAt(
-  { services }: RouteContext,
+  { services: { broker, steps }, context }: RouteContext,
   wanted: readonly (Place & { readonly at: OffsetSpec })[],
 ): Promise<number[]> {
-  const found = await services.broker.records.listOffsets(
-    wanted.map(({ topic, partition, at }) => ({ topic, partition, at })),
+  const last = new Map(wanted.map((one) => [keyOf(one), one]));
+  const asked = Array.from(last.values(), ({ topic, partition, at }) => ({ topic, partition, at }));
+  const found = await steps.overPartitions(context.request.address, asked, (some) =>
+    broker.records.listOffsets(some),
   );
-  return found.map((one) => granted(one).offset);
+  const offsets = new Map(asked.map((one, i) => [keyOf(one), granted(found[i]).offset]));
+  return wanted.map((one) => offsets.get(keyOf(one))!);
 }
 
 /** What the call's group has committed, by topic; offset -1: nothing. */

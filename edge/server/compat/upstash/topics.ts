@@ -39,6 +39,7 @@ async function listOffsets(call: RestCall) {
   const at =
     time === "earliest" || time === "latest" ? time : { timestamp: natural(time, "The time") };
   const places = await known(http, "describe", await placesOf(call, place));
+  granted((await takeHeavyTurn(http, { bytes: weightOfPartitions(places.length) })) ?? {});
   const offsets = await offsetsAt(
     http,
     places.map((one) => ({ ...one, at })),

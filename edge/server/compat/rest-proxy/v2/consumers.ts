@@ -13,6 +13,7 @@ import {
   text,
   type Reader,
 } from "../../../../../src/registry/json-fields.ts";
+import { takeGroupTurn, weightOfPartitions } from "../../../heavy-requests.ts";
 import { parseTime } from "../../../positions.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import { consume } from "../../kafka-rest/consume.ts";
@@ -232,6 +233,7 @@ async function move(
   targets: (own: readonly Place[]) => Promise<readonly PlacedOffset[]>,
 ) {
   const consumer = consumerOf(call);
+  granted((await takeGroupTurn(call.http, weightOfPartitions(named.length))) ?? {});
   await consumer.change(async (instance) => {
     const standing = await consumer.standingOf(instance);
     const own = assignmentOf(instance, standing);
