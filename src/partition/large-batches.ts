@@ -30,6 +30,7 @@ import { Semaphore } from "../semaphore.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import { isVeryShort, sleep, type Timer, type World } from "../world.ts";
 import type { LargeBatchVerbs, SeenBytes } from "./large-batch-worker.ts";
+import { SearchLines } from "./search-lines.ts";
 
 /** Unpacked here: about a millisecond. */
 const unpackedBytesMax = 256 * 1024;
@@ -73,6 +74,7 @@ interface Read {
 type Plain = readonly Uint8Array[] | Refusal;
 
 export class LargeBatches {
+  readonly searchLines = new SearchLines();
   /** For whoever reads batches in order to find() in them. */
   readonly searches = new Semaphore(searchesMax);
   /** Likewise in the tier: a store that hangs holds up no search on the disk. */

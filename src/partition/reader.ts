@@ -124,7 +124,13 @@ export class Reader {
   }
 
   /** null: there is none. */
-  async find(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
+  find(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
+    const { large, replica } = this.#parts;
+    const search = () => this.#find(sought);
+    return large?.searchLines.run(replica.logId, search) ?? search();
+  }
+
+  async #find(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
     const least = { offset: 0, timestamp: -Infinity, ...sought };
     for (;;) {
       const localStart = this.#parts.replica.logStart.offset;

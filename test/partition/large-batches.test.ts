@@ -2,6 +2,11 @@ import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import type { ProduceRequest } from "../../src/broker/broker.ts";
 import { granted } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import {
+  SearchLines,
+  searchesBehindMax,
+  searchesPerPartitionMax,
+} from "../../src/partition/search-lines.ts";
 import { LargeBatches } from "../../src/partition/large-batches.ts";
 import { systemWorld } from "../../src/world.ts";
 import { openRecords } from "../../src/records/record-iterator.ts";
@@ -193,6 +198,28 @@ test("a search does not wait behind those of another partition", async () => {
   };
   await Promise.all([...Array.from({ length: 50 }, () => search(0)), search(1)]);
   expect(ended.indexOf(1)).toBeLessThan(5);
+});
+
+test("searches beyond a partition's line are refused, and those of another partition are not", async () => {
+  for (const partition of [0, 1]) await produce(batchOf([record({})]), {}, partition);
+  const search = async (partition: number) =>
+    (await node.broker.records.listOffsets([{ topic: "t", partition, at: { timestamp: 0 } }]))[0];
+  const crowd = Array.from({ length: searchesPerPartitionMax + 1 }, () => search(0));
+  expect(await search(1)).toMatchObject({ ok: true, offset: 0 });
+  expect((await Promise.all(crowd)).filter(({ ok }) => !ok)).toMatchObject([
+    { code: "overloaded" },
+  ]);
+  expect(await search(0)).toMatchObject({ ok: true, offset: 0 });
+});
+
+test("a node that is full of searches takes only the first of each partition", async () => {
+  const [lines, over] = [new SearchLines(), Promise.withResolvers<string>()];
+  const search = (logId: string) => lines.run(logId, () => over.promise);
+  const crowd = Array.from({ length: 2 * searchesBehindMax }, (_, i) => search(`${i >> 1}`));
+  const [first, second] = [search("other"), search("other")];
+  over.resolve("found");
+  expect(new Set(await Promise.all([...crowd, first]))).toEqual(new Set(["found"]));
+  expect(await second).toMatchObject({ code: "overloaded" });
 });
 
 test("parts of a batch are the batch, from every offset", () => {

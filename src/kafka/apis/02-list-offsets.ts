@@ -45,6 +45,8 @@ export const listOffsets = api({
         name,
         partitions: await call.budget.each(partitions, async ({ partitionIndex, timestamp }) => {
           if (!mayRead) return { partitionIndex, errorCode: errorCodes.topicAuthorizationFailed };
+          // The client has left, or the node stops; and each of thousands of searches may have to unpack a batch.
+          if (call.signal.aborted) return { partitionIndex, errorCode: givenUp };
           const { records } = call.services;
           const of = { topic: name, partition: partitionIndex };
           if (timestamp === largest)
@@ -58,6 +60,8 @@ export const listOffsets = api({
     }),
   }),
 });
+
+const givenUp = errorCode({ code: "shutting_down" });
 
 /** Asks for the record with the largest timestamp. */
 const largest = -3;

@@ -1,0 +1,48 @@
+// How many searches for a record may wait at a node.
+//
+// Why: a search of a few bytes may have to unpack 64 MiB, and stays in line when its caller has left. Callers that came and went
+// for 25 s left a million and a half of them, which took 800 MB.
+//
+// Promise: a partition at which nobody searches always takes one, so a crowd at some partitions refuses nobody at the others.
+// Left to others: the order of those that wait (reader.ts).
+
+import { refuse, type Refusal } from "../errors.ts";
+
+export const searchesPerPartitionMax = 512;
+/** Beside the first of each partition. */
+export const searchesBehindMax = 4_096;
+
+const tooMany = refuse(
+  "overloaded",
+  "Cannot search the partition: too many searches wait already",
+  {
+    retryAfterMs: 1_000,
+    sideEffects: "none",
+  },
+);
+
+export class SearchLines {
+  /** Searches that wait or are under way, by log id; no entry is 0. */
+  readonly #lengths = new Map<string, number>();
+  #all = 0;
+
+  /** The search's outcome, or `overloaded` without having begun it. */
+  async run<T>(logId: string, search: () => Promise<T>): Promise<T | Refusal> {
+    const ahead = this.#lengths.get(logId) ?? 0;
+    const isNodeFull = this.#all - this.#lengths.size >= searchesBehindMax;
+    if (ahead >= searchesPerPartitionMax || (ahead > 0 && isNodeFull)) return tooMany;
+    this.#count(logId, 1);
+    try {
+      return await search();
+    } finally {
+      this.#count(logId, -1);
+    }
+  }
+
+  #count(logId: string, more: number): void {
+    const length = (this.#lengths.get(logId) ?? 0) + more;
+    if (length === 0) this.#lengths.delete(logId);
+    else this.#lengths.set(logId, length);
+    this.#all += more;
+  }
+}
