@@ -35,6 +35,8 @@ const electingTicks = 5;
 const offersPauseMs = 5_000;
 /** Ten seconds without the page of its own log that a leader waits for: its disk holds the read, or fails it each time. */
 const stalledTicksMax = 100;
+/** In a later term, for a replay that still waits. Without any, replicas whose replays all wait elect at each tick. */
+const againTicksMax = 20;
 
 /** Nodes that were offered the leadership of a term, and have not taken it; when the last one was, monotonic ms. */
 interface Offers {
@@ -69,8 +71,8 @@ export class ElectionTrigger {
   /** Its rank while the liveness lets it wait for its turn: whoever else campaigned meanwhile would split the votes. */
   #paced: number | null = null;
   #offered = noOffer;
-  /** The entry that it last waited to read as the leader, and for how long. */
-  #stalled = { index: 0, ticks: 0 };
+  /** The entry that it last waited to read as the leader, in which term, for how long, and how long it may. */
+  #stalled = { index: 0, term: 0, ticks: 0, ticksMax: stalledTicksMax };
 
   constructor(parts: ElectionTriggerParts) {
     this.#parts = parts;
@@ -156,8 +158,12 @@ export class ElectionTrigger {
     const { context, driver } = this.#parts;
     const index = feed.loaded ? driver.awaitedIndex : feed.applied + 1;
     if (core.role !== "leader" || index === 0) return false;
-    if (index !== this.#stalled.index) this.#stalled = { index, ticks: 0 };
-    else if (++this.#stalled.ticks > stalledTicksMax)
+    const [before, anew] = [this.#stalled, { index, term: core.term, ticks: 0 }];
+    if (index !== before.index) this.#stalled = { ...anew, ticksMax: stalledTicksMax };
+    // Its successor did no better. A handover stops the writes and throws a follower's page away; a replay goes on, and takes none.
+    else if (core.term !== before.term)
+      this.#stalled = { ...anew, ticksMax: feed.loaded ? 2 * before.ticksMax : againTicksMax };
+    else if (++before.ticks > before.ticksMax)
       this.handOver((nodeId) => context.liveness?.canLead(nodeId) === true);
     return true;
   }

@@ -304,3 +304,38 @@ describe.each(["hang", "fail"])("a leader whose reads %s", (how) => {
     expect(await took(cluster, hasIt)).toBeLessThan(3_000);
   });
 });
+
+/** How often a living node has become the leader since its start. Terms do not tell: a start skips some. */
+const elections = ({ living }: TestCluster): number =>
+  living.flatMap(({ hosted }) => hosted.get("g")!.machine.roles).filter((role) => role.leader)
+    .length;
+
+test("two leaders whose reads are slow take few turns, and the follower catches up", async () => {
+  const cluster = await rested();
+  cluster.node(3).crash();
+  await cluster.say(cluster.node(1), ["a"]);
+  await cluster.world.run(1_000);
+  const slow = cluster.living;
+  for (const node of slow) node.crash();
+  for (const node of slow) await node.start();
+  cluster.wake();
+  await cluster.say(await cluster.leader(), ["b"]);
+  await cluster.heard(["a", "b"], slow);
+  const before = elections(cluster);
+  for (const node of slow) node.diskMs.read = 15_000;
+  await cluster.node(3).start();
+  await cluster.eventually("the page", () => cluster.on(3).machine.said.includes("a"), 60_000);
+  expect(elections(cluster) - before).toBe(2);
+});
+
+test("replicas whose replays all wait do not elect at each tick", async () => {
+  const cluster = await rested();
+  await cluster.say(cluster.node(1), ["a"]);
+  await cluster.world.run(1_000);
+  for (const node of cluster.nodes) node.crash();
+  for (const node of cluster.nodes) await node.start();
+  for (const node of cluster.nodes) node.diskMs.read = 600_000;
+  cluster.wake();
+  await cluster.world.run(45_000);
+  expect(elections(cluster)).toBeLessThan(15);
+});
