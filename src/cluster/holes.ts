@@ -105,17 +105,21 @@ export class Holes {
   async #fill(asked: Fill): Promise<readonly IndexRange[]> {
     const { copies } = this.#parts.journal;
     const log = this.#stored(asked);
-    if (log.configuration === null || !copies.isMendable(log.replica)) return holesIn(log);
+    if (log.configuration === null) return holesIn(log);
     // A former one may have been left behind by a recovery, which gives the same indexes and terms to other entries.
     const members = participants(decodeConfiguration(log.configuration).state).map(replicaOf);
     const others = asked.others.filter(({ nodeId, incarnation }) =>
       members.some((one) => one.nodeId === nodeId && one.incarnation <= incarnation),
     );
-    this.#filled.add(log.replica);
-    try {
-      await copies.mend(log.replica, (range) => this.#fetch({ ...asked, others }, range));
-    } catch (error) {
-      if (!(error instanceof Fault) || unanswered.has(error.code)) throw error;
+    // One by one: a hole that cannot be filled must keep no other open.
+    for (const hole of holesIn(log)) {
+      if (!copies.isMendable(log.replica, hole)) continue;
+      this.#filled.add(log.replica);
+      try {
+        await copies.mend(log.replica, (range) => this.#fetch({ ...asked, others }, range), hole);
+      } catch (error) {
+        if (!(error instanceof Fault) || unanswered.has(error.code)) throw error;
+      }
     }
     return holesIn(log);
   }

@@ -298,12 +298,13 @@ export interface Copies {
   readRange(replica: LocalReplicaId, range: IndexRange): Promise<readonly Block[]>;
   /** A whole copy of it costs no more than mending. */
   isSmall(replica: LocalReplicaId): boolean;
-  /** All its damaged entries are committed and not cleaned. */
-  isMendable(replica: LocalReplicaId): boolean;
+  /** All its damaged entries, or those of one hole, are committed and not cleaned. */
+  isMendable(replica: LocalReplicaId, only?: IndexRange): boolean;
   /** Puts what `fetch` brings, a peer's readRange(), in the place of the damaged entries. Rejects with a Fault. */
   mend(
     replica: LocalReplicaId,
     fetch: (range: IndexRange) => Promise<readonly Block[]>,
+    only?: IndexRange,
   ): Promise<void>;
 }
 

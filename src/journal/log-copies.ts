@@ -74,25 +74,22 @@ export class LogCopies implements Copies {
     return this.#log(replica).liveBytes < this.#parts.settings.mendedLogBytesMin;
   }
 
-  isMendable(replica: LocalReplicaId): boolean {
-    const { damagedRanges, cleaned, hardState, isBeingCleaned } = this.#log(replica);
+  isMendable(replica: LocalReplicaId, only?: IndexRange): boolean {
+    const log = this.#log(replica);
+    const { cleaned, hardState, isBeingCleaned } = log;
     if (isBeingCleaned) return false;
-    const holes = damagedRanges.filter(({ firstIndex }) => firstIndex > 0);
-    return holes.every(
+    return holesOf(log, only).every(
       ({ firstIndex, lastIndex }) => firstIndex > cleaned.index && lastIndex <= hardState.commit,
     );
   }
 
-  async mend(replica: LocalReplicaId, fetch: Fetch): Promise<void> {
+  async mend(replica: LocalReplicaId, fetch: Fetch, only?: IndexRange): Promise<void> {
     const log = this.#log(replica);
     const { sealedAs } = log;
     log.cleaningHolds += 1;
     try {
       // Those that are found meanwhile may not be mendable.
-      for (const range of log.damagedRanges) {
-        // A lost vote stays lost.
-        if (range.firstIndex > 0) await this.#mendRange(log, range, fetch);
-      }
+      for (const range of holesOf(log, only)) await this.#mendRange(log, range, fetch);
     } finally {
       log.cleaningHolds -= 1;
       if (log.sealedAs !== sealedAs) log.replaced.push(sealedAs);
@@ -151,6 +148,13 @@ const lacking: ReadonlySet<Fault["code"]> = new Set([
 ]);
 
 type Fetch = Parameters<Copies["mend"]>[1];
+
+/** Its damaged entries, or those within `only`. A lost vote has index 0, and stays lost. */
+function holesOf(log: ReplicaLog, only: IndexRange = { index: 1, endIndex: Infinity }) {
+  return log.damagedRanges.filter(
+    ({ firstIndex, lastIndex }) => firstIndex >= only.index && lastIndex < only.endIndex,
+  );
+}
 
 /** Entries with the same index and term are the same on every replica (Raft's log matching), unless they were cleaned. */
 function isOwn(log: ReplicaLog, block: Block): boolean {

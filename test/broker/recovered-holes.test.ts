@@ -93,6 +93,40 @@ test("nothing is recovered while the entries do not get through", async () => {
   expect(await read()).toEqual(all);
 });
 
+test.each(["is not committed", "no copy has"])(
+  "a hole that %s keeps no other open",
+  async (how) => {
+    const { cluster, logId, write, start } = await written([5, 4, 3]);
+    const node = cluster.node(5);
+    const replica = node.host.replica(logId)!;
+    await write("x");
+    const lacked = how === "no copy has" ? [replica.lastIndex] : [];
+    await write("y");
+    await write("b");
+    const lost = [...lacked, replica.lastIndex];
+    await write("c");
+    cluster.network.isolate(5, [4, 3]);
+    for (const value of ["unanswered", "tail", "tail"]) {
+      await cluster.until(cluster.append(5, "t", [value], { timeoutMs: 100 }));
+      if (value === "unanswered" && how === "is not committed") lost.push(replica.lastIndex);
+    }
+    for (const nodeId of [5, 4, 3]) cluster.node(nodeId).crash();
+    cluster.network.heal();
+    for (const index of lost) node.store.loseFlush({ log: replica.number, index });
+    await cluster.until(cluster.node(4).start());
+    const { copies } = cluster.node(4).journal;
+    const readRange = copies.readRange.bind(copies);
+    copies.readRange = async (of, range) =>
+      lacked.some((index) => index === range.index) ? [] : await readRange(of, range);
+    await start(node);
+    must(await cluster.until(cluster.broker(1).cluster.removeNode(3, { force: true }), 60_000));
+    await cluster.world.run(1_000);
+    await recover(cluster);
+    await cluster.world.run(8_000);
+    expect(await cluster.until(cluster.read(1, "t"))).toContain("b");
+  },
+);
+
 test("what cannot be filled in is set aside, or else nothing is recovered", async () => {
   const { cluster, node } = await withoutThird();
   const { setAside } = cluster.node(4);
