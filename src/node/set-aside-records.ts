@@ -75,7 +75,7 @@ function logFilesAt(path: string): readonly string[] {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined) return [];
   if (!found.isDirectory()) return path.endsWith(".log") ? [path] : [];
-  const names = readdirSync(path).filter((name) => /^\d{20}\.log$/.test(name));
+  const names = readdirSync(path).filter((name) => /^\d{20}(\.take\d+)?\.log$/.test(name));
   return names.toSorted().map((name) => join(path, name));
 }
 

@@ -1,9 +1,9 @@
 // DIR/set-aside/<topic id>-<partition>/<offset>.log: records that this node alone still has, and that its cluster went
 // on without (consensus/damage-reports.ts). Kafka's own batches, back to back, so that Kafka's tools read them.
 //
-// Promise: on the disk when it resolves; nothing here is ever read again, or deleted, by a node: that is for a person.
+// Promise: on the disk when it resolves; nothing here is ever used again, replaced or deleted by a node: that is for a person.
 
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KeepBatches } from "../consensus/keep-records.ts";
 import { syncFolder } from "../journal/file-sync.ts";
@@ -17,8 +17,13 @@ export function setAsideIn(dir: string): KeepBatches {
     const all = join(dir, "set-aside");
     const folder = join(all, logId.replace("/", "-"));
     mkdirSync(folder, { recursive: true });
-    const name = `${String(offset).padStart(offsetDigits, "0")}.log`;
-    writeWhole(folder, join(folder, name), Buffer.concat(batches));
+    const bytes = Buffer.concat(batches);
+    const stem = join(folder, String(offset).padStart(offsetDigits, "0"));
+    let file = `${stem}.log`;
+    // A log that was restored gives the same offsets to other records.
+    for (let n = 2; existsSync(file) && !readFileSync(file).equals(bytes); n += 1)
+      file = `${stem}.take${n}.log`;
+    writeWhole(folder, file, bytes);
     for (const parent of [all, dir]) syncFolder(parent);
     return Promise.resolve(folder);
   };

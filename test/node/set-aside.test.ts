@@ -51,6 +51,10 @@ test("consume --file prints a journal and a file that were set aside, and opens 
     // The node's log names the folder.
     await setAsideIn(dir)({ logId: `${topicId}/3`, offset: 1 }, [batchOf("e").bytes]);
     expect((await consume(folder)).out).toBe("d\ne\n");
+    // Others at the same offset take nothing away, and the same are kept once.
+    for (const value of ["f", "f", "e"])
+      await setAsideIn(dir)({ logId: `${topicId}/3`, offset: 1 }, [batchOf(value).bytes]);
+    expect((await consume(folder)).out).toBe("d\ne\nf\n");
   } finally {
     rmSync(dir, { recursive: true });
   }
