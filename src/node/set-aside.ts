@@ -3,9 +3,10 @@
 //
 // Promise: on the disk when it resolves; nothing here is ever used again, replaced or deleted by a node: that is for a person.
 
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KeepBatches } from "../consensus/keep-records.ts";
+import { isThere } from "../file-presence.ts";
 import { syncFolder } from "../journal/file-sync.ts";
 import { writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
@@ -21,7 +22,7 @@ export function setAsideIn(dir: string): KeepBatches {
     const stem = join(folder, String(offset).padStart(offsetDigits, "0"));
     let file = `${stem}.log`;
     // A log that was restored gives the same offsets to other records.
-    for (let n = 2; existsSync(file) && !readFileSync(file).equals(bytes); n += 1)
+    for (let n = 2; isThere(file) && !readFileSync(file).equals(bytes); n += 1)
       file = `${stem}.take${n}.log`;
     writeWhole(folder, file, bytes);
     for (const parent of [all, dir]) syncFolder(parent);
