@@ -4,7 +4,7 @@
 //                  ^ restore()                         ^ loaded: apply() follows each commit
 //
 // Promise: the machine sees every committed entry once, in order, whatever failed or restarted meanwhile; a replay,
-// and a follower that catches up, yield to the event loop every `turnMs`. Nothing is read before load().
+// and a follower that catches up, yield to the event loop every few milliseconds. Nothing is read before load().
 // Left to others: what is committed (hosted-replica).
 
 import { assert } from "../assert.ts";
@@ -29,10 +29,9 @@ import { lostStateAdvice } from "./replica-faults.ts";
 import { openFirst, partsToStore, type NumberedPart } from "./state-parts.ts";
 
 const pageBytesMax = 1024 * 1024;
-/** A page's bytes say nothing of its work: a thousand small commits of a wide group took seconds. */
-const turnMs = 10;
-/** Between two looks at the clock. */
-const entriesPerSlice = 8;
+/** A page's bytes say nothing of its work: a thousand small commits of a wide group took seconds. So entries are applied for `ms`,
+ *  with a look at the clock behind each `sliceEntries`. The simulator, whose clock stands still meanwhile, sets them to 0 and 1. */
+export const applyTurn = { ms: 10, sliceEntries: 8 };
 const knownKinds: ReadonlySet<number> = new Set(Object.values(entryKinds));
 
 export interface ApplierParts {
@@ -99,7 +98,7 @@ export class Applier {
     if (!this.#restored || this.#stopped !== null) return;
     const fresh = entries[0].index > this.#applied ? entries : this.#unseen(entries);
     if (fresh[0]?.index !== this.#applied + 1) return;
-    if (fresh.length <= entriesPerSlice || this.#parts.leads()) this.#apply(fresh);
+    if (fresh.length <= applyTurn.sliceEntries || this.#parts.leads()) this.#apply(fresh);
     else this.#applyForOneTurn(fresh);
   }
 
@@ -316,9 +315,9 @@ export class Applier {
 
   #applyForOneTurn(entries: readonly LogEntry[]): void {
     const { world } = this.#parts;
-    const end = world.monotonic() + turnMs;
-    for (let at = 0; at < entries.length; at += entriesPerSlice) {
-      this.#apply(entries.slice(at, at + entriesPerSlice));
+    const end = world.monotonic() + applyTurn.ms;
+    for (let at = 0; at < entries.length; at += applyTurn.sliceEntries) {
+      this.#apply(entries.slice(at, at + applyTurn.sliceEntries));
       if (this.#stopped !== null || world.monotonic() >= end) return;
     }
   }

@@ -3,6 +3,7 @@
 
 import { describe, expect, test } from "bun:test";
 
+import { applyTurn } from "../../src/consensus/applier.ts";
 import { simulateCluster } from "./cluster/cluster.ts";
 import { knownSeeds } from "./cluster/known-seeds.ts";
 import { History } from "./history.ts";
@@ -30,6 +31,21 @@ describe("a simulated cluster", () => {
       for (const seed of knownSeeds) {
         const { acknowledged } = simulateCluster({ seed, loadMs: 4_000 });
         expect(acknowledged).toBeGreaterThan(0);
+      }
+    },
+    patienceMs,
+  );
+
+  test(
+    "keeps it where followers and replays have time for one entry a turn",
+    () => {
+      const usual = { ...applyTurn };
+      Object.assign(applyTurn, { ms: 0, sliceEntries: 1 });
+      try {
+        for (let seed = 1; seed <= 6; seed += 1)
+          expect(simulateCluster({ seed, loadMs: 3_000 }).acknowledged).toBeGreaterThan(0);
+      } finally {
+        Object.assign(applyTurn, usual);
       }
     },
     patienceMs,
