@@ -5,8 +5,13 @@
 import type { GroupQuery } from "../../src/broker/groups.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
-import { groupOverview, totalLag, type GroupOverview } from "../../src/broker/group-overview.ts";
-import { refuse } from "../../src/errors.ts";
+import {
+  groupOverview,
+  groupOverviews,
+  totalLag,
+  type GroupOverview,
+} from "../../src/broker/group-overview.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
 import { handleHeartbeat, handleJoin, handleLeave } from "./group-membership.ts";
 import {
   handleCommitOffsets,
@@ -218,7 +223,9 @@ async function listGroups(call: RouteContext<typeof groupListFields>): Promise<H
   const found = await shownGroups(call, query);
   if ("ok" in found) return call.refuse(found);
   const page = found.slice(0, room).map(({ groupId: name, ...one }) => ({ name, ...one }));
-  const items = lag ? await Promise.all(page.map((one) => withLag(call, one))) : page;
+  const names = page.map(({ name }) => name);
+  const overviews = lag ? await groupOverviews(call.services, names, call.shows) : null;
+  const items = overviews?.map((overview, at) => withLag(page[at], overview)) ?? page;
   return call.json(200, { items, next: found.length > room ? page.at(-1)?.name : null });
 }
 
@@ -238,11 +245,7 @@ async function shownGroups(call: RouteContext, query: GroupQuery) {
   }
 }
 
-async function withLag<T extends { readonly name: string }>(
-  { services, shows }: RouteContext,
-  one: T,
-) {
-  const overview = await groupOverview(services, one.name, shows);
+function withLag<T extends object>(one: T, overview: GroupOverview | Refusal) {
   // Deleted a moment ago, or its coordinator is away.
   if ("ok" in overview) return one;
   const { members, lag, lagMs, partitions } = overview;

@@ -9,6 +9,7 @@
 import type { Refusal } from "../errors.ts";
 import { readAssignment } from "../groups/consumer-protocol.ts";
 import type { DescribedGroup, OfTopic, PartitionOffset } from "../groups/requests.ts";
+import { Semaphore } from "../semaphore.ts";
 import type { World } from "../world.ts";
 import type { Broker, PartitionDescription } from "./broker.ts";
 
@@ -58,23 +59,63 @@ interface Owned {
   readonly partitions: GroupMemberView["partitions"];
 }
 
+/** Searches for ages that one caller has under way. A node refuses those beyond its lines (partition/search-lines.ts), and a
+ *  hundred groups on 64 partitions are more than that. */
+const searchesMax = 256;
+/** Later none is begun: those at a silent partition would time out one crowd after the other. */
+const searchingMsMax = 10_000;
+
+interface OverviewParts {
+  readonly broker: Broker;
+  readonly world: World;
+}
+
+interface SearchingParts {
+  readonly broker: Broker;
+  /** withAge(), in its turn. */
+  readonly aged: (one: GroupPartition) => Promise<GroupPartition>;
+}
+
+/** As groupOverview() for each, in order. */
+export function groupOverviews(
+  { broker, world }: OverviewParts,
+  groupIds: readonly string[],
+  shows: (topic: string) => boolean = () => true,
+): Promise<readonly (GroupOverview | Refusal)[]> {
+  const searches = new Semaphore(searchesMax);
+  const until = world.monotonic() + searchingMsMax;
+  const aged = (one: GroupPartition) =>
+    searches.run(async () =>
+      world.monotonic() < until ? await withAge(broker, one, world.now()) : { ...one, lagMs: null },
+    );
+  return Promise.all(groupIds.map((groupId) => overviewOf({ broker, aged }, groupId, shows)));
+}
+
 /** Refuses group_id_not_found, and as requests to groups do. Settles within seconds, whoever is down. `shows`: which
  *  topics it tells of. */
 export async function groupOverview(
-  { broker, world }: { readonly broker: Broker; readonly world: World },
+  parts: OverviewParts,
   groupId: string,
-  shows: (topic: string) => boolean = () => true,
+  shows?: (topic: string) => boolean,
 ): Promise<GroupOverview | Refusal> {
+  return (await groupOverviews(parts, [groupId], shows))[0];
+}
+
+async function overviewOf(
+  parts: SearchingParts,
+  groupId: string,
+  shows: (topic: string) => boolean,
+): Promise<GroupOverview | Refusal> {
+  const { broker, aged } = parts;
   const anywhere = { where: "anywhere" } as const;
   const group = await broker.groups.ask({ kind: "describeGroup", groupId }, anywhere);
   if (!group.ok) return group;
-  if (group.type === "share") return await shareOverview({ broker, world }, group, shows);
+  if (group.type === "share") return await shareOverview(parts, group, shows);
   const everything = { memberId: null, memberEpoch: -1, topics: null };
   const told = await broker.groups.ask({ kind: "fetchOffsets", groupId, ...everything }, anywhere);
   if (!told.ok) return told;
   const owned = membersOf(group);
   const places = placesOf(owned, told.topics);
-  const now = world.now();
   const partitions: Promise<GroupPartition>[] = [];
   const subscribed = new Set(
     group.type === "consumer" ? group.members.flatMap(({ topics }) => topics) : [],
@@ -88,7 +129,7 @@ export async function groupOverview(
       const place = ofTopic?.get(one.partition);
       // Of a topic that members want also those that nobody has been given yet.
       if (place !== undefined || subscribed.has(topic))
-        partitions.push(withAge(broker, partitionOf(topic, one, place), now));
+        partitions.push(aged(partitionOf(topic, one, place)));
     }
   }
   const timed = await Promise.all(partitions);
@@ -102,7 +143,7 @@ export async function groupOverview(
 
 /** A partition's offset is its start offset, and nobody has it alone. */
 async function shareOverview(
-  { broker, world }: { readonly broker: Broker; readonly world: World },
+  { broker, aged }: SearchingParts,
   group: Extract<DescribedGroup, { readonly type: "share" }>,
   shows: (topic: string) => boolean,
 ): Promise<GroupOverview | Refusal> {
@@ -114,7 +155,7 @@ async function shareOverview(
       const place = { offset: startOffset, memberId: null };
       const all = partitionOf(topic, { partition, logStartOffset, highWatermark }, place);
       if (lag < 0) return { ...all, lagMs: null };
-      const timed = await withAge(broker, all, world.now());
+      const timed = await aged(all);
       return { ...timed, lag: Math.min(lag, timed.lag) };
     });
   const partitions = await Promise.all(timing);

@@ -4,7 +4,7 @@
 // seldom, at the least once a minute. Left to others: what lag is (broker/group-overview.ts).
 
 import type { Broker } from "../broker/broker.ts";
-import { groupOverview, type GroupOverview } from "../broker/group-overview.ts";
+import { groupOverviews, type GroupOverview } from "../broker/group-overview.ts";
 import type { World } from "../world.ts";
 import { samplesOf, type Sample } from "./samples.ts";
 
@@ -70,16 +70,14 @@ async function surveyGroups(parts: SurveyParts): Promise<SurveyedGroups> {
   const groups: GroupLag[] = [];
   for (let at = 0; at < wanted.length; at += groupsAtOnce) {
     const some = wanted.slice(at, at + groupsAtOnce);
-    groups.push(...(await Promise.all(some.map((groupId) => lagOf(parts, groupId)))).flat());
+    for (const overview of await groupOverviews(parts, some))
+      if (!("ok" in overview)) groups.push(lagOf(overview));
   }
   return { count: names.length, groups };
 }
 
-async function lagOf(parts: SurveyParts, groupId: string): Promise<readonly GroupLag[]> {
-  const overview = await groupOverview(parts, groupId);
-  if ("ok" in overview) return [];
-  const { members, partitions, lag, lagMs } = overview;
-  return [{ groupId, members: members.length, partitions, lag, lagMs }];
+function lagOf({ group: { groupId }, members, partitions, lag, lagMs }: GroupOverview): GroupLag {
+  return { groupId, members: members.length, partitions, lag, lagMs };
 }
 
 export function groupSamples(broker: Broker, { count, groups }: SurveyedGroups): readonly Sample[] {
