@@ -56,7 +56,7 @@ export function webhookLines(
     const detail = `each=${each} is for text, got ${clipped(call.mediaType)}: send lines (Fluent Bit: format json_lines), name their compression in Content-Encoding, or leave out each`;
     return refuse("unsupported_media_type", detail);
   }
-  const frame = frameOf(call);
+  const frame = frameOf(each === "item" ? asOneItem(call) : call);
   if ("ok" in frame) return frame;
   const bytes = frame.headers.reduce(
     (sum, [name, value]) => sum + name.length + (value?.length ?? 0),
@@ -74,6 +74,15 @@ export function webhookLines(
       return { ok: true, record: { ...frame, value } };
     },
   };
+}
+
+/** Readers of CloudEvents tell one event from a list by the record's content-type. */
+function asOneItem(call: WebhookCall): WebhookCall {
+  const { headers, search } = call.context;
+  const type = headers[headerNames.contentType]?.replace(/(?<=cloudevents)-batch/i, "");
+  if (type === undefined) return call;
+  const context = { headers: { ...headers, [headerNames.contentType]: type }, search };
+  return { query: call.query, header: call.header, mediaType: call.mediaType, context };
 }
 
 /** Cut wherever a byte happens to be a line feed, such a body would be stored as pieces that nobody can read. */
@@ -99,7 +108,8 @@ function frameOf(call: WebhookCall): Omit<RecordInput, "value"> | Refusal {
     .split("&")
     .filter((part) => !notStoredParameter.test(part));
   const isSenders = parameters.length > (call.query.timestamp === undefined ? 0 : 1);
-  if (isSenders) headers.push(["query", encodeUtf8(parameters.join("&"))]);
+  const kept = isSenders ? parameters.filter((part) => !holdsCredential(part)) : [];
+  if (kept.length > 0) headers.push(["query", encodeUtf8(kept.join("&"))]);
   if (headers.length > limits.headersPerRecordMax) {
     const detail = `A record may have ${limits.headersPerRecordMax} headers, got ${headers.length}`;
     return refuse("header_fields_too_large", detail);
@@ -120,7 +130,10 @@ const credentialEndings = [
   "(?:access|api|auth|gitlab|id|refresh|sas|secret|security|webhook)[-_]?token",
   "(?:access|api|auth|functions|sas|secret|subscription)[-_]?key",
 ];
-const credential = new RegExp(`^(?!ce-)(?:.*[-_])?(?:${credentialEndings.join("|")})$`);
+const credential = new RegExp(`^(?!ce-)(?:.*[-_.])?(?:${credentialEndings.join("|")})$`, "i");
+
+const holdsCredential = (parameter: string): boolean =>
+  new URLSearchParams(parameter).keys().some((name) => credential.test(name));
 
 /** Of the connection, the way here, or this node. */
 const notStored = new Set<string>([

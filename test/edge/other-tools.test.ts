@@ -168,7 +168,8 @@ test("a summary of lines of known length begins only when all have come: nginx p
 });
 
 test("a webhook keeps the sender's query, without credentials", async () => {
-  await node.ask(`${webhook}?key=k&data.id=7&timestamp=17&token=s`, "{}", {
+  const secrets = "token=s&client_secret=s&Api-Key=s&authToken=s&hub.secret=s&api%5Fkey=s";
+  await node.ask(`${webhook}?key=k&data.id=7&timestamp=17&${secrets}`, "{}", {
     "x-gitlab-token": "s",
   });
   const [{ key, headers, timestamp }] = await stored();
@@ -316,6 +317,14 @@ test.each([
 ])("each=item cuts %j into its items", async (body, values) => {
   const { status } = await node.ask(`${webhook}?each=item`, body);
   expect([status, await stored()]).toMatchObject([200, values.map((value) => ({ value }))]);
+});
+
+test("each item of a batch of CloudEvents says that it is one event", async () => {
+  const type = "application/cloudevents-batch+json; charset=utf-8";
+  await node.ask(`${webhook}?each=item`, '[{"id":"1"}]', { "content-type": type });
+  expect(await stored()).toMatchObject([
+    { headers: [["content-type", "application/cloudevents+json; charset=utf-8"]] },
+  ]);
 });
 
 test("each=item takes a packed list that is larger than a record may be", async () => {
