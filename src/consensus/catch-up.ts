@@ -43,6 +43,7 @@ interface Waiting {
 export class CatchUp {
   readonly urgentSnapshots = new UrgentSnapshots();
   #reading = 0;
+  #begun = 0;
   /** Toward each node: bytes in the lane, and a page for each read. */
   readonly #bytes = new Map<number, number>();
   #waiting: Waiting[] = [];
@@ -58,6 +59,11 @@ export class CatchUp {
 
   get reading(): number {
     return this.#reading;
+  }
+
+  /** While the disk holds as many reads as it may be given: a number that changes when it gives one back. Else 0. */
+  get heldAt(): number {
+    return this.#reading === readsMax ? this.#begun : 0;
   }
 
   /** Runs a read for a follower on the node when its turn has come. */
@@ -86,6 +92,7 @@ export class CatchUp {
 
   async #read({ node, read }: Waiting): Promise<void> {
     this.#reading += 1;
+    this.#begun += 1;
     this.#add(node, pageBytesMax);
     await read();
     this.#reading -= 1;
@@ -120,6 +127,8 @@ export class CatchUpReads {
   readonly #fetched = new Map<number, Fetched>();
   /** By follower: where the page begins that is being read, or whose read has just failed. */
   readonly #awaited = new Map<number, number>();
+  /** Reads that wait their turn. */
+  #queued = 0;
   readonly #isThrottled: (to: number) => boolean;
   /** By throttled follower. Its history ends where the log did at its first page. What is written later goes at full speed, or a
    *  partition that is written faster than the limit could never be moved. */
@@ -144,9 +153,11 @@ export class CatchUpReads {
     this.#fillIn = fillIn;
   }
 
-  /** The first entry that the disk was asked for and has not given; 0: none. A read that waits its turn does not count. */
-  get awaitedIndex(): number {
-    return this.#awaited.size === 0 ? 0 : Math.min(...this.#awaited.values());
+  /** Stays the same as long as the disk does not give what is waited for; 0: nothing is. It is the first entry that the disk was
+   *  asked for, or below 0 for the other logs' reads that keep this one's from its turn. */
+  get awaitedRead(): number {
+    if (this.#awaited.size > 0) return Math.min(...this.#awaited.values());
+    return this.#queued === 0 ? 0 : -this.#catchUp.heldAt;
   }
 
   /** The page's caller releases it. */
@@ -160,7 +171,10 @@ export class CatchUpReads {
       }
       fetched.page.release();
     }
-    const run = (): void => this.#catchUp.run(nodeOf(wanted.to), () => this.#fetch(wanted));
+    const run = (): void => {
+      this.#queued += 1;
+      this.#catchUp.run(nodeOf(wanted.to), () => this.#fetch(wanted));
+    };
     const waitMs = (this.#histories.get(wanted.to)?.nextAt ?? -Infinity) - this.#world.monotonic();
     if (waitMs > 0) this.#world.setTimer(waitMs, run);
     else run();
@@ -202,6 +216,7 @@ export class CatchUpReads {
   }
 
   async #fetch(wanted: EntriesWanted): Promise<void> {
+    this.#queued -= 1;
     if (this.#ended) return;
     const { to, lo } = wanted;
     this.#awaited.set(to, lo);

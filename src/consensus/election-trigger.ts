@@ -71,8 +71,8 @@ export class ElectionTrigger {
   /** Its rank while the liveness lets it wait for its turn: whoever else campaigned meanwhile would split the votes. */
   #paced: number | null = null;
   #offered = noOffer;
-  /** The entry that it last waited to read as the leader, in which term, for how long, and how long it may. */
-  #stalled = { index: 0, term: 0, ticks: 0, ticksMax: stalledTicksMax };
+  /** The read that it last waited for as the leader, in which term, for how long, and how long it may. */
+  #stalled = { read: 0, term: 0, ticks: 0, ticksMax: stalledTicksMax };
 
   constructor(parts: ElectionTriggerParts) {
     this.#parts = parts;
@@ -156,10 +156,10 @@ export class ElectionTrigger {
    *  over, for the fault may lie in one file. True: it waits for a read, so the ticks must go on. */
   watchReads({ core }: RawNode<unknown>, feed: Pick<Applier, "loaded" | "applied">): boolean {
     const { context, driver } = this.#parts;
-    const index = feed.loaded ? driver.awaitedIndex : feed.applied + 1;
-    if (core.role !== "leader" || index === 0) return false;
-    const [before, anew] = [this.#stalled, { index, term: core.term, ticks: 0 }];
-    if (index !== before.index) this.#stalled = { ...anew, ticksMax: stalledTicksMax };
+    const read = feed.loaded ? driver.awaitedRead : feed.applied + 1;
+    if (core.role !== "leader" || read === 0) return false;
+    const [before, anew] = [this.#stalled, { read, term: core.term, ticks: 0 }];
+    if (read !== before.read) this.#stalled = { ...anew, ticksMax: stalledTicksMax };
     // Its successor did no better. A handover stops the writes and throws a follower's page away; a replay goes on, and takes none.
     else if (core.term !== before.term)
       this.#stalled = { ...anew, ticksMax: feed.loaded ? 2 * before.ticksMax : againTicksMax };

@@ -112,8 +112,8 @@ export class RaftDriver {
   }
 
   /** As CatchUpReads tells it. */
-  get awaitedIndex(): number {
-    return this.#run?.storage.awaitedIndex ?? 0;
+  get awaitedRead(): number {
+    return this.#run?.storage.awaitedRead ?? 0;
   }
 
   /** A start was put off. */

@@ -110,8 +110,8 @@ export class ReplicaStorage implements Storage<Payload> {
     return this.#parts.snapshot(to);
   }
 
-  get awaitedIndex(): number {
-    return this.#parts.reads.awaitedIndex;
+  get awaitedRead(): number {
+    return this.#parts.reads.awaitedRead;
   }
 
   /** A read for the follower is over. A core that leads no longer, or has given the follower up, never asks for the page. */

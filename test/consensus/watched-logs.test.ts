@@ -303,6 +303,33 @@ describe.each(["hang", "fail"])("a leader whose reads %s", (how) => {
     expect([hasIt(), cluster.leading("g")]).toEqual([false, node]);
     expect(await took(cluster, hasIt)).toBeLessThan(3_000);
   });
+
+  test("hands over more logs than its node reads at once", async () => {
+    const cluster = await TestCluster.of(3);
+    const logIds = Array.from({ length: 9 }, (_, n) => `log-${n}`);
+    for (const logId of logIds) cluster.group(logId);
+    for (const logId of logIds) {
+      void cluster.on(1, logId).replica.lead();
+      await cluster.leader(logId);
+    }
+    await cluster.world.run(1_000);
+    cluster.node(3).crash();
+    const node = cluster.node(2);
+    for (const logId of logIds) await cluster.say(cluster.node(1), ["a"], logId);
+    await cluster.world.run(1_000);
+    node.crash();
+    await node.start();
+    await cluster.world.run(1_000);
+    for (const logId of logIds) {
+      await cluster.until((await cluster.leader(logId)).host.replica(logId)!.transferLeadership(2));
+      expect(await cluster.leader(logId)).toBe(node);
+    }
+    breakReads(node);
+    await cluster.node(3).start();
+    const lacking = () => logIds.filter((id) => !cluster.on(3, id).machine.said.includes("a"));
+    await cluster.world.run(12_000);
+    expect(lacking()).toEqual([]);
+  });
 });
 
 /** How often a living node has become the leader since its start. Terms do not tell: a start skips some. */
