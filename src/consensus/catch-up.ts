@@ -12,6 +12,7 @@
 import type { Journal, ReadResult } from "../journal/journal.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
+import { AwaitedReads, retryMs } from "./awaited-reads.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 import { nodeOf } from "./identity.ts";
 import { UrgentSnapshots } from "./urgent-snapshots.ts";
@@ -21,8 +22,6 @@ const readsMax = 4;
 const pageBytesMax = 1024 * 1024;
 /** Toward one node, read or waiting in the lane: enough to fill a connection of 1 Gbit/s and 30 ms. */
 const bytesMax = 4 * pageBytesMax;
-/** A disk that does not give a page now is asked again after this time. */
-const retryMs = 200;
 
 export interface EntriesWanted {
   readonly replica: LocalReplicaId;
@@ -125,8 +124,7 @@ export class CatchUpReads {
   readonly #fillIn: FillIn;
   /** By follower. */
   readonly #fetched = new Map<number, Fetched>();
-  /** By follower: where the page begins that is being read, or whose read has just failed. */
-  readonly #awaited = new Map<number, number>();
+  readonly #awaited: AwaitedReads;
   /** Reads that wait their turn. */
   #queued = 0;
   readonly #isThrottled: (to: number) => boolean;
@@ -151,13 +149,13 @@ export class CatchUpReads {
     this.#isThrottled = of.isThrottled ?? (() => false);
     this.#onFetched = onFetched;
     this.#fillIn = fillIn;
+    this.#awaited = new AwaitedReads(this.#world);
   }
 
   /** Stays the same as long as the disk does not give what is waited for; 0: nothing is. It is the first entry that the disk was
    *  asked for, or below 0 for the other logs' reads that keep this one's from its turn. */
   get awaitedRead(): number {
-    if (this.#awaited.size > 0) return Math.min(...this.#awaited.values());
-    return this.#queued === 0 ? 0 : -this.#catchUp.heldAt;
+    return this.#awaited.index || (this.#queued === 0 ? 0 : -this.#catchUp.heldAt);
   }
 
   /** The page's caller releases it. */
@@ -219,8 +217,7 @@ export class CatchUpReads {
     this.#queued -= 1;
     if (this.#ended) return;
     const { to, lo } = wanted;
-    this.#awaited.set(to, lo);
-    const page = await readForFollower(this.#journal, wanted, this.#fillIn);
+    const page = await this.#awaited.of(lo, readForFollower(this.#journal, wanted, this.#fillIn));
     if (this.#ended) {
       page?.release();
       return;
@@ -235,7 +232,6 @@ export class CatchUpReads {
   }
 
   #tell(to: number): void {
-    this.#awaited.delete(to);
     if (!this.#ended) this.#onFetched(to);
   }
 }

@@ -111,9 +111,10 @@ export class RaftDriver {
     }));
   }
 
-  /** As CatchUpReads tells it. */
+  /** As CatchUpReads tells it, or the entry that a snapshot waits for. */
   get awaitedRead(): number {
-    return this.#run?.storage.awaitedRead ?? 0;
+    const forSnapshot = this.#snapshots?.awaited.index || this.sendings?.awaited.index || 0;
+    return forSnapshot || (this.#run?.storage.awaitedRead ?? 0);
   }
 
   /** A start was put off. */
@@ -297,7 +298,7 @@ export class RaftDriver {
   /** The metadata waits for no other snapshot, an urgent one only for its like: copies may take hours. */
   #takeSnapshot(to: number): Snapshot | "unavailable" {
     const { context, number, logId, log } = this.#parts;
-    const source = (this.#snapshots ??= new SnapshotSource(context.journal, number, log));
+    const source = (this.#snapshots ??= new SnapshotSource(context, number, log));
     if (logId === controllerLogId) return source.take();
     if (!this.#isUrgent(to))
       return context.counters.snapshotsUnderWay < snapshotsMax ? source.take() : "unavailable";

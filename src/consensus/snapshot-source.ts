@@ -7,7 +7,9 @@ import type { Snapshot } from "../../raft/types.ts";
 import { firstWholeIndex, type Journal } from "../journal/journal.ts";
 import { damageAt } from "../journal/lost-entries.ts";
 import { logIndex, offset, type Offset, type LocalReplicaId } from "../quantities.ts";
+import { AwaitedReads } from "./awaited-reads.ts";
 import type { DurableLog } from "./durable-log.ts";
+import type { ReplicaContext } from "./replica-context.ts";
 import type { OutgoingState } from "./state-sending.ts";
 import { readForFollower } from "./catch-up.ts";
 
@@ -18,6 +20,7 @@ interface FirstEntry {
 }
 
 export class SnapshotSource {
+  readonly awaited: AwaitedReads;
   readonly #journal: Journal;
   readonly #replica: LocalReplicaId;
   readonly #log: DurableLog;
@@ -25,7 +28,8 @@ export class SnapshotSource {
   #first: FirstEntry | null = null;
   #reading = false;
 
-  constructor(journal: Journal, replica: LocalReplicaId, log: DurableLog) {
+  constructor({ journal, world }: ReplicaContext, replica: LocalReplicaId, log: DurableLog) {
+    this.awaited = new AwaitedReads(world);
     this.#journal = journal;
     this.#replica = replica;
     this.#log = log;
@@ -74,7 +78,8 @@ export class SnapshotSource {
   async #read({ index, isFilledIn }: Omit<FirstEntry, "baseOffset">): Promise<void> {
     this.#reading = true;
     const wanted = { replica: this.#replica, lo: index, end: index + 1, maxBytes: 1 };
-    const page = await readForFollower(this.#journal, wanted, (range) => this.#log.fillIn(range));
+    const read = readForFollower(this.#journal, wanted, (range) => this.#log.fillIn(range));
+    const page = await this.awaited.of(index, read);
     this.#reading = false;
     const entry = page?.entries[0];
     if (entry !== undefined) this.#first = { index, isFilledIn, baseOffset: entry.baseOffset };

@@ -13,6 +13,7 @@
 
 import type { Message, Snapshot } from "../../raft/types.ts";
 import { sleep, type Timer } from "../world.ts";
+import { AwaitedReads } from "./awaited-reads.ts";
 import { encodeSnapshotData, type SnapshotFacts } from "./partition-snapshot.ts";
 import type { Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
@@ -73,6 +74,7 @@ export interface StateSendingsParts {
 }
 
 export class StateSendings {
+  readonly awaited: AwaitedReads;
   readonly #parts: StateSendingsParts;
   /** By the follower's Raft id. */
   readonly #underWay = new Map<number, Sending>();
@@ -84,6 +86,7 @@ export class StateSendings {
 
   constructor(parts: StateSendingsParts) {
     this.#parts = parts;
+    this.awaited = new AwaitedReads(parts.context.world);
   }
 
   /** The core wants this MsgSnap sent. */
@@ -161,9 +164,8 @@ export class StateSendings {
     try {
       pages.isReading = true;
       while (!isOver() && pages.index <= snapshot.index && hasRoom()) {
-        const blocks = await copy.read(pages.index, {
-          lost: this.#maySkip(pages) ? "skip" : "fail",
-        });
+        const read = copy.read(pages.index, { lost: this.#maySkip(pages) ? "skip" : "fail" });
+        const blocks = await this.awaited.of(pages.index, read);
         if (isOver() || blocks.length === 0) return this.#end(sending, "failed");
         pages.index = blocks.at(-1)!.lastIndex + 1;
         const page = encodeBlocks(logId, blocks);
