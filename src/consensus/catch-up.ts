@@ -223,16 +223,14 @@ export class CatchUpReads {
       return;
     }
     if (page === null) {
-      this.#world.setTimer(retryMs, () => this.#tell(to));
+      this.#world.setTimer(retryMs, () => {
+        if (!this.#ended) this.#onFetched(to);
+      });
       return;
     }
     this.forget(to);
     this.#fetched.set(to, { lo, page });
-    this.#tell(to);
-  }
-
-  #tell(to: number): void {
-    if (!this.#ended) this.#onFetched(to);
+    this.#onFetched(to);
   }
 }
 
