@@ -134,6 +134,8 @@ interface Placed {
   readonly settled: boolean;
   /** See soleSource(). */
   readonly source: number | null;
+  /** Those that may be the log's only voter. After a recovery that may be a node which was never assigned. */
+  readonly sole: readonly number[];
 }
 
 const nobody: ReadonlySet<number> = new Set();
@@ -198,8 +200,9 @@ class Plan {
         readIn: this.#readIn(layout, topic, partition),
         settled: topic.moves.get(partition)?.settled ?? true,
         source: soleSource(topic, partition),
+        sole: idsOf(topic.moves.get(partition)?.sole ?? []),
       };
-      const key = `${placed.factor} ${placed.settled} ${placed.source} ${placed.voters.join()} ${placed.readers.join()} ${placed.readIn.join()}`;
+      const key = `${placed.factor} ${placed.settled} ${placed.source} ${placed.sole.join()} ${placed.voters.join()} ${placed.readers.join()} ${placed.readIn.join()}`;
       const change = resting.has(key) ? null : this.#change(layout, placed);
       if (change === null) resting.add(key);
       else changes.push({ partition, expected: placed.voters, ...change });
@@ -232,8 +235,8 @@ class Plan {
     const before = [...placed.voters, ...placed.readers];
     const from = this.#withoutLostTarget(placed);
     // Nobody is left who has the data: it would begin anew, empty, under the same name.
-    if (![...from.voters, ...from.readers].some((nodeId) => this.#state.nodes.has(nodeId)))
-      return null;
+    const holders = [...from.voters, ...from.readers, ...from.sole];
+    if (!holders.some((nodeId) => this.#state.nodes.has(nodeId))) return null;
     const chosen = this.#voters(layout, from);
     if (chosen === null) return null;
     this.#count(before, -1);

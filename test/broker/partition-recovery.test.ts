@@ -19,9 +19,9 @@ async function restart(cluster: BrokerCluster, nodes: readonly BrokerNode[]): Pr
 const ordered = ({ nodes }: BrokerCluster) => nodes.filter(({ order }) => order !== null);
 
 /** The only node that may hold "t" is removed. */
-async function withoutCopy(): Promise<BrokerCluster> {
+async function withoutCopy(wish: object = { replicas: [[4]] }): Promise<BrokerCluster> {
   const cluster = await BrokerCluster.of(4, { regions: ["eu", "eu", "eu", "us"] });
-  const topic = { name: "t", replicas: [[4]], configs: { "placement.only": "us" } };
+  const topic = { name: "t", ...wish, configs: { "placement.only": "us" } };
   must(await cluster.until(cluster.broker(1).topics.create(topic)));
   must(await cluster.until(cluster.append(1, "t", ["lost"])));
   cluster.node(4).crash();
@@ -40,6 +40,27 @@ test("a partition without a copy goes on empty, on one node though the command i
     expect(await cluster.until(cluster.append(nodeId, "t", ["a"]))).toMatchObject({
       baseOffset: offsetsPassedOver + n,
     });
+});
+
+test.each([
+  { wish: { replicas: [[4]] }, voters: 1 },
+  { wish: {}, voters: 3 },
+])("it gets its replicas though its nodes were removed before: %j", async ({ wish, voters }) => {
+  const cluster = await withoutCopy(wish);
+  must(await cluster.until(recover(cluster, 2)));
+  await restart(cluster, ordered(cluster));
+  must(await cluster.until(cluster.append(2, "t", ["a"])));
+  const { controller } = cluster.node(2).broker;
+  const { topicId } = controller.state.topic("t")!;
+  const changes = { "placement.only": "eu" };
+  must(await cluster.until(controller.submit({ kind: "alterConfigs", topicId, changes })));
+  await cluster.world.run(10_000);
+  const nodeIds = controller.state.topic("t")!.assignments[0].map(({ nodeId }) => nodeId);
+  expect(nodeIds.filter((nodeId) => nodeId !== 4).length).toBe(voters);
+  expect(controller.state.unsettled).toBe(0);
+  expect(await cluster.until(cluster.append(2, "t", ["b"]))).toMatchObject({
+    baseOffset: offsetsPassedOver + 1,
+  });
 });
 
 test("a silent node without a replica is not waited for, and its own command chooses the same node", async () => {
