@@ -61,6 +61,8 @@ export interface OpenJournalOptions extends Partial<JournalSettings> {
   readonly onCatalogueFault?: (fault: Fault) => void;
   /** A write has failed, and none is made until a restart. Told once. */
   readonly onFailed?: (fault: Fault) => void;
+  /** Free space has fallen below its mark, and why clients are refused; null: it is above it again. */
+  readonly onSpace?: (refusal: Fault | null) => void;
   /** See Journal.outdated. */
   readonly onOutdated?: (detail: string) => void;
   /** See Journal.hasLostFlushes. Told before the first frame, behind which no opening finds that again; if it throws, that frame is
@@ -127,7 +129,8 @@ class OpenJournal implements Journal {
     this.#onLostFlushes = options.onLostFlushes;
     // The last frame is written again, under its own number.
     this.#found = recovered.lastFrame;
-    this.#space = new SpaceWatch({ world, disk, freeBytesMin: settings.freeBytesMin });
+    const onCrossed = () => options.onSpace?.(this.#shortOfSpace());
+    this.#space = new SpaceWatch({ world, disk, freeBytesMin: settings.freeBytesMin, onCrossed });
     this.#reading = new Reading({ world, disk, wal, segments, cache, onDamage });
     this.#writer = new Writer({
       world,

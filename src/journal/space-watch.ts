@@ -13,19 +13,29 @@ const lookMs = { written: 5_000, short: 1_000 } as const;
 
 export type SpaceLevel = "ok" | "low" | "full";
 
+export interface SpaceWatchParts {
+  readonly world: World;
+  readonly disk: Disk;
+  readonly freeBytesMin: number;
+  /** The mark was crossed, either way. */
+  readonly onCrossed: () => void;
+}
+
 export class SpaceWatch {
   readonly #world: World;
   readonly #disk: Disk;
   readonly #freeBytesMin: number;
+  readonly #onCrossed: () => void;
   #timer: Timer | null = null;
   #closed = false;
   freeBytes = Number.MAX_SAFE_INTEGER;
   usedBytes = 0;
 
-  constructor(parts: { world: World; disk: Disk; freeBytesMin: number }) {
+  constructor(parts: SpaceWatchParts) {
     this.#world = parts.world;
     this.#disk = parts.disk;
     this.#freeBytesMin = parts.freeBytesMin;
+    this.#onCrossed = parts.onCrossed;
   }
 
   get level(): SpaceLevel {
@@ -35,7 +45,10 @@ export class SpaceWatch {
 
   async look(): Promise<void> {
     try {
-      ({ freeBytes: this.freeBytes, usedBytes: this.usedBytes } = await this.#disk.space());
+      const space = await this.#disk.space();
+      const wasFull = this.level === "full";
+      ({ freeBytes: this.freeBytes, usedBytes: this.usedBytes } = space);
+      if (wasFull !== (this.level === "full")) this.#onCrossed();
     } catch {
       // The volume does not answer: the writer meets the same fault and says so; the last figure stays.
     }

@@ -30,6 +30,10 @@ export function tellJournalEvents(log: Log) {
     onCatalogueFault: ({ message }) => log.write("warn", message),
     onFailed: (fault) =>
       log.write("error", "Storage has failed: nothing is written until a restart", { fault }),
+    onSpace: (refusal) =>
+      refusal === null
+        ? log.write("info", "The disk has room again")
+        : log.write("error", "The disk is full: records are refused", { detail: refusal.message }),
     onOutdated: (detail) => log.write("error", "Records are missing", { detail }),
   } satisfies Partial<OpenJournalOptions>;
 }

@@ -85,6 +85,21 @@ test("a topic can be deleted though full files cannot be sealed", async () => {
   expect([journal.healthState, journal.metrics()["files"]]).toEqual(["ok", 1]);
 });
 
+test("it is told once that the disk is below its mark, and once that it has room again", async () => {
+  const world = new VirtualWorld(1);
+  const store = new SimulatedStore({ random: () => 0.3 });
+  const told: (string | null)[] = [];
+  const options = { world, store, slabs: createSlabPool(), freeBytesMin: 1_000_000 };
+  store.disk.capacityBytes = 1_900_000;
+  const onSpace = (refusal: { code: string } | null) => void told.push(refusal?.code ?? null);
+  await world.until(openJournal({ ...options, onSpace }));
+  for (const capacityBytes of [900_000, 1_900_000]) {
+    store.disk.capacityBytes = capacityBytes;
+    await world.run(5_000);
+  }
+  expect(told).toEqual(["storage_full", null]);
+});
+
 /** The same with one committed entry. */
 async function committed() {
   const made = await voted(0.3);
