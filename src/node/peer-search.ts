@@ -22,6 +22,8 @@ const turnsAtRest = 5;
 export interface PeerSearch extends Pick<Telling, "world" | "network" | "news" | "key"> {
   readonly list: PeerList;
   readonly isLost: () => boolean;
+  /** Another node has sent something. The metadata's only voter has a leader also where nobody knows its address. */
+  readonly isCalled: () => boolean;
   readonly isClosed: () => boolean;
   /** See confirmRegistration(). */
   readonly confirm: () => Promise<number | undefined>;
@@ -31,7 +33,7 @@ export interface PeerSearch extends Pick<Telling, "world" | "network" | "news" |
 
 /** For as long as the node runs. Never rejects. */
 export async function searchPeers(search: PeerSearch): Promise<void> {
-  const { world, network, news, key, list, isLost, isClosed } = search;
+  const { world, network, news, key, list, isLost, isCalled, isClosed } = search;
   let confirmed: Pick<AddressChange, "registeredAt"> = {};
   void untilRegistered(search).then((registration) => (confirmed = registration));
   /** An old address may take seconds to fail: nobody waits for it, and it is not asked twice at once. */
@@ -49,8 +51,8 @@ export async function searchPeers(search: PeerSearch): Promise<void> {
   for (let turn = 1; ; turn += 1) {
     await sleep(world, pauseMs);
     if (isClosed()) return;
-    if (isLost()) for (const peer of list.peers) void ask(peer);
-    else if (turn % turnsAtRest !== 0 || list.reachesAll) continue;
+    if (isLost() || !isCalled()) for (const peer of list.peers) void ask(peer);
+    if (!isLost() && (turn % turnsAtRest !== 0 || list.reachesAll)) continue;
     for (const place of (await network.discover?.()) ?? []) void ask(place);
   }
 }

@@ -383,6 +383,7 @@ export class PeerSide {
       key: this.#key,
       list: this.#peers,
       isLost: () => !owner.leaderKnown(),
+      isCalled: () => this.#senders.size > 0,
       isClosed: () => this.#closed || this.#removed,
       confirm: () => owner.confirmRegistration(this.#news),
       onAnswer: (question, answer) => this.#onSearchAnswer(question, answer),
@@ -443,8 +444,7 @@ export class PeerSide {
   }
 
   #connected(): readonly number[] {
-    const links = this.transport.links().filter(({ connected }) => connected);
-    return links.map(({ nodeId }) => nodeId);
+    return this.transport.links().flatMap(({ connected, nodeId }) => (connected ? [nodeId] : []));
   }
 
   #setPeers(all: readonly Peer[]): void {

@@ -168,3 +168,14 @@ test("the late news of an old machine does not take the node from the one that h
   site.run(1_000);
   expect(row().peer!.port).toBe(next.port);
 }, 60_000);
+
+test("of two nodes the one that decides alone tells the other its new address", () => {
+  using site = new Site(1);
+  const { node, write } = formed(site, 2, [1, 2]);
+  expect(site.await(write(1))).toMatchObject({ offset: 0 });
+  site.network.published = [];
+  restartAt(node(1), 20);
+  site.run(15_000);
+  expect(node(2).broker!.controller.state.nodes.get(1)?.peer?.port).toBe(20);
+  expect(site.await(write(2))).toMatchObject({ offset: 1 });
+});
