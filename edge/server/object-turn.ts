@@ -16,6 +16,7 @@ import { largeBytesMin } from "./turns.ts";
 
 /** Of a record, a header or a member of one. Less than they take, as a body takes more than its bytes. */
 export const objectBytes = 128;
+const scalarBytes = 16;
 /** So many fill a lane. */
 const commasMax = limits.workedBytesMax / 2 / objectBytes;
 
@@ -54,6 +55,12 @@ export function weighObjects(
 
 export function objectsIn(records: readonly { readonly headers: readonly unknown[] }[]): number {
   return records.reduce((sum, { headers }) => sum + 1 + headers.length, 0);
+}
+
+/** Of what a JSON reader has made, without its texts. The reader has bounded its depth. */
+export function weightOfValue(value: unknown): number {
+  if (typeof value !== "object" || value === null) return scalarBytes;
+  return Object.values(value).reduce<number>((sum, one) => sum + weightOfValue(one), objectBytes);
 }
 
 function commasIn({ buffer, byteOffset, length }: Uint8Array): number {

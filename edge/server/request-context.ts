@@ -69,6 +69,13 @@ export function setAgeHeader(
   ownHeaders[headerNames.ageMs] = ageMs < Infinity ? String(ageMs) : "unknown";
 }
 
+/** Its head, and its body if it named a length: what was read from them may keep all of that alive. */
+export function sentBytesOf({ request, headers }: RequestContext): number {
+  let bytes = request.target.length + Number(headers["content-length"] ?? 0);
+  for (const name in headers) bytes += name.length + headers[name].length;
+  return bytes;
+}
+
 /** What it had a turn for is done. Idempotent. */
 export function endTurn(context: Pick<RequestContext, "turn">): void {
   context.turn?.end();

@@ -1,6 +1,6 @@
 // The registry's rules over HTTP, as scripts: request, body, and what the answer must hold.
 
-import { afterAll, beforeEach, expect, test } from "bun:test";
+import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
 import { startSecureNode } from "../security/secure-node.ts";
 import { recordOf, registryAt } from "./client.ts";
 
@@ -144,3 +144,29 @@ test("a caller that accepts only plain JSON gets that type", async () => {
   );
   expect(headers.get("content-type")).toBe("application/json");
 });
+
+test("what waits is bounded by its weight as objects, whatever its subjects", async () => {
+  const registry = await node.broker.schemas();
+  const [free, count] = [Promise.withResolvers<void>(), 40];
+  const state = await registry.current();
+  let [waiting, refused] = [0, 0];
+  const arrived = () => waiting + refused === count && free.resolve();
+  const current = spyOn(registry, "current").mockImplementation(() => {
+    waiting += 1;
+    arrived();
+    return free.promise.then(() => state);
+  });
+  const body = JSON.stringify({ x: Array.from({ length: 20_000 }, () => ({})) });
+  const headers = { authorization: `Bearer ${admin}`, "content-type": "application/json" };
+  const retag = (at: number) =>
+    fetch(`${node.registry}/subjects/s${at}/versions/1/tags`, { method: "POST", headers, body });
+  await Promise.all(
+    Array.from({ length: count }, async (_none, at) => {
+      if ((await retag(at)).status === 503) refused += 1;
+      arrived();
+    }),
+  );
+  current.mockRestore();
+  expect(refused).toBe(30);
+  expect((await retag(0)).status).toBe(404);
+}, 60_000);

@@ -81,7 +81,7 @@ async function perform(
   pattern: RegExp,
 ): Promise<HttpAnswer> {
   const { services, context } = http;
-  const call = new RegistryCall(
+  using call = new RegistryCall(
     http,
     await services.broker.schemas(),
     paramsOf(context.path, pattern),

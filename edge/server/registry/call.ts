@@ -14,8 +14,8 @@ import type { RegistryState } from "../../../src/registry/state.ts";
 import { contextOf, defaultContext, qualify } from "../../../src/registry/subject-names.ts";
 import { decodeUtf8 } from "../../../src/bytes/unicode.ts";
 import { parseInSteps, TooMuch } from "../json-values.ts";
-import { takeObjectTurn } from "../object-turn.ts";
-import { endHeavyTurn, endTurn } from "../request-context.ts";
+import { takeObjectTurn, weightOfValue } from "../object-turn.ts";
+import { endHeavyTurn, endTurn, sentBytesOf } from "../request-context.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method } from "../route.ts";
 import { resourceOf } from "../subject-rights.ts";
@@ -36,7 +36,7 @@ const bodyBytesMax = 2 * registryLimits.recordBytesMax;
 const valuesMax = 5 * registryLimits.referenceUsesMax;
 const mediaTypes = /^(?:application\/(?:(?:vnd\.schemaregistry(?:\.v1)?\+)?json|octet-stream))?$/;
 
-export class RegistryCall {
+export class RegistryCall implements Disposable {
   readonly http: RouteContext;
   readonly registry: Registry;
   readonly formats: Formats;
@@ -46,6 +46,7 @@ export class RegistryCall {
   readonly context: string;
   /** The subject of the path, or else the context; an alias is not followed. */
   readonly scope: string;
+  #place: Disposable | null = null;
 
   constructor(http: RouteContext, registry: Registry, params: RegistryCall["params"]) {
     this.http = http;
@@ -108,6 +109,7 @@ export class RegistryCall {
     return items.slice(offset, limit > 0 ? offset + limit : undefined);
   }
 
+  /** Call it once. It counts in the registry's backlog until the call is disposed of. */
   async body(): Promise<unknown> {
     const { http } = this;
     if (!mediaTypes.test(http.mediaType))
@@ -120,6 +122,18 @@ export class RegistryCall {
     if (bytes.length === 0) fail("unprocessable", "The request needs a body");
     if (bytes.length > bodyBytesMax)
       fail("too_large", `A body may have ${bodyBytesMax} bytes, got ${bytes.length}`);
+    const value = await this.#parse(bytes);
+    const weight = Math.max(bytes.length, sentBytesOf(http.context)) + weightOfValue(value);
+    this.#place = this.registry.backlog.enter(http.context.request.address, weight);
+    return value;
+  }
+
+  [Symbol.dispose](): void {
+    this.#place?.[Symbol.dispose]();
+  }
+
+  async #parse(bytes: Uint8Array): Promise<unknown> {
+    const { http } = this;
     granted((await takeObjectTurn(http, bytes)) ?? {});
     try {
       return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
