@@ -19,7 +19,7 @@ import type { FoundSchema } from "../../src/registry/lookup.ts";
 import { qualify } from "../../src/registry/subject-names.ts";
 import { firstForeign, subjectOf } from "../../src/registry/topic-schemas.ts";
 import { errorsMax, type RecordInput } from "./record-json.ts";
-import { endTurn } from "./request-context.ts";
+import { endTurn, sentBytesOf } from "./request-context.ts";
 import type { Holder } from "./turns.ts";
 import { isOwnSubject, resourceOf } from "./subject-rights.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -74,9 +74,11 @@ export async function applySchemas(
   const { services } = call;
   const { schemas } = services.broker;
   const { plain, uses } = survey(view, records);
+  const recordBytes = plain.length === 0 ? 0 : batchBytes(held);
+  const heldBytes = Math.max(recordBytes, sentBytesOf(call.context));
   const stepAside = (): number => {
     endTurn(holder);
-    return batchBytes(held);
+    return recordBytes;
   };
   let last = await firstForeign(schemas, view, uses);
   const found = {
@@ -102,7 +104,7 @@ export async function applySchemas(
   const violations: Violation[] = [];
   for (let at = 0, bytes = 0; at < data.length && violations.length < errorsMax;) {
     for (const encoded of await services.codecs.encode(
-      { topic: view.name, stepAside },
+      { topic: view.name, heldBytes, stepAside },
       data.slice(at),
     )) {
       const { index, part } = plain[at++];

@@ -7,6 +7,7 @@
 
 import { Fault } from "../errors.ts";
 import type { Timer, World } from "../world.ts";
+import { Backlog } from "./backlog.ts";
 import { CodecPort, type Ask, type Datum, type Overdue } from "./codec-port.ts";
 import type { Decoded, Misfit } from "./codec-worker.ts";
 import { FairQueue } from "./fair-queue.ts";
@@ -18,6 +19,10 @@ export const codecLimits = {
   slowMsMax: 5_000,
   /** So long a topic stays with the slow Worker. */
   slowForMs: 300_000,
+  /** Held by the writes that wait for a Worker ... */
+  backlogBytesMax: 64 * 1_048_576,
+  /** ... of which none counts for more: large ones have turns, which bound them. */
+  countedBytesMax: 131_072,
   /** Held by the requests that wait for the slow Worker. */
   slowBytesMax: 32 * 1_048_576,
 } as const;
@@ -27,6 +32,11 @@ export interface Asker {
   readonly topic: string;
   /** The wait may be long: gives up what other requests wait for, and returns the bytes that the request still holds. */
   readonly stepAside: () => number;
+}
+
+export interface Writer extends Asker {
+  /** What the request holds. */
+  readonly heldBytes: number;
 }
 
 const askEncode = ((worker, job) => worker.call("encode", job)) satisfies Ask<unknown>;
@@ -39,6 +49,7 @@ export class RecordCodecs {
   readonly #fast: { readonly queue: FairQueue; readonly port: CodecPort };
   readonly #slow: { readonly queue: FairQueue; readonly port: CodecPort };
   readonly #slowTopics = new Map<string, Timer>();
+  readonly #backlog = new Backlog(codecLimits.backlogBytesMax);
   #slowBytes = 0;
 
   constructor(world: World) {
@@ -48,7 +59,9 @@ export class RecordCodecs {
   }
 
   /** Each with its schema's id in front. Also rejects with the Fault schema_too_costly. */
-  async encode(asker: Asker, data: readonly Datum[]): Promise<(Uint8Array | Misfit)[]> {
+  async encode(asker: Writer, data: readonly Datum[]): Promise<(Uint8Array | Misfit)[]> {
+    const bytes = Math.min(asker.heldBytes, codecLimits.countedBytesMax);
+    using _ = this.#backlog.enter(asker.topic, bytes);
     const done = await this.#run(asker, data, askEncode);
     if ("overdueAt" in done) throw new Fault("schema_too_costly", `A record ${tooCostly}`);
     let at = 0;

@@ -39,7 +39,7 @@ test("while a pattern never ends, other topics are served, and what waits for it
   const encode = (topic: string, value: string[]) => {
     const stepAside = () => (aside.push(topic), codecLimits.slowBytesMax);
     return codeOf(
-      codecs.encode({ topic, stepAside }, [
+      codecs.encode({ topic, heldBytes: 0, stepAside }, [
         datumOf("JSON", '{"contains":{"pattern":"^(a+)+$"}}', JSON.stringify(value)),
       ]),
     );
@@ -65,4 +65,14 @@ test("a reader gets past a record that takes too long", async () => {
   ]);
   for (const ms of [codecLimits.fastMsMax, codecLimits.slowMsMax]) (await nextJob(ms))();
   expect(await decoded).toMatchObject([{ message: expect.stringContaining("5000 ms") }]);
+});
+
+test("the writes that wait are bounded, and one topic leaves room to the others", async () => {
+  openCodecs();
+  const data = [datumOf("AVRO", '"int"', "2")];
+  const encode = (topic: string) =>
+    codeOf(codecs.encode({ topic, heldBytes: 60 * 1024, stepAside: () => 0 }, data));
+  const [crowd, other] = [Array.from({ length: 500 }, () => encode("a")), encode("b")];
+  expect((await Promise.all(crowd)).filter((code) => code === "done")).toHaveLength(384);
+  expect([await other, await encode("a")]).toEqual(["done", "done"]);
 });

@@ -18,7 +18,7 @@ import type { RegistryState } from "../../../../src/registry/state.ts";
 import { qualify } from "../../../../src/registry/subject-names.ts";
 import { readSubmission } from "../../../../src/registry/submission.ts";
 import { subjectOf } from "../../../../src/registry/topic-schemas.ts";
-import { endTurn } from "../../request-context.ts";
+import { endTurn, sentBytesOf } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { isOwnSubject, resourceOf } from "../../subject-rights.ts";
 import { fail } from "./errors.ts";
@@ -129,11 +129,13 @@ function membersOf(json: string): Readonly<Record<string, unknown>> {
 
 /** Each with its schema's id in front. Throws a ProxyError for the first that does not fit, or a Fault. */
 export async function encodeAll(http: RouteContext, data: readonly Datum[]): Promise<Uint8Array[]> {
+  const dataBytes = data.reduce((sum, { bytes }) => sum + bytes.length, 0);
   const stepAside = (): number => {
     endTurn(http.context);
-    return data.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    return dataBytes;
   };
-  const asker = { topic: http.topic, stepAside };
+  const heldBytes = Math.max(dataBytes, sentBytesOf(http.context));
+  const asker = { topic: http.topic, heldBytes, stepAside };
   const encoded: Uint8Array[] = [];
   for (let bytes = 0; encoded.length < data.length;) {
     for (const one of await http.services.codecs.encode(asker, data.slice(encoded.length))) {
