@@ -87,6 +87,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   consistency: ReadConsistency | undefined;
   /** Of `bounded`: how old a local answer may be, ms. session.ts makes a consistency of it. */
   readonly ageMsMax: number | undefined;
+  #keptBytes = 0;
   /** It is answered by readConfirmed(); session.ts decides. */
   confirmsMetadata = false;
   /** Its answer reads further pages while it is sent. */
@@ -289,6 +290,13 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     });
   }
 
+  /** So many bytes more count as held for the caller until the answer is over, who may be cut off for them. Together no more
+   *  than a body may have: one request must leave room for others. */
+  keep(bytes: number): void {
+    this.#keptBytes = Math.min(this.#keptBytes + bytes, limits.requestBodyBytesMax);
+    this.context.request.body?.keep(this.#keptBytes);
+  }
+
   /** A small JSON body of the shape, or what is wrong with it. */
   async jsonBody<S extends keyof BodyTypes>(
     shape: S,
@@ -311,7 +319,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     if (this.context.turn !== null) await this.step();
     // A poll may wait for half a minute. It must not keep large writes waiting, and what it holds meanwhile is counted.
     endTurn(this.context);
-    this.context.request.body?.keep(bytes.length);
+    this.keep(bytes.length);
     if (!parsed.ok) return parsed;
     // The caller chose how long the body took.
     const lapsed = this.lapsed() ?? this.lostTopic();

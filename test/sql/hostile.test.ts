@@ -1,7 +1,8 @@
 // What one caller of SQL must not be able to do to a node, or to the others.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { pack } from "msgpackr";
+import { IncomingBody } from "../../edge/http/incoming-body.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { orders, revenue, sqlAt } from "./node-sql.ts";
 
@@ -61,4 +62,24 @@ test("/inserts-stream takes more small rows at once than one INSERT does", async
     `{"target":"orders"}\n${'{"total":1}\n'.repeat(1_500)}`,
   );
   expect(acks).toEndWith('{"status":"ok","seq":1499}\n');
+}, 60_000);
+
+const keptBy = async (answer: () => Promise<string>): Promise<number> => {
+  using keep = spyOn(IncomingBody.prototype, "keep");
+  await answer();
+  return Math.max(...keep.mock.calls.flat());
+};
+const run = (request: Parameters<typeof sql.post>[0]) => () =>
+  sql.post(request).then((one) => one.text());
+
+test("trees, parameters and gathered answers count as held for the caller", async () => {
+  const params = times(20, () => times(1_000, () => ({})));
+  const sessionVariables = { a: "x".repeat(50_000) };
+  const listing = JSON.stringify({ ksql: "SHOW VARIABLES;".repeat(20), sessionVariables });
+  const kept = [
+    await keptBy(run({ sql: `SELECT ${"1,".repeat(30_000)}1 FROM missing` })),
+    await keptBy(run({ sql: "SHOW PROPERTIES", params })),
+    await keptBy(() => ksql("ksql", listing)),
+  ];
+  expect(kept.map((bytes) => bytes > 900_000)).toEqual([true, true, true]);
 }, 60_000);

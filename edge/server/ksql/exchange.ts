@@ -47,7 +47,7 @@ export async function bodyOf(call: RouteContext): Promise<Record<string, unknown
       "body_too_large",
       `A body of this route may have ${limits.adminBodyBytesMax} bytes`,
     );
-  call.context.request.body?.keep(bytes.length);
+  call.keep(bytes.length);
   granted(call.lapsed() ?? {});
   const value = bytes.length === 0 ? {} : granted(parseJsonBody(bytes)).value;
   if (isJsonObject(value)) return value;

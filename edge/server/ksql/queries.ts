@@ -3,7 +3,6 @@
 import { Fault, type Refusal } from "../../../src/errors.ts";
 import { fail } from "../../../src/sql/errors.ts";
 import type { Done, Head, ResultRow, SqlEvent } from "../../../src/sql/server/events.ts";
-import { Script } from "../../../src/sql/server/script.ts";
 import { typeText } from "../../../src/sql/types.ts";
 import type { HttpAnswer } from "../../http/message.ts";
 import type { RouteContext } from "../route-context.ts";
@@ -94,7 +93,7 @@ async function answerQuery(call: RouteContext, wanted: Form): Promise<HttpAnswer
   const request = { ...asked, properties: { "auto.offset.reset": "latest", ...asked.properties } };
   try {
     const scriptCall = new ScriptCall(call);
-    const script = new Script(await scriptCall.parts(), request);
+    const script = await scriptCall.script(request);
     const kinds = script.statements
       .map(({ statement }) => statement.kind)
       .filter((kind) => kind !== "set" && kind !== "define");

@@ -22,7 +22,7 @@ export async function statements(call: RouteContext): Promise<HttpAnswer> {
     entities,
   });
   try {
-    script = new Script(await new ScriptCall(call).parts(), request);
+    script = await new ScriptCall(call).script(request);
     const query = script.statements.find(
       ({ statement }) => statement.kind === "select" || statement.kind === "print",
     );
@@ -34,7 +34,10 @@ export async function statements(call: RouteContext): Promise<HttpAnswer> {
     for await (const event of script.run()) {
       const entity = event.type === "done" ? entityOf(event) : null;
       if (entity === null) continue;
-      if ((chars += JSON.stringify(entity).length) > answerCharsMax)
+      const { length } = JSON.stringify(entity);
+      // As objects they take more than as text.
+      call.keep(2 * length);
+      if ((chars += length) > answerCharsMax)
         fail("limit_exceeded", `An answer may have ${answerCharsMax} characters: ask for less`);
       entities.push(entity);
     }

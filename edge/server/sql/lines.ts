@@ -4,7 +4,6 @@ import { granted } from "../../../src/errors.ts";
 import { fail } from "../../../src/sql/errors.ts";
 import type { Done, Head, ResultRow, SqlEvent } from "../../../src/sql/server/events.ts";
 import { tableOf } from "../../../src/sql/server/listing-table.ts";
-import { Script } from "../../../src/sql/server/script.ts";
 import { typeText } from "../../../src/sql/types.ts";
 import { mediaTypes } from "../../contract/names.ts";
 import type { DoneLine, HeadLine } from "../../contract/sql-lines.ts";
@@ -28,7 +27,7 @@ export async function answerSql(call: RouteContext): Promise<HttpAnswer> {
     checkNumbers(body.params);
     const running = new ScriptCall(call);
     const cursor = headers["last-event-id"] || body.cursor;
-    const script = new Script(await running.parts(), { ...body, ...(cursor && { cursor }) });
+    const script = await running.script({ ...body, ...(cursor && { cursor }) });
     return await running.stream(linesOf(script.run(), frame), {
       type: isEvents ? "text/event-stream" : mediaTypes.lines,
       idle: isEvents ? ":\n" : "\n",

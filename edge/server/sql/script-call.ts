@@ -3,13 +3,17 @@
 import { encodeUtf8 } from "../../../src/bytes/unicode.ts";
 import { Fault, faultOf, granted, refusalOf, refuse, type Refusal } from "../../../src/errors.ts";
 import { SqlError } from "../../../src/sql/errors.ts";
-import type { ScriptParts } from "../../../src/sql/server/script.ts";
+import { Script, type ScriptParts } from "../../../src/sql/server/script.ts";
+import type { SqlRequest } from "../../contract/sql-lines.ts";
 import type { HttpAnswer } from "../../http/message.ts";
+import { weightOfValue } from "../object-turn.ts";
 import type { RouteContext } from "../route-context.ts";
 import { streamed } from "../streamed.ts";
 
 /** Proxies close what is silent for long, and some readers on node:http after 5 s (../impatient-readers.ts). */
 const keepAliveMs = 4_000;
+/** Of a script as trees. Less than the densest takes. */
+const treeBytesPerChar = 16;
 
 export class ScriptCall {
   readonly call: RouteContext;
@@ -39,6 +43,12 @@ export class ScriptCall {
       step: () => call.step(),
       signal: AbortSignal.any([this.#ending.signal, call.context.request.signal, closing]),
     };
+  }
+
+  /** Its trees and parameters count as held for the caller: it may wait long, for steps or for its reader. Throws SqlError. */
+  async script(request: SqlRequest): Promise<Script> {
+    this.call.keep(request.sql.length * treeBytesPerChar + weightOfValue(request));
+    return new Script(await this.parts(), request);
   }
 
   /** Ends what runs. With `why`, that is the answer's last word. */
