@@ -31,6 +31,7 @@ import { asUtf8 } from "./charset.ts";
 import { parseHeaders, parseQuery, type Values } from "./query-and-headers.ts";
 import { JsonFault, parseStrictJson } from "./json-reader.ts";
 import { KeyScope } from "./key-scope.ts";
+import { takeObjectTurn } from "./object-turn.ts";
 import { problemResponse } from "./problem.ts";
 import type { Fields, Parsed, Route } from "./route.ts";
 import type { Services } from "./services.ts";
@@ -310,6 +311,9 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
       const detail = `A body of this route may have ${limits.adminBodyBytesMax} bytes, got ${bytes.length}`;
       return refuse("body_too_large", detail);
     }
+    // A large one is kept as objects over a step.
+    const refused = this.context.turn === null ? null : await takeObjectTurn(this, bytes);
+    if (refused !== null) return refused;
     // A crowd may send its heads first, and then all bodies at once. A large one has a turn already.
     const { turn, request } = this.context;
     const waiting = turn === null ? this.services.slices.take(request) : null;
