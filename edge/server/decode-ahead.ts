@@ -29,12 +29,12 @@ const schemasMax = 32;
 
 export interface Decoding {
   readonly services: Pick<Services, "broker" | "security" | "codecs">;
-  readonly context: Pick<RequestContext, "caller">;
+  readonly context: Pick<RequestContext, "caller"> & Partial<Pick<RequestContext, "request">>;
   readonly decimalsAsBytes?: boolean | undefined;
 }
 
 interface Reading extends Decoding {
-  readonly context: Pick<RequestContext, "caller" | "turn">;
+  readonly context: Decoding["context"] & Pick<RequestContext, "turn">;
 }
 
 interface Range {
@@ -126,7 +126,11 @@ export async function decodeFirst(
   const data = schemas.flatMap((own, i) =>
     own.flatMap((schema, at) => (schema ? [{ schema, bytes: wanted[i].framed[at].payload }] : [])),
   );
-  const asker = { topic: [...new Set(wanted.map(({ topic }) => topic))].sort().join(), stepAside };
+  const asker = {
+    topic: [...new Set(wanted.map(({ topic }) => topic))].sort().join(),
+    left: reading.context.request?.signal,
+    stepAside,
+  };
   const texts = data.length === 0 ? [] : await codecs.decode(asker, data);
   // The slice may have ended between the first record's key and its value.
   if (texts.length === 1 && data.length > 1) texts.push(...(await codecs.decode(asker, [data[1]])));

@@ -13,16 +13,28 @@ export class FairQueue {
     this.#waitingMax = waitingMax;
   }
 
-  /** Rejects with what `work` throws, or with the Fault overloaded. */
-  async run<T>(owner: string, work: () => Promise<T>): Promise<T> {
+  /** Rejects with what `work` throws, with the Fault overloaded, or at once with what `unwanted` rejects with before the work has
+   *  begun: nothing of it is kept then. */
+  async run<T>(owner: string, work: () => Promise<T>, unwanted?: Promise<never>): Promise<T> {
     const own = this.#owners.get(owner) ?? { last: Promise.resolve(), waiting: 0 };
     if (own.waiting >= this.#waitingMax)
       throw new Fault("overloaded", `${own.waiting} requests wait for the schema registry`);
     this.#owners.set(owner, own);
     own.waiting += 1;
-    const enter = (): Promise<T> => (this.#line = this.#line.then(work, work));
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    let pending: typeof work | null = work;
+    const begin = async (): Promise<void> => {
+      const taken = pending;
+      pending = null;
+      if (taken !== null) resolve(await taken());
+    };
+    own.last = own.last.then(() => (this.#line = this.#line.then(begin).catch(reject)));
+    unwanted?.catch((why: unknown) => {
+      if (pending !== null) reject(why);
+      pending = null;
+    });
     try {
-      return await (own.last = own.last.then(enter, enter));
+      return await promise;
     } finally {
       if (--own.waiting === 0) this.#owners.delete(owner);
     }

@@ -34,9 +34,18 @@ export interface Asker {
   readonly stepAside: () => number;
 }
 
+export interface Reader extends Asker {
+  /** Its caller has left, or has only closed its sending side and still wants the answer: few of those may wait. */
+  readonly left?: AbortSignal | undefined;
+}
+
 export interface Writer extends Asker {
   /** What the request holds. */
   readonly heldBytes: number;
+}
+
+interface Waiter extends Asker {
+  readonly unwanted?: Promise<never>;
 }
 
 const askEncode = ((worker, job) => worker.call("encode", job)) satisfies Ask<unknown>;
@@ -50,6 +59,7 @@ export class RecordCodecs {
   readonly #slow: { readonly queue: FairQueue; readonly port: CodecPort };
   readonly #slowTopics = new Map<string, Timer>();
   readonly #backlog = new Backlog(codecLimits.backlogBytesMax);
+  readonly #leftReaders = new Backlog(codecLimits.backlogBytesMax);
   #slowBytes = 0;
 
   constructor(world: World) {
@@ -71,8 +81,9 @@ export class RecordCodecs {
   }
 
   /** A value that takes too long is a Misfit: it is in the log, and its readers must get past it. */
-  async decode(asker: Asker, data: readonly Datum[]): Promise<Decoded[]> {
-    const done = await this.#run(asker, data, askDecode);
+  async decode(asker: Reader, data: readonly Datum[]): Promise<Decoded[]> {
+    using watch = this.#watch(asker);
+    const done = await this.#run({ ...asker, unwanted: watch.unwanted }, data, askDecode);
     if (!("overdueAt" in done)) return done;
     const { overdueAt } = done;
     const before = overdueAt === 0 ? [] : await this.decode(asker, data.slice(0, overdueAt));
@@ -85,25 +96,46 @@ export class RecordCodecs {
     for (const timer of this.#slowTopics.values()) timer.cancel();
   }
 
+  /** `unwanted` rejects when the reader has left, and too many such wait. */
+  #watch({ topic, left }: Reader): Disposable & { readonly unwanted: Promise<never> } {
+    const { promise: unwanted, reject } = Promise.withResolvers<never>();
+    let place: Disposable | undefined;
+    const leave = (): void => {
+      try {
+        place = this.#leftReaders.enter(topic, codecLimits.countedBytesMax);
+      } catch (thrown) {
+        reject(thrown);
+      }
+    };
+    if (left?.aborted === true) leave();
+    else left?.addEventListener("abort", leave);
+    const end = (): void => {
+      left?.removeEventListener("abort", leave);
+      place?.[Symbol.dispose]();
+    };
+    return { unwanted, [Symbol.dispose]: end };
+  }
+
   async #run<T extends object>(
-    asker: Asker,
+    asker: Waiter,
     data: readonly Datum[],
     ask: Ask<T>,
   ): Promise<T | Overdue> {
     const { topic } = asker;
-    const fast = await this.#fast.queue.run(topic, async () => {
+    const tryFast = async (): Promise<T | null> => {
       if (this.#slowTopics.has(topic)) return null;
       const done = await this.#fast.port.run(data, ask);
       if (!("overdueAt" in done)) return done;
       const forget = (): void => void this.#slowTopics.delete(topic);
       this.#slowTopics.set(topic, this.#world.setTimer(codecLimits.slowForMs, forget));
       return null;
-    });
+    };
+    const fast = await this.#fast.queue.run(topic, tryFast, asker.unwanted);
     return fast ?? (await this.#runSlowly(asker, data, ask));
   }
 
   async #runSlowly<T>(
-    { topic, stepAside }: Asker,
+    { topic, stepAside, unwanted }: Waiter,
     data: readonly Datum[],
     ask: Ask<T>,
   ): Promise<T | Overdue> {
@@ -113,10 +145,11 @@ export class RecordCodecs {
     const deadline = this.#world.monotonic() + 4 * codecLimits.slowMsMax;
     this.#slowBytes += bytes;
     try {
-      return await this.#slow.queue.run(topic, () => {
+      const trySlowly = (): Promise<T | Overdue> => {
         if (this.#world.monotonic() > deadline) throw crowded();
         return this.#slow.port.run(data, ask);
-      });
+      };
+      return await this.#slow.queue.run(topic, trySlowly, unwanted);
     } finally {
       this.#slowBytes -= bytes;
     }

@@ -76,3 +76,17 @@ test("the writes that wait are bounded, and one topic leaves room to the others"
   expect((await Promise.all(crowd)).filter((code) => code === "done")).toHaveLength(384);
   expect([await other, await encode("a")]).toEqual(["done", "done"]);
 });
+
+test("few reads wait whose callers have left, and those who stay are not refused", async () => {
+  openCodecs();
+  const [data, leaving] = [[datumOf("AVRO", '"int"', "2")], new AbortController()];
+  const crowd = (left: AbortSignal) =>
+    Array.from({ length: 300 }, () =>
+      codeOf(codecs.decode({ topic: "a", left, stepAside: () => 0 }, data)),
+    );
+  const all = [crowd(leaving.signal), crowd(new AbortController().signal)];
+  leaving.abort();
+  const outcomes = await Promise.all(all.map((one) => Promise.all(one)));
+  const done = outcomes.map((codes) => codes.filter((code) => code === "done").length);
+  expect(done).toEqual([186, 300]);
+});
