@@ -145,7 +145,7 @@ export async function coordinatorOf(
 ): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal> {
   const log = await logOf(parts, name, key);
   if ("ok" in log) return log;
-  const nodeId = await log.finder.find(findMs);
+  const nodeId = await log.finder.findAnew(findMs);
   return typeof nodeId === "number" ? { ok: true, nodeId } : nodeId;
 }
 

@@ -119,6 +119,12 @@ export class LeaderFinder {
     }
   }
 
+  /** find(), for who only names the leader to a client: no refusal would ever correct what an answer said last. */
+  findAnew(timeoutMs: number): Promise<number | Refusal> {
+    if (this.here === null) this.#leaderHint = null;
+    return this.find(timeoutMs);
+  }
+
   /** The replica here may have heard of another leader, or the node stops: who searches looks again. */
   heard(): void {
     if (this.#waiting !== null) for (const wake of this.#waiting) wake(null);
