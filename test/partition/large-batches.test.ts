@@ -202,8 +202,9 @@ test("a search does not wait behind those of another partition", async () => {
 
 test("searches beyond a partition's line are refused, and those of another partition are not", async () => {
   for (const partition of [0, 1]) await produce(batchOf([record({})]), {}, partition);
+  const { records } = node.broker;
   const search = async (partition: number) =>
-    (await node.broker.records.listOffsets([{ topic: "t", partition, at: { timestamp: 0 } }]))[0];
+    (await records.listOffsets([{ topic: "t", partition, at: { timestamp: 0 } }]))[0];
   const crowd = Array.from({ length: searchesPerPartitionMax + 1 }, () => search(0));
   expect(await search(1)).toMatchObject({ ok: true, offset: 0 });
   expect((await Promise.all(crowd)).filter(({ ok }) => !ok)).toMatchObject([
