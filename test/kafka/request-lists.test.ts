@@ -37,6 +37,24 @@ test("DescribeConfigs describes a thousand groups, and refuses further ones alon
   expect(errors.slice(999)).toEqual([0, 42, 0]);
 });
 
+test("DescribeConfigs tells each topic its own configs, though equal ones share a list", async () => {
+  await using client = await WireClient.connect(broker.kafka);
+  const values = ["1000", "2000", "1000"];
+  for (const [at, ms] of values.entries())
+    await broker.createTopic(`own-${at}`, { configs: { "retention.ms": ms } });
+  const resources = values.map((_, at) => ({
+    resourceType: 2,
+    resourceName: `own-${at}`,
+    configurationKeys: ["retention.ms"],
+  }));
+  const { results } = await client.ask({
+    name: "DescribeConfigs",
+    version: 4,
+    body: { resources },
+  });
+  expect(results).toMatchObject(values.map((value) => ({ configs: [{ value }] })));
+});
+
 test("a request with too many elements ends its connection", async () => {
   await using client = await WireClient.connect(broker.kafka);
   const body = { groups: times(limits.kafkaRequestElementsMax + 1, "") };

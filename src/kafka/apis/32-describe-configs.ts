@@ -17,6 +17,12 @@ const tooManyGroups = {
   detail: `One request describes ${groupsMax} groups at most`,
 };
 
+const sharedListsMax = 100;
+
+type ToldConfig = Omit<DescribedConfig, "documentation"> & {
+  readonly documentation: string | null;
+};
+
 export const describeConfigs = api({
   key: 32,
   name: "DescribeConfigs",
@@ -51,6 +57,8 @@ export const describeConfigs = api({
     }),
   },
   handle: async ({ resources, includeSynonyms, includeDocumentation }, call) => {
+    // Most topics have the same configs. With a list for each, twenty requests about 10,000 topics took 500 MB.
+    const lists = new Map<string, readonly ToldConfig[]>();
     let groupsLeft = groupsMax;
     const ofGroup = (name: string) => (groupsLeft-- > 0 ? groupConfigs(name, call) : tooManyGroups);
     return {
@@ -65,11 +73,15 @@ export const describeConfigs = api({
             return { ...resource, errorCode: found.error, errorMessage: found.detail, configs: [] };
           const named = new Set(keys);
           const wanted = named.size === 0 ? found : found.filter((one) => named.has(one.name));
-          const configs = wanted.map((one) => ({
-            ...one,
-            synonyms: includeSynonyms ? one.synonyms : [],
-            documentation: includeDocumentation ? one.documentation : null,
-          }));
+          const key = JSON.stringify(wanted);
+          const configs =
+            lists.get(key) ??
+            wanted.map((one) => ({
+              ...one,
+              synonyms: includeSynonyms ? one.synonyms : [],
+              documentation: includeDocumentation ? one.documentation : null,
+            }));
+          if (lists.size < sharedListsMax) lists.set(key, configs);
           return { ...resource, errorCode: 0, configs };
         },
         // A topic has some thirty configs.
