@@ -140,7 +140,9 @@ export class ClusterClient {
   /** What somebody should look after, as /readyz tells it. */
   async warnings(): Promise<readonly string[]> {
     const json = await this.#ask("/readyz", "leaders", { accept: [503] });
-    return isObject(json) && Array.isArray(json.warnings) ? json.warnings.map(String) : [];
+    if (!isObject(json)) return [];
+    const full = json.storageFull === true ? ["This node's disk is full: it takes no records"] : [];
+    return [...full, ...(Array.isArray(json.warnings) ? json.warnings.map(String) : [])];
   }
 
   /** The first ones by name. */

@@ -22,6 +22,7 @@ function openDoor(told: {
   leader?: number | null;
   level?: object;
   warnings?: string[];
+  storageFull?: true;
 }) {
   const asked: Asked[] = [];
   const members = [
@@ -52,7 +53,10 @@ function openDoor(told: {
       if (pathname === "/v1/cluster/partitions")
         return Response.json({ items, total: items.length });
       if (pathname === "/readyz")
-        return Response.json({ warnings: told.warnings }, { status: 503 });
+        return Response.json(
+          { warnings: told.warnings, storageFull: told.storageFull },
+          { status: 503 },
+        );
       const text = await request.text();
       asked.push({
         line: `${request.method} ${pathname}${search}`,
@@ -99,6 +103,13 @@ describe("cluster status", () => {
     expect(out).toContain("  a-1: NO LEADER");
     expect(out).not.toContain("a-0");
     expect(code).toBe(1);
+  });
+
+  test("warns of the node's full disk, though all partitions are led", async () => {
+    const { url } = openDoor({ storageFull: true });
+    expect((await runLine(`cluster status --url ${url}`)).out).toContain(
+      "WARNING: This node's disk is full",
+    );
   });
 
   test("shows the node's warnings, also while it is not ready", async () => {
