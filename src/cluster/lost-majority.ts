@@ -6,7 +6,7 @@
 //   no copy   may do anything    the node is a member and silent: it may come back
 //             nothing            the node was removed from the cluster
 //
-// Promise: pure; a log counts as lost only where no return of a silent member could help, so that nobody gives up records
+// Promise: pure, but for standingOf(), which reads the journal; a log counts as lost only where no return of a silent member could help, so that nobody gives up records
 // that a restart would bring back. Left to others: what becomes of a lost one (recovery.ts).
 
 import { decodeConfiguration } from "../consensus/configuration.ts";

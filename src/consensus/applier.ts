@@ -30,7 +30,7 @@ import { openFirst, partsToStore, type NumberedPart } from "./state-parts.ts";
 
 const pageBytesMax = 1024 * 1024;
 /** A page's bytes say nothing of its work: a thousand small commits of a wide group took seconds. So entries are applied for `ms`,
- *  with a look at the clock behind each `sliceEntries`. The simulator, whose clock stands still meanwhile, sets them to 0 and 1. */
+ *  with a look at the clock behind each `sliceEntries`. The simulator's clock stands still meanwhile, so one test of it sets 0 and 1. */
 export const applyTurn = { ms: 10, sliceEntries: 8 };
 const knownKinds: ReadonlySet<number> = new Set(Object.values(entryKinds));
 

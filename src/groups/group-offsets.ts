@@ -95,8 +95,8 @@ function rebuilt(topic: TopicOffsets, changes: readonly OffsetChange[]): TopicOf
   return merged(kept, sorted);
 }
 
-/** `changes`: by partition, one for each. Rows between them are copied in blocks: a start applies thousands of small commits in
- *  one turn, and an object for each of 10,000 rows took milliseconds a commit. */
+/** `changes`: by partition, one for each. Rows between them are copied in blocks: a start applies thousands of small commits,
+ *  and an object for each of 10,000 rows took milliseconds a commit. */
 function merged(topic: TopicOffsets, changes: readonly OffsetChange[]): TopicOffsets | null {
   const { topicId, columns: before, metadata } = topic;
   let length = before.length / width;

@@ -1,7 +1,7 @@
 // How many searches for a record may wait at a node.
 //
 // Why: a search of a few bytes may have to unpack 64 MiB, and stays in line when its caller has left. Callers that came and went
-// for 25 s left a million and a half of them, which took 800 MB.
+// for 25 s took a node to 978 MB.
 //
 // Promise: a partition at which nobody searches always takes one, so a crowd at some partitions refuses nobody at the others.
 // Left to others: the order of those that wait (reader.ts).

@@ -57,7 +57,7 @@ export const describeConfigs = api({
     }),
   },
   handle: async ({ resources, includeSynonyms, includeDocumentation }, call) => {
-    // Most topics have the same configs. With a list for each, twenty requests about 10,000 topics took 500 MB.
+    // Most topics have the same configs. With a list for each, twenty requests about 10,000 topics took a node to 565 MB.
     const lists = new Map<string, readonly ToldConfig[]>();
     let groupsLeft = groupsMax;
     const ofGroup = (name: string) => (groupsLeft-- > 0 ? groupConfigs(name, call) : tooManyGroups);
