@@ -38,6 +38,7 @@ import {
   type HeadFault,
   type RequestHead,
 } from "./request-head.ts";
+import type { UploadQueue } from "./upload-queue.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import type { TurnBudget } from "../../src/turn-budget.ts";
 
@@ -45,6 +46,7 @@ import type { TurnBudget } from "../../src/turn-budget.ts";
 export interface ConnectionParts extends PacingParts {
   readonly answer: (request: HttpRequest) => Answering;
   readonly crowd: Crowd;
+  readonly uploads: UploadQueue;
   /** Monotonic ms. */
   readonly now: () => number;
   /** Calls back in the next turn of the event loop. */
@@ -134,6 +136,10 @@ export class Connection implements Member {
     return this.#exchange === null ? 0 : (this.#body?.sentBytes ?? 0);
   }
 
+  get awaitsSender(): boolean {
+    return !this.#isPaused && this.#body?.isWhole === false;
+  }
+
   /** For small requests. */
   get steadyBudget(): TurnBudget {
     return this.#pacing.budgets.budget;
@@ -181,7 +187,8 @@ export class Connection implements Member {
     if (bytes > 0) this.#parts.held.take(this, bytes);
     else if (this.#isHolding) this.#parts.held.leave(this);
     this.#isHolding = bytes > 0;
-    const isFull = this.#state === "open" && (input > headBytesMax || this.#body?.isFull === true);
+    const isBodyFull = this.#body?.isFull === true || this.#parts.uploads.isWaiting(this);
+    const isFull = this.#state === "open" && (input > headBytesMax || isBodyFull);
     if ((isFull || this.#pacing.isHeldBack) === this.#isPaused) return;
     this.#isPaused = !this.#isPaused;
     if (this.#isPaused) this.#wire.pause();
@@ -232,6 +239,7 @@ export class Connection implements Member {
     this.#state = "closed";
     this.#pacing.close();
     this.#parts.held.leave(this);
+    this.#parts.uploads.leave(this);
     this.#body?.close();
     if (this.#input !== null) freeBytes(this.#input);
     this.#input = null;
@@ -325,6 +333,8 @@ export class Connection implements Member {
   #fill(body: IncomingBody): boolean {
     const input = this.#input;
     const taken = input === null ? 0 : body.fill(input);
+    if (taken > 0 && body.heldBytes >= smallBytesMax)
+      this.#parts.uploads.received(this, { bytes: taken, left: body.left });
     this.#input = input === null || taken < 0 ? null : rest(input, taken);
     if (taken < 0) this.#isHalfClosed = true;
     if (body.isWhole) return true;
@@ -413,6 +423,7 @@ export class Connection implements Member {
     const body = head.bodyBytes === 0 ? null : new IncomingBody(head.bodyBytes, this);
     if (body !== null && !this.#fill(body))
       return this.#refuse({ status: 400, detail: "The chunked encoding of the body is malformed" });
+    if (body !== null) body.hasNoRoom = this.#parts.uploads.hasNoRoomFor(this);
     this.#body = body;
     const exchange = new Exchange(head, body, this);
     this.#exchange = exchange;
@@ -531,9 +542,10 @@ export class Connection implements Member {
     this.answers += 1;
     this.#exchange = null;
     this.#headBytes = 0;
+    this.#parts.uploads.leave(this);
+    this.#body?.cancel();
     // What was sent ahead of an answer that ends the connection is not begun.
     if (!keep) return this.close();
-    this.#body?.cancel();
     this.counted();
     this.dueAt = this.#parts.now() + waits.idleMs;
     if (this.#input !== null || this.#isHalfClosed) this.#advanceLater();

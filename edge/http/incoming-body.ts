@@ -30,6 +30,7 @@ interface Sender {
 export class IncomingBody implements HttpBody {
   /** All that has come and has no answer yet. */
   sentBytes = 0;
+  hasNoRoom = false;
   readonly #sender: Sender;
   readonly #chunks: ChunkedDecoder | null;
   /** Bytes that have yet to come; of no meaning with chunks. */

@@ -31,6 +31,8 @@ export interface HttpRequest {
 }
 
 export interface HttpBody {
+  /** Too many uploads wait (upload-queue.ts): its request is to be refused before it begins. */
+  readonly hasNoRoom?: boolean;
   /** All of it, when it is here and nothing was taken; null: read() brings it. Owned by the caller. */
   whole(): Uint8Array | null;
   /** The next bytes, owned by the caller; null at the end. Rejects when the body breaks off. */

@@ -17,6 +17,7 @@ import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
 import type { Budgets } from "./pacing.ts";
 import { SlowedSenders } from "./slowed-senders.ts";
+import { UploadQueue } from "./upload-queue.ts";
 import { costsMax } from "../../src/sockets/turn-costs.ts";
 import { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
@@ -67,6 +68,7 @@ export class HttpServer {
       ofUsers: budgets(),
       ofLikelyUsers: budgets(),
       userAddresses: new UserAddresses(),
+      uploads: new UploadQueue(world, held),
       slowed: new SlowedSenders(world, held),
       date: new DateText(() => world.now()),
       isStopping: () => this.#stopping,

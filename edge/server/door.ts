@@ -240,6 +240,8 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
   const context = openRequest(services, request);
   const refused = refusedAtGate(services, context, routeOf);
   if (refused !== null) return finish(services, context, atGate, { refused });
+  if (request.body?.hasNoRoom === true)
+    return finish(services, context, atGate, { refused: crowded });
   const route = isHealthCheck(context)
     ? routeOf("GET", "/readyz")
     : routeOf(request.method, context.path);

@@ -128,6 +128,10 @@ export class Crowd {
     this.#usualMax = this.#max();
   }
 
+  get max(): number {
+    return this.#max();
+  }
+
   get taken(): number {
     return this.#users.amount + this.#strangers.amount;
   }

@@ -5,6 +5,7 @@ import { Buffer } from "node:buffer";
 import { Connection, type ConnectionParts } from "../../../edge/http/connection.ts";
 import type { HttpRequest } from "../../../edge/http/message.ts";
 import { SlowedSenders } from "../../../edge/http/slowed-senders.ts";
+import { UploadQueue } from "../../../edge/http/upload-queue.ts";
 import { Rounds } from "../../../src/rounds.ts";
 import { Crowd } from "../../../src/sockets/crowd.ts";
 import type { Wire } from "../../../src/sockets/listen.ts";
@@ -30,6 +31,7 @@ const partsWith = (own: object): ConnectionParts =>
     held: new Crowd(Infinity),
     now: () => 0,
     slowed: slowedSenders(),
+    uploads: new UploadQueue(systemWorld, new Crowd(Infinity)),
     userAddresses: new UserAddresses(),
     ...own,
   }) as unknown as ConnectionParts;

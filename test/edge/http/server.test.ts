@@ -133,7 +133,7 @@ describe.each(runtimes)("on %s", (_, bind) => {
     });
 
     test("of an address that sends more than can be kept is read by the clock, and nobody else waits for that", async () => {
-      let kept = 0;
+      let [stalled, kept] = [0, 0];
       listen(
         async (request) => {
           const { body, target } = request;
@@ -145,6 +145,7 @@ describe.each(runtimes)("on %s", (_, bind) => {
           ) {
             body!.keep((bytes += piece.length));
             if (target === "/second") kept = bytes;
+            else stalled = bytes;
           }
           return echo({ ...request, method: "POST", target, body: null });
         },
@@ -152,6 +153,9 @@ describe.each(runtimes)("on %s", (_, bind) => {
       );
       const [first, second, other] = [line(), line(), line()];
       first.socket.write(post("/first", "x".repeat(1_000_000)).slice(0, -1));
+      await until(() => stalled === 999_999, "the first body");
+      // Its turn among the uploads lapses.
+      world.advance(1_000);
       second.socket.write(post("/second", "x".repeat(8_000_000)));
       await until(() => first.closed, "room to be made");
       other.send("GET /other HTTP/1.1\r\nHost: x\r\n\r\n".repeat(100));
