@@ -7,6 +7,7 @@ import type { Right } from "../../src/authorize.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { hasKey, rowsFor } from "../../src/security/rights.ts";
+import { eventSourceFields } from "./event-source.ts";
 import { wantsBatches } from "./record-batches.ts";
 import { beginsWith, type RecordFilter, type WantedKey } from "./record-filter.ts";
 import type { RecordInput } from "./record-json.ts";
@@ -16,7 +17,8 @@ type Call = Pick<RouteContext, "route" | "caller" | "topic" | "services">;
 
 const parameters: ReadonlySet<string> = new Set(
   [
-    "from last timestamp cursor before lastEventId Last-Event-ID ticket",
+    ...Object.keys(eventSourceFields),
+    "from last timestamp cursor before ticket",
     "key keyPrefix header where as decode fields isolation maxRecords maxBytes minBytes waitMs",
     "acks keyBase64 receipts each hub.challenge hub.mode hub.verify_token",
   ].flatMap((names) => names.split(" ")),

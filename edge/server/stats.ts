@@ -6,6 +6,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import type { TopicEnds, TopicWritten, Written } from "../../src/broker/stats.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { mediaTypes } from "../contract/names.ts";
+import { eventSourceFields } from "./event-source.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
@@ -42,7 +43,7 @@ const statsFields = {
   limit: { schema: { type: "integer", minimum: 1, maximum: historiesMax, default: historiesMax } },
 } as const satisfies Fields;
 
-const liveFields = { topic: topicField } as const satisfies Fields;
+const liveFields = { topic: topicField, ...eventSourceFields } as const satisfies Fields;
 
 export const statsRoutes: readonly Route[] = [
   route({

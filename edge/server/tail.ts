@@ -5,6 +5,7 @@ import { refuse } from "../../src/errors.ts";
 import type { HttpAnswer, LiveBody, LiveLine, LiveSource } from "../http/message.ts";
 import { problemOf } from "./problem.ts";
 import { headerNames, mediaTypes, retryLine } from "../contract/names.ts";
+import { eventSourceFields, lastEventIdOf } from "./event-source.ts";
 import { withCommentsIfImpatient } from "./impatient-readers.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -33,19 +34,12 @@ export const tailHeaders = {
   },
 } as const satisfies Fields;
 
-/** EventSource libraries that cannot set headers put it into the query, some again at each reconnect. */
-const lastEventIdField = {
-  schema: { type: "string", description: "As the header Last-Event-ID; the last one counts" },
-  repeated: true,
-} as const;
-
 export const tailFields = {
   ...readFields,
   ticket: {
     schema: { type: "string", description: "From POST /v1/tickets, in place of Authorization" },
   },
-  lastEventId: lastEventIdField,
-  "Last-Event-ID": lastEventIdField,
+  ...eventSourceFields,
 } as const satisfies Fields;
 
 type TailCall = RouteContext<typeof tailFields, typeof tailHeaders>;
@@ -88,10 +82,9 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   if (filter !== null && "ok" in filter) return call.refuse(filter);
   const shown = shownAs(call.query);
   if (!shown.ok) return call.refuse(shown);
-  const resumed = lastEventId === undefined || lastEventId === "" ? null : lastEventId;
   const start = await resolveStart(services, {
     view,
-    query: resumed === null ? call.query : cursorOnly(resumed),
+    query: lastEventId === undefined ? call.query : cursorOnly(lastEventId),
     partitions: askedPartitions(-1, call.query.partition),
     otherwise: "latest",
     filter,
@@ -112,11 +105,6 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const subject = { topic, topicId, as: shown.as, decodeFor, isolation, filter, partitions };
   const body: LiveBody = (line) => follow(call, line, { subject, positions });
   return respondWithEvents(call, whileAllowed(call, body));
-}
-
-function lastEventIdOf({ header, query }: TailCall): string | undefined {
-  const asked = query.lastEventId ?? query["Last-Event-ID"];
-  return header[headerNames.lastEventId] ?? asked?.at(-1);
 }
 
 /** What Last-Event-ID says wins over the query's own start. */

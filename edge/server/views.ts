@@ -8,6 +8,7 @@ import { topicOfView, usualRowsMax, viewTopicPrefix } from "../../src/views/tabl
 import type { Views } from "../../src/views/views.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { HttpAnswer } from "../http/message.ts";
+import { eventSourceFields, lastEventIdOf } from "./event-source.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { listFields } from "./topics.ts";
@@ -42,6 +43,7 @@ const tailFields = {
       description: "From POST /v1/tickets for the topic view.NAME, in place of Authorization",
     },
   },
+  ...eventSourceFields,
 } as const satisfies Fields;
 
 const tailHeaders = {
@@ -144,7 +146,7 @@ async function tailView(
   if (refusal !== null) return call.refuse(refusal);
   const { where, order, limit } = call.query;
   const views = await viewsOf(call);
-  const cursor = call.header[headerNames.lastEventId] ?? call.query.cursor;
+  const cursor = lastEventIdOf(call) ?? call.query.cursor;
   // What is wrong with the request is told as an answer, which stops an EventSource from coming back.
   const { principal } = call.caller;
   const tail = await views.tail(call.name, { where, order, limit, cursor, principal });

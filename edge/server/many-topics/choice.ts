@@ -9,7 +9,7 @@ import { limits } from "../../../src/limits.ts";
 import { compilePattern } from "../../../src/name-pattern.ts";
 import { isInternalTopic } from "../../../src/cluster/topic-names.ts";
 import { readCursor } from "../../../src/records/cursor.ts";
-import { headerNames } from "../../contract/names.ts";
+import { lastEventIdOf } from "../event-source.ts";
 import { KeyScope } from "../key-scope.ts";
 import { resolveStart, tooManyToTail, unknownTopic, type StartQuery } from "../positions.ts";
 import { filterOf } from "../record-filter.ts";
@@ -170,8 +170,9 @@ function matcherOf(pattern: string): (name: string) => boolean {
 }
 
 /** By topic id; null: the request does not go on at a cursor. Last-Event-ID wins over the query's own start. */
-function cursorsOf({ header, query }: ManyTopicsCall): ReadonlyMap<string, string> | null {
-  const resumed = header[headerNames.lastEventId] || undefined;
+function cursorsOf(call: ManyTopicsCall): ReadonlyMap<string, string> | null {
+  const { query } = call;
+  const resumed = lastEventIdOf(call);
   const text = resumed ?? query.cursor;
   if (text === undefined) return null;
   if (resumed === undefined && (query.from ?? query.last ?? query.timestamp) !== undefined)

@@ -1,6 +1,7 @@
 // GET /v1/tail: one tail of many topics, by WebSocket or as server-sent events. The route; the rest is loaded at its first call.
 
 import { headerNames, mediaTypes } from "../../contract/names.ts";
+import { eventSourceFields } from "../event-source.ts";
 import { readFields } from "../positions.ts";
 import type { RouteContext } from "../route-context.ts";
 import { route, type Fields } from "../route.ts";
@@ -30,6 +31,7 @@ const query = {
     },
   },
   ticket: tailFields.ticket,
+  ...eventSourceFields,
 } as const satisfies Fields;
 
 export type ManyTopicsCall = RouteContext<typeof query, typeof tailHeaders>;

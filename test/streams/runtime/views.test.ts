@@ -131,6 +131,19 @@ test("tails make their events in steps, and share what they may remember of thei
   expect(looks.mock.lastCall?.[1]).toBe(512 * 1_024);
 }, 30_000);
 
+test("a polyfill's tail goes on at the id in its query", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("products", priced({ kettle: 30 }));
+  await dealtWith(rig.run({ graph: shop().graph }), 1);
+  const url = `${rig.broker.url}/v1/views/products/tail?lastEventId=`;
+  await using first = new LiveView<Product>({ url: () => url });
+  await shows(first, { kettle: 30 });
+  await first.disconnect();
+  await using second = new LiveView<Product>({ url: () => url + encodeURIComponent(first.cursor) });
+  await rig.broker.send("products", priced({ mug: 5 }));
+  await shows(second, { mug: 5 });
+}, 30_000);
+
 test("a tail goes on at another node with what it has missed, and after a reset with all rows", async () => {
   await using cluster = await startCluster({ nodes: 2 });
   await using rig = await Rig.start();
