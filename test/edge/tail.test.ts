@@ -213,18 +213,19 @@ describe("GET .../tail", () => {
   });
 });
 
-test.each(["/v1/topics/t/tail", "/v1/tail?topic=t"])(
-  "%s is never silent for the 5 s after which node:http times out",
-  async (path) => {
-    const headers = { accept: "text/event-stream" };
-    const events = new EventReader(await node.send(`GET ${path}`, { headers }));
-    open.push(events);
-    await events.next();
-    for (let i = 0; i < 3; i++) {
-      const comment = events.bytes();
-      await settle();
-      node.world.advance(4_000);
-      expect(await comment).toStartWith(":\n");
-    }
-  },
-);
+test.each<[string, Record<string, string>]>([
+  ["/v1/topics/t/tail", { accept: "text/event-stream" }],
+  ["/v1/tail?topic=t", { accept: "text/event-stream" }],
+  ["/v1/topics/t/tail", { "user-agent": "python-httpx/0.28.1" }],
+  ["/v1/tail?topic=t", { "user-agent": "okhttp/4.12.0" }],
+])("%s is never silent for 5 s to a reader that sends %j", async (path, headers) => {
+  const events = new EventReader(await node.send(`GET ${path}`, { headers }));
+  open.push(events);
+  await events.next();
+  for (let i = 0; i < 3; i++) {
+    const comment = events.bytes();
+    await settle();
+    node.world.advance(4_000);
+    expect(await comment).toStartWith(":\n");
+  }
+});
