@@ -48,8 +48,15 @@ export const webhookShapes = {
   ),
   Webhook: webhook,
   WebhookAnswer: {
-    description: "As of any write; or the echo of monday.com's challenge",
-    anyOf: [ref("WriteAnswer"), answer({ challenge: text })],
+    description:
+      "As of any write; the echo of a challenge (monday.com, Event Grid, Smartsheet); or what Firehose wants",
+    anyOf: [
+      ref("WriteAnswer"),
+      answer({ challenge: text }),
+      answer({ validationResponse: text }),
+      answer({ smartsheetHookResponse: text }),
+      answer({ requestId: text, timestamp: { type: "integer" } }),
+    ],
   },
   WebhookList: answer({ items: listOf(webhook) }),
 } as const satisfies Record<string, Schema>;

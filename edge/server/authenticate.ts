@@ -44,6 +44,9 @@ function credentialOf(
   const check = (text: string, use: TokenUse) =>
     services.security.authenticate(text, context.request.ip, request, use);
   if (authorization === undefined) {
+    // Firehose can set no Authorization.
+    const key = context.headers["x-amz-firehose-access-key"];
+    if (key && takesBasic(services, context, route)) return check(key, "bearer");
     const ticket =
       "ticket" in route.query ? new URLSearchParams(context.search).get("ticket") : null;
     if (ticket !== null) return check(ticket, "ticket");

@@ -31,7 +31,7 @@ export const webhookRoutes: readonly Route[] = [
     byKey: true,
     byNameOnly: true,
     takesBasic: true,
-    // Meta, Strava and WebSub's hubs; Dropbox. Each sends more beside it, Meta everything in two spellings.
+    // Meta and WebSub's hubs; Dropbox. Each sends more beside it, Meta everything in two spellings.
     query: { ...webhookQuery, "hub.challenge": echoed, challenge: echoed },
     takesAnyQuery: true,
     headers: {},

@@ -10,7 +10,8 @@ import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields } from "./route.ts";
 import { traceField } from "./traces.ts";
-import { echoOf } from "./webhook-challenges.ts";
+import { acknowledge } from "./webhook-acknowledgements.ts";
+import { announcesChallenge, echoOf } from "./webhook-challenges.ts";
 import { webhookLines, webhookRecord } from "./webhook.ts";
 import {
   answers,
@@ -61,7 +62,7 @@ export const writeWebhook = route({
     200: {
       ...answers[200],
       shape: "WebhookAnswer",
-      also: { ...answers[200].also, [mediaTypes.text]: null },
+      also: { ...answers[200].also, [mediaTypes.text]: null, "text/xml": null },
     },
   },
   handle: (call) => handleWebhook(call as unknown as WriteCall, call.query.each ?? "body"),
@@ -71,10 +72,12 @@ export const writeWebhook = route({
 async function handleWebhook(call: WriteCall, each: "body" | "line" | "item"): Promise<HttpAnswer> {
   const refused = refusedOptions(call) ?? (each === "body" ? null : notOfLines(call));
   if (refused !== null) return call.refuse(refused);
-  if (each === "body") return await writeWebhookBody(call, await call.body());
+  if (each === "body" || announcesChallenge(call.context.headers))
+    return await writeWebhookBody(call, await call.body());
   const lines = webhookLines(call, each);
   if ("ok" in lines) return call.refuse(lines);
-  return writeLines(call, { ...planOf(call), ...lines, receipts: "summary", atEnd: true });
+  const plan = { ...planOf(call), ...lines, receipts: "summary", atEnd: true } as const;
+  return acknowledge(call, await writeLines(call, plan));
 }
 
 /** As one record; a challenge is echoed. `routed` is of the route writeWebhook. */
@@ -86,7 +89,8 @@ export async function writeWebhookBody(
   const echo = body instanceof Uint8Array ? echoOf(call.context, body) : null;
   if (echo === null || echo.mayBeEvent) {
     const written = await writeWhole(call, webhookRecord, body);
-    if (echo === null || written.status !== 200) return written;
+    if (echo === null || written.status !== 200) return acknowledge(call, written);
   }
+  Object.assign(call.context.ownHeaders, echo.headers);
   return respond(call.context, { status: 200, type: echo.type }, echo.text);
 }

@@ -133,6 +133,18 @@ test("secrets are neither shown nor stored, and the rights are the owner's", asy
   expect((await send("{}")).status).toBe(404);
 });
 
+test("Firehose gives its key in a header of its own, which counts only at a webhook", async () => {
+  const post = async (path: string, key: string) => {
+    const headers = { "x-amz-firehose-access-key": key };
+    return (
+      await fetch(`${node.url}/v1/topics/hose/${path}`, { method: "POST", body: "1", headers })
+    ).status;
+  };
+  expect(await post("webhook", node.admin)).toBe(200);
+  expect(await post("webhook", `${node.admin}x`)).toBe(401);
+  expect(await post("records", node.admin)).toBe(401);
+});
+
 test("a sender that has only a URL for its credentials gives its key as a password, when it is asked for one", async () => {
   const post = (path: string, key?: string) =>
     fetch(`${node.url}/v1/topics/basic/${path}`, {
