@@ -38,6 +38,8 @@ export function bodyEncoding(header: string | undefined): BodyEncoding | null | 
   // Java clients often put the charset here.
   if (["identity", "", "none", "utf-8", "utf8"].includes(name)) return null;
   if (name === "gzip" || name === "x-gzip") return "gzip";
+  // OpenTelemetry's Collector.
+  if (name === "zlib") return "deflate";
   if (name === "zstd" || name === "deflate") return name;
   const detail = `Content-Encoding must be identity, gzip, zstd or deflate, got ${clipped(name)}`;
   return refuse("unsupported_media_type", detail);

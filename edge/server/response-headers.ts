@@ -57,11 +57,16 @@ export class ResponseHeaders {
   }
 }
 
-/** Python's `requests` reads text without a charset as Latin-1, and cuts a line at the second byte of "Å". Not for all callers: the
- *  manual of Microsoft's fetch-event-source has its users compare the whole type. */
+/** By media type, the User-Agent that reads it as Latin-1 unless a charset is named. */
+const latin1Readers: ReadonlyMap<string, string> = new Map([
+  [mediaTypes.events, "python-requests"],
+  [mediaTypes.json, "WindowsPowerShell"],
+]);
+
+/** Not for all callers: the manual of Microsoft's fetch-event-source has its users compare the whole type. */
 function labelled(type: string, asked: HeaderTable): string {
-  const readsLatin1 =
-    type === mediaTypes.events && asked["user-agent"]?.includes("python-requests");
+  const reader = latin1Readers.get(type);
+  const readsLatin1 = reader !== undefined && asked["user-agent"]?.includes(reader);
   return readsLatin1 ? `${type}; charset=utf-8` : type;
 }
 

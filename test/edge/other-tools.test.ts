@@ -29,6 +29,7 @@ test.each([
   ["application/json", "identity", Buffer.from(`\uFEFF${json}`, "utf16le")],
   ["application/json", "deflate", deflateSync(json)],
   ["application/ndjson", "deflate", deflateSync(line)],
+  ["application/json", "zlib", deflateSync(json)],
   ["application/json", "deflate", deflateRawSync(json)],
   ["application/ndjson", "deflate", deflateRawSync(line)],
   ["application/json", "gzip", Buffer.concat([gzipSync(json)], 256)],
@@ -364,7 +365,9 @@ test.each([
   ["/v1/topics/t/tail", "python-requests/2.32.3", "text/event-stream; charset=utf-8"],
   ["/v1/tail?topic=t", "python-requests/2.32.3", "text/event-stream; charset=utf-8"],
   ["/v1/topics/t/tail", "Mozilla/5.0", "text/event-stream"],
-])("the events of %s come to %s as %s", async (path, agent, type) => {
+  ["/v1/topics/t/records", "Mozilla/5.0 WindowsPowerShell/5.1", "application/json; charset=utf-8"],
+  ["/v1/topics/t/records", "python-requests/2.32.3", "application/json"],
+])("the answer of %s comes to %s as %s", async (path, agent, type) => {
   const response = await node.send(`GET ${path}`, { headers: { "user-agent": agent } });
   await response.body!.cancel();
   expect(response.headers.get("content-type")).toBe(type);
