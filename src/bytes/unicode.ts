@@ -37,6 +37,11 @@ export function utf16Of(bytes: Uint8Array): "utf-16le" | "utf-16be" | null {
   return bytes[0] === 0xfe && bytes[1] === 0xff ? "utf-16be" : null;
 }
 
+/** The text of a file that a person has written, without its byte order mark: UTF-8, or the UTF-16 of Windows PowerShell's `>`. */
+export function decodeFile(bytes: Uint8Array, options: { readonly fatal?: boolean } = {}): string {
+  return new TextDecoder(utf16Of(bytes) ?? "utf-8", options).decode(bytes);
+}
+
 /** A view of at most the first bytesMax that does not end inside a character. */
 export function cutUtf8(bytes: Uint8Array, bytesMax: number): Uint8Array {
   if (bytes.length <= bytesMax) return bytes;

@@ -13,6 +13,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
+import { decodeFile } from "../bytes/unicode.ts";
 import { parseBrokerSettings } from "../cluster/broker-settings.ts";
 import { nearestName } from "../cluster/nearest-name.ts";
 import type { Option } from "../options/option.ts";
@@ -42,7 +43,7 @@ function readText(path: string): { readonly ok: true; readonly text: string } | 
     if (size > fileBytesMax)
       return wrong(`The config file ${path} has ${size} bytes, at most ${fileBytesMax}`);
     // A byte order mark, which editors leave, is dropped; bytes that are no text are not made into some.
-    return { ok: true, text: new TextDecoder("utf-8", { fatal: true }).decode(readFileSync(path)) };
+    return { ok: true, text: decodeFile(readFileSync(path), { fatal: true }) };
   } catch (fault) {
     return wrong(`Cannot read the config file ${resolve(path)}: ${reasonOf(fault)}`);
   }

@@ -1,6 +1,7 @@
 // rivulet connect: Kafka Connect's REST API and /v1/connectors, for a terminal.
 
 import { readFileSync } from "node:fs";
+import { decodeFile } from "../bytes/unicode.ts";
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
 import { Client, isObject, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
@@ -154,7 +155,7 @@ function parseProperties(text: string): Record<string, unknown> {
 
 function read(file: string): string {
   try {
-    return readFileSync(file, "utf8");
+    return decodeFile(readFileSync(file));
   } catch (fault) {
     throw new Failure(`Cannot read ${file}: ${reasonOf(fault)}`);
   }

@@ -6,6 +6,7 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { decodeFile } from "../bytes/unicode.ts";
 import { readOrNull } from "../node/data-folder.ts";
 import { localKeyFile } from "../node/local-key.ts";
 import type { Options } from "../options/table.ts";
@@ -26,7 +27,7 @@ export const isLocalKey = (token = ""): boolean => keyIdOf(token) === "local";
 
 function readTokenFile(file: string): string {
   try {
-    return readFileSync(file, "utf8").trim();
+    return decodeFile(readFileSync(file)).trim();
   } catch (thrown) {
     // Without its name, which may be a key that was given in its place.
     throw new Failure(`Cannot read --token-file: ${reasonOf(thrown).split(",")[0]}`);

@@ -1,6 +1,7 @@
 // rivulet mirror: create, list, status, switch, promote, delete.
 
 import { readFileSync } from "node:fs";
+import { decodeFile } from "../bytes/unicode.ts";
 import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
@@ -196,7 +197,7 @@ function endpointOf({
 
 function read(file: string, what: "token" | "authority"): string {
   try {
-    return readFileSync(file, "utf8").trim();
+    return decodeFile(readFileSync(file)).trim();
   } catch (thrown) {
     // Without its name, which may be a key that was given in its place.
     throw new Failure(`Cannot read the file of the ${what}: ${reasonOf(thrown).split(",")[0]}`);

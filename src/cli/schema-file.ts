@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import type { SchemaVersion } from "../../edge/contract/schema-text.ts";
-import { utf16Of } from "../bytes/unicode.ts";
+import { decodeFile } from "../bytes/unicode.ts";
 import { isObject } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
@@ -15,7 +15,7 @@ export type SchemaBody = Required<Pick<SchemaVersion, "schema" | "schemaType" | 
 export async function readText({ terminal }: Invocation, file: string): Promise<string> {
   try {
     const bytes = await (file === "-" ? buffer(terminal.input()) : readFile(file));
-    return new TextDecoder(utf16Of(bytes) ?? "utf-8").decode(bytes);
+    return decodeFile(bytes);
   } catch (thrown) {
     throw new Failure(`Cannot read ${file}: ${reasonOf(thrown)}`);
   }

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { SqlSession } from "../../edge/client/sql-session.ts";
 import type { SqlLine } from "../../edge/contract/sql-lines.ts";
+import { decodeFile } from "../bytes/unicode.ts";
 import { SqlError } from "../sql/errors.ts";
 import { tokenize } from "../sql/lexer.ts";
 import { Client, describeProblem } from "./client.ts";
@@ -73,7 +74,7 @@ function sessionOf({ options, terminal }: Invocation): SqlSession {
 /** Throws Failure. */
 export function readScript(file: string): string {
   try {
-    return readFileSync(file, "utf8");
+    return decodeFile(readFileSync(file));
   } catch (thrown) {
     throw new Failure(`Cannot read ${file}: ${reasonOf(thrown)}`);
   }

@@ -1,0 +1,47 @@
+// Commands read the files that Notepad and Windows PowerShell's `>` write.
+
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readScript } from "../../src/cli/sql.ts";
+import { runLine } from "./memory-terminal.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "rivulet-windows-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+describe.each(["utf8", "utf16le"] as const)("in %s with a byte order mark", (encoding) => {
+  function fileOf(name: string, line: string): string {
+    writeFileSync(join(folder, name), `\uFEFF${line}\r\n`, encoding);
+    return join(folder, name);
+  }
+
+  test.each(['{"topic":"café"}', "topic=café"])(
+    "a token and the settings %s are sent",
+    async (settings) => {
+      const sent: unknown[] = [];
+      using node = Bun.serve({
+        hostname: "127.0.0.1",
+        port: 0,
+        async fetch(request) {
+          sent.push(request.headers.get("authorization"), await request.text());
+          return new Response(null, { status: 400 });
+        },
+      });
+      const files = `${fileOf("settings", settings)} --token-file ${fileOf("token", "abc")}`;
+      await runLine(`connect create c ${files} --url ${node.url.origin}`);
+      expect(sent).toEqual(["Bearer abc", expect.stringContaining('"topic":"café"')]);
+    },
+  );
+
+  test("a SQL script is read", () => {
+    expect(readScript(fileOf("a.sql", "SHOW TOPICS;"))).toBe("SHOW TOPICS;\r\n");
+  });
+
+  test("a config file is read", async () => {
+    const { out } = await runLine(
+      `config --config-file ${fileOf("a.toml", 'http = "127.0.0.1:19"')}`,
+    );
+    expect(out).toContain("127.0.0.1:19");
+  });
+});
