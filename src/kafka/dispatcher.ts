@@ -132,7 +132,7 @@ export class Dispatcher {
   /** A slow disk holds up no other request. */
   readonly #fetchQueues: Queues;
   readonly #crowdingQueues: Queues;
-  /** Their requests rest between two turns (budget.ts), and keep their room meanwhile. */
+  /** Their requests rest between two turns (budget.ts), and keep their room meanwhile: to look in every turn would spin. */
   readonly #offendersQueues: Queues;
   /** Surveys hold up no wide write, and no client that asks for leaders. */
   readonly #surveyQueues: Queues;
@@ -143,20 +143,18 @@ export class Dispatcher {
   constructor(services: Services, defer: (work: () => void) => void) {
     this.#services = services;
     const { world } = services;
-    const queuesOf = (): Queues => ({
-      long: new LongRequests({ defer }),
-      longest: new LongRequests({ defer }),
-      resumed: new LongRequests({ defer }),
+    const byClock = { defer: (work: () => void): void => void world.setTimer(crowdingMs, work) };
+    const queuesOf = (turns = { defer }): Queues => ({
+      long: new LongRequests(turns),
+      longest: new LongRequests(turns),
+      resumed: new LongRequests(turns),
     });
     this.#queues = queuesOf();
     this.#fetchQueues = queuesOf();
     this.#surveyQueues = queuesOf();
     this.#slices = new TimeSlices(world);
-    this.#offendersQueues = queuesOf();
-    this.#crowdingQueues = {
-      ...this.#fetchQueues,
-      long: new LongRequests({ defer: (work) => void world.setTimer(crowdingMs, work) }),
-    };
+    this.#offendersQueues = queuesOf(byClock);
+    this.#crowdingQueues = { ...this.#fetchQueues, long: new LongRequests(byClock) };
     this.#waitingFetches = new WaitingFetches(world);
   }
 

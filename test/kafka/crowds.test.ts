@@ -461,6 +461,15 @@ test("an offender's wide fetches rest between their turns, two at a time, and ho
   });
 });
 
+test("the event loop does not spin while an offender's wide fetches rest", async () => {
+  using port = openPort();
+  for (let n = 0; n < 4; n += 1) port.call("offender", requestBytes(fetch(0)));
+  await met("two rest", () => port.timers.length === 2);
+  using deferred = spyOn(port.world, "defer");
+  for (let turn = 0; turn < 100; turn += 1) await nextTurn(systemWorld);
+  expect(deferred.mock.calls.length).toBeLessThan(10);
+});
+
 test("an offender's wide fetch does not wait while memory is very short", () => {
   const fetches = new WaitingFetches({ ...systemWorld, memoryShortage: () => 2, isOffender });
   const { signal } = new AbortController();
