@@ -5,7 +5,7 @@
 import type { HttpAnswer } from "../http/message.ts";
 import type { ClusterStatus, LogPlace, PartitionStatus } from "../../src/broker/broker.ts";
 import { lostOffsets } from "../../src/cluster/holes.ts";
-import type { RecoveryPlan, RecoveryRow } from "../../src/cluster/recovery.ts";
+import type { RecoveryPlan, RecoveryRow } from "../../src/cluster/recovery-plan.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { BodyTypes } from "../contract/schemas.ts";

@@ -12,7 +12,7 @@ import type { ClusterQuery } from "./cluster-view.ts";
 import type { MaintenanceVerbs } from "./maintenance.ts";
 import type { NodeState } from "../cluster/node-registry.ts";
 import type { LevelChange } from "../cluster/level-rise.ts";
-import type { RecoveryPlan } from "../cluster/recovery.ts";
+import type { RecoveryPlan } from "../cluster/recovery-plan.ts";
 import type { Refusal } from "../errors.ts";
 import type { LevelRange, Levels } from "../levels.ts";
 import type { BrokerStatus } from "./broker-status.ts";

@@ -21,22 +21,32 @@
 // silent, or another command is at work among the nodes that answer: two sole voters of one log would both take writes.
 // Left to others: a survivor's notices, and how its doubt ends (node/survivor.ts).
 
-import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import { sleep, type World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
-import { Holes, holesIn, type HoledCopy, type HolesParts } from "./holes.ts";
-import { bestOf, isIntact, isLost } from "./lost-majority.ts";
+import { Holes, holesIn, type HolesParts } from "./holes.ts";
+import { bestOf, isIntact } from "./lost-majority.ts";
 import { lastNodeIdOf, lateSurvivorRefusal } from "./late-survivor.ts";
 import { latestState } from "./latest-state.ts";
 import { sameNumbers } from "./node-registry.ts";
 import type { Quarantine } from "./quarantine.ts";
 import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
+import {
+  clusterOrders,
+  copiesOf,
+  isLostForGood,
+  keptOf,
+  logIdsOf,
+  nextNumber,
+  partitionOrders,
+  unheardOf,
+} from "./recovery-plan.ts";
+import type { Copies, Copy, Kept, RecoveryPlan, RecoveryRow, Told } from "./recovery-plan.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
-import { Scrub, unreadOf, type ScrubbedCopy } from "./scrub.ts";
+import { Scrub, unreadOf } from "./scrub.ts";
 import { standingOf } from "./standing.ts";
 import type { Reassignment } from "./topic-state.ts";
 
@@ -44,60 +54,12 @@ const askMs = 5_000;
 /** Outlasts several elections. */
 const electionMsMax = 5_000;
 const lookMs = 50;
-/** The last digits of a recovery number are its node's. */
-const numbersPerRound = 1_000;
 const verbs = {
   copies: "recovery-copies",
   halt: "recovery-halt",
   notice: "recovery-notice",
   order: "recovery-order",
 } as const;
-
-/** One replica's log, as far as it tells which is the best. */
-export interface Copy extends HoledCopy, ScrubbedCopy {
-  readonly nextOffset: number;
-  /** Time of its last entry, ms; 0: it has none. */
-  readonly lastTime: number;
-}
-
-export interface RecoveryRow {
-  readonly logId: string;
-  readonly topic: string;
-  readonly partition: number;
-  /** null: no survivor has one, and it goes on empty. */
-  readonly best: Copy | null;
-  /** The survivors are its majority: nothing that was committed is missing. */
-  readonly isIntact: boolean;
-}
-
-export interface RecoveryPlan {
-  readonly ok: true;
-  readonly clusterId: string;
-  /** Nodes that take part. */
-  readonly survivors: readonly number[];
-  /** null: it has a leader. */
-  readonly controller: Pick<RecoveryRow, "logId" | "best"> | null;
-  /** All of them, or those that are lost where the controller is not. */
-  readonly partitions: readonly RecoveryRow[];
-}
-
-interface Copies {
-  /** The latest that the node knows of, whether or not it took place. */
-  readonly recovery: number;
-  readonly copies: ReadonlyMap<string, Copy>;
-  /** See lastNodeIdOf(); left out by older programs. */
-  readonly lastNodeId?: number | null;
-  /** It reaches a leader of the controller; left out by older programs, which refuse only when they are to halt. */
-  readonly isLed?: true;
-  /** It carries out a recovery of partitions, or is about to restart by an order; left out by older programs. */
-  readonly isBusy?: boolean;
-  /** Logs that its metadata names, committed or not, and of which it has no copy; left out where it is led, and by older
-   *  programs. */
-  readonly elsewhere?: readonly string[];
-}
-
-/** By node id. */
-type Told = ReadonlyMap<number, Copies>;
 
 interface Survey {
   readonly plan: RecoveryPlan;
@@ -467,66 +429,12 @@ function slowSurvivor(nodeId: number): Refusal {
   return refuse("policy_violation", detail, { members: { nodeId } });
 }
 
-function copiesOf(told: Told, logId: string): readonly Copy[] {
-  return [...told.values()].flatMap(({ copies }) => copies.get(logId) ?? []);
-}
-
 const unreadIn = ({ plan, told }: Survey) => unreadOf(plan.partitions, (id) => copiesOf(told, id));
 const byNodeId = (a: Copy, b: Copy): number => a.replica.nodeId - b.replica.nodeId;
-
-/** isLost(), with what the metadata knows beyond the copies. */
-function isLostForGood(
-  state: Controller["state"],
-  logId: string,
-  { told, silent }: { readonly told: Told; readonly silent: ReadonlySet<number> },
-): boolean {
-  const isHolder = (nodeId: number): boolean => initialMembersOf(state, logId, nodeId) !== null;
-  // Its copy may be the best. Another command may choose it, or has: no other copy knows that it leads alone then.
-  if ([...silent].some(isHolder)) return false;
-  // Such a node has not heard of its replica yet, and makes it when it does.
-  const behind = [...told]
-    .filter(([nodeId, { copies }]) => !copies.has(logId) && isHolder(nodeId))
-    .map(([nodeId]) => nodeId);
-  const copies = copiesOf(told, logId);
-  const voters = new Set(copies.flatMap((copy) => copy.voters.flat().map(({ nodeId }) => nodeId)));
-  return isLost(copies, new Set([...silent.intersection(voters), ...behind]));
-}
 
 function moveOf(state: Controller["state"], logId: string): Reassignment | undefined {
   const { topicId, partition } = placeOf(logId)!;
   return state.topicById(topicId)?.moves.get(partition);
-}
-
-export function logIdsOf(state: Controller["state"]): readonly string[] {
-  return state.names.flatMap((name) => {
-    const { topicId, assignments } = state.topic(name)!;
-    return assignments.map((_, partition) => logIdOf({ topicId, partition }));
-  });
-}
-
-/** Partitions that survivors hold or know of, and this node's metadata, which may be behind theirs, does not name. */
-function unheardOf(
-  told: Told,
-  known: readonly RecoveryRow[],
-  state: Controller["state"],
-): readonly RecoveryRow[] {
-  const logIds = new Set(
-    [...told.values()].flatMap(({ copies, elsewhere = [] }) => [...copies.keys(), ...elsewhere]),
-  );
-  for (const { logId } of known) logIds.delete(logId);
-  return [...logIds].flatMap((logId) => {
-    const place = placeOf(logId);
-    if (place === null || state.deleted.has(place.topicId)) return [];
-    const topic = state.topicById(place.topicId)?.name ?? place.topicId;
-    const copies = copiesOf(told, logId);
-    return {
-      logId,
-      topic,
-      partition: place.partition,
-      best: bestOf(copies),
-      isIntact: isIntact(copies),
-    };
-  });
 }
 
 function nothingLost(silent: ReadonlySet<number>): Refusal {
@@ -534,65 +442,4 @@ function nothingLost(silent: ReadonlySet<number>): Refusal {
   const away = silent.size > 0 ? ` as long as node ${[...silent].join(" and ")} may come back` : "";
   const hint = "A node that is lost: rivulet cluster remove NODE";
   return refuse("policy_violation", `${detail}${away}. ${hint}`);
-}
-
-/** By node id. */
-type Orders = ReadonlyMap<number, RecoveryOrder>;
-/** The replicas that go on, by log id. */
-type Kept = Readonly<Record<string, ReplicaIdentity>>;
-
-/** Above all that the survivors know of, and by the clock above those that they do not. No two nodes choose the same: two holders
- *  would lead under one name. */
-function nextNumber(told: Told, of: { readonly nodeId: number; readonly now: number }): number {
-  const highest = Math.max(of.now, ...[...told.values()].map(({ recovery }) => recovery));
-  return numberAbove(highest, of.nodeId);
-}
-
-/** That node's next recovery number. */
-export function numberAbove(highest: number, nodeId: number): number {
-  const round = Math.floor(highest / numbersPerRound) + 1;
-  return round * numbersPerRound + (nodeId % numbersPerRound);
-}
-
-function clusterOrders(
-  { controller, partitions }: RecoveryPlan,
-  told: Told,
-  recovery: number,
-): Orders {
-  const stay = keptOf([controller!, ...partitions], controller!.best!.replica.nodeId);
-  const orders = new Map<number, RecoveryOrder>();
-  const used = Math.max(
-    ...copiesOf(told, controllerLogId).map(({ replica }) => replica.incarnation),
-  );
-  for (const [nodeId, { copies }] of told) {
-    const newest = copies
-      .values()
-      .reduce((most, { replica }) => Math.max(most, replica.incarnation), 0);
-    const own = { recovery, survivors: [...told.keys()], alone: keptOn(nodeId, stay), newest };
-    const aside = copies.get(controllerLogId)?.replica.incarnation ?? 0;
-    const leads = stay[controllerLogId].nodeId === nodeId;
-    orders.set(nodeId, leads ? { ...own, stay, used } : { ...own, stay: null, aside });
-  }
-  return orders;
-}
-
-function partitionOrders({ survivors }: RecoveryPlan, stay: Kept, recovery: number): Orders {
-  const orders = new Map<number, RecoveryOrder>();
-  for (const nodeId of survivors) {
-    const alone = keptOn(nodeId, stay);
-    if (alone.length > 0) orders.set(nodeId, { recovery, alone, stay: null, othersStay: true });
-  }
-  return orders;
-}
-
-/** A log without a copy begins empty on `nodeId`. The metadata takes that replica in as it takes back one that it had given up, and
- *  never gives the first incarnation to a later one. */
-function keptOf(rows: readonly Pick<RecoveryRow, "logId" | "best">[], nodeId: number): Kept {
-  const empty = { nodeId, incarnation: 1 };
-  return Object.fromEntries(rows.map(({ logId, best }) => [logId, best?.replica ?? empty]));
-}
-
-function keptOn(nodeId: number, stay: Kept): RecoveryOrder["alone"] {
-  const own = Object.entries(stay).filter(([, replica]) => replica.nodeId === nodeId);
-  return own.map(([logId, { incarnation }]) => [logId, incarnation] as const);
 }

@@ -11,7 +11,7 @@ import { ClusterState } from "../cluster/cluster-state.ts";
 import { decodeCommand } from "../cluster/commands.ts";
 import { initialMembersOf } from "../cluster/initial-members.ts";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
-import { logIdsOf, numberAbove } from "../cluster/recovery.ts";
+import { logIdsOf, numberAbove } from "../cluster/recovery-plan.ts";
 import { removedFault } from "../cluster/register-node.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { openFirst } from "../consensus/state-parts.ts";

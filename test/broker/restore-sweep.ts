@@ -10,7 +10,7 @@
 import { deepStrictEqual, ok } from "node:assert";
 import { parseArgs } from "node:util";
 
-import type { RecoveryPlan } from "../../src/cluster/recovery.ts";
+import type { RecoveryPlan } from "../../src/cluster/recovery-plan.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 

@@ -59,7 +59,7 @@ export const nodeMutants: readonly Mutant[] = [
   },
   {
     id: "a recovery leaves a partition without a copy leaderless",
-    file: "src/cluster/recovery.ts",
+    file: "src/cluster/recovery-plan.ts",
     find: "rows.map(({ logId, best })",
     replace: "rows.filter(({ best }) => best).map(({ logId, best })",
     test: "test/simulation/recovery-without-copy.test.ts",
@@ -73,7 +73,7 @@ export const nodeMutants: readonly Mutant[] = [
   },
   {
     id: "a partition is recovered while a node with a copy is silent",
-    file: "src/cluster/recovery.ts",
+    file: "src/cluster/recovery-plan.ts",
     find: "[...silent].some(isHolder)",
     replace: "false",
     test: "test/broker/partition-recovery.test.ts",
@@ -87,7 +87,7 @@ export const nodeMutants: readonly Mutant[] = [
   },
   {
     id: "a replica that its node has not heard of counts as lost",
-    file: "src/cluster/recovery.ts",
+    file: "src/cluster/recovery-plan.ts",
     find: "(voters), ...behind]",
     replace: "(voters)]",
     test: "test/broker/partition-recovery.test.ts",
@@ -101,7 +101,7 @@ export const nodeMutants: readonly Mutant[] = [
   },
   {
     id: "a recovery leaves out an unheard-of topic without a copy",
-    file: "src/cluster/recovery.ts",
+    file: "src/cluster/recovery-plan.ts",
     find: "[...copies.keys(), ...elsewhere]",
     replace: "[...copies.keys()]",
     test: "test/broker/recovery.test.ts",
@@ -304,7 +304,7 @@ export const nodeMutants: readonly Mutant[] = [
   },
   {
     id: "a recovery loses to an earlier one that it does not know of",
-    file: "src/cluster/recovery.ts",
+    file: "src/cluster/recovery-plan.ts",
     find: "Math.max(of.now, ",
     replace: "Math.max(",
     test: secondRecovery,
@@ -479,7 +479,7 @@ export const nodeMutants: readonly Mutant[] = [
   },
   {
     id: "decision: two nodes choose one number",
-    file: "src/cluster/recovery.ts",
+    file: "src/cluster/recovery-plan.ts",
     find: " + (nodeId % numbersPerRound)",
     replace: "",
     test: secondRecovery,
