@@ -8,15 +8,15 @@
 //     it moves, and nobody leads it       --> woken, so that somebody does
 //
 // Promise: one change a log at a time; what is wanted is read anew before each step; a retained replica stays a member until the
-// controller has released it; a damaged voter makes room for its successor only when the leader has read its own copy and found
-// it whole, or cannot read it beside another voter; data dies only where isGone() says so.
+// controller has released it; a voter leaves without a fresh copy in its place only when the leader has found its own
+// whole (leader-scrub.ts); data dies only where isGone() says so.
 // Nothing happens for logs that are as they should be: the tick costs a look at the logs led here. Left to
 // others: what is wanted (planner.ts), how a replica is opened (the owner of the logs).
 
 import { unreachable } from "../assert.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
-import type { Journal, ReplicaState } from "../journal/journal.ts";
+import type { Journal } from "../journal/journal.ts";
 import { sleep, type World, type Timer } from "../world.ts";
 import { isGone, placeOf } from "./initial-members.ts";
 import type { Change } from "./cluster-state.ts";
@@ -31,14 +31,13 @@ import {
   type ReconfigurationView,
 } from "./reconfiguration-step.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
-import { LeaderScrub } from "./scrub.ts";
+import { LeaderScrub } from "./leader-scrub.ts";
 import {
   confirm,
   includes,
   isSame,
   mayStay,
   replicasOf,
-  succeeds,
   type Reassignment,
   type TopicState,
 } from "./topic-state.ts";
@@ -323,15 +322,11 @@ export class Reconciler {
         if (await this.#inform(replica)) continue;
         return;
       }
-      const log = this.#parts.host.stored(replica.logId)!;
-      const replaced = this.#withRecords(log, replacedBy(step, view), view);
-      const unread = replaced.find((member) => !this.#scrub.isRead(log, member));
-      if (unread !== undefined) {
-        if (await this.#scrub.read(log, unread)) continue;
+      const reading = this.#scrub.before(replica, step, view);
+      if (reading !== null) {
+        if (await reading) continue;
         return;
       }
-      // They may have the only whole copy of what is lost here. This one is mended from them, or steps aside (consensus/mending.ts).
-      if (replaced.length > 0 && log.damage.some(({ index }) => index !== null)) return;
       const leaving = removedBy(step, view);
       if (leaving.length > 0) {
         if (await this.#release(goal.moving!, leaving)) continue;
@@ -342,19 +337,6 @@ export class Reconciler {
       if (!goesOn) return;
       pause = lookMs.first;
     }
-  }
-
-  /** Not the empty and the restored: they have forgotten what they acknowledged, or take no part though their node is up. One of two
-   *  voters always takes part. Nor is any waited for where the disk here fails and another voter stays: a leader that cannot read
-   *  hands over only when the successor asks for entries (consensus/election-trigger.ts). */
-  #withRecords(log: ReplicaState, voters: Assignment, { members, progress }: ReconfigurationView) {
-    const hasHeir = members.voters.length - voters.length > 1;
-    return voters.filter((voter) => {
-      const { damaged, follows, active } = progressOf(progress, voter) ?? {};
-      if (damaged === true || (hasHeir && this.#scrub.hasFailed(log, voter))) return false;
-      const isMute = active === true && follows === false && members.voters.length > 2;
-      return !isMute || this.#scrub.hasBegun(log, voter);
-    });
   }
 
   #viewOf(move: Reassignment): Pick<ReconfigurationView, "retained" | "waitedMs" | "removedNodes"> {
@@ -528,15 +510,5 @@ function removedBy(step: ReconfigurationStep, { members, retained = [] }: Reconf
   const staying = [...step.target.voters, ...step.target.learners];
   return [...members.voters, ...members.learners].filter(
     (one) => includes(retained, one) && !includes(staying, one),
-  );
-}
-
-/** The voters of a partition that the step would give up for their successors, with no finished copy in their place. */
-function replacedBy(step: ReconfigurationStep, { members, target, oneANode }: ReconfigurationView) {
-  if (step.kind !== "change" || !oneANode) return [];
-  if (step.target.voters.some((one) => !includes(members.voters, one))) return [];
-  const wanted = [...target.voters, ...target.learners];
-  return members.voters.filter(
-    (one) => !includes(step.target.voters, one) && wanted.some((it) => succeeds(it, one)),
   );
 }

@@ -237,13 +237,14 @@ export class Recovery {
     await this.#parts.calls.call({ to, verb, head, timeoutMs: askMs });
   }
 
-  /** Resolves when the journal tells all that the replicas here have sent to others. */
+  /** Resolves when the journal tells all that the replicas here have sent to others, and what a start would lack of the metadata. */
   async #halt(): Promise<void> {
     const { controller, journal, survivor } = this.#parts;
     if (controller.reachesLeader) throw stillLed;
     survivor.halt();
     // An empty write settles behind those that are queued for its log.
-    await Promise.all([...journal.replicas()].map(({ replica }) => journal.enqueue({ replica })));
+    const writes = [...journal.replicas()].map(({ replica }) => journal.enqueue({ replica }));
+    await Promise.all([...writes, this.#scrub.secureMetadata(controller.replica)]);
   }
 
   /** Nodes are asked one after another, so a log whose leader changes its voters meanwhile can look lost once.

@@ -1,37 +1,25 @@
 // Damage is known only when a read has met it. So before a recovery gives copies up for the best one, each is read through.
-// And so is a leader's, before it gives up a damaged one (reconciler.ts).
 //
 //   command --> each node reads for a few seconds --> all is read: the recovery goes on, with the holes that are known now (holes.ts)
 //      ^------------- refused, with what is left <--+ else
 //
 // All copies, for which is the best depends on what is found, and on what is written until the survivors halt. Promise: nobody is
-// halted for it; a node goes on where the last command has stopped; a log without a second copy is not read. Not read: what was
-// appended since the reading began, what lies in the tier alone, and the disk under entries that the journal has in memory.
+// halted for it; a node goes on where the last command has stopped; a log without a second copy is not read.
+// The metadata is whole in memory, so it is saved rather than read. Left to others: the reading (read-through.ts).
 
-import { raftIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
-import type { ReplicaHost } from "../consensus/replica.ts";
+import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import { firstWholeIndex, type Journal, type ReplicaState } from "../journal/journal.ts";
-import { damageAt } from "../journal/lost-entries.ts";
-import { logIndex } from "../quantities.ts";
 import type { Calls } from "../transport/calls.ts";
-import { within, type World } from "../world.ts";
+import { within } from "../world.ts";
 import type { Candidate } from "./lost-majority.ts";
+import { ReadThrough, saveState, turnMs, type ReadParts } from "./read-through.ts";
 
 const verb = "recovery-scrub";
-/** Of one command. The rest of `askMs` is for the last page. */
-const readMs = 5_000;
-const askMs = 12_000;
-/** Without a question for so long, what was read tells nothing about the disk any more. */
-const rememberMs = 3_600_000;
-const pageBytesMax = 4 * 1024 * 1024;
+/** Leaves time to answer the call to halt. */
+const metadataMsMax = 2_000;
 
-interface Reading {
-  readonly world: World;
-  readonly journal: Journal;
-}
-
-export interface ScrubParts extends Reading {
+export interface ScrubParts extends ReadParts {
   readonly host: Pick<ReplicaHost, "stored">;
   readonly nodeId: number;
   readonly calls: Calls;
@@ -60,18 +48,6 @@ interface Answer {
   readonly failed: readonly (readonly [string, string])[];
 }
 
-/** Entries below `index` are read. */
-interface Progress {
-  index: number;
-  readonly endIndex: number;
-  /** Why the last read has failed. */
-  failure: string | null;
-  /** Index of its saved state, where that is needed and cannot be read. */
-  lostState?: number;
-  /** A leader's reading that is under way. */
-  reading?: Promise<true> | null;
-}
-
 /** The copies of these logs that are still to be read. */
 export function unreadOf(
   logs: readonly Log[],
@@ -88,8 +64,9 @@ export function unreadOf(
 
 export class Scrub {
   readonly #parts: ScrubParts;
-  #progress = new WeakMap<ReplicaState, Progress>();
-  #askedAt = 0;
+  readonly #readings = new WeakMap<ReplicaState, ReadThrough>();
+  /** Index of a saved state that is needed and cannot be read. */
+  readonly #lostStates = new WeakMap<ReplicaState, number>();
 
   constructor(parts: ScrubParts) {
     this.#parts = parts;
@@ -99,16 +76,24 @@ export class Scrub {
   /** What the reading has come to. */
   of(log: ReplicaState): Pick<ScrubbedCopy, "isRead" | "hasLostState"> {
     const isRead = this.isRead(log);
-    const hasLostState = this.#progress.get(log)?.lostState === log.snapshotIndex;
+    const hasLostState = this.#lostStates.get(log) === log.snapshotIndex;
     return { isRead, ...(hasLostState && { hasLostState }) };
   }
 
   isRead(log: ReplicaState): boolean {
-    const now = this.#parts.world.monotonic();
-    if (now - this.#askedAt > rememberMs) this.#progress = new WeakMap();
-    this.#askedAt = now;
-    const progress = this.#progress.get(log);
-    return progress !== undefined && progress.index >= progress.endIndex;
+    return this.#readings.get(log)?.ifRecent()?.isDone === true;
+  }
+
+  /** A start replays the metadata from its saved state, and after a recovery passes over damaged commands. So the state is saved,
+   *  and only what a start needs then is read: damage elsewhere would make the replica step aside for nothing. */
+  async secureMetadata(replica: Replica): Promise<void> {
+    const { world, host } = this.#parts;
+    const secure = async (): Promise<void> => {
+      await saveState(replica);
+      const log = host.stored(replica.logId) ?? null;
+      if (log !== null) await this.#begin(log, log.snapshotIndex + 1).goOn(Infinity);
+    };
+    await within(world, metadataMsMax, secure());
   }
 
   /** Resolves when the copies are read; with true if a best one was not before, so that what it has told may be outdated. Rejects with
@@ -132,98 +117,37 @@ export class Scrub {
   async #ask(to: number, logIds: readonly string[]): Promise<Answer> {
     const { calls, nodeId } = this.#parts;
     if (to === nodeId) return await this.#readHere(logIds);
-    return (await calls.call({ to, verb, head: logIds, timeoutMs: askMs })).head as Answer;
+    return (await calls.call({ to, verb, head: logIds, timeoutMs: turnMs.max })).head as Answer;
   }
 
   async #readHere(logIds: readonly string[]): Promise<Answer> {
     const { world, host } = this.#parts;
-    const endAt = world.monotonic() + readMs;
+    const endAt = world.monotonic() + turnMs.usual;
     const logs = logIds.flatMap((logId) => host.stored(logId) ?? []);
-    const hasFailed = (log: ReplicaState) => Number(this.#progressOf(log).failure !== null);
+    const hasFailed = (log: ReplicaState) => Number(this.#readingOf(log).failure !== null);
     const failed: [string, string][] = [];
     let unreadBytes = 0;
     // A disk may take all the time to fail.
     for (const log of logs.toSorted((a, b) => hasFailed(a) - hasFailed(b))) {
-      const progress = this.#progressOf(log);
-      await readUntil(this.#parts, log, { progress, endAt });
-      if (progress.failure !== null) failed.push([log.logId, progress.failure]);
-      else if (host.stored(log.logId) === log) unreadBytes += this.#bytesLeft(log, progress);
+      const reading = this.#readingOf(log);
+      await reading.goOn(endAt);
+      if (reading.failure !== null) failed.push([log.logId, reading.failure]);
+      else if (host.stored(log.logId) === log) unreadBytes += reading.bytesLeft;
     }
     return { unreadBytes, failed };
   }
 
-  #progressOf(log: ReplicaState): Progress {
-    if (!this.#progress.has(log)) this.#progress.set(log, unbegun(log));
-    return this.#progress.get(log)!;
+  #readingOf(log: ReplicaState): ReadThrough {
+    return this.#readings.get(log)?.ifRecent() ?? this.#begin(log, 0);
   }
 
-  /** As if all entries had one size; at least 1 while any is left. */
-  #bytesLeft(log: ReplicaState, { index, endIndex }: Progress): number {
-    if (index >= endIndex) return 0;
-    const share = Math.min(1, (endIndex - index) / Math.max(1, endIndex - log.logStart.index));
-    return Math.max(1, Math.ceil(share * this.#parts.journal.liveBytes(log.replica)));
-  }
-}
-
-/** A leader's reading of its own copy, before it gives up another. */
-export class LeaderScrub {
-  readonly #parts: Reading;
-  /** By the leader's copy, and the Raft id of the member that it is read for. */
-  readonly #progress = new WeakMap<ReplicaState, Map<number, Progress>>();
-
-  constructor(parts: Reading) {
-    this.#parts = parts;
-  }
-
-  hasBegun(log: ReplicaState, member: ReplicaIdentity): boolean {
-    return this.#progress.get(log)?.has(raftIdOf(member)) === true;
-  }
-
-  hasFailed(log: ReplicaState, member: ReplicaIdentity): boolean {
-    return (this.#progress.get(log)?.get(raftIdOf(member))?.failure ?? null) !== null;
-  }
-
-  isRead(log: ReplicaState, member: ReplicaIdentity): boolean {
-    const progress = this.#progress.get(log)?.get(raftIdOf(member));
-    return progress !== undefined && progress.index >= progress.endIndex;
-  }
-
-  /** Goes on for a few seconds. False: the disk gives neither entries nor damage, or hangs. */
-  async read(log: ReplicaState, member: ReplicaIdentity): Promise<boolean> {
-    const byMember = this.#progress.get(log) ?? new Map<number, Progress>();
-    const progress = byMember.get(raftIdOf(member)) ?? unbegun(log);
-    this.#progress.set(log, byMember.set(raftIdOf(member), progress));
-    const { world } = this.#parts;
-    const endAt = world.monotonic() + readMs;
-    progress.reading ??= readUntil(this.#parts, log, { progress, endAt })
-      .finally(() => (progress.reading = null))
-      .then(() => true);
-    if ((await within(world, askMs, progress.reading)) !== true) progress.failure = "it hangs";
-    return progress.failure === null;
-  }
-}
-
-function unbegun({ lastIndex }: ReplicaState): Progress {
-  return { index: 0, endIndex: lastIndex + 1, failure: null };
-}
-
-async function readUntil(
-  { world, journal }: Reading,
-  log: ReplicaState,
-  { progress, endAt }: { readonly progress: Progress; readonly endAt: number },
-): Promise<void> {
-  try {
-    while (progress.index < progress.endIndex && world.monotonic() < endAt) {
-      const isFirst = progress.index === 0;
-      if (isFirst && !(await hasState(journal, log))) progress.lostState = log.snapshotIndex;
-      const next = await readPage(journal, log, progress);
-      // Another command may have come further meanwhile.
-      progress.index = Math.max(progress.index, next);
-      progress.failure = null;
-    }
-  } catch (thrown) {
-    if (!(thrown instanceof Fault)) throw thrown;
-    progress.failure = thrown.message;
+  #begin(log: ReplicaState, index: number): ReadThrough {
+    const prepare = async (): Promise<void> => {
+      if (!(await hasState(this.#parts.journal, log))) this.#lostStates.set(log, log.snapshotIndex);
+    };
+    const reading = new ReadThrough(this.#parts, log, { index, prepare });
+    this.#readings.set(log, reading);
+    return reading;
   }
 }
 
@@ -240,26 +164,6 @@ async function hasState(journal: Journal, log: ReplicaState): Promise<boolean> {
   } catch (thrown) {
     if (!(thrown instanceof Fault) || thrown.code !== "storage_damaged") throw thrown;
     return log.snapshotIndex !== index;
-  }
-}
-
-/** Resolves with the index behind it. The journal notes the damage that a read meets. */
-async function readPage(journal: Journal, log: ReplicaState, progress: Progress): Promise<number> {
-  const index = Math.max(progress.index, log.logStart.index);
-  if (index >= progress.endIndex) return index;
-  const lost = damageAt(log, index);
-  if (lost !== undefined) return lost.lastIndex! + 1;
-  const range = { from: { index: logIndex(index) }, endIndex: logIndex(progress.endIndex) };
-  const request = { replica: log.replica, ...range, maxBytes: pageBytesMax, dataOnly: false };
-  try {
-    const { entries, release } = await journal.read(request);
-    const next = (entries.at(-1)?.index ?? progress.endIndex) + 1;
-    release();
-    return next;
-  } catch (thrown) {
-    const code = thrown instanceof Fault && thrown.code;
-    if (code === "storage_damaged" || code === "offset_out_of_range") return index + 1;
-    throw thrown;
   }
 }
 

@@ -7,7 +7,7 @@ import { Fault } from "../errors.ts";
 import type { IndexRange, Journal, ReadResult, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
 
-const pageBytesMax = 8 * 1024 * 1024;
+const pageBytesMax = 4 * 1024 * 1024;
 
 /** Keeps record batches of a log for a person, back to back as Kafka writes them; `offset` is that of the first record.
  *  They are borrowed. Resolves to the place's name when they are on the disk. */
@@ -57,8 +57,8 @@ export async function keepRecords(
   }
 }
 
-/** Null: the first entry is damaged. */
-async function pageAt(
+/** The caller releases it. Null: the first entry is damaged, which the journal has noted. Rejects as journal.read() otherwise. */
+export async function pageAt(
   journal: Journal,
   { replica }: ReplicaState,
   { index, endIndex }: IndexRange,

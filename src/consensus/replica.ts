@@ -180,7 +180,7 @@ export interface Replica {
   readonly logStart: LogStart;
   readonly acks: Acknowledgements;
   /** save() makes the state machine's state durable, loading it if need be; entries below `cutIndex` may then go. Rejects with a Fault. */
-  readonly states: { save(cutIndex?: number): Promise<void> };
+  readonly states: { readonly unsaved: boolean; save(cutIndex?: number): Promise<void> };
 
   /** The time that an entry proposed now would carry: max(own clock, previous entry's time), ms. */
   clock(): number;

@@ -1,27 +1,41 @@
-// A damaged replica is given up only when the leader has read its own copy: that may have damage which nothing has met.
+// A voter is given up without a fresh copy in its place only when the leader has read its own copy: that may have damage which nothing has met.
 
 import { expect, spyOn, test } from "bun:test";
 
 import { Fault } from "../../src/errors.ts";
 import { sleep } from "../../src/world.ts";
-import { valuesIn } from "./batches.ts";
+import { sequenced, valuesIn } from "./batches.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
+import { move } from "./lost-vote-sweep.ts";
+import { produce } from "./requests.ts";
 
 const values = Array.from({ length: 20 }, (_, n) => `v${n}`);
 
 const logOn = ({ journal }: BrokerNode) =>
   [...journal.replicas()].findLast(({ logId }) => logId.endsWith("/0"))!;
 
-/** The nodes of `flips` have "t", which node 1 leads, with a flipped bit at these offsets. */
-async function withFlips(flips: Readonly<Record<number, readonly number[]>>) {
+/** The nodes of `flips` have "t", which node 1 leads, with a flipped bit at these offsets. It can shrink to `factor` replicas. */
+async function withFlips(
+  flips: Readonly<Record<number, readonly number[]>>,
+  { factor = Infinity } = {},
+) {
   const cluster = await BrokerCluster.of(4);
   Object.assign(cluster.journal, { cacheBytesMax: 0 });
   for (const node of cluster.nodes) node.crash();
   await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())), 60_000);
   await cluster.world.run(5_000);
   const nodes = Object.keys(flips).map(Number);
-  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [nodes] })));
+  must(
+    await cluster.until(
+      cluster.broker(1).topics.create({ name: "t", replicas: [nodes.slice(0, factor)] }),
+    ),
+  );
+  if (factor < nodes.length) await move(cluster, 1, nodes);
+  await cluster.eventually(
+    "its voters",
+    () => cluster.node(1).broker.controller.state.unsettled === 0,
+  );
   const indexes: number[] = [];
   for (const value of values) {
     must(await cluster.until(cluster.append(1, "t", [value])));
@@ -43,15 +57,19 @@ async function withFlips(flips: Readonly<Record<number, readonly number[]>>) {
     fetched.release();
     return found;
   };
-  const expectWhole = async () => {
+  const expectWholeOn = async (holders: readonly number[]) => {
     await cluster.world.run(90_000);
-    expect(nodes.flatMap((nodeId) => logOn(cluster.node(nodeId)).damage)).toEqual([]);
-    for (const nodeId of nodes)
+    expect(holders.flatMap((nodeId) => logOn(cluster.node(nodeId)).damage)).toEqual([]);
+    for (const nodeId of holders)
       for (const [offset, value] of values.entries())
         expect(await read(nodeId, offset)).toBe(value);
+    expect(cluster.node(1).broker.controller.state.unsettled).toBe(0);
+  };
+  const expectWhole = async () => {
+    await expectWholeOn(nodes);
     expect(logOn(cluster.node(2)).incarnation).toBeGreaterThan(1);
   };
-  return { cluster, read, expectWhole };
+  return { cluster, read, expectWhole, expectWholeOn };
 }
 
 /** Each read of the leader brings one entry, or the fault, after that time. */
@@ -152,3 +170,60 @@ test.each([
   },
   60_000,
 );
+
+test("reads that fail for a moment do not end the wait, though another voter stays", async () => {
+  const { cluster, read, expectWhole } = await withFlips({ 1: [5], 2: [12], 3: [5] });
+  const reads = slowDown(cluster, { ms: 10, fault: new Fault("storage_failed", "EMFILE") });
+  await read(2, 12);
+  await cluster.world.run(4_000);
+  reads.mockRestore();
+  await expectWhole();
+}, 60_000);
+
+test.each([
+  [{ 1: [5], 2: [] }, [1]],
+  [{ 1: [], 2: [5] }, [2]],
+  [{ 1: [5], 2: [12] }, [1]],
+  [{ 1: [5], 2: [], 3: [] }, [1]],
+  [{ 1: [5], 2: [5], 3: [] }, [1, 2]],
+  [{ 1: [], 2: [5], 3: [5] }, [2, 3]],
+  [{ 1: [5], 2: [5], 3: [] }, [1, 2, 4]],
+  [{ 1: [5], 2: [] }, [4]],
+])(
+  "no record of %j is lost by a reassignment to %j",
+  async (flips, nodes) => {
+    const { cluster, read, expectWholeOn } = await withFlips(flips, { factor: 1 });
+    await move(cluster, 1, nodes);
+    await cluster.world.run(30_000);
+    // A follower that stays is mended when a read meets its damage.
+    for (const nodeId of nodes) await read(nodeId, 5);
+    await expectWholeOn(nodes);
+  },
+  60_000,
+);
+
+test("a partition does not shrink while its leader cannot read", async () => {
+  const { cluster, expectWholeOn } = await withFlips({ 1: [], 2: [], 3: [] }, { factor: 1 });
+  const reads = slowDown(cluster, { ms: 10, fault: new Fault("storage_failed", "EIO") });
+  await move(cluster, 1, [1, 2]);
+  await cluster.world.run(40_000);
+  expect(logOn(cluster.node(3))).toBeDefined();
+  reads.mockRestore();
+  await expectWholeOn([1, 2]);
+}, 60_000);
+
+test("a leader that is left alone does not depend on a state that it saved long ago", async () => {
+  const { cluster } = await withFlips({ 1: [], 2: [] }, { factor: 1 });
+  const first = cluster.node(1);
+  const write = () => cluster.until(first.broker.records.produce(produce("t", sequenced("a", 0))));
+  must((await write())[0]);
+  must(await cluster.until(first.broker.records.deleteRecords("t", 0, values.length + 1)));
+  await cluster.world.run(3_000);
+  must(await cluster.until(cluster.append(1, "t", ["more"])));
+  expect(first.store.flipStates()).toBe(true);
+  await move(cluster, 1, [1]);
+  await cluster.eventually("the move", () => first.broker.controller.state.unsettled === 0);
+  first.crash();
+  await cluster.until(first.start());
+  expect(await write()).toMatchObject([{ ok: true, duplicate: true }]);
+}, 60_000);

@@ -14,7 +14,7 @@ import { Levels } from "../../src/levels.ts";
 import { logIndex, offset, localReplicaId, term } from "../../src/quantities.ts";
 
 class ScriptedReplica implements Replica {
-  readonly states = { save: () => Promise.resolve() };
+  readonly states = { unsaved: false, save: () => Promise.resolve() };
   readonly number = localReplicaId(0);
   readonly identity = { nodeId: 1, incarnation: 1 };
   readonly members = { voters: [this.identity], learners: [], joint: false };

@@ -15,6 +15,7 @@ import { groupMutants } from "./group-mutants.ts";
 import { interruptionMutants } from "./interruption-mutants.ts";
 import { jobMutants } from "./job-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
+import { lastCopyMutants } from "./last-copy-mutants.ts";
 import { lineMutants } from "./line-mutants.ts";
 import { lostWriteMutants } from "./lost-write-mutants.ts";
 import { registryMutants } from "./registry-mutants.ts";
@@ -467,6 +468,7 @@ export const mutants: readonly Mutant[] = [
   ...testedMutants,
   ...metadataMutants,
   ...successorMutants,
+  ...lastCopyMutants,
   ...deletionMutants,
   ...interruptionMutants,
   ...clientMutants,

@@ -337,9 +337,9 @@ export const upkeepMutants: readonly Mutant[] = [
   },
   {
     id: "a damaged replica is given up before the leader's copy is read",
-    file: "src/cluster/reconciler.ts",
-    find: "!this.#scrub.isRead(log, member)",
-    replace: "this.#scrub.isRead(log, member)",
+    file: "src/cluster/leader-scrub.ts",
+    find: "!attempt.reading.isDone && !handsOver",
+    replace: "false",
     test: "test/broker/replaced-damage.test.ts",
   },
   {
