@@ -2,7 +2,8 @@
 //
 //   join    a fresh node id, a learner of the controller's log; what was to be raised is raised by the planner
 //   renew   a member that lost what it held joins as itself: each of its replicas is replaced by a new one, which takes
-//           everything from the others. A new folder at a silent member's address is such a member: its disk was replaced
+//           everything from the others. A new folder at a silent member's address is such a member: its disk was replaced.
+//           That is a guess, and is not acted on while the member alone has a partition
 //   repeat  a request that has made a member comes again: its answer was lost, or the folder is a copy from that moment, and
 //           the member has voted since. Nobody can tell which, so it is a restored node: the same id, in quarantine.ts
 //   remove  drained first: its replicas move away, then it is removed. A node that is down is removed likewise, when others
@@ -111,13 +112,15 @@ export class MemberService {
       // A folder without an identity names no cluster, and --accept-loss salvages only what is known to be the node's own.
       const advice =
         request.clusterId === null
-          ? `It has no readable identity.json of this cluster: restore that from a copy. Without one, or if this is a new disk that was started without --join, move all that the folder holds into DIR/set-aside/old, start at the same peer address with --join URL, and go on without these records: rivulet cluster recover. They are printed by rivulet consume TOPIC --file DIR/set-aside/old --accept-loss`
+          ? `It has no readable identity.json of this cluster: restore that from a copy. Without one, or if this is a new disk that was started without --join, move all that the folder holds into DIR/set-aside/old, start once with --accept-loss --replace ${nodeId} --join URL, and go on without these records: rivulet cluster recover. They are printed by rivulet consume TOPIC --file DIR/set-aside/old --accept-loss`
           : `Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and go on with what is left: rivulet cluster recover shows it. Records that it does not show are printed by rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss`;
       const detail = `${what}: what its damaged folder holds of ${namesOf(sole)} is nowhere else, so delete nothing. ${advice}`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
     if (!isCurrent)
       return refuse("not_leader_or_follower", `${what}: no majority of the cluster answers`);
+    const unasked = addressFault(controller.state, former, request);
+    if (unasked !== null) return unasked;
     for (const command of newMachine(controller.state, nodeId, request)) {
       const outcome = await controller.submit(command);
       if (outcome.ok) continue;
@@ -204,6 +207,7 @@ export class MemberService {
     replaces: nodeId = null,
     renews = null,
     region = null,
+    acceptsLoss,
   }: JoinRequest): Refusal | null {
     if (nodeId === null || renews !== null) return null;
     const refusal = (why: string) =>
@@ -215,7 +219,8 @@ export class MemberService {
       return refusal("it is no member. Without --replace this one joins as a new node");
     if (this.#parts.reachable(nodeId)) return refusal("it is running");
     if (!fitsRegion(node, region)) return refusal(`its replicas belong in --region ${node.region}`);
-    const way = `leave out --replace, and at another peer address first run rivulet cluster remove ${nodeId} --force`;
+    if (acceptsLoss === true) return null;
+    const way = waysToGiveUp(nodeId);
     const why = soleReason(this.#parts.controller.state, nodeId, {
       lost: `Or go on without these records: ${way}. Then: rivulet cluster recover`,
       recovered: way,
@@ -274,6 +279,20 @@ function replacedFault(node: NodeState, request: JoinRequest): Refusal | null {
   const detail = `Cannot join as node ${nodeId}: another machine has replaced it. Start again to join as a new node`;
   return refuse("policy_violation", detail, { members: { nodeId, final: true } });
 }
+
+/** Only its address says that the newcomer is this member, which may be about to return at another. */
+function addressFault(state: ClusterState, node: NodeState, request: JoinRequest): Refusal | null {
+  const { nodeId } = node;
+  if ((request.renews ?? request.replaces) === nodeId || isRepeated(node, request)) return null;
+  const lost = soleHoldings(state, nodeId).filter((place) => !goesOnEmpty(state, nodeId, place));
+  if (lost.length === 0) return null;
+  const detail = `Cannot join at the address of node ${nodeId}: nobody else has ${namesOf(lost)}. If its folder still exists, start it on that first. If its disk is lost, go on without these records: ${waysToGiveUp(nodeId)}. Then: rivulet cluster recover`;
+  return refuse("policy_violation", detail, { members: { nodeId, final: true } });
+}
+
+/** The second is for a node whose command line is fixed, as in a StatefulSet. */
+const waysToGiveUp = (nodeId: number): string =>
+  `start this node once with --accept-loss --replace ${nodeId}; or run rivulet cluster remove ${nodeId} --force, and join as a new node`;
 
 /** A new disk has a new key, and perhaps a new address. None when the member has both already. */
 function newMachine(

@@ -18,6 +18,8 @@ export interface JoinRequest extends NodeInfo {
   readonly renews?: number | null;
   /** Node id of a silent member whose place it takes, at whatever address. */
   readonly replaces?: number | null;
+  /** With `replaces`: what that member alone has is given up. Older programs pass it over, and refuse. */
+  readonly acceptsLoss?: boolean;
   /** Its data folder holds a journal still, though one that cannot be used: others must have all of it. */
   readonly holds?: boolean;
   /** The least recovery number of the cluster that it means: a node that was left behind must not ask its like. */

@@ -61,6 +61,8 @@ const onlyIfNeeded =
   "--accept-loss changes nothing unless this start needs damaged metadata and no other node gives it within a minute. If the node serves without that, leave it out";
 const soleReplicasAtStake =
   "With --accept-loss and --replace this node gives up the last records of the partitions that it alone has, whenever its journal is of no use. Once it serves, leave --accept-loss out";
+const soleReplicasGivenUp =
+  "With --accept-loss and --replace an empty folder gives up the partitions that only that member has: they have no leader until rivulet cluster recover --accept-loss. Once this node serves, leave --accept-loss out";
 const soleReplicasKept =
   "What is left of the partitions that only this node has is kept. They have no leader until: rivulet cluster recover --accept-loss";
 const soleReplicasEmptied =
@@ -103,6 +105,8 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
   // That loss is accepted when the others are asked (membership.ts).
   if (notGiven === null && replacesItself(identity, needs.peer ?? null))
     return log.write("warn", soleReplicasAtStake);
+  if (identity === null && (needs.peer?.replaces ?? null) !== null)
+    return log.write("warn", soleReplicasGivenUp);
   const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => thrown);
   const isLost = dir !== null && found instanceof Fault && found.code === "storage_damaged";
   if (identity !== null && isMember(identity) && isLost)

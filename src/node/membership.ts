@@ -19,7 +19,7 @@
 // acknowledged, and the others would count on it.
 //
 // A new folder at the address of a member that is silent is that member: its disk was replaced. With --replace it is
-// that member at any address.
+// that member at any address. Both are refused while it alone has a partition, but with --accept-loss --replace.
 //
 // Promise: an identity is on the disk before anybody is told of it; a node that was refused leaves none behind; nothing
 // is set aside before the others have agreed; a join that breaks off can be done again, and keeps as much.
@@ -289,6 +289,7 @@ function requestOf({ dir, identity }: Opened, needs: JoinNeeds): JoinRequest {
     clusterId: identity === null || isFounder(identity) ? null : identity.clusterId,
     renews: lost === null ? null : (identity?.nodeId ?? null),
     replaces: peer.replaces ?? null,
+    acceptsLoss: needs.acceptLoss === true,
     // What a node left behind holds beyond the others is gone for the cluster: it is set aside, and asked for by
     // nobody.
     holds: behind === undefined && !isGivenUp && dir !== null && hasJournal(dir),

@@ -2,15 +2,7 @@
 // set aside.
 
 import { expect, test } from "bun:test";
-import {
-  existsSync,
-  mkdtempSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  truncateSync,
-} from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster, type TestCluster } from "../../src/testing/index.ts";
@@ -78,27 +70,3 @@ test.concurrent.each(losses)(
   },
   60_000,
 );
-
-test("a member with a sole replica and no identity is given advice that works", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "rivulet-lost-files-"));
-  using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
-  const folder = join(dir, "node-3");
-  await using cluster = await startCluster({ storage: { dir } });
-  await cluster.node(1).running!.broker.topics.create({ name: "t", replicas: [[3]] });
-  await cluster.send("t", { value: "only here" });
-  await cluster.kill(3);
-  rmSync(join(folder, "identity.json"));
-  const refusal = await cluster.node(3).start(cluster.node(1).url).catch(String);
-  expect(refusal).toContain("move all that the folder holds into DIR/set-aside/old");
-  expect(refusal).not.toContain("--replace");
-
-  const kept = join(folder, "set-aside", "old");
-  const names = readdirSync(folder);
-  mkdirSync(kept, { recursive: true });
-  for (const name of names) renameSync(join(folder, name), join(kept, name));
-  await cluster.node(3).start(cluster.node(1).url);
-  expect(cluster.node(3).id).toBe(3);
-  const main = join(import.meta.dir, "../../src/main.ts");
-  const consume = [process.execPath, main, "consume", "t", "--file", kept, "--accept-loss"];
-  expect(await new Response(Bun.spawn(consume).stdout).text()).toContain("only here");
-}, 60_000);

@@ -1,7 +1,7 @@
 // Members of a cluster have lost their newest flat file, and nobody can give them what they had: real processes.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
@@ -368,4 +368,32 @@ test("so does a coordinator's partition, which takes commits again", async () =>
     expect(after.highWatermark).toBeGreaterThan(before.highWatermark + skipped);
     before = after;
   }
+});
+
+test("a member with a sole replica and no identity is given advice that works", async () => {
+  await using cluster = await threeNodes();
+  const { nodeId, holder, other, replace, recover } = await withSoleReplica(cluster);
+  const refusal = (...args: string[]) =>
+    cluster.restart(holder, ...args).then(() => "it starts", String);
+  const step = `once with --accept-loss --replace ${nodeId}`;
+  await holder.process.killHard();
+  rmSync(join(holder.data, "identity.json"));
+  expect(await refusal("--join", other.url)).toContain(
+    `move all that the folder holds into DIR/set-aside/old, start ${step}`,
+  );
+
+  const kept = join(holder.data, "set-aside", "old");
+  const names = readdirSync(holder.data);
+  mkdirSync(kept, { recursive: true });
+  for (const name of names) renameSync(join(holder.data, name), join(kept, name));
+  for (const more of [[], ["--accept-loss"]])
+    expect(await refusal("--join", other.url, ...more)).toContain(`start this node ${step}`);
+  await cluster.restart(holder, "--accept-loss", ...replace);
+  expect(readIdentity(holder.data)!.nodeId).toBe(nodeId);
+  await recover();
+  // It begins on the controller's leader, and changes its leader as it moves back.
+  await until("a write", async () => (await write(other, "after")) >= offsetsPassedOver);
+  const main = join(import.meta.dir, "../../src/main.ts");
+  const consume = [process.execPath, main, "consume", "t", "--file", kept, "--accept-loss"];
+  expect(await new Response(Bun.spawn(consume).stdout).text()).toContain("sealed");
 });

@@ -4,6 +4,7 @@ import type { Mutant } from "./mutant-list.ts";
 
 const metadata = "test/simulation/recovered-metadata.test.ts";
 const damage = "test/broker/replaced-damage.test.ts";
+const address = "test/simulation/reused-address.test.ts";
 
 export const lastCopyMutants: readonly Mutant[] = [
   {
@@ -40,5 +41,19 @@ export const lastCopyMutants: readonly Mutant[] = [
     find: "saveState(replica)",
     replace: "Promise.resolve()",
     test: damage,
+  },
+  {
+    id: "last copy: an empty folder takes the place of its holder",
+    file: "src/cluster/member-service.ts",
+    find: "if (unasked !== null) return unasked;",
+    replace: "",
+    test: address,
+  },
+  {
+    id: "last copy: --replace alone gives it up",
+    file: "src/cluster/member-service.ts",
+    find: "acceptsLoss === true",
+    replace: "true",
+    test: address,
   },
 ];

@@ -12,6 +12,8 @@ import { createSlabPool } from "../../../src/bytes/slab-pool.ts";
 import { Fault } from "../../../src/errors.ts";
 import type { ReplicaState } from "../../../src/journal/journal.ts";
 import { openJournal } from "../../../src/journal/open-journal.ts";
+// A start would load it in real time.
+import "../../../src/node/accept-loss.ts";
 import { journalFolder, readIdentity } from "../../../src/node/data-folder.ts";
 import { writePeers } from "../../../src/node/known-peers.ts";
 import { MemoryMeeting } from "../../../src/node/memory-peers.ts";
@@ -40,6 +42,8 @@ export class Machine {
   address: number;
   /** --replace */
   replaces: number | undefined;
+  /** --accept-loss. Once it serves, that and --replace are left out. */
+  acceptsLoss = false;
   /** --durability */
   durability: "full" | "os" = "full";
   readonly clock = { offsetMs: 0, rate: 1 };
@@ -207,6 +211,7 @@ export class Machine {
     const node = (await startNode(this.#site.configure(this.#options(world)), lost)) as RunningNode;
     if (!world.alive) return;
     this.broker = node.broker;
+    if (this.acceptsLoss) [this.acceptsLoss, this.replaces] = [false, undefined];
     this.kafka = new KafkaDoor(node, world, this.#site.seed % 2 === 0 ? "gateway" : "broker");
     this.nodeId = node.identity.nodeId;
     this.#say(`serves as node ${this.nodeId}`);
@@ -236,6 +241,7 @@ export class Machine {
       world,
       version: "0.1.0",
       durability: this.durability,
+      acceptLoss: this.acceptsLoss,
       storage: { dir: this.#dir, journal: memory },
       http: { host: "memory", port, loopback: true },
       peer: { ...new MemoryMeeting(network).place(port), region, replaces },

@@ -95,8 +95,10 @@ function chooseFolder({ site, ledger }: Scene, machine: Machine): void {
 }
 
 /** A node that refuses its folder is started empty, one that refuses its options without them; one that has stopped
- *  for any reason, with --join. */
+ *  for any reason, with --join. An empty one whose records nobody else has accepts their loss. */
 function restart({ ledger }: Scene, machine: Machine): void {
+  const holder = machine.failure?.message.match(/node (\d+): nobody else has/)?.[1];
+  if (holder !== undefined) [machine.acceptsLoss, machine.replaces] = [true, Number(holder)];
   if (machine.failure?.code === "policy_violation") {
     ledger.lose([machine], () => machine.replaceFolder(null), machine.replacedAt);
   }
