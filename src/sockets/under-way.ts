@@ -6,8 +6,8 @@
 //   |  an address has no more than it leaves to others  |  kept for modest addresses  |
 //   0                                                  3/4                         bytesMax
 //
-// Promise: work that has begun cannot be cut off, so it is the next request that is turned away. A target at which work is stuck
-// leaves room for the address's other targets; an address with a handful of small requests is never turned away. Cost: two
+// Promise: work that has begun cannot be cut off, so it is the next request that is turned away. Targets at which work is stuck
+// leave room for the address's other targets; an address with a handful of small requests is never turned away. Cost: two
 // entries of maps. Left to others: what a request weighs, and how it is turned away.
 
 import { Sums } from "../sums.ts";
@@ -16,6 +16,9 @@ import { Sums } from "../sums.ts";
 export const requestBytes = 4_096;
 const handfulBytes = 8 * requestBytes;
 const [modestPart, sharedPart, targetPart] = [1 / 1_024, 3 / 4, 1 / 4];
+/** Beyond its share an address may grow to half of all, but one target gets only one part in so many of what is left of that.
+ *  Of the share itself a stuck target takes eight ninths, so five of them left nothing. */
+const quietTargets = 128;
 
 export interface Asker {
   /** networkOf() of ../hosts.ts */
@@ -38,7 +41,9 @@ export class UnderWay {
     if (own + bytes <= handfulBytes) return true;
     const [all, max] = [this.#byAddress.total + bytes, this.#bytesMax];
     if (own <= max * modestPart) return all <= max;
-    return all + own + this.#byTarget.of(target) * targetPart <= max * sharedPart;
+    const atTarget = this.#byTarget.of(target);
+    const keptFree = Math.min(own + atTarget * targetPart, own / 2 + atTarget * quietTargets);
+    return all + keptFree <= max * sharedPart;
   }
 
   /** With room or without; below 0 it is given back. */

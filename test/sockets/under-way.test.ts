@@ -27,6 +27,23 @@ test("one address has a third at one target, room at its others, and all of it a
   expect(fill(underWay, ["a", "stuck"])).toHaveLength(stuck.length);
 });
 
+test("two hundred stuck targets leave their address room at another one, and others half of all", () => {
+  const underWay = new UnderWay(max);
+  let taken = 0;
+  for (let at = 0; at < 200; at += 1) taken += fill(underWay, ["proxy", `${at}`]).length;
+  expect(underWay.hasRoom({ address: "proxy", target: "healthy" }, 1_000_000)).toBe(true);
+  expect(fill(underWay, ["proxy", "healthy"]).length).toBeGreaterThanOrEqual(4);
+  for (let at = 200; at < 5_000; at += 1) taken += fill(underWay, ["proxy", `${at}`]).length;
+  expect(taken * requestBytes).toBeLessThanOrEqual(max / 2);
+});
+
+test("a thousand targets that get stuck together leave another one as much as each of them has", () => {
+  const underWay = new UnderWay(max);
+  for (let at = 0; at < 30_000; at += 1)
+    new Place(underWay, "proxy", `${at % 1_000}`).take(requestBytes);
+  expect(fill(underWay, ["proxy", "healthy"]).length).toBeGreaterThanOrEqual(15);
+});
+
 test("fifty crowds leave room for the largest body, and thousands for a handful of requests", () => {
   const underWay = new UnderWay(max);
   let taken = 0;
