@@ -8,12 +8,10 @@
 //
 // Promise: a parked fetch holds up its own connection alone; whatever comes, the worst is the end of this connection; what
 // is unsent is counted, and who reads nothing for longest makes room. Left to others: what a request means (dispatcher.ts),
-// when a silent connection ends (src/sockets/connection-table.ts).
+// how bytes become requests (inbox.ts), when a silent connection ends (src/sockets/connection-table.ts).
 
-import { privateSlice } from "../bytes/slab-pool.ts";
 import { freeBytes } from "../bytes/free.ts";
 import { networkOf } from "../hosts.ts";
-import { limits } from "../limits.ts";
 import { anonymous } from "../authorize.ts";
 import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Wire } from "../sockets/listen.ts";
@@ -22,44 +20,24 @@ import type { Asker } from "../sockets/under-way.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { budgetOf } from "./budget.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
-import {
-  answerRaw,
-  isAcksZero,
-  readHead,
-  type Client,
-  type Outgoing,
-  type RequestHead,
-} from "./dispatcher.ts";
+import { answerRaw, readHead, type Client, type Outgoing, type RequestHead } from "./dispatcher.ts";
 import { logEntryOf } from "./failed-request.ts";
-import { apiOf, fill, FrameStart, isInSlab, move, weightOf, type Frame } from "./frame.ts";
+import { apiOf, isInSlab, move, weightOf, type Frame } from "./frame.ts";
+import { Inbox, type BadStart } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
-import type { Claim } from "./request-room.ts";
-import { foreignProtocol } from "./foreign-protocol.ts";
 import { Session } from "./sasl/session.ts";
-import { Unread } from "./unread.ts";
 import type { Timer } from "../world.ts";
 
 /** connections.max.idle.ms of Kafka. */
 const idleMs = 600_000;
 /** A request that has begun must go on. */
 const stalledMs = 30_000;
-/** Requests that are here and were not begun, and their bytes: beyond it the socket is not read, and one that has to log in ends. */
-const waitingMax = 64;
-const waitingBytesMax = 4 * 1024 * 1024;
-/** One read may hold 30,000 requests: so many become frames before the budget is asked again, and so many writes may be under way. */
-const [framesAtOnce, writingMax] = [16, 1_024];
-/** What a request takes beside its bytes, roughly. */
-const frameOverheadBytes = 512;
-/** A connection needs no room for so much. */
-const smallBytesMax = 32 * 1024;
+/** Writes under way from which the socket is not read, and from which what was read stays bytes. */
+const [pausingWrites, writingMax] = [64, 1_024];
 /** Behind the last answer, for the client to close its side. */
 const lingerMs = 2_000;
 /** A muted connection looks so often whether its quota was raised. */
 const muteMsMax = 1_000;
-/** A write that is not begun for so long leaves its slab, of which it would keep the whole megabyte ... */
-const inSlabMsMax = 50;
-/** ... unless it fills half of it. */
-const movedBytesMax = 512 * 1024;
 
 /** The place of one answer. */
 interface Slot {
@@ -77,20 +55,9 @@ export class Connection implements ListedConnection {
   readonly #client: Client;
   readonly #session: Session;
   readonly #leaving = new AbortController();
-  readonly #start = new FrameStart();
-  /** It is not whole yet. */
-  #frame: Frame | null = null;
-  /** The next request, while it waits for room. */
-  #claim: Claim | null = null;
-  readonly #unread = new Unread();
+  readonly #inbox: Inbox;
   /** The unread bytes wait for their turn. */
   #willParse = false;
-  /** The last read came before the session's end. */
-  #wasReadInTime = false;
-  readonly #waiting: Frame[] = [];
-  /** Of all requests that are not answered: their own bytes, which limits go by, and what they take beside those. */
-  #heldBytes = 0;
-  #besideBytes = 0;
   readonly #slots: Slot[] = [];
   /** All that is under way are writes. */
   #onlyWrites = true;
@@ -103,15 +70,10 @@ export class Connection implements ListedConnection {
   #isEnding = false;
   /** A request ended the connection: what was answered before it is still sent. */
   #isOver = false;
-  #isFirst = true;
-  /** Requests that were passed over since the client has left. */
-  #unwanted = 0;
   /** Who has ended the socket. */
   #endedBy: "node" | "client" | null = null;
   /** The next request waits for a quota, or for what its address has left under way. */
   #muted: Timer | null = null;
-  /** Writes that are not begun by then leave their slabs. */
-  #moving: Timer | null = null;
   /** Monotonic ms at which it has been silent for too long. */
   #silentAt: number;
 
@@ -127,15 +89,24 @@ export class Connection implements ListedConnection {
       answerRoom: parts.answerRoom,
       budget: budgetOf(parts, () => parts.offendersBudget(this.address) !== null),
       signal: this.#leaving.signal,
-      keep: (bytes) => this.#hold(0, bytes),
+      keep: (bytes) => this.#inbox.hold(0, bytes),
     };
+    this.#inbox = new Inbox(parts, {
+      member: this,
+      session: this.#session,
+      isFull: () => this.#slots.length >= writingMax,
+      isBusy: () => this.#isBusy,
+      queued: () => this.#next(),
+      parsed: () => this.#parsed(),
+      refuse: (why) => this.#refuse(why),
+    });
     this.#silentAt = parts.now() + idleMs;
     this.#readInTurn(this.#newcomers.orSpareFor(this.address), costs.open);
   }
 
   /** No request is here. */
   get isIdle(): boolean {
-    return this.#slots.length === 0 && this.#frame === null && this.#unsent.bytes === 0;
+    return this.#slots.length === 0 && this.#inbox.unfinished === null && this.#unsent.bytes === 0;
   }
 
   /** Where nobody has to, all have. */
@@ -146,7 +117,7 @@ export class Connection implements ListedConnection {
   /** A parked request may take its time. */
   get dueAt(): number {
     if (this.#session.isOver) return 0;
-    const waits = this.#slots.length > 0 || this.#muted !== null || this.#claim !== null;
+    const waits = this.#slots.length > 0 || this.#muted !== null || this.#inbox.waitsForRoom;
     return waits ? Infinity : this.#silentAt;
   }
 
@@ -159,13 +130,12 @@ export class Connection implements ListedConnection {
   /** The socket brings bytes, which are its own from now on. */
   data(bytes: Uint8Array): void {
     const cost = bytes.length * costs.byte;
-    if (this.#isFirst) this.#orOffenders(this.#newcomers).spend(cost);
+    if (this.#inbox.isFirst) this.#orOffenders(this.#newcomers).spend(cost);
     if (this.#isClosed) return freeBytes(bytes);
-    this.#unread.add(bytes);
-    this.#wasReadInTime = this.#session.leftMs > 0;
-    if (this.#willParse) this.#hold(0);
-    else this.#parse();
-    if (this.#frame?.claim) this.#readInTurn(this.#parts.largeReads, cost);
+    this.#inbox.add(bytes);
+    if (this.#willParse) this.#inbox.hold(0);
+    else this.#inbox.parse();
+    if (this.#inbox.unfinished?.claim) this.#readInTurn(this.#parts.largeReads, cost);
   }
 
   /** The socket takes bytes again. */
@@ -176,11 +146,11 @@ export class Connection implements ListedConnection {
   /** The socket is gone. A client with acks=0 takes its writes for done, so those that wait for a quota or for their turn still run;
    *  any other client sends them again. Until it calls `unlist`, the connection is counted and can be ended like any other. */
   disconnected(unlist: () => void): void {
-    if (this.#endedBy !== "node") this.#readLastWrites();
+    if (this.#endedBy !== "node") this.#inbox.readLastWrites();
     if (this.#endedBy === "node") return unlist();
     this.#endedBy = "client";
-    for (const frame of this.#waiting.splice(0)) this.#queue(frame);
-    if (!this.#hasMore) return unlist();
+    this.#inbox.keepOnlyAcksZero();
+    if (!this.#inbox.hasMore) return unlist();
     this.#wire = {
       write: ({ length }) => length,
       pause: () => undefined,
@@ -196,14 +166,8 @@ export class Connection implements ListedConnection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#muted?.cancel();
-    this.#moving?.cancel();
     this.#parts.unsent.leave(this);
-    this.#parts.incoming.leave(this);
-    this.#giveUpUnread();
-    for (const frame of this.#waiting.splice(0).concat(this.#frame ?? [])) {
-      this.#release(frame);
-      freeBytes(frame.slice.bytes);
-    }
+    this.#inbox.close();
     this.#unsent.clear();
     this.#leaving.abort();
     for (const { frame, answer } of this.#slots.splice(0)) {
@@ -216,7 +180,7 @@ export class Connection implements ListedConnection {
   /** The node stops: what is under way is answered, nothing else is begun. */
   finish(): void {
     this.#isEnding = true;
-    for (const frame of this.#waiting.splice(0)) this.#release(frame);
+    for (const frame of this.#inbox.waiting.splice(0)) this.#inbox.release(frame);
     // A parked fetch tells what it has.
     this.#leaving.abort();
     if (this.isIdle) this.#wire.end();
@@ -231,6 +195,11 @@ export class Connection implements ListedConnection {
   /** The node has less to write: requests are read again. */
   relieved(): void {
     this.#pace();
+  }
+
+  get #isBusy(): boolean {
+    const isWriting = this.#slots.length > 0 && this.#onlyWrites;
+    return isWriting || this.#isHeldBack || this.#client.budget.isUsedUp;
   }
 
   get #newcomers(): TurnBudget {
@@ -255,36 +224,9 @@ export class Connection implements ListedConnection {
     });
   }
 
-  /** Makes frames of the unread bytes, as far as room and this turn allow. */
-  #parse(): void {
-    const unread = this.#unread;
-    for (let frames = 0; unread.bytes > 0 && this.#claim === null;) {
-      const frame = this.#frame;
-      if (frame === null && this.#isFull) break;
-      if (frame === null && ++frames % framesAtOnce === 0) {
-        const budget = this.#orOffenders(this.#parts.sentAhead);
-        if (budget.isSpent) break;
-        budget.spend(costs.sentAhead);
-      }
-      unread.use((bytes) => (frame === null ? this.#readStart(bytes) : this.#fill(frame, bytes)));
-    }
-    if (this.#isClosed) return;
-    unread.trim();
-    this.#hold(0);
-    if (this.#claim !== null) this.#parts.roomFor(this.#claim.bytes).waits(this.#claim);
-    const isWhole = this.#frame === null && this.#start.isEmpty;
-    this.#silentAt = this.#parts.now() + (isWhole ? idleMs : stalledMs);
-    if (this.#frame?.isWrite === true || this.#waiting.some(({ isWrite }) => isWrite))
-      this.#moving ??= this.#parts.setTimer(inSlabMsMax, () => this.#leaveSlabs());
+  #parsed(): void {
+    this.#silentAt = this.#parts.now() + (this.#inbox.isBetweenRequests ? idleMs : stalledMs);
     this.#pace();
-  }
-
-  get #hasMore(): boolean {
-    return this.#waiting.length > 0 || this.#unread.bytes > 0;
-  }
-
-  get #isFull(): boolean {
-    return this.#waiting.length > waitingMax || this.#slots.length >= writingMax;
   }
 
   /** Calls back in a later turn of the event loop; addresses take turns. */
@@ -299,154 +241,26 @@ export class Connection implements ListedConnection {
     this.#willParse = true;
     this.#inTurn(() => {
       this.#willParse = false;
-      this.#parse();
+      this.#inbox.parse();
       if (this.#endedBy === "client") this.#goOnWithoutClient();
     });
   }
 
-  #readStart(bytes: Uint8Array): number {
-    const taken = this.#start.fill(bytes);
-    const { length } = this.#start;
-    if (length === null) return taken;
-    if (this.#isFirst) {
-      const told = foreignProtocol(this.#start.bytes, this.#parts.httpUrl());
-      if (told !== null) return this.#refuse(told, bytes.length);
-    }
-    // The smallest head is 10 bytes: API, version, correlation id, no client id.
-    const { isRaw, isShutOut, heldBytesMax } = this.#session;
-    const min = isRaw ? 2 : 10;
-    if (isShutOut && this.#waiting.length >= waitingMax) return this.#refuse(null, bytes.length);
-    const max = Math.min(limits.kafkaRequestBytesMax, heldBytesMax - this.#heldBytes);
-    if (length < min || length > max) {
-      const detail = `A request has ${min} to ${max} bytes, got ${length}`;
-      this.#say("warn", "A connection to the Kafka port was closed", { detail });
-      this.#close();
-      return bytes.length;
-    }
-    if (!this.#start.isWhole) return taken;
-    this.#isFirst = false;
-    const claim = this.#heldBytes + length > smallBytesMax ? this.#claimOf(length) : null;
-    if (claim === null || this.#parts.roomFor(length).enter(claim)) this.#beginFrame(claim);
-    else this.#claim = claim;
-    return taken;
-  }
-
-  #claimOf(bytes: number): Claim {
-    const claim: Claim = {
-      address: this.address,
-      bytes,
-      unreadBytes: () => this.#unread.bytes,
-      progress: () => {
-        const isWriting = this.#slots.length > 0 && this.#onlyWrites;
-        if (isWriting || this.#isHeldBack || this.#client.budget.isUsedUp) return null;
-        return this.#frame?.claim === claim ? this.#frame.filled : 0;
-      },
-      admitted: () =>
-        this.#parts.defer(() => {
-          if (this.#claim === claim) this.#readOn();
-        }),
-      drop: () => this.drop(),
-    };
-    return claim;
-  }
-
-  /** Begins the request that has waited for room. */
-  #readOn(): void {
-    const claim = this.#claim;
-    this.#claim = null;
-    this.#beginFrame(claim);
-    this.#parse();
-  }
-
-  /** Whole writes that wait for room are in memory anyway, and with acks=0 their client takes them for done. */
-  #readLastWrites(): void {
-    while (
-      this.#claim !== null &&
-      this.#start.isWrite &&
-      this.#unread.bytes + 2 >= this.#claim.bytes
-    ) {
-      this.#parts.roomFor(this.#claim.bytes).leave(this.#claim);
-      this.#readOn();
-    }
-    if (this.#claim !== null) this.#giveUpUnread();
-  }
-
-  #giveUpUnread(): void {
-    if (this.#claim !== null) this.#parts.roomFor(this.#claim.bytes).leave(this.#claim);
-    this.#claim = null;
-    this.#unread.clear();
-  }
-
-  /** No more bytes come: a request that is not whole never will be. */
   #goOnWithoutClient(): void {
-    this.#readLastWrites();
-    if (this.#frame !== null) this.#release(this.#frame);
-    this.#frame = null;
+    this.#inbox.giveUpUnfinished();
     this.#flush();
-  }
-
-  #beginFrame(claim: Claim | null): void {
-    this.#frame = this.#start.begin(this.#parts.slabs, claim);
-    this.#hold(this.#frame.slice.bytes.length);
-  }
-
-  #fill(frame: Frame, bytes: Uint8Array): number {
-    const taken = fill(frame, bytes);
-    if (frame.filled < frame.slice.bytes.length) return taken;
-    this.#frame = null;
-    frame.cameInTime = this.#wasReadInTime;
-    this.#queue(frame);
-    this.#next();
-    return taken;
-  }
-
-  #queue(frame: Frame): void {
-    const isWanted = this.#endedBy !== "client" || (frame.isWrite && isAcksZero(frame.slice.bytes));
-    if (isWanted) return void this.#waiting.push(frame);
-    this.#release(frame);
-    // To look for writes in all that a crowd had left unread kept a node busy long after it had gone.
-    if (++this.#unwanted > waitingMax) this.#unread.clear();
-  }
-
-  #leaveSlabs(): void {
-    this.#moving = null;
-    for (const frame of this.#waiting.concat(this.#frame ?? [])) {
-      const { length } = frame.slice.bytes;
-      if (isInSlab(frame) && length <= movedBytesMax)
-        move(frame, privateSlice(new Uint8Array(length)));
-    }
-  }
-
-  /** A frame of so many bytes comes or goes, or what was made of it. Who has sent nothing for longest makes room for others. */
-  #hold(bytes: number, madeBytes = 0): void {
-    this.#heldBytes += bytes;
-    this.#besideBytes += Math.sign(bytes) * frameOverheadBytes + madeBytes;
-    const all = this.#heldBytes + this.#besideBytes + this.#unread.bytes;
-    if (all === 0 || this.#isClosed) this.#parts.incoming.leave(this);
-    else this.#parts.incoming.take(this, all);
-  }
-
-  #release(frame: Frame): void {
-    this.#leaveRoom(frame);
-    this.#hold(-frame.slice.bytes.length);
-    frame.slice.release();
-  }
-
-  #leaveRoom(frame: Frame): void {
-    if (frame.claim !== null) this.#parts.roomFor(frame.claim.bytes).leave(frame.claim);
-    frame.claim = null;
   }
 
   /** Begins what may begin. */
   #next(): void {
     for (;;) {
-      const [frame] = this.#waiting;
+      const [frame] = this.#inbox.waiting;
       if (frame === undefined || this.#isClosed || this.#isEnding || this.#isOver) return;
       // Who does not read its answers gets no further ones.
       if (this.#unsent.bytes > 0) return;
       if (this.#slots.length > 0 && !(this.#onlyWrites && frame.isWrite)) return;
       if (this.#isMuted(frame)) return;
-      this.#waiting.shift();
+      this.#inbox.waiting.shift();
       if (frame.isWrite && !isInSlab(frame))
         move(frame, this.#parts.slabs.allocate(frame.slice.bytes.length));
       this.#onlyWrites = frame.isWrite && !this.#session.isRaw;
@@ -464,7 +278,7 @@ export class Connection implements ListedConnection {
     if (ms <= 0) return false;
     this.#muted = this.#parts.setTimer(Math.min(ms, muteMsMax), () => {
       this.#muted = null;
-      for (const one of this.#waiting) one.wasMuted = true;
+      for (const one of this.#inbox.waiting) one.wasMuted = true;
       this.#silentAt = Math.max(this.#silentAt, this.#parts.now() + stalledMs);
       this.#next();
       this.#pace();
@@ -507,7 +321,7 @@ export class Connection implements ListedConnection {
     this.sentBytes -= frame.filled;
     this.answers += 1;
     if (this.#isClosed) this.#parts.underWay.count(this.#askerOf(frame), -weightOf(frame));
-    this.#release(frame);
+    this.#inbox.release(frame);
     this.#parts.pressure.remove(bytes);
     const delayMs = answer === "end" ? 0 : (answer.delayMs ?? 0);
     if (delayMs > 0) await new Promise<void>((due) => void this.#parts.setTimer(delayMs, due));
@@ -541,10 +355,10 @@ export class Connection implements ListedConnection {
     this.#send();
     // Requests that were sent ahead take turns with other connections. A write does not wait: with acks=0 its client may
     // close the connection at any moment.
-    if (this.#waiting.at(0)?.isWrite === false) this.#inTurn(() => this.#next());
+    if (this.#inbox.waiting.at(0)?.isWrite === false) this.#inTurn(() => this.#next());
     else this.#next();
     this.#pace();
-    const isDone = this.#isEnding || (this.#endedBy === "client" && !this.#hasMore);
+    const isDone = this.#isEnding || (this.#endedBy === "client" && !this.#inbox.hasMore);
     if (isDone && this.isIdle) this.#wire.end();
   }
 
@@ -560,17 +374,10 @@ export class Connection implements ListedConnection {
   #pace(): void {
     if (this.#isClosed) return;
     // One client's quota must not hold up the others.
-    if (this.#muted !== null)
-      for (const frame of this.#waiting.concat(this.#frame ?? [])) this.#leaveRoom(frame);
-    const hasUnread = this.#unread.bytes > 0;
-    if (hasUnread && this.#claim === null && !this.#isFull && !this.#willParse) this.#parseInTurn();
+    if (this.#muted !== null) this.#inbox.leaveRooms();
+    if (this.#inbox.canParse && !this.#willParse) this.#parseInTurn();
     const isCrowded =
-      this.#isHeldBack ||
-      hasUnread ||
-      this.#claim !== null ||
-      this.#waiting.length >= waitingMax ||
-      this.#slots.length >= waitingMax ||
-      this.#waiting.reduce((sum, { slice }) => sum + slice.bytes.length, 0) > waitingBytesMax;
+      this.#isHeldBack || this.#slots.length >= pausingWrites || this.#inbox.hasEnough;
     const mustWait = isCrowded || (this.#slots.length > 0 && this.#parts.pressure.holds(this));
     if (mustWait === this.#isPaused) return;
     this.#isPaused = mustWait;
@@ -579,11 +386,12 @@ export class Connection implements ListedConnection {
   }
 
   /** Who speaks HTTP reads what is wrong in the answer; of TLS only the log can tell. */
-  #refuse(text: string | null, taken: number): number {
-    if (text === "") this.#say("warn", "TLS was spoken to the Kafka port, which has none", {});
-    else if (text !== null) this.#wire.write(new TextEncoder().encode(text));
+  #refuse({ told, detail }: BadStart): void {
+    if (told === "") this.#say("warn", "TLS was spoken to the Kafka port, which has none", {});
+    else if (told !== undefined) this.#wire.write(new TextEncoder().encode(told));
+    if (detail !== undefined)
+      this.#say("warn", "A connection to the Kafka port was closed", { detail });
     this.#close();
-    return taken;
   }
 
   #close(): void {
