@@ -69,8 +69,8 @@ export const limits = {
   /** What waits for HTTP's callers, of all together: answers that lie unread, heads and bodies that are not whole.
    *  Beyond it the quietest of the address that has most is cut off. */
   heldBytesMax: 48 * MiB,
-  /** HTTP requests until their handlers have ended, of connections that have logged in and as much of the others; and Kafka
-   *  requests whose connections have ended. One address has a third of it. */
+  /** HTTP requests until their handlers have ended, of connections that have logged in and as much of the others; and the objects
+   *  of Kafka's writes, with its requests whose connections have ended. One address has a third of it. */
   underWayBytesMax: 128 * MiB,
   /** Large bodies that are read, checked and written at once: each takes about five times its size. */
   workedBytesMax: 32 * MiB,

@@ -23,7 +23,7 @@ export interface ConnectionParts {
   readonly answerRoom: AnswerRoom;
   /** Requests until they are answered; one that has its room counts as long as it says it is. The last resort. */
   readonly incoming: Crowd;
-  /** Those of them that a handler still has when their connections have ended. */
+  /** The objects of writes that have begun, and requests that a handler still has when their connections have ended. */
   readonly underWay: UnderWay;
   /** Where a request of so many bytes waits until it is read. */
   readonly roomFor: (bytes: number) => RequestRoom;

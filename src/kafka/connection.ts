@@ -26,6 +26,7 @@ import { apiOf, isInSlab, move, weightOf, type Frame } from "./frame.ts";
 import { Inbox, type BadStart } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
 import { Session } from "./sasl/session.ts";
+import { isWideWrite, weightOfWrite } from "./write-weight.ts";
 import type { Timer } from "../world.ts";
 
 /** connections.max.idle.ms of Kafka. */
@@ -43,6 +44,8 @@ const muteMsMax = 1_000;
 interface Slot {
   /** While its handler has it. */
   frame: Frame | null;
+  /** What it has of `underWay` meanwhile. */
+  bytes: number;
   answer: Outgoing | "end" | null;
 }
 
@@ -72,7 +75,7 @@ export class Connection implements ListedConnection {
   #isOver = false;
   /** Who has ended the socket. */
   #endedBy: "node" | "client" | null = null;
-  /** The next request waits for a quota, or for what its address has left under way. */
+  /** The next request waits for a quota, or for what its address has under way. */
   #muted: Timer | null = null;
   /** Monotonic ms at which it has been silent for too long. */
   #silentAt: number;
@@ -170,8 +173,9 @@ export class Connection implements ListedConnection {
     this.#inbox.close();
     this.#unsent.clear();
     this.#leaving.abort();
-    for (const { frame, answer } of this.#slots.splice(0)) {
-      if (frame !== null) this.#parts.underWay.count(this.#askerOf(frame), weightOf(frame));
+    for (const slot of this.#slots.splice(0)) {
+      const { frame, answer } = slot;
+      if (frame !== null) this.#count(slot, weightOf(frame));
       if (answer !== null && answer !== "end") answer.release();
     }
     this.#parts.pressure.leave(this);
@@ -258,32 +262,55 @@ export class Connection implements ListedConnection {
       if (frame === undefined || this.#isClosed || this.#isEnding || this.#isOver) return;
       // Who does not read its answers gets no further ones.
       if (this.#unsent.bytes > 0) return;
-      if (this.#slots.length > 0 && !(this.#onlyWrites && frame.isWrite)) return;
+      if (this.#slots.length > 0 && !this.#mayFollow(frame)) return;
       if (this.#isMuted(frame)) return;
       this.#inbox.waiting.shift();
       if (frame.isWrite && !isInSlab(frame))
         move(frame, this.#parts.slabs.allocate(frame.slice.bytes.length));
       this.#onlyWrites = frame.isWrite && !this.#session.isRaw;
-      const slot: Slot = { frame, answer: null };
+      const slot: Slot = { frame, bytes: 0, answer: null };
       this.#slots.push(slot);
       void this.#answer(frame, slot);
     }
   }
 
+  /** If not, it is tried again behind the next answer. Half of the room stays for connections with nothing under way. */
+  #mayFollow(frame: Frame): boolean {
+    if (!this.#onlyWrites || !frame.isWrite) return false;
+    return this.#parts.underWay.hasAmpleRoom(this.#askerOf(frame));
+  }
+
   #isMuted(frame: Frame): boolean {
     if (this.#muted !== null) return true;
-    const ms = this.#parts.underWay.hasRoom(this.#askerOf(frame), 0)
-      ? this.#owedMs(frame)
-      : Infinity;
+    const { underWay } = this.#parts;
+    const ms = this.#hasRoom(frame) ? this.#owedMs(frame) : Infinity;
     if (ms <= 0) return false;
-    this.#muted = this.#parts.setTimer(Math.min(ms, muteMsMax), () => {
-      this.#muted = null;
-      for (const one of this.#inbox.waiting) one.wasMuted = true;
-      this.#silentAt = Math.max(this.#silentAt, this.#parts.now() + stalledMs);
-      this.#next();
-      this.#pace();
-    });
+    const unmute = (): void => this.#unmute();
+    const timer = this.#parts.setTimer(Math.min(ms, muteMsMax), unmute);
+    if (ms === Infinity) underWay.waiting.add(this.address, unmute);
+    this.#muted = {
+      cancel: () => {
+        timer.cancel();
+        underWay.waiting.remove(this.address, unmute);
+      },
+    };
     return true;
+  }
+
+  #hasRoom(frame: Frame): boolean {
+    const { underWay } = this.#parts;
+    if (!underWay.hasRoom(this.#askerOf(frame), 0)) return false;
+    // An address with nothing under way always has room, and one write may weigh megabytes.
+    return !(underWay.isFull && frame.isWrite && isWideWrite(frame.slice.bytes));
+  }
+
+  #unmute(): void {
+    this.#muted?.cancel();
+    this.#muted = null;
+    for (const one of this.#inbox.waiting) one.wasMuted = true;
+    this.#silentAt = Math.max(this.#silentAt, this.#parts.now() + stalledMs);
+    this.#next();
+    this.#pace();
   }
 
   #owedMs(frame: Frame): number {
@@ -299,6 +326,15 @@ export class Connection implements ListedConnection {
     return { address: this.address, target: apiOf(frame) };
   }
 
+  /** Its handler must have it. */
+  #count(slot: Slot, bytes: number): void {
+    slot.bytes += bytes;
+    const [{ underWay }, asker] = [this.#parts, this.#askerOf(slot.frame!)];
+    underWay.count(asker, bytes);
+    // Not at once: what they begin may end this connection, in the midst of its accounting.
+    if (bytes < 0 && !underWay.waiting.isEmpty) this.#parts.defer(() => underWay.wake(asker));
+  }
+
   async #answer(frame: Frame, slot: Slot): Promise<void> {
     const { slice, isWrite, cameInTime, wasMuted } = frame;
     this.#parts.crowd.take(this);
@@ -309,6 +345,7 @@ export class Connection implements ListedConnection {
     let head: RequestHead | null = null;
     try {
       if (!this.#session.isRaw) head = readHead(slice.bytes);
+      if (head !== null && isWrite) this.#count(slot, weightOfWrite(head));
       answer = await (head === null
         ? answerRaw(slice.bytes, this.#session)
         : this.#parts.dispatcher.answer(head, slice, this.#client, cameInTime && wasMuted));
@@ -317,10 +354,10 @@ export class Connection implements ListedConnection {
       this.#say(level, "A connection to the Kafka port was closed", facts);
       answer = "end";
     }
+    if (slot.bytes > 0) this.#count(slot, -slot.bytes);
     slot.frame = null;
     this.sentBytes -= frame.filled;
     this.answers += 1;
-    if (this.#isClosed) this.#parts.underWay.count(this.#askerOf(frame), -weightOf(frame));
     this.#inbox.release(frame);
     this.#parts.pressure.remove(bytes);
     const delayMs = answer === "end" ? 0 : (answer.delayMs ?? 0);
@@ -339,7 +376,7 @@ export class Connection implements ListedConnection {
     this.#parts.crowd.take(this);
     if (failure === null) return;
     this.#say("warn", "A login at the Kafka port failed", { detail: failure.detail });
-    this.#slots.push({ frame: null, answer: "end" });
+    this.#slots.push({ frame: null, bytes: 0, answer: "end" });
   }
 
   /** Hands over the answers that are due, in order. */

@@ -89,9 +89,9 @@ function copy(from: Uint8Array, to: Uint8Array, at: number): number {
 /** The key of its API. It must be whole. */
 export const apiOf = ({ slice }: Frame): number => int16At(slice.bytes, 0);
 
-/** Records stay bytes; all else is also objects, of several times its size. */
+/** Once its connection has ended. A write's objects count from its start (write-weight.ts); those of others are several times their size. */
 export const weightOf = ({ slice, isWrite }: Frame): number =>
-  requestBytes + slice.bytes.length * (isWrite ? 1 : 8);
+  isWrite ? slice.bytes.length : requestBytes + slice.bytes.length * 8;
 
 export const isInSlab = ({ slice }: Frame): boolean => slice.slab >= 0;
 

@@ -19,7 +19,7 @@ import type { ConnectionParts } from "./connection-parts.ts";
 import { Connection } from "./connection.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { Pressure } from "./pressure.ts";
-import { incomingBytesMax, RequestRoom } from "./request-room.ts";
+import { calmIncomingBytesMin, incomingBytesMax, RequestRoom } from "./request-room.ts";
 import { Logins } from "./sasl/logins.ts";
 import type { Services } from "./services.ts";
 
@@ -53,6 +53,7 @@ export class Listener {
     const room = new RequestRoom(world, limits.kafkaQueuedBytesMax);
     const hugeRoom = new RequestRoom(world, limits.kafkaHugeRequestBytes * 2);
     const rooms = [room, hugeRoom];
+    const underWay = new UnderWay(limits.underWayBytesMax);
     const spare = () => new TurnBudget((work) => world.defer(work), costsMax.dear);
     const parts: ConnectionParts = {
       dispatcher: new Dispatcher(services, deferDear),
@@ -61,8 +62,11 @@ export class Listener {
       logins: new Logins(services.security, services.config.sessionMsMax),
       unsent,
       answerRoom: new AnswerRoom(unsent),
-      incoming: new Crowd(() => incomingBytesMax(world, rooms), { world }),
-      underWay: new UnderWay(limits.underWayBytesMax),
+      incoming: new Crowd(() => incomingBytesMax(world, rooms, underWay.bytes), {
+        world,
+        usualMax: calmIncomingBytesMin,
+      }),
+      underWay,
       roomFor: (bytes) => (bytes > limits.kafkaHugeRequestBytes ? hugeRoom : room),
       newcomers: new TurnBudget(deferDear, costsMax.dear, spare()),
       likelyUsers: new TurnBudget(deferDear, costsMax.dear, spare()),

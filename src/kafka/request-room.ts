@@ -174,11 +174,23 @@ export class RequestRoom {
   }
 }
 
+/** What is under way cannot be cut off, so less may be read beside it: its objects take several times their size of the process. */
+const underWayWeight = 4;
+export const calmIncomingBytesMin = limits.kafkaIncomingBytesMax / 2;
+
 /** Of all that was read and is not answered. When callers make memory shortest, little is kept beside what has its room: 2,000
  *  small fetches that waited for their turn took 56 MB. */
-export function incomingBytesMax(world: World, rooms: readonly RequestRoom[]): number {
+export function incomingBytesMax(
+  world: World,
+  rooms: readonly RequestRoom[],
+  underWayBytes = 0,
+): number {
   const shortage = shortageOf(world);
-  if (shortage === 0) return limits.kafkaIncomingBytesMax;
+  if (shortage === 0)
+    return Math.max(
+      calmIncomingBytesMin,
+      limits.kafkaIncomingBytesMax - underWayBytes * underWayWeight,
+    );
   const least = rooms.reduce((sum, { bytes }) => sum + bytes, limits.shortBytesMax);
   return Math.min(limits.kafkaShortIncomingBytesMax, shortage > 2 ? least : Infinity);
 }

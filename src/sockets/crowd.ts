@@ -104,6 +104,8 @@ interface CrowdOptions {
   readonly isOfCallers?: boolean;
   /** For a crowd that holds bytes: it tells who the offenders are. */
   readonly world?: World | undefined;
+  /** A `max` below it was lessened by a shortage. Left out: the first `max`. */
+  readonly usualMax?: number;
 }
 
 export class Crowd {
@@ -121,11 +123,14 @@ export class Crowd {
   #shedAt = -Infinity;
 
   /** A `max` that sinks has room made when the next one takes something. */
-  constructor(max: number | (() => number), { isOfCallers = true, world }: CrowdOptions = {}) {
+  constructor(
+    max: number | (() => number),
+    { isOfCallers = true, world, usualMax }: CrowdOptions = {},
+  ) {
     this.#world = world;
     this.#isOfCallers = isOfCallers;
     this.#max = typeof max === "number" ? () => max : max;
-    this.#usualMax = this.#max();
+    this.#usualMax = usualMax ?? this.#max();
   }
 
   get max(): number {

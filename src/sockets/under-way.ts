@@ -10,6 +10,7 @@
 // leave room for the address's other targets; an address with a handful of small requests is never turned away. Cost: two
 // entries of maps. Left to others: what a request weighs, and how it is turned away.
 
+import { Rounds } from "../rounds.ts";
 import { Sums } from "../sums.ts";
 
 /** A request without what it has sent: its context, its promises. So there are no more than `bytesMax / requestBytes`. */
@@ -31,9 +32,25 @@ export class UnderWay {
   readonly #bytesMax: number;
   readonly #byAddress = new Sums<string>();
   readonly #byTarget = new Sums<Asker["target"]>();
+  /** For wake(), by address. Whoever gives up waiting removes itself. */
+  readonly waiting = new Rounds<() => void>();
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
+  }
+
+  /** Of all addresses. */
+  get bytes(): number {
+    return this.#byAddress.total;
+  }
+
+  get isFull(): boolean {
+    return this.bytes >= this.#bytesMax;
+  }
+
+  /** For work that can as well wait: it leaves half of the shared part to the rest. */
+  hasAmpleRoom(asker: Asker): boolean {
+    return this.hasRoom(asker, (this.#bytesMax * sharedPart) / 2);
   }
 
   hasRoom({ address, target }: Asker, bytes: number): boolean {
@@ -44,6 +61,12 @@ export class UnderWay {
     const atTarget = this.#byTarget.of(target);
     const keptFree = Math.min(own + atTarget * targetPart, own / 2 + atTarget * quietTargets);
     return all + keptFree <= max * sharedPart;
+  }
+
+  /** A request has ended: those that wait at its address try again in their order, each once at most. */
+  wake(asker: Asker): void {
+    let left = this.waiting.countOf(asker.address);
+    for (; left > 0 && this.hasRoom(asker, 0); left -= 1) this.waiting.takeOf(asker.address)?.();
   }
 
   /** With room or without; below 0 it is given back. */

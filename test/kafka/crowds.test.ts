@@ -3,33 +3,20 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { WaitRoom } from "../../src/broker/wait-room.ts";
-import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
-import { Addresses } from "../../src/kafka/addresses.ts";
-import { AnswerRoom } from "../../src/kafka/answer-room.ts";
-import type { ConnectionParts } from "../../src/kafka/connection-parts.ts";
-import { Connection } from "../../src/kafka/connection.ts";
-import { Dispatcher } from "../../src/kafka/dispatcher.ts";
-import { Pressure } from "../../src/kafka/pressure.ts";
-import { incomingBytesMax, RequestRoom } from "../../src/kafka/request-room.ts";
-import { Logins } from "../../src/kafka/sasl/logins.ts";
-import { Services } from "../../src/kafka/services.ts";
 import { bytesPerPartition, WaitingFetches } from "../../src/kafka/waiting-fetches.ts";
+import { readHead } from "../../src/kafka/dispatcher.ts";
+import { batchBytes, topicBytes, weightOfWrite } from "../../src/kafka/write-weight.ts";
 import { limits } from "../../src/limits.ts";
 import { startNode } from "../../src/node/node.ts";
 import { Reader } from "../../src/partition/reader.ts";
-import { Security } from "../../src/security/security.ts";
-import { Crowd, takeDropped } from "../../src/sockets/crowd.ts";
-import { offendersBudget } from "../../src/sockets/duty-cycle.ts";
+import { takeDropped } from "../../src/sockets/crowd.ts";
 import { costsMax } from "../../src/sockets/turn-costs.ts";
-import { UnderWay } from "../../src/sockets/under-way.ts";
-import { UserAddresses } from "../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
-import { until } from "../node/cluster-processes.ts";
 import { batchOf } from "../partition/batches.ts";
-import { VirtualWorld } from "../world/virtual-world.ts";
-import { answerOf, requestBytes, type Asked } from "./wire-client.ts";
+import { isOffender, met, openBarePort, type PortOptions } from "./bare-port.ts";
+import { answerOf, apiNamed, requestBytes, type Asked } from "./wire-client.ts";
 
 const node = await startNode({
   storage: { memory: createMemoryStore() },
@@ -43,97 +30,7 @@ const all = Array.from({ length: 600 }, (_, at) => at);
 for (const name of ["quiet", "written"])
   await broker.topics.create({ name, partitions: all.length });
 
-const ignore = (): void => undefined;
-const met = (what: string, isMet: () => boolean) => until(what, () => Promise.resolve(isMet()));
-
-const isOffender = (address: string): boolean =>
-  ["offender", "2001:db8:0:0::/64"].includes(address);
-
-/** Memory is very short there. The timers of its connections run when the test says so. */
-function openPort({
-  roomBytes = Infinity,
-  turnCost = Infinity,
-  spareCost = 0,
-  limitsIncoming = false,
-} = {}) {
-  const world = { ...systemWorld, memoryShortage: () => 3, isOffender };
-  const security = new Security({ world, auth: { mode: "off" } });
-  const addresses = new Addresses(broker, { advertise: null });
-  const services = new Services({ broker, addresses, security, world, settings: {}, logDir: "" });
-  const timers: { readonly ms: number; readonly fn: () => void }[] = [];
-  const unsent = new Crowd(Infinity);
-  const clock = new VirtualWorld();
-  const room = new RequestRoom(clock, roomBytes);
-  const defer = (work: () => void): void => world.defer(work);
-  const parts: ConnectionParts = {
-    dispatcher: new Dispatcher(services, defer),
-    slabs: createSlabPool(),
-    crowd: new Crowd(Infinity),
-    logins: new Logins(security, Infinity),
-    unsent,
-    answerRoom: new AnswerRoom(unsent),
-    incoming: new Crowd(() => (limitsIncoming ? incomingBytesMax(world, [room]) : Infinity)),
-    underWay: new UnderWay(limits.underWayBytesMax),
-    roomFor: () => room,
-    newcomers: new TurnBudget(defer, turnCost, new TurnBudget(defer, spareCost)),
-    likelyUsers: new TurnBudget(defer, turnCost),
-    userAddresses: new UserAddresses(),
-    largeReads: new TurnBudget(defer, turnCost),
-    offendersBudget: offendersBudget(Object.assign(clock, { isOffender })),
-    sentAhead: new TurnBudget(defer, 4),
-    pressure: new Pressure(Infinity),
-    now: () => world.monotonic(),
-    defer,
-    setTimer(ms, fn) {
-      timers.push({ ms, fn });
-      return { cancel: ignore };
-    },
-    httpUrl: () => "",
-    say: ignore,
-  };
-  const connections: Connection[] = [];
-  const answers: { readonly address: string; readonly frame: Buffer }[] = [];
-  /** By the order in which they called. */
-  const [paused, dropped] = [new Set<number>(), new Set<number>()];
-  return {
-    world,
-    clock,
-    paused,
-    dropped,
-    slabs: parts.slabs,
-    incoming: parts.incoming,
-    userAddresses: parts.userAddresses,
-    timers,
-    answers,
-    call(address: string, bytes: Uint8Array): Connection {
-      const at = connections.length;
-      const connection: Connection = new Connection(parts, {
-        remoteAddress: address,
-        localAddress: "::1",
-        localPort: 1,
-        secured: undefined,
-        write(sent) {
-          answers.push({ address, frame: Buffer.from(sent).subarray(4) });
-          return sent.length;
-        },
-        pause: () => void paused.add(at),
-        resume: () => void paused.delete(at),
-        shutdown: ignore,
-        end: ignore,
-        terminate() {
-          dropped.add(at);
-          connection.closed();
-        },
-      });
-      connections.push(connection);
-      connection.data(new Uint8Array(bytes));
-      return connection;
-    },
-    [Symbol.dispose]() {
-      for (const one of connections) one.closed();
-    },
-  };
-}
+const openPort = (options?: PortOptions) => openBarePort(broker, options);
 
 function fetch(maxWaitMs: number, topic = "quiet"): Asked {
   const partitions = all.map((partition) => ({ partition, partitionMaxBytes: 1_000 }));
@@ -211,10 +108,65 @@ test("requests count until their handlers have ended, and the next ones of their
   port.call("b", search);
   await met("others go on", () => port.answers.length === 1 && finds.mock.calls.length === 184);
   free.resolve(null);
-  await met("b is answered", () => port.answers.length === 2);
-  port.timers.at(-1)!.fn();
-  await met("a is answered", () => port.answers.length === 3);
+  await met("a and b are answered", () => port.answers.length === 3);
 }, 30_000);
+
+/** Writes wait in the broker until free(). */
+function stickWrites() {
+  const { promise, resolve: free } = Promise.withResolvers<void>();
+  const produce = broker.records.produce.bind(broker.records);
+  const spy = spyOn(broker.records, "produce").mockImplementation((request) =>
+    promise.then(() => produce(request)),
+  );
+  return { free, count: () => spy.mock.calls.length, [Symbol.dispose]: () => spy.mockRestore() };
+}
+
+test("stuck writes that were sent ahead stay bytes, others begin, and all are written later", async () => {
+  using port = openPort({ underWayBytes: 1_000_000 });
+  using stuck = stickWrites();
+  for (let n = 0; n < 5; n += 1) port.call("a", timesOf(100, write([410])));
+  port.call("b", timesOf(1, write([410])));
+  for (let n = 0; n < 100; n += 1) await nextTurn(systemWorld);
+  // A sixth of the room, and the first write of each other connection.
+  expect(stuck.count()).toBe(34 + 5);
+  stuck.free();
+  await met("all are written", () => endOf(410) === 501 && port.underWay.bytes === 0);
+  expect(port.dropped.size).toBe(0);
+});
+
+test("a stuck write counts by its batches, whether its client stays or not", async () => {
+  using port = openPort({ underWayBytes: 1_000_000 });
+  using stuck = stickWrites();
+  const bytes = timesOf(1, write(Array.from({ length: 100 }, () => 411)));
+  for (let n = 0; n < 2; n += 1) port.call("a", bytes).closed();
+  for (let n = 0; n < 5; n += 1) port.call("a", bytes);
+  for (let n = 0; n < 20; n += 1) await nextTurn(systemWorld);
+  expect(stuck.count()).toBe(4);
+  stuck.free();
+  await met(
+    "all are written, with no timer",
+    () => endOf(411) === 700 && port.underWay.bytes === 0,
+  );
+});
+
+test("once the room is full, a further address begins a narrow write but no wide one", () => {
+  using port = openPort({ underWayBytes: 1_000_000 });
+  const bytes = timesOf(1, write(Array.from({ length: 400 }, () => 412)));
+  for (let n = 0; n < 20; n += 1) port.call(`crowd ${n}`, bytes);
+  port.call("other", timesOf(1, write([412])));
+  expect(port.underWay.bytes).toBe(5 * (4_096 + topicBytes) + (4 * 400 + 1) * batchBytes);
+});
+
+test("a write is weighed alike in all versions", () => {
+  const partitionData = [null, [new Uint8Array(300)]].map((records) => ({ index: 1, records }));
+  const topic = { name: "t", topicId: crypto.randomUUID(), partitionData };
+  const body = { transactionalId: "id", acks: -1, topicData: [topic, topic, topic] };
+  const [first, last] = apiNamed("Produce").versions;
+  for (let version = first; version <= last; version += 1) {
+    const head = readHead(requestBytes({ name: "Produce", version, body }).subarray(4));
+    expect(weightOfWrite(head)).toBe(4_096 + 3 * topicBytes + 6 * batchBytes);
+  }
+});
 
 test("thousands of other requests are not searched for writes when their client has left", async () => {
   using port = openPort();
