@@ -5,6 +5,8 @@
 
 import { limits } from "../limits.ts";
 import type { Crowd } from "../sockets/crowd.ts";
+import type { World } from "../world.ts";
+import { AnswerLine } from "./answer-line.ts";
 
 export interface Room {
   readonly bytesMax: number;
@@ -13,18 +15,21 @@ export interface Room {
 }
 
 export class AnswerRoom {
+  /** Where an answer waits that is too large all the same. */
+  readonly line: AnswerLine;
   readonly #unsent: Crowd;
   /** Of reads under way. */
   #taken = 0;
 
-  constructor(unsent: Crowd) {
+  constructor(world: World, unsent: Crowd) {
+    this.line = new AnswerLine(world, unsent);
     this.#unsent = unsent;
   }
 
   /** For a read that does not wait. */
-  take(): Room {
+  take(wantedBytes: number = limits.responseBytesMax): Room {
     const free = limits.kafkaUnsentBytesMax - this.#unsent.taken - this.#taken;
-    const bytesMax = Math.max(1, Math.min(limits.responseBytesMax, Math.floor(free / 4)));
+    const bytesMax = Math.min(wantedBytes, Math.max(1, Math.floor(free / 4)));
     this.#taken += bytesMax;
     return {
       bytesMax,

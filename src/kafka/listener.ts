@@ -61,7 +61,7 @@ export class Listener {
       crowd: table.crowd,
       logins: new Logins(services.security, services.config.sessionMsMax),
       unsent,
-      answerRoom: new AnswerRoom(unsent),
+      answerRoom: new AnswerRoom(world, unsent),
       incoming: new Crowd(() => incomingBytesMax(world, rooms, underWay.bytes), {
         world,
         usualMax: calmIncomingBytesMin,

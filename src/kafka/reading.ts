@@ -33,7 +33,40 @@ const crowdedWaitMs = 500;
 
 /** What is there already may come from the disk, and many may ask for it at once: such reads share their room. What a wait
  *  brings is new, and lies in memory for all. `listed`: entriesOf() the request. The caller releases the answer. */
-export async function readOrWait(asked: Asked, listed: number, call: Call): Promise<Fetched> {
+export function readOrWait(asked: Asked, listed: number, call: Call): Promise<Fetched> {
+  // Not awaited: a function that waits would keep the records that it has given up.
+  return readEnough(asked, listed, call).then((fetched) =>
+    "ok" in fetched || call.answerRoom.line.enter(call, bytesOf(fetched.partitions))
+      ? fetched
+      : readInTurn({ ...asked, maxBytes: giveUp(fetched), maxWaitMs: 0 }, listed, call),
+  );
+}
+
+/** Releases records that cannot be sent now. Returns the bytes to read in their place: few, so that many readers get a turn. */
+function giveUp(fetched: FetchResponse): number {
+  const [first] = fetched.partitions.flatMap((one) => (one.ok ? one.batches.slice(0, 1) : []));
+  const bytes = Math.min(
+    bytesOf(fetched.partitions),
+    Math.max(first.length, limits.messageBytesMax),
+  );
+  fetched.release();
+  return bytes;
+}
+
+async function readInTurn(asked: Asked, listed: number, call: Call): Promise<Fetched> {
+  const partitions = Math.max(asked.positions.length, listed);
+  using place = call.waitingFetches.enter(call, { partitions, recordBytes: 0 });
+  if (place !== null) await call.answerRoom.line.wait(call, asked.maxBytes, place.signal);
+  await call.resume();
+  const room = call.answerRoom.take(call.signal.aborted ? 0 : asked.maxBytes);
+  try {
+    return await read({ ...asked, maxBytes: room.bytesMax }, call);
+  } finally {
+    room.release();
+  }
+}
+
+async function readEnough(asked: Asked, listed: number, call: Call): Promise<Fetched> {
   const { world } = call.services;
   const dueAt = world.monotonic() + asked.maxWaitMs;
   const first = await readOrEnter(asked, listed, call);

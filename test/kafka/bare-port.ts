@@ -35,6 +35,7 @@ export interface PortOptions {
   readonly turnCost?: number;
   readonly spareCost?: number;
   readonly limitsIncoming?: boolean;
+  readonly limitsUnsent?: boolean;
   readonly underWayBytes?: number;
 }
 
@@ -46,6 +47,7 @@ export function openBarePort(
     turnCost = Infinity,
     spareCost = 0,
     limitsIncoming = false,
+    limitsUnsent = false,
     underWayBytes = limits.underWayBytesMax,
   }: PortOptions = {},
 ) {
@@ -54,7 +56,7 @@ export function openBarePort(
   const addresses = new Addresses(broker, { advertise: null });
   const services = new Services({ broker, addresses, security, world, settings: {}, logDir: "" });
   const timers: { readonly ms: number; readonly fn: () => void }[] = [];
-  const unsent = new Crowd(Infinity);
+  const unsent = new Crowd(limitsUnsent ? limits.kafkaUnsentBytesMax : Infinity);
   const clock = new VirtualWorld();
   const room = new RequestRoom(clock, roomBytes);
   const defer = (work: () => void): void => world.defer(work);
@@ -64,7 +66,7 @@ export function openBarePort(
     crowd: new Crowd(Infinity),
     logins: new Logins(security, Infinity),
     unsent,
-    answerRoom: new AnswerRoom(unsent),
+    answerRoom: new AnswerRoom(clock, unsent),
     incoming: new Crowd(() => (limitsIncoming ? incomingBytesMax(world, [room]) : Infinity)),
     underWay: new UnderWay(underWayBytes),
     roomFor: () => room,
@@ -88,8 +90,11 @@ export function openBarePort(
   const answers: { readonly address: string; readonly frame: Buffer }[] = [];
   /** By the order in which they called. */
   const [paused, dropped] = [new Set<number>(), new Set<number>()];
+  /** Their sockets take nothing. */
+  const clogged = new Set<Connection>();
   return {
     world,
+    clogged,
     clock,
     paused,
     dropped,
@@ -107,6 +112,7 @@ export function openBarePort(
         localPort: 1,
         secured: undefined,
         write(sent) {
+          if (clogged.has(connection)) return 0;
           answers.push({ address, frame: Buffer.from(sent).subarray(4) });
           return sent.length;
         },

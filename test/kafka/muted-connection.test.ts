@@ -71,7 +71,7 @@ async function open(tokenMs = Infinity) {
       crowd: table.crowd,
       logins: new Logins(security, 15_000),
       unsent,
-      answerRoom: new AnswerRoom(unsent),
+      answerRoom: new AnswerRoom(world, unsent),
       incoming,
       underWay: new UnderWay(limits.underWayBytesMax),
       roomFor: () => room,

@@ -1,0 +1,103 @@
+// Consumers of large batches behind a network that is slower than the node.
+
+import { afterAll, expect, test } from "bun:test";
+import { createMemoryStore } from "../../src/journal/memory-store.ts";
+import { startNode } from "../../src/node/node.ts";
+import { nextTurn, systemWorld } from "../../src/world.ts";
+import { batchOf } from "../partition/batches.ts";
+import { met, openBarePort } from "./bare-port.ts";
+import { requestBytes } from "./wire-client.ts";
+
+const node = await startNode({
+  storage: { memory: createMemoryStore() },
+  http: { host: "127.0.0.1", port: 0, loopback: true },
+  version: "0.1.0",
+});
+if ("heldBy" in node) throw new Error("The store is in memory");
+const { broker } = node;
+afterAll(() => node.stop({ graceMs: 0 }));
+
+const batch = batchOf({ values: ["v".repeat(1_000_000)], timestamp: Date.now() }).bytes;
+
+async function settle(): Promise<void> {
+  for (let n = 0; n < 10; n += 1) await nextTurn(systemWorld);
+}
+
+async function open() {
+  const topic = crypto.randomUUID();
+  await broker.topics.create({ name: topic, partitions: 1 });
+  const port = openBarePort(broker, { limitsUnsent: true });
+  const topics = [{ topic, partitions: [{ partition: 0, partitionMaxBytes: 1 << 20 }] }];
+  const body = { maxWaitMs: 30_000, minBytes: 1, topics };
+  const fetch = requestBytes({ name: "Fetch", version: 11, body });
+  const topicData = [{ name: topic, partitionData: [{ index: 0, records: [batch] }] }];
+  const write = { name: "Produce", version: 8, body: { acks: -1, timeoutMs: 60_000, topicData } };
+  return {
+    ...port,
+    fetch,
+    batchesSent: () => port.answers.filter(({ frame }) => frame.length > 900_000).length,
+    async write(): Promise<void> {
+      port.call("writer", requestBytes(write));
+      await met("it is written", () => port.answers.length > 0);
+    },
+    /** Their sockets take nothing until they are drained. */
+    async crowd(count: number, addresses = 1) {
+      const crowd = Array.from({ length: count }, (_, at) =>
+        port.call(`a${at % addresses}`, fetch),
+      );
+      for (const one of crowd) port.clogged.add(one);
+      await settle();
+      return crowd;
+    },
+  };
+}
+
+test.each([
+  ["a backlog", 1],
+  ["a backlog", 100],
+  ["the tail", 1],
+])("100 consumers of %s at %d addresses are all served", async (what, addresses) => {
+  using port = await open();
+  if (what === "a backlog") await port.write();
+  const crowd = await port.crowd(100, addresses);
+  if (what === "the tail") await port.write();
+  await settle();
+  expect(port.dropped.size).toBe(0);
+  port.clogged.clear();
+  for (const one of crowd) one.drain();
+  await met("all have the batch", () => port.batchesSent() === 100);
+});
+
+test("those who read nothing hold up no other address and no fast reader, and make room", async () => {
+  using port = await open();
+  await port.write();
+  const fast = port.call("a0", port.fetch);
+  await met("it has read", () => port.batchesSent() === 1);
+  await port.crowd(200);
+  fast.data(new Uint8Array(port.fetch));
+  port.call("other", port.fetch);
+  port.call("a0", port.fetch);
+  await met("two more have read", () => port.batchesSent() === 3);
+  port.clock.advance(4_000);
+  await met("the newcomer at their address has", () => port.batchesSent() === 4);
+  expect(port.dropped.size).toBeGreaterThan(100);
+});
+
+test("those who read nothing at 200 addresses hold up a newcomer for seconds only", async () => {
+  using port = await open();
+  await port.write();
+  await port.crowd(200, 200);
+  port.call("other", port.fetch);
+  await settle();
+  port.clock.advance(4_000);
+  await met("it has read", () => port.batchesSent() === 1);
+});
+
+test("consumers that leave the line leave nothing behind", async () => {
+  using port = await open();
+  await port.write();
+  for (const one of (await port.crowd(100)).toReversed()) one.closed();
+  await met("their handlers have ended", () => port.underWay.bytes === 0);
+  port.call("a0", port.fetch);
+  await met("the next one is served", () => port.batchesSent() === 1);
+});
