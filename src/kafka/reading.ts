@@ -13,7 +13,7 @@ import { sleep } from "../world.ts";
 import type { Call } from "./api.ts";
 import { stepsPerTurn } from "./budget.ts";
 import { portions } from "./request-lists.ts";
-import type { Wait } from "./waiting-fetches.ts";
+import { entriesOf, type Listing, type Wait } from "./waiting-fetches.ts";
 
 type Asked = Omit<FetchRequest, "where">;
 type Fetched = FetchResponse | Refusal;
@@ -32,8 +32,8 @@ const watchedMax = 1_024;
 const crowdedWaitMs = 500;
 
 /** What is there already may come from the disk, and many may ask for it at once: such reads share their room. What a wait
- *  brings is new, and lies in memory for all. `listed`: entriesOf() the request. The caller releases the answer. */
-export function readOrWait(asked: Asked, listed: number, call: Call): Promise<Fetched> {
+ *  brings is new, and lies in memory for all. The caller releases the answer. */
+export function readOrWait(asked: Asked, listed: Listing, call: Call): Promise<Fetched> {
   // Not awaited: a function that waits would keep the records that it has given up.
   return readEnough(asked, listed, call).then((fetched) =>
     "ok" in fetched || call.answerRoom.line.enter(call, bytesOf(fetched.partitions))
@@ -53,8 +53,8 @@ function giveUp(fetched: FetchResponse): number {
   return bytes;
 }
 
-async function readInTurn(asked: Asked, listed: number, call: Call): Promise<Fetched> {
-  const partitions = Math.max(asked.positions.length, listed);
+async function readInTurn(asked: Asked, listed: Listing, call: Call): Promise<Fetched> {
+  const partitions = Math.max(asked.positions.length, entriesOf(listed));
   using place = call.waitingFetches.enter(call, { partitions, recordBytes: 0 });
   if (place !== null) await call.answerRoom.line.wait(call, asked.maxBytes, place.signal);
   await call.resume();
@@ -66,7 +66,7 @@ async function readInTurn(asked: Asked, listed: number, call: Call): Promise<Fet
   }
 }
 
-async function readEnough(asked: Asked, listed: number, call: Call): Promise<Fetched> {
+async function readEnough(asked: Asked, listed: Listing, call: Call): Promise<Fetched> {
   const { world } = call.services;
   const dueAt = world.monotonic() + asked.maxWaitMs;
   const first = await readOrEnter(asked, listed, call);
@@ -103,7 +103,7 @@ export function releaseWhenSent(fetched: FetchResponse, call: Call): void {
 }
 
 /** What is there, unless that is too little and there is room to wait. */
-async function readOrEnter(asked: Asked, listed: number, call: Call): Promise<Fetched | Waiting> {
+async function readOrEnter(asked: Asked, listed: Listing, call: Call): Promise<Fetched | Waiting> {
   const room = call.answerRoom.take();
   try {
     const maxBytes = Math.min(asked.maxBytes, room.bytesMax);
@@ -112,7 +112,7 @@ async function readOrEnter(asked: Asked, listed: number, call: Call): Promise<Fe
     const recordBytes = bytesOf(there.partitions);
     const isEnough = recordBytes >= Math.min(asked.minBytes, maxBytes, waitedBytesMax(asked));
     if (isEnough || there.isCutShort || there.partitions.some(({ ok }) => !ok)) return there;
-    const size = { partitions: Math.max(asked.positions.length, listed), recordBytes };
+    const size = { partitions: Math.max(asked.positions.length, entriesOf(listed)), recordBytes };
     const place = call.waitingFetches.enter(call, size);
     if (place === null) return there;
     const rest = restOf(asked, there.partitions);

@@ -8,7 +8,6 @@
 import { limits } from "../limits.ts";
 import { Crowd, lessWhenShort } from "../sockets/crowd.ts";
 import { isOffender, isVeryShort, type World } from "../world.ts";
-import type { Budget } from "./budget.ts";
 
 /** The objects of one partition, from the request's down to the broker's. */
 export const bytesPerPartition = 768;
@@ -24,11 +23,10 @@ export interface Listing {
 }
 
 /** A wait keeps each as it keeps a partition, also one that is forgotten or named twice, and a topic without any. */
-export async function entriesOf(request: Listing, budget: Budget): Promise<number> {
+export function entriesOf(request: Listing): number {
   let entries = 0;
   for (const topics of [request.topics, request.forgottenTopicsData])
-    if (topics.length > 0)
-      await budget.map(topics, (one) => (entries += one.partitions.length || 1));
+    for (const { partitions } of topics) entries += partitions.length || 1;
   return entries;
 }
 

@@ -24,7 +24,7 @@ import {
   uuid,
 } from "../../schema/field.ts";
 import { chargeFetch, fetchBytesMax } from "../throttling.ts";
-import { entriesOf, type Listing } from "../waiting-fetches.ts";
+import type { Listing } from "../waiting-fetches.ts";
 
 export const fetch = api({
   key: 1,
@@ -216,7 +216,6 @@ async function read(
   const { services, signal } = call;
   const { rackId: region } = limit;
   const { epoch } = services.security;
-  const listed = await entriesOf(limit, call.budget);
   let consistency: "local" | undefined;
   const judged = await call.budget.map(
     wanted,
@@ -261,7 +260,7 @@ async function read(
     maxWaitMs,
     signal,
   };
-  const fetched = await readOrWait(asked, listed, call);
+  const fetched = await readOrWait(asked, limit, call);
   if ("ok" in fetched) return fetched;
   releaseWhenSent(fetched, call);
   chargeFetch(fetched, call);

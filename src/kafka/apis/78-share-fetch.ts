@@ -141,7 +141,7 @@ async function leaseMsOf({ groupId }: ShareSession, { isRenewAck }: Request, { s
 async function fetch(session: ShareSession, request: Request, call: Call) {
   const { services } = call;
   const { epoch } = services.security;
-  const listed = await entriesOf(request, call.budget);
+  const listed = entriesOf(request);
   const all = [...session.places.values()];
   const refusals = await call.budget.map(all, (place) => refusePlace(place, call));
   const forbidden = all.flatMap((place, at) =>
