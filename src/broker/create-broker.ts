@@ -25,6 +25,7 @@ import { MemberService } from "../cluster/member-service.ts";
 import { Planner } from "../cluster/planner.ts";
 import { ReadModel } from "../cluster/read-model.ts";
 import { ReadSurvey } from "../cluster/read-survey.ts";
+import { Departures, serveTerms } from "../cluster/departures.ts";
 import { serveCopies } from "../cluster/peer-copies.ts";
 import { Quarantine } from "../cluster/quarantine.ts";
 import { isCopy } from "../cluster/topic-owner.ts";
@@ -240,6 +241,7 @@ async function openMetadata(
 ) {
   const { nodeId } = starting;
   if (access !== null) {
+    serveTerms(starting, host);
     // Else a folder that has lost its last write would pass for an older copy.
     await host.fetchLastCommands();
     // Before asking: of two sole voters that start together, the one that gives up waiting first would lead.
@@ -256,7 +258,8 @@ async function openMetadata(
   const guarded = { ...starting, host, controller, isRecovering };
   const quarantine = stranded && (await Quarantine.open({ ...guarded, stranded }));
   const assignments = new Assignments(controller, nodeId, quarantine, access?.survivor);
-  return { listen, controller, assignments, quarantine };
+  const departures = access?.outlet?.keep === undefined ? null : new Departures(guarded);
+  return { listen, controller, assignments, quarantine, departures };
 }
 
 /** Of a single node alone: a member's metadata may be behind, and its partitions may have other voters by now. */

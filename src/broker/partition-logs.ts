@@ -11,6 +11,7 @@
 // (partition-server.ts).
 
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
+import type { Departures } from "../cluster/departures.ts";
 import { placeOf } from "../cluster/initial-members.ts";
 import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -38,6 +39,8 @@ const newsMs = 50;
 export interface PartitionLogsParts extends RegionsParts {
   readonly partitions: Partitions;
   readonly journal: Pick<Journal, "sync" | "healthState">;
+  /** Null: this node has no peers, or no folder to keep records in. */
+  readonly departures: Departures | null;
   readonly trips: TripTimes;
   readonly clock: LogParts["clock"];
   readonly settings: Pick<BrokerSettings, "secondVoter">;
@@ -223,7 +226,8 @@ export class PartitionLogs {
   }
 
   /** The log itself goes on, by calls, as long as the metadata knows the log. Bytes die only where a committed record
-   *  says so: a topic that is merely unknown may be one that the metadata has lost. Settles when they are dead. */
+   *  says so: a topic that is merely unknown may be one that the metadata has lost. Settles when they are dead, or must
+   *  stay until the other replicas answer. */
   async remove(logId: string): Promise<void> {
     const { assignments } = this.#parts;
     if (assignments.of(logId).length === 0) {
@@ -332,7 +336,7 @@ export class PartitionLogs {
     const held = partitions.incarnationOf(logId);
     if (held !== null && held !== initialMembers?.incarnation) {
       // Out of the log for good: the one that is wanted now begins empty. Else it stays until a record says so.
-      if (assignments.isGone(logId, held)) await this.#drop(logId);
+      if (assignments.isGone(logId, held) && !(await this.#drop(logId))) return null;
       if (initialMembers === null) return null;
     }
     const partition = await partitions.open(logId, {
@@ -346,18 +350,29 @@ export class PartitionLogs {
     return partition;
   }
 
-  async #drop(logId: string): Promise<void> {
-    const { partitions, assignments, nodeId } = this.#parts;
+  /** False: the replica stays for now. */
+  async #drop(logId: string): Promise<boolean> {
+    const { partitions, assignments, departures, nodeId } = this.#parts;
     this.#logs.get(logId)?.host(null);
     const [held, voters] = [this.incarnationOf(logId), assignments.settled(logId)];
     // The only replica was filled in this one's place, so this is an older folder.
     if (voters.length === 1 && voters[0].nodeId === nodeId) await partitions.setAside(logId);
+    else if (departures !== null && held !== null && assignments.of(logId).length > 0) {
+      const isCompared = await departures.compare(logId);
+      if (this.incarnationOf(logId) !== held) return true;
+      if (!isCompared || !assignments.isGone(logId, held)) return false;
+    }
     // Only the deletion of their topic gives such records up. The host tells when they are kept, and it is asked again then.
     if (assignments.of(logId).length > 0 && partitions.isUnkept(logId)) {
       const detail = `Cannot replace the replica of ${this.nameOf(logId)} on node ${nodeId}: its records are not set aside yet`;
       throw new Fault("storage_full", detail);
     }
-    if (this.incarnationOf(logId) === held) await partitions.remove(logId);
+    if (this.incarnationOf(logId) !== held) return true;
+    // A log that was first used meanwhile has found the replica open.
+    const log = this.#logs.get(logId);
+    if (log !== undefined && log.here !== null) log.host(null);
+    await partitions.remove(logId);
+    return true;
   }
 
   /** A partition that was never touched is as new as its first append will find it. */

@@ -288,6 +288,7 @@ export class Quarantine {
     // promotion whose commit it has missed; but a copy from that moment looks the same, and would lose what it has acknowledged since.
     const isProven = copies.some(({ configuration }) => configuration.index > own.lastIndex);
     if (isProven) return verdict;
+    if (hasForgottenElection(candidate, copies)) return verdict;
     // Without any sign of a loss, a node that is down must not stop a partition that is only being moved to it.
     const isContradicted = settled !== null && own.configuration.changes.length === 0;
     // A recovery contradicts the metadata on purpose.
@@ -443,4 +444,16 @@ export class Quarantine {
     const { incarnation } = stored;
     return isGone(controller.state, logId, { nodeId, incarnation }) ? null : stored;
   }
+}
+
+/** It is about to give the only other replica a vote, and that one has an entry of a term unknown here. Nobody is elected without
+ *  this replica, so its folder is older. It would commit alone behind the promotion, where the other has committed entries already. */
+function hasForgottenElection(
+  { own, stored, others }: Candidate,
+  copies: readonly LogCopy[],
+): boolean {
+  const { state, changes } = own.configuration;
+  const isSole = votersOf(state).length === 1 && state.voters[0] === own.raftId;
+  if (stored === null || !isSole || changes.length === 0 || others.length !== 1) return false;
+  return copies.some(({ lastTerm }) => lastTerm > stored.hardState.term);
 }

@@ -65,7 +65,7 @@ export interface OwnedLogs {
   /** Opens the log's replica, or creates it as initialMembersOf() says; null: none belongs here, or it cannot be
    *  opened. */
   wake(logId: string): Promise<Replica | null>;
-  /** Ends the replica; its data dies. */
+  /** Ends the replica; its data dies, unless it has yet to be compared or set aside. */
   remove(logId: string): Promise<void>;
 }
 
@@ -135,7 +135,7 @@ export class Reconciler {
         this.#look(logId);
       }),
     );
-    for (const logId of parts.logs.logIds()) if (this.#isGone(logId)) this.#look(logId);
+    this.#lookAtGone();
     for (const logId of parts.damaged ?? []) {
       this.#suspects.add(logId);
       this.#look(logId);
@@ -264,8 +264,8 @@ export class Reconciler {
       await this.#replaceFound(logId);
       if (this.#suspects.delete(logId)) await logs.wake(logId);
       if (this.#isGone(logId)) {
-        this.#counters.replicasRemoved += 1;
         await logs.remove(logId);
+        if (!this.#isGone(logId)) this.#counters.replicasRemoved += 1;
       }
       const replica = logId === controllerLogId ? controller.replica : host.replica(logId);
       if (replica?.damaged === true) await this.replaceDamaged(logId, replica.identity);
@@ -491,7 +491,15 @@ export class Reconciler {
     for (const replica of host.led())
       for (const { identity, damaged } of replica.progress())
         if (damaged) void this.replaceDamaged(replica.logId, identity);
-    this.#search = world.setTimer(damageMs, () => this.#seekDamage());
+    this.#search = world.setTimer(damageMs, () => {
+      this.#lookAtGone();
+      this.#seekDamage();
+    });
+  }
+
+  /** A replica that has left stays on the disk until it could be compared with the others (departures.ts). */
+  #lookAtGone(): void {
+    for (const logId of this.#parts.logs.logIds()) if (this.#isGone(logId)) this.#look(logId);
   }
 
   #lookAtUnsettled(): void {

@@ -162,7 +162,10 @@ export function votersOf({ voters, votersOutgoing }: ConfState): readonly number
   return [...new Set([...voters, ...votersOutgoing])];
 }
 
-function isQuorum({ voters, votersOutgoing }: ConfState, counts: (id: number) => boolean): boolean {
+export function isQuorum(
+  { voters, votersOutgoing }: ConfState,
+  counts: (id: number) => boolean,
+): boolean {
   return [voters, votersOutgoing].every(
     (half) => half.length === 0 || half.filter(counts).length * 2 > half.length,
   );

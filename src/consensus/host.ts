@@ -53,6 +53,8 @@ import { fetchLastCommands } from "./lost-commands.ts";
 import { createLostLog, mayLackTail, restoreTail } from "./lost-tail.ts";
 import { Mending } from "./mending.ts";
 import { Relays } from "./relays.ts";
+import { UnconfirmedTails, type UnconfirmedOutlet } from "./unconfirmed-tails.ts";
+import { WantedLogs } from "./wanted-logs.ts";
 import { decoderOf } from "./wire/relay-packets.ts";
 
 /** A stop does not wait longer for writes: a disk that is full may take them much later, or never. */
@@ -61,9 +63,6 @@ const closeMsMax = 5_000;
 const replicasPerTurn = 256;
 /** How often it is looked whether reads met damage. */
 const damageMs = 500;
-/** The owner hears of a log that is wanted here at most so often, and of so many at a time. */
-const wantedPauseMs = 1_000;
-const wantedMax = 10_000;
 
 export interface HostOptions extends CopyRate {
   readonly world: World;
@@ -92,6 +91,8 @@ export interface HostOptions extends CopyRate {
   readonly onLostCommand?: (index: number) => void;
   /** Keeps records that a replica here has and its log has lost; left out: they go with the replica. */
   readonly keep?: KeepBatches;
+  /** The same for records that are not known to be committed. */
+  readonly unconfirmed?: UnconfirmedOutlet;
   /** Every core that starts, for those who check invariants. */
   readonly onCore?: (logId: string, incarnation: number, core: RawNode<Payload>) => void;
 }
@@ -114,12 +115,11 @@ export class Host implements ReplicaHost {
   #saving = false;
   #closing: Promise<void> | null = null;
   readonly #slabs: SlabPool | null;
-  readonly #onWanted: (logId: string, incarnation: number) => void;
   #hasLeft: HasLeft = () => false;
   readonly #early = new PendingVoteRequests();
   readonly #damage: DamageReports;
-  /** When the owner was last told of a log that is wanted here. */
-  readonly #wanted = new Map<string, number>();
+  readonly #tails: UnconfirmedTails;
+  readonly #wanted: WantedLogs;
   /** Replicas for which time passes. */
   readonly #ticking = new Set<Scheduled>();
   #ticks = false;
@@ -180,7 +180,8 @@ export class Host implements ReplicaHost {
       "A host with a transport needs slabs for what arrives",
     );
     this.#slabs = options.slabs ?? null;
-    this.#onWanted = options.onWanted ?? (() => undefined);
+    this.#wanted = new WantedLogs(options);
+    this.#tails = new UnconfirmedTails(options);
     for (const state of newestReplicas(journal)) {
       this.#numbers.set(state.logId, state.replica);
       if (state.lastIndex > state.snapshotIndex) this.#context.schedule.recovered(state.replica);
@@ -289,7 +290,7 @@ export class Host implements ReplicaHost {
     // Nor does it follow at first: if it has forgotten an election, it would give the deposed leader a majority.
     const isHeld = asksForVote(message) || this.#context.recollection?.isFirstWait === true;
     const early = replica === null || (isHeld && this.#waits(replica));
-    if (!early) return replica.receive(message);
+    if (!early) return this.#tails.deliver(replica, message);
     this.#early.keep(logId, message, this.#context.world.monotonic());
     releaseBatches(message.entries);
   }
@@ -321,6 +322,7 @@ export class Host implements ReplicaHost {
   }
 
   readonly unkept = () => this.#damage.unkept();
+  readonly keepUnconfirmed = (log: ReplicaState, index: number) => this.#tails.keep(log, index);
 
   async remove(logId: string): Promise<void> {
     const number = this.#numbers.get(logId);
@@ -437,21 +439,10 @@ export class Host implements ReplicaHost {
     if (replica?.raftId === raftId) return replica;
     this.#counters.unknownReplicas += 1;
     // A former incarnation of what is here: its sender has not heard yet that it was removed.
-    if (replica === null || replica.raftId < raftId) this.#tellWanted(logId, raftId);
+    if (replica === null || replica.raftId < raftId) this.#wanted.tell(logId, raftId);
     // A new one is created at once.
     const opened = this.replica(logId);
     return opened?.raftId === raftId ? opened : null;
-  }
-
-  #tellWanted(logId: string, raftId: number): void {
-    const { nodeId, incarnation } = replicaOf(raftId);
-    if (nodeId !== this.#context.nodeId) return;
-    const now = this.#context.world.monotonic();
-    const key = `${logId} ${incarnation}`;
-    if (now - (this.#wanted.get(key) ?? -Infinity) < wantedPauseMs) return;
-    if (this.#wanted.size >= wantedMax) this.#wanted.clear();
-    this.#wanted.set(key, now);
-    this.#onWanted(logId, incarnation);
   }
 
   #onDamaged(found: DamagedReplica): void {

@@ -269,7 +269,7 @@ export class RaftDriver {
     });
     const seed = Math.floor(world.random() * seedRange);
     this.#termsToSkip ??=
-      context.recollection?.mayHaveForgotten(number) === true ? 1 + (seed % termsToSkipMax) : 0;
+      context.recollection?.mayRepeatTerm(number) === true ? 1 + (seed % termsToSkipMax) : 0;
     const config = {
       ...inflight,
       id: raftId,

@@ -19,6 +19,7 @@ import type { LocalReplicaId } from "../quantities.ts";
 import type { InPacket } from "../transport/transport.ts";
 import type { World } from "../world.ts";
 import { decodeConfiguration } from "./configuration.ts";
+import { asSoleVoter } from "./configurations.ts";
 import { controllerLogId, raftIdOf } from "./identity.ts";
 import { DiskMemory } from "./liveness/disk-memory.ts";
 import { isReach } from "./liveness/reach.ts";
@@ -85,12 +86,21 @@ export class Recollection {
 
   /** The replica may not vote or campaign yet. */
   waits(replica: LocalReplicaId): boolean {
-    return this.#disks.waits && this.mayHaveForgotten(replica);
+    return this.#disks.waits && this.#mayHaveForgotten(replica);
   }
 
   /** The replica is from before the start, and could do harm if that was an older copy: no warning proves nothing. */
-  mayHaveForgotten(replica: LocalReplicaId): boolean {
+  #mayHaveForgotten(replica: LocalReplicaId): boolean {
     return this.#found.has(replica) && this.#mayHarm(replica);
+  }
+
+  /** It may have forgotten an election, and could win it again where another replica has entries of that term. So can the sole voter
+   *  of a partition with learners. The metadata's compares its log with theirs first (cluster/older-metadata.ts). */
+  mayRepeatTerm(replica: LocalReplicaId): boolean {
+    if (!this.#found.has(replica)) return false;
+    const state = this.#parts.journal.state(replica);
+    const learners = asSoleVoter(state, this.#parts.nodeId)?.state.learners ?? [];
+    return this.#mayHarm(replica) || (learners.length > 0 && state.logId !== controllerLogId);
   }
 
   /** The replica is gone from the disk. */

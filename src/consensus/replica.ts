@@ -287,6 +287,9 @@ export interface ReplicaHost extends TripTimes {
   setAside(logId: string, lost: LostRecords): Promise<void>;
   /** Replicas with records that are still to be set aside, also by setAside(). Whoever replaces or removes one gives those up. */
   unkept(): readonly UnkeptReplica[];
+  /** Copies a stored replica's records from an entry behind its commit index on, if it can (unconfirmed-tails.ts). Null: there is
+   *  nothing to wait for. Never rejects. */
+  keepUnconfirmed(log: ReplicaState, index: number): Promise<void> | null;
   /** Ends the replica; its rows die. Waiters hear unknown_topic_or_partition through onLost. */
   remove(logId: string): Promise<void>;
   /** remove(), and an empty replica in its place that waits to be told who the voters are. A crash leaves one of the

@@ -16,7 +16,7 @@
 //   DIR/journal/             the log of everything
 //   DIR/metadata-copy        for a start without the saved state of the metadata (metadata-copy.ts)
 //   DIR/set-aside/           what the node had before it began anew (former-data.ts), and records that it alone has while its
-//                            cluster went on without them (set-aside.ts): for a person
+//                            cluster went on without them (set-aside.ts, unconfirmed-records.ts): for a person
 //   DIR/state.db             the read model; may be deleted while the node is stopped
 //
 // Promise: a folder that a newer Rivulet wrote is refused before a byte of it is read or changed, and so is one whose

@@ -78,6 +78,7 @@ import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
 import { lossOutlet, setAsideAloud, setAsideIn, spareBytes } from "./set-aside.ts";
+import { UnconfirmedRecords } from "./unconfirmed-records.ts";
 import { forgetOrder, leftBehind, orderObeyed, readOrder, takeOrder } from "./recovering.ts";
 import { openStorage, peek, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
@@ -404,7 +405,6 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   if (peers !== null) await refuseEmpty(journal, identity);
   if (peers !== null) await resumeJoin(journal, membership);
   const ways = peers === null ? {} : peers.forHost;
-  const keep = opened.dir === null ? {} : { keep: setAsideIn(opened.dir, spareBytes) };
   const host = createReplicaHost({
     world,
     journal,
@@ -416,7 +416,8 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     onAwaited: tellAwaited(log),
     onLostCommand: (index) => loss.onLostCommand(index, journal),
     ...ways,
-    ...keep,
+    ...(opened.dir !== null && { keep: setAsideIn(opened.dir, spareBytes) }),
+    ...(opened.dir !== null && { unconfirmed: new UnconfirmedRecords(opened.dir, { world, log }) }),
   });
   tellDowntime(host.clock.unconfirmedMs, log);
   host.onDamage(({ logId, identity: replica, fault }) =>

@@ -2,6 +2,7 @@
 //
 //   set-aside/<time>/                              all that a node had before it began anew (node/former-data.ts)
 //   set-aside/<topic id>-<partition>/<offset>.log  the end of one log (node/set-aside.ts)
+//   set-aside/unconfirmed/<name>.log               likewise, not known to be committed (node/unconfirmed-records.ts)
 //
 // Every stored record is shown: nothing here says for certain which were acknowledged, or whose transaction committed.
 
@@ -43,7 +44,8 @@ export async function* setAsideRecords(given: string, wanted: Wanted): AsyncGene
   const path = resolve(given);
   const files = logFilesAt(path);
   if (files.length > 0) {
-    const partition = Number(/-(\d+)$/.exec(dirname(files[0]))?.[1] ?? 0);
+    const named = /-(\d+)_\d+\.log$/.exec(files[0]) ?? /-(\d+)$/.exec(dirname(files[0]));
+    const partition = Number(named?.[1] ?? 0);
     if ((wanted.partition ?? partition) === partition)
       for (const file of files) yield* recordsIn(readFileSync(file), partition, wanted);
     return;

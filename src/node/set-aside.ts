@@ -55,7 +55,8 @@ export function setAsideAloud(dir: string, log: Log): KeepBatches {
   };
 }
 
-function checkRoom(dir: string, wantedBytes: number): void {
+/** Throws storage_full where less is free. */
+export function checkRoom(dir: string, wantedBytes: number): void {
   const { bavail, bsize } = statfsSync(dir);
   if (bavail * bsize >= wantedBytes) return;
   const detail = `Cannot set records aside: ${bavail * bsize} bytes are free on the disk, wanted ${wantedBytes}`;

@@ -10,6 +10,7 @@ import { endOrder, obeyOrder, type RecoveryOrder } from "../../src/cluster/recov
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
 import { isFormed } from "../../src/cluster/voters.ts";
 import type { HostOptions } from "../../src/consensus/host.ts";
+import type { KeepBatches } from "../../src/consensus/keep-records.ts";
 import type { InitialMembers } from "../../src/consensus/replica.ts";
 import { forgetKnownCount } from "../../src/broker/idempotent-placement.ts";
 import { thisProgram } from "../../src/levels.ts";
@@ -36,6 +37,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   readonly abortedAtLoss: OutcomeAtLoss[] = [];
   /** Values that it would have put into set-aside/. */
   readonly setAside: string[] = [];
+  /** The same for set-aside/unconfirmed/. */
+  readonly unconfirmed: string[] = [];
   /** What it would have logged of records that a restore has cost. */
   readonly said: string[] = [];
   /** Nodes whose learners it began to wait for. */
@@ -90,10 +93,10 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     return {
       clock: clockNote === null ? {} : { note: { read: () => clockNote, write } },
       onWanted: (logId, incarnation) => this.app?.wanted(logId, incarnation),
-      keep: (_, batches) => {
-        for (const batch of batches)
-          if (!isLossAt(batch, 0)) this.setAside.push(...valuesIn(batch));
-        return Promise.resolve("set-aside");
+      keep: keepIn(this.setAside),
+      unconfirmed: {
+        keep: keepIn(this.unconfirmed),
+        onFailed: (_, thrown) => void this.said.push(String(thrown)),
       },
       onAwaited: ({ nodeId }) => void this.awaited.push(nodeId),
     };
@@ -303,3 +306,10 @@ export const secondVoters = {
   roundTripMs: { "eu us": 20, "eu ap": 160, "us ap": 40 },
   settings: { "replica.second.voter.enable": "true" },
 };
+
+function keepIn(values: string[]): KeepBatches {
+  return (_, batches) => {
+    for (const batch of batches) if (!isLossAt(batch, 0)) values.push(...valuesIn(batch));
+    return Promise.resolve("set-aside");
+  };
+}

@@ -127,6 +127,7 @@ export class ScriptedHost implements ReplicaHost {
   readonly createClosed = this.createLost;
   readonly setAside = () => Promise.resolve();
   readonly unkept = () => [];
+  readonly keepUnconfirmed = () => null;
   readonly stored = () => null;
   readonly levels = new Levels();
   readonly logs: Map<string, LogEntry[]>;

@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 
 import { setFormerAside } from "../../src/node/former-data.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { setAsideIn } from "../../src/node/set-aside.ts";
+import { UnconfirmedRecords } from "../../src/node/unconfirmed-records.ts";
 import { batchOf } from "../broker/batches.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 
@@ -63,3 +64,32 @@ test("consume --file prints a journal and a file that were set aside, and opens 
     rmSync(dir, { recursive: true });
   }
 }, 60_000);
+
+test("unconfirmed records can be read, warn nobody, and are bounded by size and age", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  try {
+    let now = 1_000;
+    const levels = new Set<string>();
+    const open = () =>
+      new UnconfirmedRecords(dir, {
+        world: { now: () => now },
+        log: { write: (level) => void levels.add(level) },
+        bounds: { bytesMax: 40_000, ageMsMax: 100 },
+      });
+    const files: string[] = [];
+    for (const value of "abc") {
+      now += 10;
+      files.push(await open().keep({ logId: "0000-topic/3", offset: 7 }, [batchOf(value).bytes]));
+    }
+    const left = () => readdirSync(dirname(files[0])).toSorted();
+    expect(left()).toEqual([basename(files[1]), basename(files[2])]);
+    now += 100;
+    open();
+    expect(left()).toEqual([basename(files[2])]);
+    const { out } = await runLine(`consume t --file ${files[2]} --json`);
+    expect(JSON.parse(out)).toMatchObject({ partition: 3, value: "c" });
+    expect([...levels]).toEqual(["info"]);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});

@@ -25,6 +25,7 @@ import { readingMutants } from "./reading-mutants.ts";
 import { deletionMutants } from "./deletion-mutants.ts";
 import { mendedMutants } from "./mended-faults.ts";
 import { metadataMutants } from "./metadata-mutants.ts";
+import { restoreMutants } from "./restore-mutants.ts";
 import { successorMutants } from "./successor-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { clockMutants } from "./clock-mutants.ts";
@@ -469,6 +470,7 @@ export const mutants: readonly Mutant[] = [
   ...metadataMutants,
   ...successorMutants,
   ...lastCopyMutants,
+  ...restoreMutants,
   ...deletionMutants,
   ...interruptionMutants,
   ...clientMutants,

@@ -341,6 +341,7 @@ function watch(
     createClosed: (...given) => host.createClosed(...given),
     setAside: (logId, lost) => host.setAside(logId, lost),
     unkept: () => host.unkept(),
+    keepUnconfirmed: (log, index) => host.keepUnconfirmed(log, index),
     stored: (logId) => host.stored(logId),
     replace: (logId, machine, incarnation) => host.replace(logId, machine, incarnation),
     logIds: () => host.logIds(),

@@ -1,0 +1,91 @@
+// DIR/set-aside/unconfirmed/<time in ms>_<topic id>-<partition>_<offset>.log: records that a replica dropped without knowing them to
+// be committed (consensus/unconfirmed-tails.ts). Kafka's batches, as in set-aside.ts.
+//
+// Promise: ordinary failovers write here too, so a file is no warning, and the folder is bounded. The oldest files are deleted,
+// at a start and behind each new one.
+
+import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { UnconfirmedOutlet } from "../consensus/unconfirmed-tails.ts";
+import { isThere } from "../file-presence.ts";
+import { syncFolder } from "../journal/file-sync.ts";
+import type { World } from "../world.ts";
+import { writeWhole } from "./data-folder.ts";
+import type { Log } from "./logs.ts";
+import { checkRoom, spareBytes } from "./set-aside.ts";
+
+const defaultBounds = { bytesMax: 256 * 1024 * 1024, ageMsMax: 30 * 24 * 3_600_000 };
+/** A smaller file counts as this much, which bounds their number. */
+const fileBytesMin = 16 * 1024;
+
+interface UnconfirmedParts {
+  readonly world: Pick<World, "now">;
+  readonly log: Pick<Log, "write">;
+  readonly bounds?: typeof defaultBounds;
+}
+
+export class UnconfirmedRecords implements UnconfirmedOutlet {
+  readonly #dir: string;
+  readonly #folder: string;
+  readonly #parts: UnconfirmedParts;
+  /** By name, so that each file is measured once. */
+  #sizes = new Map<string, number>();
+
+  constructor(dir: string, parts: UnconfirmedParts) {
+    this.#dir = dir;
+    this.#folder = join(dir, "set-aside", "unconfirmed");
+    this.#parts = parts;
+    this.#prune();
+  }
+
+  /** Cost: two flushes, which block, and a listing of the folder. */
+  readonly keep: UnconfirmedOutlet["keep"] = ({ logId, offset }, batches) => {
+    const { world, log } = this.#parts;
+    const folder = this.#folder;
+    const bytes = Buffer.concat(batches);
+    checkRoom(this.#dir, bytes.length + spareBytes);
+    if (mkdirSync(folder, { recursive: true }) !== undefined)
+      for (const parent of [dirname(folder), this.#dir]) syncFolder(parent);
+    const name = `${Math.floor(world.now())}_${logId.replace("/", "-")}_${offset}.log`;
+    const file = join(folder, name);
+    writeWhole(folder, file, bytes);
+    const words = `A replica drops records that it does not know to be committed, as is usual after a failover. If a node was restored from an older copy, they may have been acknowledged. They are kept for a while in ${file}`;
+    log.write("info", words, { log: logId, offset });
+    this.#prune(name);
+    return Promise.resolve(file);
+  };
+
+  onFailed(logId: string, thrown: unknown): void {
+    const words = `A replica drops records that it does not know to be committed, and could not copy them (${String(thrown)}). That matters only if a node was restored from an older copy`;
+    this.#parts.log.write("warn", words, { log: logId });
+  }
+
+  /** Never throws. `newest` stays, also if the clock was set back. */
+  #prune(newest?: string): void {
+    const { world, log, bounds = defaultBounds } = this.#parts;
+    try {
+      this.#measure();
+      let total = [...this.#sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
+      for (const [name, bytes] of this.#sizes) {
+        const ageMs = world.now() - Number.parseInt(name, 10);
+        if (total <= bounds.bytesMax && ageMs <= bounds.ageMsMax) break;
+        if (name === newest) continue;
+        const file = join(this.#folder, name);
+        rmSync(file, { force: true });
+        total -= bytes;
+        log.write("info", `Deleted the oldest copy of unconfirmed records, ${file}`);
+      }
+    } catch (thrown) {
+      log.write("warn", `Cannot delete old files in ${this.#folder}: ${String(thrown)}`);
+    }
+  }
+
+  /** Oldest first, with what a crash has left unfinished. */
+  #measure(): void {
+    const names = isThere(this.#folder) ? readdirSync(this.#folder) : [];
+    const own = names.filter((name) => /^\d+_.+_\d+\.log(\.tmp)?$/.test(name));
+    const sizeOf = (name: string): number =>
+      this.#sizes.get(name) ?? Math.max(statSync(join(this.#folder, name)).size, fileBytesMin);
+    this.#sizes = new Map(own.sort().map((name) => [name, sizeOf(name)]));
+  }
+}

@@ -1,0 +1,78 @@
+// Mutants of what keeps the records that a cluster has gone on without after a restore.
+
+import type { Mutant } from "./mutant-list.ts";
+
+const test = "test/broker/last-holder.test.ts";
+
+export const restoreMutants: readonly Mutant[] = [
+  {
+    id: "last holder: a replica that was moved away is deleted uncompared",
+    file: "src/broker/partition-logs.ts",
+    find: "await departures.compare(logId)",
+    replace: "true",
+    test,
+  },
+  {
+    id: "last holder: a replica that has left is deleted while nobody answers",
+    file: "src/cluster/departures.ts",
+    find: 'answers.includes("older program")',
+    replace: "true",
+    test,
+  },
+  {
+    id: "last holder: a replica that could not be compared stays for ever",
+    file: "src/cluster/reconciler.ts",
+    find: "this.#lookAtGone();\n      this.#seekDamage();",
+    replace: "this.#seekDamage();",
+    test,
+  },
+  {
+    id: "last holder: entries that the others have deleted count as lost",
+    file: "src/cluster/departures.ts",
+    find: " && isComparable",
+    replace: "",
+    test,
+  },
+  {
+    id: "last holder: the last write of a replica that has left is not copied",
+    file: "src/cluster/departures.ts",
+    find: "await host.keepUnconfirmed(log, Math.max(index, commit + 1))",
+    replace: "void log",
+    test,
+  },
+  {
+    id: "last holder: an append overwrites a last write without a copy",
+    file: "src/consensus/unconfirmed-tails.ts",
+    find: "other.index > commit ? other.index : null",
+    replace: "other.index > commit ? null : null",
+    test,
+  },
+  {
+    id: "last holder: a snapshot overwrites a last write without a copy",
+    file: "src/consensus/unconfirmed-tails.ts",
+    find: "null : commit + 1",
+    replace: "null : null",
+    test,
+  },
+  {
+    id: "last holder: a copy that hangs keeps a replica from following",
+    file: "src/consensus/unconfirmed-tails.ts",
+    find: "await within(world, copyMsMax, done)",
+    replace: "await done",
+    test,
+  },
+  {
+    id: "last holder: a restored sole voter leads a term again that its learner knows",
+    file: "src/consensus/recollection.ts",
+    find: "learners.length > 0",
+    replace: "learners.length < 0",
+    test,
+  },
+  {
+    id: "last holder: a forgotten election is no sign of an older folder",
+    file: "src/cluster/quarantine.ts",
+    find: "if (hasForgottenElection(candidate, copies)) return verdict;",
+    replace: "",
+    test,
+  },
+];
