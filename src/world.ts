@@ -22,7 +22,7 @@ export interface World {
   /** CPU time that the process has used, in all its threads, ms. A simulated world has none. */
   readonly cpuMs?: () => number;
   /** Above 0 while callers make memory short (node/memory-watch.ts): long work rests so many times as long as it has run.
-   *  At 4, the most, large requests wait before they begin. */
+   *  At 4 large requests wait before they begin. At 5, the most, long work stands still for a moment. */
   readonly memoryShortage?: () => number;
   /** Memory is short, and callers of this address were cut off in numbers (node/offenders.ts). */
   readonly isOffender?: (address: string) => boolean;

@@ -7,6 +7,7 @@
 // address may be a proxy's.
 
 import type { Crowd } from "../../src/sockets/crowd.ts";
+import { isCollecting } from "../../src/sockets/duty-cycle.ts";
 import { costsMax, crowdingMs } from "../../src/sockets/turn-costs.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 import { isOffender, isVeryShort, type World } from "../../src/world.ts";
@@ -26,12 +27,13 @@ export class SlowedSenders {
   constructor(world: World, held: Crowd) {
     this.#world = world;
     this.#held = held;
-    const byClock = (timesSlowerWhenShort: number): TurnBudget =>
-      new TurnBudget(
-        (work) =>
-          world.setTimer(crowdingMs * (isVeryShort(world) ? timesSlowerWhenShort : 1), work),
-        costsMax.crowding,
-      );
+    const byClock = (timesSlowerWhenShort: number): TurnBudget => {
+      const later = (work: () => void): void => {
+        const ms = crowdingMs * (isVeryShort(world) ? timesSlowerWhenShort : 1);
+        world.setTimer(ms, () => (isCollecting(world) ? later(work) : work()));
+      };
+      return new TurnBudget(later, costsMax.crowding);
+    };
     this.#ofCrowding = byClock(2);
     this.#ofOffenders = { first: byClock(2), large: byClock(8) };
   }

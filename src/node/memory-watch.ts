@@ -49,7 +49,9 @@ const stages: readonly Stage[] = [
   },
   // 60 to 300 ms in which this thread does nothing else. Without a rest they took half of its time, and freed little.
   // One step of a dear body may add 40 MB before the next look.
-  { part: "all", aboveBytes: 458e6, growthBytes: 25e6, restMs: 400 },
+  { part: "all", aboveBytes: 458e6, growthBytes: 25e6, restMs: 400, mostShortage: 0 },
+  // Beside a crowd, one that follows sooner frees only what the nursery's next collection would.
+  { part: "all", aboveBytes: 458e6, growthBytes: 25e6, restMs: 4_000, leastShortage: 1 },
   // A dear body beside a crowd: 45 MB came during one rest.
   { part: "all", aboveBytes: 475e6, growthBytes: 8e6, restMs: 100, leastShortage: 1 },
   // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes. Not so under a crowd.
@@ -74,6 +76,10 @@ const shortages = [
   { shortage: 3, aboveBytes: 400e6, sinceMs: 60_000, forMs: 3_000 },
   { shortage: 4, aboveBytes: criticalBytes, sinceMs: 120_000, forMs: 50 },
 ] as const;
+
+/** A collection beside the work takes so long. While memory is critical long work stands still meanwhile (a shortage of 5): else it
+ *  outruns the collector, and then everybody waits. */
+const besideMs = 350;
 
 /** A process that took more before anybody was cut off needs it for itself: to let requests wait would not bring it down. */
 const promisedBytes = 500e6;
@@ -129,6 +135,7 @@ export function watchMemory(world: World, memory = ownMemory(world)): MemoryWatc
     );
     if (!lastResort.look(bytes) && due >= 0) {
       memory.collect(stages[due].part);
+      if (stages[due].part === "beside") shortage.collectsUntil = now + besideMs;
       bytes = memory.bytes();
       for (const i of stages.keys())
         if (serves(due, i)) [ranAt[i], floors[i]] = [world.monotonic(), bytes];
@@ -146,6 +153,7 @@ export function watchMemory(world: World, memory = ownMemory(world)): MemoryWatc
 class Shortage {
   level = 0;
   /** Monotonic ms. */
+  collectsUntil = -Infinity;
   #droppedAt = -Infinity;
   /** When memory was last not short. */
   #calmBytes = 0;
@@ -158,5 +166,6 @@ class Shortage {
     const level = shortages.findLast((_, i) => now <= this.#until[i])?.shortage ?? 0;
     if (level === 0) this.#calmBytes = bytes;
     this.level = this.#calmBytes > promisedBytes ? Math.min(level, 3) : level;
+    if (this.level === 4 && now < this.collectsUntil) this.level = 5;
   }
 }

@@ -8,6 +8,8 @@ import type { CutOff } from "../sockets/crowd.ts";
 
 /** So many callers within `windowMs` are an offence. */
 const [callersMin, windowMs] = [20, 10_000];
+/** The same within `firstMs` after an offence. Until twenty were cut off again, a crowd ran free for 13 s and 14 full collections. */
+const repeatedCallersMin = 3;
 /** An offence lasts twice as long as one that ended less than `firstMs` before: each end lets a crowd run free for a moment. */
 const [firstMs, longestMs] = [60_000, 480_000];
 /** So many addresses that lose a caller with bytes within `windowMs` are one crowd. While it lasts, it is an offence to lose a second one within `firstMs`.
@@ -47,8 +49,9 @@ export class Offenders {
     history.callers += callers;
     const isAgain = holders > 1 || now < history.cutOffAt + firstMs;
     if (holders > 0) history.cutOffAt = now;
-    if ((holders > 0 && this.#isSpread(address, now) && isAgain) || history.callers >= callersMin) {
-      const isRepeated = now < history.offendsUntil + firstMs;
+    const isRepeated = now < history.offendsUntil + firstMs;
+    const areMany = history.callers >= (isRepeated ? repeatedCallersMin : callersMin);
+    if ((holders > 0 && this.#isSpread(address, now) && isAgain) || areMany) {
       history.offenceMs = isRepeated ? Math.min(2 * history.offenceMs, longestMs) : firstMs;
       history.offendsUntil = now + history.offenceMs;
     }

@@ -10,13 +10,16 @@
 // most: on a busy node too it goes on. Left to others: who goes first, and how much is done in one turn.
 
 import { TurnBudget } from "../turn-budget.ts";
-import { isOffender, type World } from "../world.ts";
+import { isOffender, shortageOf, type World } from "../world.ts";
 import { costsMax, crowdingMs } from "./turn-costs.ts";
 
 const restFactor = 20;
 /** Shorter rests are put together. A turn may have had a collection in it. */
 const [restMsMin, restMsMax] = [2, 400];
 const lateMsMax = 5;
+
+/** Whoever makes much garbage should wait for the collector. Never for more than a moment (node/memory-watch.ts). */
+export const isCollecting = (world: World): boolean => shortageOf(world) > 4;
 
 export class DutyCycle {
   readonly #world: World;
@@ -45,6 +48,7 @@ export class DutyCycle {
     const [work] = this.#waiting;
     this.#isRunning = work !== undefined;
     if (work === undefined) return;
+    if (isCollecting(this.#world)) return void this.#world.setTimer(crowdingMs, this.#go);
     this.#waiting.delete(work);
     const beganAt = this.#world.monotonic();
     // Until the next turn's end, so that it counts what the sockets bring that the work has resumed.

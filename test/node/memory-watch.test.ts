@@ -64,6 +64,27 @@ test("under a crowd a full collection begins beside the work, before the thread 
   expect(collected).toEqual(["beside at 430", "beside at 430"]);
 });
 
+test("long work stands still during such a collection, and the thread waits for no two within seconds", () => {
+  const world = new StillWorld();
+  let [bytes, count] = [380e6, 0];
+  using watch = watchMemory(world, {
+    bytes: () => bytes,
+    connections: () => [],
+    dropped: dropsOf(() => 1),
+    collect: (part) => void (part === "all" && (count += 1)),
+  });
+  const after = (ms: number, mb: number): number => {
+    bytes = mb * 1e6;
+    world.advance(ms);
+    return watch.shortage();
+  };
+  expect([after(5_000, 380), after(100, 430), after(300, 430)]).toEqual([3, 5, 4]);
+  for (const mb of [460, 430, 460, 430, 460]) after(500, mb);
+  expect(count).toBe(1);
+  after(20, 480);
+  expect(count).toBe(2);
+});
+
 test("no full collection begins right behind another one", () => {
   const world = new StillWorld();
   let bytes = 380e6;

@@ -34,3 +34,13 @@ test("a lost place beside lost bytes is no second loss", () => {
   for (let i = 0; i < 50; i += 1) offenders.note(`a${i}`, { callers: 2, holders: 1 }, 0);
   expect(offenders.has("a49", 0)).toBe(false);
 });
+
+test.each([
+  [61, true],
+  [121, false],
+])("three callers renew an offence that has just ended: at %d s, %p", (second, isOffender) => {
+  const offenders = new Offenders();
+  offenders.note("a", { callers: 20, holders: 20 }, 0);
+  offenders.note("a", { callers: 3, holders: 3 }, second * 1_000);
+  expect(offenders.has("a", second * 1_000)).toBe(isOffender);
+});

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { DutyCycle } from "../../src/sockets/duty-cycle.ts";
 import { systemWorld } from "../../src/world.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 
 /** The rests behind pieces of work of so many ms, when each timer is late by `lateMs`. */
 function restsAfter(pieces: readonly number[], lateMs = 0): readonly number[] {
@@ -31,4 +32,15 @@ test("a rest that was held up lengthens the next one", () => {
     [20, 20],
     [20, 220],
   ]);
+});
+
+test("work waits while the collector catches up", () => {
+  let [shortage, isDone] = [5, false];
+  const world = Object.assign(new VirtualWorld(), { memoryShortage: () => shortage });
+  new DutyCycle(world).defer(() => void (isDone = true));
+  world.advance(300);
+  expect(isDone).toBe(false);
+  shortage = 4;
+  world.advance(10);
+  expect(isDone).toBe(true);
 });
