@@ -5,16 +5,19 @@
 //
 //   more of a body is to come -> memory is plenty? -no-> waits, addresses in turn -> grant -> read and answered
 //
-// Promise: nobody waits while memory is plenty, nor for long behind senders that are slow: their grants lapse, and when all have,
-// everybody is read. Left to others: the bound on memory (src/sockets/crowd.ts).
+// Promise: nobody begins to wait while memory is plenty, or waits long behind senders that are slow: their grants lapse, and
+// when all have, everybody is read. Left to others: the bound on memory (src/sockets/crowd.ts).
 
 import { limits } from "../../src/limits.ts";
 import { Rounds } from "../../src/rounds.ts";
 import type { Crowd } from "../../src/sockets/crowd.ts";
+import { Sums } from "../../src/sums.ts";
 import { isOffender, type World } from "../../src/world.ts";
 
 /** Parts of the memory for callers: taken before anybody waits; granted at once; the same for an address of which nobody waits. */
 const [plentyPart, grantedPart, sparePart] = [1 / 8, 1 / 6, 1 / 12];
+/** An address that asks for this part at most has a larger spare, which the long uploads of others cannot fill. */
+const [modestPart, modestSparePart] = [1 / 48, 1 / 4];
 /** One that waits holds its first read, up to 512 KB. Beyond this part, an address of which so many wait gets no more in. */
 const [fullPart, crowdMin] = [1 / 2, 8];
 /** What a stream is granted at a time: twice what its reader takes ahead, so that it must have written some of it. */
@@ -52,6 +55,7 @@ export class UploadQueue {
   readonly #waiting = new Rounds<Grant>();
   /** Of the grants in each state. */
   readonly #bytes = { waiting: 0, granted: 0, spare: 0, lapsed: 0 };
+  readonly #bytesByAddress = new Sums<string>();
   #willCheck = false;
 
   /** `held`: bytes that wait for callers. */
@@ -93,12 +97,13 @@ export class UploadQueue {
     this.#grants.delete(uploader);
     this.#waiting.remove(uploader.address, grant);
     this.#bytes[grant.state] -= grant.bytes;
+    this.#bytesByAddress.add(uploader.address, -grant.bytes);
     this.#grantWhatFits();
   }
 
   /** Offenders are read by the clock (slowed-senders.ts), and would keep their grants for long. */
   #mustAsk(address: string): boolean {
-    const isPlenty = this.#waiting.isEmpty && this.#held.taken < this.#held.max * plentyPart;
+    const isPlenty = this.#held.taken < this.#held.max * plentyPart;
     return !isPlenty && !isOffender(this.#world, address);
   }
 
@@ -108,8 +113,11 @@ export class UploadQueue {
     const grant: Grant = { uploader, bytes, askedAt, ...unused, state: "waiting" };
     this.#grants.set(uploader, grant);
     this.#bytes.waiting += bytes;
+    this.#bytesByAddress.add(uploader.address, bytes);
     this.#checkLater();
-    const fitsSpare = this.#bytes.spare + bytes <= this.#held.max * sparePart;
+    const { max } = this.#held;
+    const isModest = this.#bytesByAddress.of(uploader.address) <= max * modestPart;
+    const fitsSpare = this.#bytes.spare + bytes <= max * (isModest ? modestSparePart : sparePart);
     if (fitsSpare && this.#waiting.countOf(uploader.address) === 0)
       return this.#set(grant, "spare");
     this.#waiting.add(uploader.address, grant);

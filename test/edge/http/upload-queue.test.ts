@@ -6,6 +6,7 @@ import { Crowd } from "../../../src/sockets/crowd.ts";
 import { onBun, onNode } from "../../../src/sockets/listen.ts";
 import { until } from "../../world/real-time.ts";
 import { StillWorld } from "../../world/virtual-world.ts";
+import { openDoor } from "../harness.ts";
 import { Line } from "../line.ts";
 
 const MiB = 1_048_576;
@@ -13,7 +14,8 @@ const MiB = 1_048_576;
 /** Of 48 MiB. An upload of the default size takes all that is granted at once. */
 function queueBeside(takenMiB: number) {
   const [world, held] = [new StillWorld(), new Crowd(48 * MiB)];
-  held.take({ address: "other", drop: () => undefined }, takenMiB * MiB);
+  const other = { address: "other", drop: () => undefined };
+  held.take(other, takenMiB * MiB);
   const queue = new UploadQueue(world, held);
   const upload = (address = "a", left = 8 * MiB) => {
     const one = {
@@ -32,7 +34,7 @@ function queueBeside(takenMiB: number) {
   const pass = (ms: number): void => {
     for (let at = 0; at < ms; at += 250) world.advance(250);
   };
-  return { queue, upload, pass };
+  return { queue, upload, pass, freeMemory: () => held.leave(other) };
 }
 
 const paused = (all: readonly { isPaused: boolean }[]): string =>
@@ -59,6 +61,27 @@ test("a stream waits anew after each slice", () => {
   expect(paused(all)).toBe("...w");
   all[1].send(4 * MiB);
   expect(paused(all)).toBe(".w..");
+});
+
+test("streams stop taking turns once memory is plenty again", () => {
+  const { upload, pass, freeMemory } = queueBeside(10);
+  const all = Array.from({ length: 8 }, () => upload("a", Infinity));
+  freeMemory();
+  for (let ms = 0; ms < 60_000; ms += 250) {
+    for (const one of all) if (!one.isPaused) one.send(MiB / 4);
+    pass(250);
+  }
+  expect(paused(all)).toBe("........");
+});
+
+test("an address that sends little does not wait for the long uploads of another", () => {
+  const { queue, upload } = queueBeside(10);
+  upload("a", 8 * MiB);
+  upload("a", 4 * MiB);
+  const all = Array.from({ length: 3 }, () => upload("b", 400_000));
+  expect(paused(all)).toBe("..w");
+  for (const one of all) queue.leave(one);
+  expect(upload("b", 400_000).isPaused).toBe(false);
 });
 
 test.each([
@@ -93,6 +116,8 @@ test("a full queue has no room for the address that fills it, but for others", (
   expect([upload(), upload("b")].map((one) => queue.hasNoRoomFor(one))).toEqual([true, false]);
 });
 
+const isAnswered = ({ text }: Line): boolean => text.endsWith("4000000 bytes");
+
 async function readWhole({ body }: HttpRequest): Promise<HttpAnswer> {
   let bytes = 0;
   const next = () => body!.read().catch(() => null);
@@ -114,7 +139,35 @@ test.each([
   );
   const lines = Array.from({ length: 30 }, () => new Line(server.port));
   for (const { socket } of lines) socket.write(sent);
-  const isAnswered = ({ text }: Line): boolean => text.endsWith("4000000 bytes");
   await until(() => lines.every(isAnswered) || lines.some(({ closed }) => closed), "the answers");
   expect(lines.filter(isAnswered).length).toBe(30);
+});
+
+test("an upload without room is answered 503 before its end, and those that waited are written", async () => {
+  const node = await openDoor();
+  await using _close = { [Symbol.asyncDispose]: () => node.close() };
+  await node.ask("PUT /v1/topics/t", { partitions: 1 });
+  const listen = onBun({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true });
+  const begun: HttpRequest[] = [];
+  const answer = (request: HttpRequest) => {
+    begun.push(request);
+    return node.door.answer(request);
+  };
+  const bounds = { connectionsMax: 200, heldBytesMax: 3 * MiB };
+  const server = new HttpServer({ listen, world: node.world, ...bounds, answer });
+  await using _stop = { [Symbol.asyncDispose]: () => server.stop(0) };
+  const head = "POST /v1/topics/t/webhook HTTP/1.1\r\nHost: localhost\r\nContent-Length: 60000";
+  const half = "x".repeat(30_000);
+  const lines: Line[] = [];
+  while (lines.length < 70 && begun.at(-1)?.body?.hasNoRoom !== true) {
+    lines.push(new Line(server.port));
+    lines.at(-1)!.send(`${head}\r\n\r\n${half}`);
+    await until(() => begun.length === lines.length, "the request");
+  }
+  const refusal = await lines.pop()!.answer();
+  expect(refusal).toStartWith("HTTP/1.1 503");
+  expect(refusal).toMatch(/retry-after: 1\r\n.*"code":"overloaded"/is);
+  for (const line of lines) line.send(half);
+  for (const line of lines) expect(await line.answer()).toStartWith("HTTP/1.1 200");
+  expect(node.broker.records.bounds("t", [0])).toMatchObject([{ logEndOffset: lines.length }]);
 });
