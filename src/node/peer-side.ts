@@ -278,7 +278,7 @@ export class PeerSide {
   #dismissedBy(peerId: number, unless = ""): void {
     // A removed node is still called for some seconds, and its word counts no more.
     if (this.#admit(this.#nodeId) !== null || this.#admit(peerId) !== null) return;
-    const detail = `Node ${this.#nodeId} was removed from its cluster, or replaced (node ${peerId} says so). To join anew, start with an empty data folder and --join${unless}`;
+    const detail = `Node ${this.#nodeId} was removed from its cluster, or replaced (node ${peerId} says so). Keep this folder: it may have records that no other node has. To join anew, start with an empty one and --join${unless}`;
     const why = new Fault("policy_violation", detail);
     this.leftBehind ??= why;
     this.refuseFolder(why);

@@ -91,7 +91,9 @@ test.concurrent(
       return /^rivulet_peers(\{.*\})? 1$/m.test(metrics);
     });
     for (const why of await Promise.all(lost.map((one) => cluster.lastWords(one))))
-      expect(why).toContain("was removed from its cluster, or replaced (node 1 says so)");
+      expect(why).toContain(
+        "was removed from its cluster, or replaced (node 1 says so). Keep this folder",
+      );
   },
   180_000,
 );
