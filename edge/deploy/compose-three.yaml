@@ -3,6 +3,8 @@
 #
 #   export RIVULET_CLUSTER_SECRET=$(openssl rand -hex 32)
 #   docker compose -f edge/deploy/compose-three.yaml up --wait
+#
+# Once the cluster stands, add --join http://node-2:7480 to the command of node-1: it needs that to come back on a new volume.
 name: rivulet-three
 
 x-node: &node

@@ -9,8 +9,7 @@ kind: ConfigMap
 metadata:
   name: rivulet
 # One a pod. The first founds the cluster: once that stands, give it the others' line too, or on a new volume
-# it would found another. A pod that has lost its volume needs a new invitation; if it alone had a partition,
-# also `rivulet cluster remove NODE --force`, as its log says.
+# it would found another. For a pod that has lost its volume, see docs/deploy.md.
 data:
   rivulet-0.toml: ""
   rivulet-1.toml: invite-file = "/etc/rivulet-invite/invite"
