@@ -1,4 +1,5 @@
-// bun run test/simulation/cluster-run.ts --seeds N [--from SEED] [--load-ms MS] [--faults a,b] [--members N] [--compacted] [--regions] [--twice] [--trace]
+// bun run test/simulation/cluster-run.ts --seeds N [--from SEED] [--load-ms MS] [--faults a,b] [--members N] [--compacted] [--regions]
+//   [--no-tail-copies] [--twice] [--trace]
 //
 // Runs seeds of the simulated cluster one by one; a failing one prints its command and ends with 1.
 
@@ -19,6 +20,8 @@ const { values } = parseArgs({
     /** With one more log, which is compacted; and damaged ranges are mended. */
     compacted: { type: "boolean", default: false },
     regions: { type: "boolean", default: false },
+    /** As known seeds and mutants run. */
+    "no-tail-copies": { type: "boolean", default: false },
     /** Every seed runs twice, and must give the same trace. */
     twice: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
@@ -57,6 +60,7 @@ async function runSeed(seed: number): Promise<ClusterResult> {
   const options = {
     seed,
     regions: values.regions,
+    copiesTails: !values["no-tail-copies"],
     compacted: values.compacted,
     ...(loadMs && { loadMs }),
     ...(faults && { faults }),

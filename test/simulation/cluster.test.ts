@@ -63,6 +63,19 @@ describe("a simulated cluster", () => {
   );
 
   test(
+    "keeps it where a leader's messages wait for the copy of an unconfirmed tail",
+    () => {
+      const lines: string[] = [];
+      const faults = ["isolate", "tug-of-war", "purge"] as const;
+      const life = { copiesTails: true, loadMs: 4_000, faults };
+      for (const seed of [1, 2, 3])
+        simulateCluster({ seed, ...life, onTrace: (one) => lines.push(one) });
+      expect(lines.some((line) => line.includes("copies the unconfirmed tail"))).toBe(true);
+    },
+    patienceMs,
+  );
+
+  test(
     "has one leader a term though a restored node has forgotten an election",
     () => {
       for (const seed of [2, 6]) {

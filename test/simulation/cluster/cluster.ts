@@ -74,6 +74,8 @@ export interface ClusterOptions {
   readonly compacted?: boolean;
   /** The nodes stand in three regions that are far apart. */
   readonly regions?: boolean;
+  /** Unconfirmed tails are copied, as on a node with a folder. Known seeds and those of mutants were found without. */
+  readonly copiesTails?: boolean;
   readonly onTrace?: (line: string) => void;
 }
 
@@ -101,6 +103,7 @@ export class Cluster {
   readonly #table: Table | null;
   readonly #mends: boolean;
   readonly #keepsDamage: boolean;
+  readonly #copiesTails: boolean;
   readonly #onTrace: ((line: string) => void) | undefined;
   #hash = 0;
   #failure: { readonly error: unknown } | null = null;
@@ -123,6 +126,7 @@ export class Cluster {
     });
     this.#onTrace = onTrace;
     this.#mends = options.compacted === true;
+    this.#copiesTails = options.copiesTails === true;
     this.#keepsDamage = this.scenario.faults.includes("lasting-damage");
     const world = new ProcessWorld(this.time, this.#stream("network"));
     this.network = new MemoryNetwork(world, { delay: this.scenario.delay });
@@ -257,6 +261,7 @@ export class Cluster {
         ? new LoneLog(time, this.#stream(`lone ${id}`), scenario.loadMs)
         : null,
       ballastBytes: scenario.ballastBytes,
+      copiesTails: this.#copiesTails,
     });
     this.nodes.set(id, node);
     return node;

@@ -20,6 +20,7 @@ import type {
 import { nextStep } from "../../../src/cluster/reconfiguration-step.ts";
 import type { HostedReplica } from "../../../src/consensus/hosted-replica.ts";
 import { raftIdOf, type ReplicaIdentity } from "../../../src/consensus/identity.ts";
+import type { UnconfirmedOutlet } from "../../../src/consensus/unconfirmed-tails.ts";
 import type { SlabPool } from "../../../src/bytes/slab.ts";
 import { Fault } from "../../../src/errors.ts";
 import { cleanReplica } from "../../../src/consensus/replica-cleaning.ts";
@@ -49,6 +50,9 @@ import { watchJournal } from "./watch-journal.ts";
 import { watchMachine, type WatchedMachine } from "./watch-machine.ts";
 import type { Stream } from "../../world/random.ts";
 
+/** How long the copy of an unconfirmed tail takes. The longest outlasts an election. */
+const tailCopyMs = [1, 5, 20, 1_500];
+
 export interface Group {
   readonly placement: Placement;
   readonly invariants: GroupInvariants;
@@ -71,6 +75,7 @@ export interface NodeParts {
   readonly lone: LoneLog | null;
   /** As Scenario.ballastBytes. */
   readonly ballastBytes: number;
+  readonly copiesTails: boolean;
   /** Something that must never happen, found where nobody could catch it. */
   readonly fail: (error: unknown) => void;
 }
@@ -319,6 +324,7 @@ export class SimulatedNode {
       transport: life.transport,
       slabs: disk.slabs,
       levels,
+      ...(this.#parts.copiesTails && { unconfirmed: this.#unconfirmedOutlet(life) }),
       onWanted: () => void time.after(0, () => this.reconcile(), life.world),
       onCore: (logId, incarnation, raw) => {
         if (logId === loneLogId) return;
@@ -335,6 +341,22 @@ export class SimulatedNode {
     this.reconcile();
     const rest = (ms: number) => sleep(life.world, ms).then(() => !life.stopping);
     if (!life.stopping) await lone?.run({ host, journal, slabs: disk.slabs }, rest);
+  }
+
+  /** Keeps nothing: what is simulated is that a leader's messages are dropped or held back meanwhile. */
+  #unconfirmedOutlet({ world }: Life): UnconfirmedOutlet {
+    const { trace, fail } = this.#parts;
+    return {
+      keep: async ({ logId, offset }) => {
+        trace(`n${this.id} copies the unconfirmed tail of ${logId} from ${offset}`);
+        await sleep(world, tailCopyMs[offset % tailCopyMs.length]);
+        return "nowhere";
+      },
+      onFailed: (logId, thrown) => {
+        trace(`n${this.id} cannot copy the tail of ${logId}: ${String(thrown)}`);
+        if (!(thrown instanceof Fault)) fail(thrown);
+      },
+    };
   }
 
   /** A process that is stopped finds its packets in the socket when it goes on. */
