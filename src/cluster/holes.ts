@@ -18,7 +18,7 @@ import { Fault } from "../errors.ts";
 import { blocksOfEntries, entriesIn, type Block } from "../journal/block.ts";
 import type { IndexRange, Journal, ReplicaState } from "../journal/journal.ts";
 import { damageAt } from "../journal/lost-entries.ts";
-import { logIndex, type LocalReplicaId } from "../quantities.ts";
+import { logIndex } from "../quantities.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { Candidate } from "./lost-majority.ts";
 
@@ -86,7 +86,6 @@ export function lostOffsets(holes: readonly Hole[]): readonly OffsetRange[] {
 
 export class Holes {
   readonly #parts: HolesParts;
-  readonly #filled = new Set<LocalReplicaId>();
 
   constructor(parts: HolesParts) {
     this.#parts = parts;
@@ -115,11 +114,6 @@ export class Holes {
     return { ...best, holes };
   }
 
-  /** It had stepped aside for its holes before they were filled, and does not lead until it is opened anew. */
-  staysAside({ logId, replica }: ReplicaState): boolean {
-    return this.#filled.has(replica) && this.#parts.host.replica(logId)?.damaged === true;
-  }
-
   async #at<Q extends Question, A>(verb: string, head: Q, here: (own: Q) => Promise<A>) {
     const { calls, nodeId } = this.#parts;
     const to = head.replica.nodeId;
@@ -140,7 +134,6 @@ export class Holes {
     // One by one: a hole that cannot be filled must keep no other open.
     for (const hole of holesIn(log)) {
       if (!copies.isMendable(log.replica, hole)) continue;
-      this.#filled.add(log.replica);
       try {
         await copies.mend(log.replica, (range) => this.#fetch(log, others, range), hole);
       } catch (error) {

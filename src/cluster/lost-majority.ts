@@ -2,7 +2,7 @@
 //
 //   copy      can lead           its records are whole
 //             votes              a record is damaged, or a sole voter's state: it knows where its log ends, and for whom it voted
-//             takes no part      its vote may be lost
+//             takes no part      its vote may be lost, or its log has parted from its leader's
 //   no copy   may do anything    the node is a member and silent: it may come back
 //             nothing            the node was removed from the cluster
 //

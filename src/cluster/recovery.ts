@@ -365,6 +365,14 @@ export class Recovery {
     }
   }
 
+  /** An open replica may have stepped aside for what its journal does not show: a parted log, a damaged state, or holes that have
+   *  been filled since. */
+  #partOf(log: ReplicaState, byJournal: Copy["part"]): Copy["part"] {
+    const open = this.#parts.host.replica(log.logId);
+    if (this.#isGivenUp(log) || open?.isHalted === true) return "none";
+    return byJournal === "leads" && open?.damaged === true ? "votes" : byJournal;
+  }
+
   /** The quarantine has marked it and keeps it closed, however few voters its outdated configuration names. */
   #isGivenUp(log: ReplicaState): boolean {
     const { quarantine } = this.#parts;
@@ -390,8 +398,7 @@ export class Recovery {
       if (isUnused && copies.get(logId)?.replica.incarnation === incarnation) continue;
       const replica = { nodeId, incarnation };
       const standing = standingOf({ journal, nodeId }, log);
-      const isAside = standing.part === "leads" && this.#holes.staysAside(log);
-      const part = this.#isGivenUp(log) ? "none" : isAside ? "votes" : standing.part;
+      const part = this.#partOf(log, standing.part);
       const end = { lastTerm, lastIndex, nextOffset, lastTime, ...this.#scrub.of(log) };
       copies.set(logId, { replica, ...end, ...standing, part, holes: holesIn(log) });
     }

@@ -124,6 +124,10 @@ export class HostedReplica implements Replica, LivenessListener {
     return this.#damage !== null;
   }
 
+  get isHalted(): boolean {
+    return this.#damage?.votes === false || this.#ended?.code === "storage_damaged";
+  }
+
   /** It has no core: nobody has used it, or asked for it, so far. */
   get cold(): boolean {
     return this.#driver.node === null;
@@ -430,8 +434,14 @@ export class HostedReplica implements Replica, LivenessListener {
         this.#lose(fault);
         this.#waiters.failed(fault);
       },
-      onMayStart: () => this.#restartIfWanted(),
-      onHalted: (fault) => this.#halt(fault),
+      onMayStart: () => {
+        if (this.#waiters.any || this.#barriers?.any === true) this.#elections.use();
+        else if (this.#driver.startWanted) this.#driver.start();
+      },
+      onHalted: (fault) => {
+        if (this.#log.isSoleVoter || fault.code !== "storage_damaged") this.end(fault);
+        else this.#stepAside({ fault, votes: false });
+      },
     });
   }
 
@@ -570,17 +580,6 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#membership.lost(refusal);
     if (ran) this.#machine.onRole(this.#role);
     this.#machine.onLost(this.#undecided(), refusal);
-  }
-
-  /** The core's start was put off until the writes of the former one settled. */
-  #restartIfWanted(): void {
-    if (this.#waiters.any || this.#barriers?.any === true) this.#elections.use();
-    else if (this.#driver.startWanted) this.#driver.start();
-  }
-
-  #halt(fault: Fault): void {
-    if (this.#log.isSoleVoter || fault.code !== "storage_damaged") this.end(fault);
-    else this.#stepAside({ fault, votes: false });
   }
 
   /** Of a sole voter none: what is whole here is all there is, and learners get it from nobody else. */

@@ -164,6 +164,8 @@ export interface Replica {
   /** What this replica once acknowledged is not whole, and others have it: it never leads, votes only where its vote is
    *  known, and should be replaced by a fresh incarnation. */
   readonly damaged: boolean;
+  /** Damage keeps it from voting and following. The journal may not show why, as when its log has parted from its leader's. */
+  readonly isHalted: boolean;
   readonly role: Role;
   /** True when this replica leads, its own no-op is applied, the state machine has seen everything before it, and the node knows the time. */
   readonly ready: boolean;

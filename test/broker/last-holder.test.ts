@@ -229,6 +229,19 @@ describe("a record that a sole voter has committed behind an inherited promotion
     ]);
   });
 
+  test("leaves `cluster recover` as a way out when the two have parted", async () => {
+    const { cluster, start, expectRecovery, learner, voter } = await restoredAtPromotion("heard");
+    await start(voter);
+    await cluster.until(cluster.append(1, "t", ["w"], { timeoutMs: 3_000 }));
+    await start(learner);
+    await cluster.until(cluster.append(1, "t", ["x"], { timeoutMs: 30_000 }));
+    const [kept, lost] = learner.setAside.length > 0 ? "wb" : "bw";
+    await expectRecovery(["a", kept]);
+    const { controller } = cluster.node(1).broker;
+    await cluster.eventually("two voters", () => controller.state.unsettled === 0);
+    expect([...learner.setAside, ...voter.setAside]).toEqual([lost]);
+  });
+
   test("stays in the log if the learner can tell of the forgotten term", async () => {
     const { cluster, write, start, learner, voter } = await restoredAtPromotion("heard");
     await start(learner, voter);

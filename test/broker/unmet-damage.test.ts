@@ -11,6 +11,7 @@ import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 import { produce } from "./requests.ts";
 import { recover } from "./restore-sweep.ts";
+import { written } from "./written-partition.ts";
 
 const values = Array.from({ length: 20 }, (_, n) => `v${n}`);
 
@@ -105,6 +106,25 @@ test("of equal copies, one whose saved state is whole goes on", async () => {
   await cluster.until(Promise.all(survivors.map((node) => node.start())));
   expect(await write()).toMatchObject([{ ok: true, duplicate: true }]);
 });
+
+test("a partition goes on whose voters have all stepped aside for their saved states", async () => {
+  const { cluster, logId, write, start } = await written([5, 4]);
+  await write("b");
+  must(await cluster.until(cluster.broker(1).records.deleteRecords("t", 0, 1)));
+  await cluster.world.run(3_000);
+  const voters = [cluster.node(5), cluster.node(4)];
+  for (const node of voters) expect(node.store.flipStates()).toBe(true);
+  for (const node of voters) node.crash();
+  await start(...voters);
+  const append = () => cluster.until(cluster.append(1, "t", ["c"]));
+  expect(await append()).toMatchObject({ ok: false });
+  expect(voters.map(({ host }) => host.replica(logId)?.damaged)).toEqual([true, true]);
+  await recover(cluster);
+  // Only a sole voter gives its state up.
+  expect(await append()).toMatchObject({ detail: expect.stringContaining("cluster recover") });
+  await recover(cluster);
+  expect(await append()).toMatchObject({ ok: true, logStartOffset: 1 });
+}, 30_000);
 
 test("a long read takes several commands, and halts nobody", async () => {
   const { cluster, ask, readAll } = await withFlips({ 1: [18], 4: [2] });

@@ -75,4 +75,18 @@ export const restoreMutants: readonly Mutant[] = [
     replace: "",
     test,
   },
+  {
+    id: "way out: a recovery counts on the vote of a replica that has parted",
+    file: "src/cluster/recovery.ts",
+    find: " || open?.isHalted === true",
+    replace: "",
+    test,
+  },
+  {
+    id: "way out: a recovery expects a replica with a damaged state to lead",
+    file: "src/cluster/recovery.ts",
+    find: "open?.damaged === true",
+    replace: "false",
+    test: "test/broker/unmet-damage.test.ts",
+  },
 ];
