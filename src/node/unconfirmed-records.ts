@@ -17,6 +17,8 @@ import { checkRoom, spareBytes } from "./set-aside.ts";
 const defaultBounds = { bytesMax: 256 * 1024 * 1024, ageMsMax: 30 * 24 * 3_600_000 };
 /** A smaller file counts as this much, which bounds their number. */
 const fileBytesMin = 16 * 1024;
+/** A failover copies the tails of many partitions in a row, and listing a full folder blocks for 30 ms. */
+const listingPauseMs = 10_000;
 
 interface UnconfirmedParts {
   readonly world: Pick<World, "now">;
@@ -30,6 +32,7 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
   readonly #parts: UnconfirmedParts;
   /** By name, so that each file is measured once. */
   #sizes = new Map<string, number>();
+  #listedAt = -Infinity;
 
   constructor(dir: string, parts: UnconfirmedParts) {
     this.#dir = dir;
@@ -38,7 +41,7 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
     this.#prune();
   }
 
-  /** Cost: two flushes, which block, and a listing of the folder. */
+  /** Cost: two flushes, which block. */
   readonly keep: UnconfirmedOutlet["keep"] = ({ logId, offset }, batches) => {
     const { world, log } = this.#parts;
     const folder = this.#folder;
@@ -51,6 +54,7 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
     writeWhole(folder, file, bytes);
     const words = `A replica drops records that it does not know to be committed, as is usual after a failover. If a node was restored from an older copy, they may have been acknowledged. They are kept for a while in ${file}`;
     log.write("info", words, { log: logId, offset });
+    this.#sizes.set(name, Math.max(bytes.length, fileBytesMin));
     this.#prune(name);
     return Promise.resolve(file);
   };
@@ -64,7 +68,7 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
   #prune(newest?: string): void {
     const { world, log, bounds = defaultBounds } = this.#parts;
     try {
-      this.#measure();
+      if (Math.abs(world.now() - this.#listedAt) >= listingPauseMs) this.#measure();
       let total = [...this.#sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
       for (const [name, bytes] of this.#sizes) {
         const ageMs = world.now() - Number.parseInt(name, 10);
@@ -72,6 +76,7 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
         if (name === newest) continue;
         const file = join(this.#folder, name);
         rmSync(file, { force: true });
+        this.#sizes.delete(name);
         total -= bytes;
         log.write("info", `Deleted the oldest copy of unconfirmed records, ${file}`);
       }
@@ -87,5 +92,6 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
     const sizeOf = (name: string): number =>
       this.#sizes.get(name) ?? Math.max(statSync(join(this.#folder, name)).size, fileBytesMin);
     this.#sizes = new Map(own.sort().map((name) => [name, sizeOf(name)]));
+    this.#listedAt = this.#parts.world.now();
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 
@@ -89,6 +89,30 @@ test("unconfirmed records can be read, warn nobody, and are bounded by size and 
     const { out } = await runLine(`consume t --file ${files[2]} --json`);
     expect(JSON.parse(out)).toMatchObject({ partition: 3, value: "c" });
     expect([...levels]).toEqual(["info"]);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
+
+test("copies in a row keep the bound without listing the folder each time", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  try {
+    let now = 20_000;
+    const records = new UnconfirmedRecords(dir, {
+      world: { now: () => now },
+      log: { write: () => undefined },
+      bounds: { bytesMax: 40_000, ageMsMax: Infinity },
+    });
+    const keep = (offset: number) => records.keep({ logId: "t/0", offset }, [batchOf("a").bytes]);
+    const folder = dirname(await keep(0));
+    const unlisted = "10000_t-0_0.log";
+    writeFileSync(join(folder, unlisted), "");
+    for (const offset of [1, 2, 3]) await keep(offset);
+    const left = () => readdirSync(folder).toSorted();
+    expect(left()).toEqual([unlisted, "20000_t-0_2.log", "20000_t-0_3.log"]);
+    now += 10_000;
+    await keep(4);
+    expect(left()).toEqual(["20000_t-0_3.log", "30000_t-0_4.log"]);
   } finally {
     rmSync(dir, { recursive: true });
   }
