@@ -1,6 +1,7 @@
 // Reading a page: where it starts, and what comes back.
 
 import { headerNames } from "../contract/names.ts";
+import { isDate } from "./built-ins.ts";
 import { RivuletError } from "./errors.ts";
 import { queryOf } from "./query.ts";
 import { ReadRecord, type RecordJson } from "./read-record.ts";
@@ -90,7 +91,8 @@ export function startQuery(
     throw new RivuletError(message, { code: "invalid_option" });
   }
   return queryOf({
-    ...(typeof from === "string" ? { from } : from),
+    // The node refuses a bare number or Date; spread, it would vanish.
+    ...(typeof from !== "object" || isDate(from) ? { from } : from),
     partition: partitions,
     where,
     isolation,

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { runInNewContext } from "node:vm";
 import { connect, RivuletError, type NewRecord } from "../../../edge/client/client.ts";
 import { recordText } from "../../../edge/client/new-record.ts";
+import { startQuery } from "../../../edge/client/reading.ts";
 import { scripted } from "./scripted-node.ts";
 
 function refusalOf(work: () => unknown): string {
@@ -126,6 +127,10 @@ test("a wrong option is refused under its own name, before anything is asked", a
   expect(none).rejects.toMatchObject({ code: "invalid_option" });
   expect(await client.send("t", [])).toEqual([]);
   expect(asked).toEqual([]);
+});
+
+test.each([1200, 1200n, new Date(1200)])("from: %p is not left out of the query", (from) => {
+  expect(String(startQuery(from as never, {}))).toBe("from=1200");
 });
 
 test("a token that no header can hold fails at once, and is named", async () => {
