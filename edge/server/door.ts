@@ -152,7 +152,6 @@ export const routes: readonly Route[] = [
   ...viewRoutes,
   ...sqlRoutes,
   ...issuerRoutes,
-  ...webhookRoutes,
   ...loginRoutes,
   ...oidcLoginRoutes,
   blockRoute,
@@ -166,6 +165,7 @@ export const routes: readonly Route[] = [
     histogramRoute,
     ...fenceRoutes,
   ]),
+  ...webhookRoutes,
 ];
 
 export function createDoor({ broker, slabs, world, options = {} }: DoorParts): Door {

@@ -36,6 +36,9 @@ test("GET /docs says every route and shape of the document, and needs nothing fr
   const host = { host: "log.test:8080" };
   const { text, headers, status } = await node.ask("GET /docs", undefined, host);
   expect(text).toContain("curl &#39;http://log.test:8080/v1/topics/docs-example/records");
+  expect(/<h2>Routes<\/h2><a href="#(\w+)"/.exec(text)?.[1]).toBe(
+    document.paths["/v1/topics/{topic}/records"]["post"].operationId,
+  );
   for (const [, id] of text.matchAll(/href="#([^"]+)"/g))
     expect([id, text.includes(` id="${id}"`)]).toEqual([id, true]);
   expect([status, headers.get("content-type")]).toEqual([200, "text/html; charset=utf-8"]);
