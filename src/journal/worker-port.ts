@@ -5,6 +5,7 @@
 // Left to others: what the verbs are.
 
 import { Bug } from "../assert.ts";
+import { collectGarbage } from "../collect-garbage.ts";
 import { Fault } from "../errors.ts";
 import { lacksDescriptors, shortagePauseMs } from "../late-load.ts";
 import { workerUrl, type WorkerName } from "../program-files.ts";
@@ -55,7 +56,7 @@ export class Transferred<T> {
 const used = new Set<Worker>();
 
 /** Has every Worker that has worked collect its garbage after the calls that it has. Each has a collector of its own, which runs
- *  only when that Worker allocates: until then it keeps dead blocks, slabs and database handles. Bun only. */
+ *  only when that Worker allocates: until then it keeps dead blocks, slabs and database handles. */
 export function collectInWorkers(): void {
   for (const worker of used) worker.postMessage({ collect: true }, []);
   used.clear();
@@ -159,7 +160,7 @@ export function serveVerbs(create: (setup: never) => object): void {
   let setup: unknown;
   let verbs: object | undefined;
   scope.addEventListener("message", ({ data }: MessageEvent<Message>) => {
-    if ("collect" in data) return Bun.gc(true);
+    if ("collect" in data) return collectGarbage();
     if ("setup" in data) return void (setup = data.setup);
     const { id, verb, args } = data;
     try {

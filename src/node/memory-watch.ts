@@ -7,8 +7,9 @@
 // Before it comes a shortage: caches shrink and long work rests, so that the collector keeps up by itself. At its worst, large
 // requests wait before they begin (edge/server/turns.ts). A crowd that no budget cuts off is left to last-resort.ts.
 // Promise: a process that is large by its own needs, and cuts nobody off, is never short. At most one stage runs in a turn of the
-// event loop. Elsewhere than on Bun nothing is done.
+// event loop. On Deno the thread waits for every collection.
 
+import { collectGarbage } from "../collect-garbage.ts";
 import { collectInWorkers } from "../journal/worker-port.ts";
 import { residentBytes } from "../resident-bytes.ts";
 import { allConnections } from "../sockets/connection-table.ts";
@@ -100,8 +101,8 @@ const ownMemory = (world: World): Memory => ({
   dropped: takeDropped,
   collect(part) {
     collectInWorkers();
-    if (part === "beside") beginFullCollection(world);
-    if (part === "all") Bun.gc(true);
+    if (part === "beside" && "Bun" in globalThis) beginFullCollection(world);
+    else if (part !== "workers") collectGarbage();
   },
 });
 
@@ -142,7 +143,7 @@ export function watchMemory(world: World, memory = ownMemory(world)): MemoryWatc
     }
     timer = world.setTimer(lookMs(bytes), look);
   };
-  if ("Bun" in globalThis) look();
+  look();
   return {
     shortage: () => shortage.level,
     isOffender: (address) => shortage.level > 0 && offenders.has(address, world.monotonic()),

@@ -256,7 +256,7 @@ export class LargeBatches {
         return await asked(worker, Math.min(bytesMax, limits.decodedBytesMax));
       const made = await asked(worker, limits.shortBytesMax);
       if (made === null || !("code" in made) || made.code !== "message_too_large") return made;
-      if ("Bun" in globalThis) collectInWorkers();
+      collectInWorkers();
       await sleep(this.#world, refusalMs);
       return noRoom;
     } finally {

@@ -1,4 +1,4 @@
-// bun test/abuse/abuse.ts [--seconds 600] [--only PATTERN] [--addresses 5] [--keys]
+// bun test/abuse/abuse.ts [--seconds 600] [--only PATTERN] [--addresses 5] [--keys] [--deno]
 //
 // A real node, honest clients that write, read and follow, and strangers who do their worst beside them (strangers.ts). First the
 // honest clients are alone for a while. A second node, the control, has the same honest clients and no strangers: its latencies are
@@ -41,9 +41,13 @@ const { values } = parseArgs({
     seconds: { type: "string", default: "600" },
     only: { type: "string", default: "" },
     addresses: { type: "string", default: "5" },
+    deno: { type: "boolean", default: false },
     keys: { type: "boolean", default: false },
   },
 });
+const root = join(import.meta.dirname, "../..");
+const deno = [join(root, "node_modules/deno/deno"), "run", "-A", "--no-lock"];
+const runtime = values.deno ? { command: [...deno, join(root, "src/main.ts")] } : {};
 const abuseMs = Number(values.seconds) * 1_000;
 /** A short run says nothing of the time that others take on the machine. */
 const judgesTimes = abuseMs >= 60_000;
@@ -125,9 +129,10 @@ async function run(folder: string): Promise<readonly string[]> {
   const ports = ["--peer", `127.0.0.1:${peerPort}`, "--kafka", `127.0.0.1:${kafkaPort}`];
   await using node = await startNodeProcess({
     data,
+    ...runtime,
     args: [...ports, ...(values.keys ? ["--auth", "on", "--cluster-secret-file", secret] : [])],
   });
-  await using control = await startNodeProcess({ data: join(folder, "control") });
+  await using control = await startNodeProcess({ data: join(folder, "control"), ...runtime });
   await fetch(`${control.url}/v1/topics/honest/records`, { method: "POST", body: "x" });
   const { url } = node;
   const key = values.keys ? keyOf(data) : {};
