@@ -19,6 +19,8 @@ import { releaseBatches, type Payload } from "./payload.ts";
 import { compareEnds } from "./vote-floor.ts";
 
 const copyMsMax = 5_000;
+/** Each holds a page. One at a time, the last partition would wait for the flushes of all others, and lack a replica so long. */
+const copiesAtOnceMax = 8;
 
 export interface UnconfirmedOutlet {
   readonly keep: KeepBatches;
@@ -49,8 +51,8 @@ export class UnconfirmedTails {
   readonly #parts: UnconfirmedTailsParts;
   /** The latest of each replica. */
   readonly #copies = new WeakMap<ReplicaState, Copy>();
-  /** One at a time: each holds a page. */
-  #queue = Promise.resolve();
+  /** The latest copies, oldest first: a new one waits for the first. */
+  readonly #turns = Array.from({ length: copiesAtOnceMax }, () => Promise.resolve());
 
   constructor(parts: UnconfirmedTailsParts) {
     this.#parts = parts;
@@ -79,7 +81,8 @@ export class UnconfirmedTails {
       return last.pending;
     const copy: Copy = { index, lastIndex: log.lastIndex, lastTerm: log.lastTerm, pending: null };
     this.#copies.set(log, copy);
-    this.#queue = copy.pending = this.#queue.then(() => this.#copy(log, copy, unconfirmed));
+    copy.pending = this.#turns.shift()!.then(() => this.#copy(log, copy, unconfirmed));
+    this.#turns.push(copy.pending);
     return copy.pending;
   }
 
@@ -97,7 +100,7 @@ export class UnconfirmedTails {
       const wasDeleted = ![...journal.replicas()].includes(log);
       if (!wasDeleted) outlet.onFailed(log.logId, thrown);
     }
-    // The outlet blocks while it flushes: heartbeats get their turn between two copies.
+    // A copy that fails may not have yielded: heartbeats get their turn between two.
     await sleep(world, 1);
     copy.pending = null;
   }

@@ -3,9 +3,10 @@
 // macOS keeps what fsync() was given in the drive's own memory; F_FULLFSYNC empties that. Deno asks for it by itself (Rust's
 // standard library does), Bun does not, so it is called here. Not every file system there knows it: then fsync() must do.
 
-import { closeSync, fsyncSync, fdatasyncSync, openSync } from "node:fs";
+import { closeSync, fsync, fsyncSync, fdatasyncSync, openSync } from "node:fs";
 import { createRequire } from "node:module";
 import process from "node:process";
+import { promisify } from "node:util";
 
 const fullFsync = 51;
 
@@ -41,6 +42,16 @@ export function syncFolder(dir: string): void {
   const fd = openSync(dir, "r");
   try {
     if (!syncedFully(fd)) fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Syncs a file or a folder without holding the thread. On macOS it reaches the platter with the journal's next flush. */
+export async function syncOffThread(path: string): Promise<void> {
+  const fd = openSync(path, "r");
+  try {
+    await promisify(fsync)(fd);
   } finally {
     closeSync(fd);
   }

@@ -4,13 +4,12 @@
 // Promise: ordinary failovers write here too, so a file is no warning, and the folder is bounded. The oldest files are deleted,
 // at a start and behind each new one.
 
-import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { UnconfirmedOutlet } from "../consensus/unconfirmed-tails.ts";
 import { isThere } from "../file-presence.ts";
-import { syncFolder } from "../journal/file-sync.ts";
+import { syncFolder, syncOffThread } from "../journal/file-sync.ts";
 import type { World } from "../world.ts";
-import { writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
 import { checkRoom, spareBytes } from "./set-aside.ts";
 
@@ -41,8 +40,8 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
     this.#prune();
   }
 
-  /** Cost: two flushes, which block. */
-  readonly keep: UnconfirmedOutlet["keep"] = ({ logId, offset }, batches) => {
+  /** Cost: two flushes. They must not block: a deposed leader comes with hundreds of tails. */
+  readonly keep: UnconfirmedOutlet["keep"] = async ({ logId, offset }, batches) => {
     const { world, log } = this.#parts;
     const folder = this.#folder;
     const bytes = Buffer.concat(batches);
@@ -51,12 +50,15 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
       for (const parent of [dirname(folder), this.#dir]) syncFolder(parent);
     const name = `${Math.floor(world.now())}_${logId.replace("/", "-")}_${offset}.log`;
     const file = join(folder, name);
-    writeWhole(folder, file, bytes);
+    writeFileSync(`${file}.tmp`, bytes);
+    await syncOffThread(`${file}.tmp`);
+    renameSync(`${file}.tmp`, file);
+    await syncOffThread(folder);
     const words = `A replica drops records that it does not know to be committed, as is usual after a failover. If a node was restored from an older copy, they may have been acknowledged. They are kept for a while in ${file}`;
     log.write("info", words, { log: logId, offset });
     this.#sizes.set(name, Math.max(bytes.length, fileBytesMin));
     this.#prune(name);
-    return Promise.resolve(file);
+    return file;
   };
 
   onFailed(logId: string, thrown: unknown): void {

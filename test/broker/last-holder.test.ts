@@ -147,7 +147,7 @@ async function deposed() {
     await cluster.world.run(ms);
     expect(leader.host.replica(logId)).toMatchObject({ damaged: false, highWatermark: 3 });
   };
-  return { leader, expectToFollowIn };
+  return { cluster, logId, leader, expectToFollowIn };
 }
 
 describe("a deposed leader with a record that nobody else has", () => {
@@ -171,6 +171,15 @@ describe("a deposed leader with a record that nobody else has", () => {
     spyOn(leader.journal, "read").mockReturnValueOnce(new Promise(() => undefined));
     await expectToFollowIn(6_000);
     expect(leader.said.join()).toContain("took more than");
+  });
+
+  test("copies eight tails at a time", async () => {
+    const { cluster, logId, leader } = await deposed();
+    const read = spyOn(leader.journal, "read").mockReturnValue(new Promise(() => undefined));
+    const log = leader.host.stored(logId)!;
+    for (let n = 0; n < 20; n += 1) void leader.host.keepUnconfirmed({ ...log }, log.lastIndex);
+    await cluster.world.run(100);
+    expect(read).toHaveBeenCalledTimes(8);
   });
 });
 

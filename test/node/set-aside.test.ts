@@ -117,3 +117,18 @@ test("copies in a row keep the bound without listing the folder each time", asyn
     rmSync(dir, { recursive: true });
   }
 });
+
+test("the thread is free while unconfirmed records are flushed", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  try {
+    const parts = { world: { now: () => 1 }, log: { write: () => undefined } };
+    const records = new UnconfirmedRecords(dir, parts);
+    const names = () => readdirSync(join(dir, "set-aside", "unconfirmed"));
+    const kept = records.keep({ logId: "t/3", offset: 7 }, [batchOf("a").bytes]);
+    expect(names()).toEqual(["1_t-3_7.log.tmp"]);
+    await kept;
+    expect(names()).toEqual(["1_t-3_7.log"]);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
