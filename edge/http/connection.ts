@@ -75,6 +75,8 @@ const headBytesMax = limits.headerBytesMax + limits.urlBytesMax;
 const smallHeadBytes = 2_048;
 /** A body that is longer is not worth reading to keep the connection. */
 const drainBytesMax = 65_536;
+/** Before a request, in one read. More are a malformed head. */
+const emptyLineBytesMax = 256;
 
 export class Connection implements Member {
   readonly #parts: ConnectionParts;
@@ -159,7 +161,10 @@ export class Connection implements Member {
 
   /** The socket brings bytes, which are the connection's from now on. */
   data(bytes: Buffer): void {
-    if (this.#state !== "open" || this.#isHalfClosed) return freeBytes(bytes);
+    if (this.#state !== "open" || this.#isHalfClosed) {
+      this.#pacing.chargeDiscarded(bytes.length);
+      return freeBytes(bytes);
+    }
     this.#input = this.#input === null ? bytes : Buffer.concat([this.#input, bytes]);
     const { length } = bytes;
     this.#pacing.received(length);
@@ -585,6 +590,6 @@ function rest(input: Buffer, from: number): Buffer | null {
 /** Empty lines before a request are ignored (RFC 9112 section 2.2). */
 function withoutEmptyLines(input: Buffer): Buffer | null {
   let at = 0;
-  while (input[at] === 0x0d || input[at] === 0x0a) at += 1;
+  while (at < emptyLineBytesMax && (input[at] === 0x0d || input[at] === 0x0a)) at += 1;
   return at === 0 ? input : rest(input, at);
 }

@@ -100,6 +100,13 @@ export class Pacing {
     if (sendsMore && budget.isSpent) this.#holdBack(budget, bytes * costs.byte);
   }
 
+  /** After a read that nobody wants. Never by the clock: many senders see their refusal only once they have sent all. */
+  chargeDiscarded(bytes: number): void {
+    const budget = this.budgets.uploadBudget;
+    budget.spend(bytes * costs.byte);
+    if (budget.isSpent) this.#holdBack(budget, bytes * costs.byte);
+  }
+
   /** As TurnBudget.later(), unless the connection is closed before. */
   later(budget: TurnBudget, work: () => void): void {
     if (this.#isClosed) return;

@@ -191,3 +191,45 @@ test("who has logged in does not wait behind strangers, nor does the next connec
     one.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
   expect(asked).toEqual(["user", "user"]);
 });
+
+/** A connection whose budget for uploads is renewed by hand. */
+function flooded() {
+  const renewals: (() => void)[] = [];
+  const seen = { written: "", isPaused: false };
+  const parts = partsWith({
+    answer: ({ method }: HttpRequest) =>
+      method === "PUT" ? new Promise(ignore) : { status: 503, headers: {}, body: null },
+    date: { text: "" },
+    isStopping: () => false,
+    ...budgets(Infinity),
+    uploadBudget: new TurnBudget((renew) => renewals.push(renew), 48),
+  });
+  const wire = {
+    remoteAddress: "a",
+    write: (text: string) => ((seen.written += text), text.length),
+    pause: () => (seen.isPaused = true),
+    resume: () => (seen.isPaused = false),
+    shutdown: ignore,
+    end: ignore,
+  };
+  return { connection: new Connection(parts, wire as unknown as Wire), seen, renewals };
+}
+
+test.each([
+  ["a refusal", "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 9000000\r\n\r\n"],
+  ["a malformed chunk", "PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"],
+])("what is discarded after %s is read in turns", (_, head) => {
+  const { connection, seen, renewals } = flooded();
+  for (const text of [head, "z\r\n", "z".repeat(500_000)]) connection.data(Buffer.from(text));
+  expect(seen.isPaused).toBe(true);
+  renewals[0]();
+  expect(seen.isPaused).toBe(false);
+});
+
+test.each(["\n", "\r\n", "\r"])("a few %j before a request are ignored, a flood is not", (end) => {
+  const { connection, seen } = flooded();
+  connection.data(Buffer.from(end.repeat(100)));
+  expect(seen.written).toBe("");
+  connection.data(Buffer.from(end.repeat(10_000)));
+  expect(seen.written).toStartWith("HTTP/1.1 400");
+});
