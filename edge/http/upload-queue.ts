@@ -22,6 +22,8 @@ const [modestPart, modestSparePart] = [1 / 48, 1 / 4];
 const [fullPart, crowdMin] = [1 / 2, 8];
 /** What a stream is granted at a time: twice what its reader takes ahead, so that it must have written some of it. */
 const sliceBytes = 4 * 1_048_576;
+/** Most bodies of unknown length are short, so the only one of an address begins with a modest grant. */
+const firstSliceBytes = 262_144;
 /** A grant lapses unless this part of it comes within `senderMs`; or within `nodeMs`, where it is the node that is slow. */
 const [progressPart, senderMs, nodeMs] = [1 / 8, 1_000, 5_000];
 const checkMs = 250;
@@ -86,8 +88,10 @@ export class UploadQueue {
       if (grant.usedBytes < grant.bytes || left === 0) return;
       this.leave(uploader);
     }
-    if (left > 0 && this.#mustAsk(uploader.address))
-      this.#ask(uploader, left > limits.requestBodyBytesMax ? sliceBytes : left);
+    if (left === 0 || !this.#mustAsk(uploader.address)) return;
+    const isFirst = grant === undefined && this.#bytesByAddress.of(uploader.address) === 0;
+    if (isFirst && left === Infinity) this.#ask(uploader, firstSliceBytes);
+    else this.#ask(uploader, left > limits.requestBodyBytesMax ? sliceBytes : left);
   }
 
   /** It is answered, or gone. Idempotent. */

@@ -84,6 +84,16 @@ test("an address that sends little does not wait for the long uploads of another
   expect(upload("b", 400_000).isPaused).toBe(false);
 });
 
+test("a body of unknown length passes while it is short, one of an address at a time", () => {
+  const { upload } = queueBeside(10);
+  upload("a", 8 * MiB);
+  upload("a", 4 * MiB);
+  const all = [upload("b", Infinity), upload("c", Infinity), upload("c", Infinity)];
+  expect(paused(all)).toBe("..w");
+  all[0].send(MiB / 4);
+  expect(paused(all)).toBe("w.w");
+});
+
 test.each([
   ["a sender that drips", true, 1_000],
   ["a write that is stuck", false, 5_000],
