@@ -8,8 +8,9 @@ import { join } from "node:path";
 const deno = join(import.meta.dir, "../../node_modules/.bin/deno");
 const program = `
   import { collectGarbage } from "${import.meta.resolve("../../src/collect-garbage.ts")}";
-  const garbage = new WeakRef({});
+  const garbage = new WeakRef((globalThis.kept = {}));
   await new Promise((resolve) => setTimeout(resolve));
+  globalThis.kept = null;
   collectGarbage();
   console.log(typeof garbage.deref());
 `;
