@@ -29,6 +29,8 @@ const [progressPart, senderMs, nodeMs] = [1 / 8, 1_000, 5_000];
 const checkMs = 250;
 /** Less than limits.bodyMsMax, for the reader takes the wait for silence. */
 const waitMsMax = 20_000;
+/** The same for the only upload of an address. Strangers can keep the queue full, and GitHub gives a webhook 10 s. */
+const loneWaitMsMax = 3_000;
 
 export interface Uploader {
   readonly address: string;
@@ -86,23 +88,31 @@ export class UploadQueue {
       if ((grant.usedBytes % step) + bytes >= step) grant.progressAt = this.#world.monotonic();
       grant.usedBytes += bytes;
       if (grant.usedBytes < grant.bytes || left === 0) return;
-      this.leave(uploader);
+      this.#remove(grant);
     }
-    if (left === 0 || !this.#mustAsk(uploader.address)) return;
-    const isFirst = grant === undefined && this.#bytesByAddress.of(uploader.address) === 0;
-    if (isFirst && left === Infinity) this.#ask(uploader, firstSliceBytes);
-    else this.#ask(uploader, left > limits.requestBodyBytesMax ? sliceBytes : left);
+    if (left > 0 && this.#mustAsk(uploader.address)) {
+      const isFirst = grant === undefined && this.#bytesByAddress.of(uploader.address) === 0;
+      if (isFirst && left === Infinity) this.#ask(uploader, firstSliceBytes);
+      else this.#ask(uploader, left > limits.requestBodyBytesMax ? sliceBytes : left);
+    }
+    // Last, for whoever goes on may have this one cut off.
+    this.#grantWhatFits();
   }
 
   /** It is answered, or gone. Idempotent. */
   leave(uploader: Uploader): void {
     const grant = this.#grants.get(uploader);
     if (grant === undefined) return;
+    this.#remove(grant);
+    this.#grantWhatFits();
+  }
+
+  #remove(grant: Grant): void {
+    const { uploader } = grant;
     this.#grants.delete(uploader);
     this.#waiting.remove(uploader.address, grant);
     this.#bytes[grant.state] -= grant.bytes;
     this.#bytesByAddress.add(uploader.address, -grant.bytes);
-    this.#grantWhatFits();
   }
 
   /** Offenders are read by the clock (slowed-senders.ts), and would keep their grants for long. */
@@ -125,7 +135,6 @@ export class UploadQueue {
     if (fitsSpare && this.#waiting.countOf(uploader.address) === 0)
       return this.#set(grant, "spare");
     this.#waiting.add(uploader.address, grant);
-    this.#grantWhatFits();
   }
 
   #grantWhatFits(): void {
@@ -163,9 +172,13 @@ export class UploadQueue {
       const patienceMs = grant.uploader.awaitsSender ? senderMs : nodeMs;
       if (now >= grant.progressAt + patienceMs) this.#set(grant, "lapsed");
     }
-    const overdueAt = this.#bytes.granted === 0 ? Infinity : now - waitMsMax;
-    for (const grant of this.#grants.values())
-      if (grant.state === "waiting" && grant.askedAt <= overdueAt) this.#set(grant, "lapsed");
+    const isStalled = this.#bytes.granted === 0;
+    for (const grant of this.#grants.values()) {
+      if (grant.state !== "waiting") continue;
+      const isLone = this.#bytesByAddress.of(grant.uploader.address) === grant.bytes;
+      const dueAt = grant.askedAt + (isLone ? loneWaitMsMax : waitMsMax);
+      if (isStalled || now >= dueAt) this.#set(grant, "lapsed");
+    }
     this.#grantWhatFits();
   }
 }

@@ -120,6 +120,16 @@ test("nobody waits for more than 20 s", () => {
   expect(paused(all)).toBe("..");
 });
 
+test("the only upload of an address waits for 3 s at most", () => {
+  const { upload, pass } = queueBeside(10);
+  const all = [upload(), upload(), upload("b")];
+  all[0].awaitsSender = false;
+  pass(2_750);
+  expect(paused(all)).toBe(".ww");
+  pass(250);
+  expect(paused(all)).toBe(".w.");
+});
+
 test("a full queue has no room for the address that fills it, but for others", () => {
   const { queue, upload } = queueBeside(30);
   for (let i = 0; i < 10; i += 1) upload();
