@@ -175,10 +175,15 @@ export class UploadQueue {
     const isStalled = this.#bytes.granted === 0;
     for (const grant of this.#grants.values()) {
       if (grant.state !== "waiting") continue;
-      const isLone = this.#bytesByAddress.of(grant.uploader.address) === grant.bytes;
-      const dueAt = grant.askedAt + (isLone ? loneWaitMsMax : waitMsMax);
-      if (isStalled || now >= dueAt) this.#set(grant, "lapsed");
+      if (isStalled || now >= grant.askedAt + this.#waitMsOf(grant)) this.#set(grant, "lapsed");
     }
     this.#grantWhatFits();
+  }
+
+  /** In a fleet every upload is the only one of its address. Read all at once, large ones would be cut off. */
+  #waitMsOf({ uploader, bytes }: Grant): number {
+    const { max } = this.#held;
+    const fits = bytes <= max * modestPart || this.#bytes.lapsed + bytes <= max * grantedPart;
+    return fits && this.#bytesByAddress.of(uploader.address) === bytes ? loneWaitMsMax : waitMsMax;
   }
 }

@@ -130,6 +130,17 @@ test("the only upload of an address waits for 3 s at most", () => {
   expect(paused(all)).toBe(".w.");
 });
 
+test("large uploads of many addresses are not all read after 3 s, but a small one behind them is", () => {
+  const { upload, pass } = queueBeside(10);
+  const granted = [upload(), ...Array.from({ length: 12 }, (_, i) => upload(`spare ${i}`, MiB))];
+  const all = ["b", "c", "d", "e"].map((address) => upload(address, 4 * MiB));
+  all.push(upload("f", 900_000));
+  for (const one of granted) one.awaitsSender = false;
+  expect(paused(all)).toBe("wwwww");
+  pass(3_000);
+  expect(paused(all)).toBe("..ww.");
+});
+
 test("a full queue has no room for the address that fills it, but for others", () => {
   const { queue, upload } = queueBeside(30);
   for (let i = 0; i < 10; i += 1) upload();
