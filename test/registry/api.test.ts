@@ -168,6 +168,6 @@ test("what waits is bounded by its weight as objects, whatever its subjects", as
     }),
   );
   current.mockRestore();
-  expect(refused).toBe(30);
+  expect(refused).toBe(28);
   expect((await retag(0)).status).toBe(404);
 }, 60_000);

@@ -29,14 +29,14 @@ test("these routes, and no others, take a token for some keys", () => {
   expect(
     routes.filter(({ byKey, id }) => byKey && !id.endsWith("ById")).map(({ id }) => id),
   ).toEqual([
-    "putWebhook",
-    "patchWebhook",
-    "verifyWebhook",
     "tailTopics",
     "writeRecords",
     "writeWebhook",
     "readRecords",
     "tailTopic",
+    "putWebhook",
+    "patchWebhook",
+    "verifyWebhook",
   ]);
 });
 
