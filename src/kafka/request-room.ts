@@ -32,6 +32,8 @@ const idleChecksMax = 3;
 const progressMin = 1 / 32;
 /** Read already, of all who wait at addresses that were cut off: a socket brings up to 512 KB before it can be paused. */
 const suspectBytesMax = 8 * 1024 * 1024;
+/** That bound holds once requests have stood still again and again for so long: a client's process may pause for seconds. */
+const pauseMsMax = 4_000;
 
 interface Holder extends Member {
   /** Its progress when it last had moved. */
@@ -53,6 +55,9 @@ export class RequestRoom {
   readonly #unread: Crowd;
   #bytes = 0;
   #isChecking = false;
+  /** Monotonic ms: the first and the last check that found a request standing still, with no `pauseMsMax` between two such. */
+  #stalledFrom = 0;
+  #stalledTo = -Infinity;
 
   constructor(world: World, bytesMax: number) {
     this.#unread = new Crowd(lessWhenShort(world, Infinity), { world });
@@ -82,6 +87,7 @@ export class RequestRoom {
   waits(claim: Claim): void {
     if (!this.#waiting.has(claim)) return;
     this.#unread.take(claim, claim.unreadBytes());
+    if (this.#stalledTo - this.#stalledFrom < pauseMsMax && shortageOf(this.#world) < 2) return;
     if (this.#stalled.isCrowding(claim.address)) this.#suspects.take(claim, claim.unreadBytes());
   }
 
@@ -162,8 +168,13 @@ export class RequestRoom {
         this.#stalled.leave(holder);
       } else if (holder.idleChecks >= idleChecksMax) idle.push([claim, holder]);
     }
-    // Six bytes claim a megabyte for two seconds: 600 addresses kept a producer waiting for 17 s.
-    if (idle.length > 0) this.#line.rank((claim) => claim.unreadBytes() / claim.bytes);
+    if (idle.length > 0) {
+      const now = this.#world.monotonic();
+      if (now - this.#stalledTo > pauseMsMax) this.#stalledFrom = now;
+      this.#stalledTo = now;
+      // Six bytes claim a megabyte for two seconds: 600 addresses kept a producer waiting for 17 s.
+      this.#line.rank((claim) => claim.unreadBytes() / claim.bytes);
+    }
     for (const [claim, holder] of idle)
       if (this.#holders.has(claim)) this.#stalled.take(holder, claim.bytes);
     // A crowd spares its newest member, which may be too large by itself.

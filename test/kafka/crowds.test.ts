@@ -332,7 +332,7 @@ test("what was read of those who wait is limited at an address that was cut off"
   using port = openPort({ roomBytes: 150_000 });
   const bytes = largeWrite(4).subarray(0, -1);
   for (let n = 0; n < 200; n += 1) port.call("crowd", bytes);
-  port.clock.advance(2_000);
+  port.clock.advance(7_000);
   expect(port.dropped.size).toBeGreaterThan(100);
 });
 

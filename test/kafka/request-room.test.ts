@@ -34,3 +34,28 @@ test("a request that has come in part does not wait for hundreds that have only 
   world.advance(10_000);
   expect(admittedAt - startedAt).toBe(1_500);
 });
+
+test.each([
+  { pauseMs: 4_000, shortage: 0, areCut: false },
+  { pauseMs: 7_000, shortage: 0, areCut: true },
+  { pauseMs: 2_000, shortage: 2, areCut: true },
+])("who waits beside requests of its address that stand still: %j", (given) => {
+  const world = Object.assign(new StillWorld(), { memoryShortage: () => given.shortage });
+  const room = new RequestRoom(world, 32e6);
+  const paused = { bytes: 1e6, unreadBytes: () => 5e5, progress: () => 0 };
+  let cutInLine = 0;
+  for (let n = 0; n < 300; n += 1) {
+    const claim: Claim = {
+      ...claimOf("fleet"),
+      ...paused,
+      admitted: () => void (isInLine = false),
+      drop: () => {
+        if (isInLine) cutInLine += 1;
+        room.leave(claim);
+      },
+    };
+    let isInLine = !room.enter(claim);
+  }
+  world.advance(given.pauseMs);
+  expect(cutInLine > 0).toBe(given.areCut);
+});
