@@ -18,7 +18,7 @@ export const eventSourceFields = {
   stream: { schema: { type: "string", description: "Ignored; Go's r3labs/sse adds it" } },
 } as const satisfies Fields;
 
-interface EventsCall {
+export interface EventsCall {
   readonly header: { readonly [headerNames.lastEventId]: string | undefined };
   readonly query: Parsed<typeof eventSourceFields>;
 }

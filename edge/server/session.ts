@@ -10,6 +10,7 @@
 // RouteContext.setSessionHeader().
 
 import { refuse, type Refusal } from "../../src/errors.ts";
+import type { Cursor } from "../../src/records/cursor.ts";
 import { headerNames } from "../contract/names.ts";
 import { mergeSessions, parseSession, sessionSchema, type Session } from "../contract/session.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
@@ -17,9 +18,9 @@ import type { Route } from "./route.ts";
 import type { Services } from "./services.ts";
 import { faultsOf, shown } from "./validate.ts";
 import { setAgeHeader, type RequestContext } from "./request-context.ts";
-import { metadataAgeMs, partitionsOf, readsWholeTopic } from "./whole-topic.ts";
+import { cursorOf, metadataAgeMs, partitionsOf, readsWholeTopic } from "./whole-topic.ts";
 
-/** Whether openRouteBehind() may come to more. Cost: three look-ups. */
+/** Whether openRouteBehind() may come to more. Cost: three look-ups, and reading a cursor. */
 export function wantsMore(
   services: Services,
   context: RequestContext,
@@ -36,12 +37,21 @@ function lacksMetadata(services: Services, call: RouteContext | Refusal): boolea
   if ("ok" in call) return call.code === "unknown_topic_id";
   const { topic, partition, consistency, route } = call;
   if (consistency === "linearizable" && showsMetadata(route)) return true;
-  if (topic === "" || consistency === "local") return false;
+  if (topic === "") return false;
+  if (readsLogs(route) && namesUnknown(services, cursorOf(call))) return true;
+  if (consistency === "local") return false;
   const view = services.broker.topics.named(topic);
   // Writes look for their topic themselves, for they may have to create it.
   if (view === null) return route.action !== "write";
   if (!readsLogs(route)) return partition >= view.partitions;
   return partitionsOf(call).some((one) => one >= view.partitions);
+}
+
+/** The cursor has a topic or a partition that this node may not have heard of yet. */
+export function namesUnknown({ broker }: Services, cursor: Cursor | null): boolean {
+  if (cursor === null) return false;
+  const count = broker.topics.withId(cursor.topicId)?.partitions ?? 0;
+  return cursor.positions.some(({ partition }) => partition >= count);
 }
 
 /** The call of a route, once this node has what is wanted; or why it cannot be answered. */

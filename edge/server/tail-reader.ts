@@ -87,6 +87,8 @@ export class TailReader {
   readonly #cursors: CursorWriter;
   /** In order of partition, as the cursor wants them. */
   readonly #places: Place[];
+  /** Places of new partitions. The broker tells of a partition's advances only once it has been read. */
+  readonly #unasked = new Set<number>();
   #turn = 0;
 
   constructor(services: Services, subject: TailSubject, positions: readonly Position[]) {
@@ -119,8 +121,10 @@ export class TailReader {
     if (partitions !== null || view.partitions === this.#places.length) return null;
     const refused = tooManyToTail(view.partitions);
     if (refused !== null) return { over: refused };
-    for (let partition = this.#places.length; partition < view.partitions; partition++)
+    for (let partition = this.#places.length; partition < view.partitions; partition++) {
       this.#places.push({ partition, offset: 0 });
+      this.#unasked.add(partition);
+    }
     return null;
   }
 
@@ -131,11 +135,12 @@ export class TailReader {
     return "ok" in bounds ? [] : bounds;
   }
 
-  /** Places at which the log has more than was read. */
+  /** Places at which the log has more than was read, or may have. */
   unread(bounds = this.bounds()): readonly number[] {
     const unread: number[] = [];
     for (const [i, { logStartOffset, highWatermark }] of bounds.entries())
-      if (Math.max(logStartOffset, highWatermark) > this.#places[i].offset) unread.push(i);
+      if (Math.max(logStartOffset, highWatermark) > this.#places[i].offset || this.#unasked.has(i))
+        unread.push(i);
     return unread;
   }
 
@@ -159,6 +164,7 @@ export class TailReader {
     address: string,
     stepOptions?: StepOptions,
   ): Promise<Found> {
+    for (const i of places) this.#unasked.delete(i);
     const first = this.#turn++ % places.length;
     const indexes = [...places.slice(first), ...places.slice(0, first)];
     const { topic, filter, decodeFor: caller } = this.#subject;

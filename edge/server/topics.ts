@@ -199,7 +199,9 @@ export const topicRoutes: readonly Route[] = [
       const body = await call.jsonBody("AlterConfigs");
       if (!body.ok) return call.refuse(body);
       const changes = configChanges(body.value);
-      return answerTopic(call, await call.services.broker.topics.alterConfigs(call.topic, changes));
+      const meant = { topicId: call.topicId || undefined };
+      const altered = await call.services.broker.topics.alterConfigs(call.topic, changes, meant);
+      return answerTopic(call, call.lostTopic() ?? altered);
     },
   }),
   route({

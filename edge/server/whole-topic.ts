@@ -6,9 +6,10 @@
 // Promise: a read that names its partitions needs no controller. Left to others: which reads are confirmed (session.ts).
 
 import { refusalOf } from "../../src/errors.ts";
-import { readCursor } from "../../src/records/cursor.ts";
+import { readCursor, type Cursor } from "../../src/records/cursor.ts";
 import { headerNames } from "../contract/names.ts";
 import type { HttpAnswer } from "../http/message.ts";
+import { lastEventIdOf, type EventsCall } from "./event-source.ts";
 import { endTurn, setAgeHeader } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -27,8 +28,14 @@ export function partitionsOf({ partition, query }: RouteContext): readonly numbe
 
 export function readsWholeTopic(call: RouteContext): boolean {
   if (partitionsOf(call).length > 0) return false;
+  return cursorOf(call)?.all !== false;
+}
+
+/** Where the read or tail goes on; null: at no valid cursor. */
+export function cursorOf(call: RouteContext): Cursor | null {
   const { before, cursor = before } = call.query as ReadQuery;
-  return cursor === undefined || readCursor(cursor)?.all !== false;
+  const text = lastEventIdOf(call as unknown as EventsCall) ?? cursor;
+  return text === undefined ? null : readCursor(text);
 }
 
 /** Of the metadata that the read depends on. To be asked before the partitions are chosen: it may catch up meanwhile. */

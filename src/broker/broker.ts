@@ -330,11 +330,11 @@ export interface TopicVerbs {
   create(topic: NewTopic, options?: CheckOnly): Promise<TopicDescription | Refusal>;
   /** Refuses storage_full where the disk has no byte left; the topic may still go, once there is room. */
   delete(name: string): Promise<Refusal | { readonly ok: true }>;
-  /** null resets a config to its default. All or nothing. */
+  /** null resets a config to its default. All or nothing. `topicId`: a topic with another id counts as unknown. */
   alterConfigs(
     name: string,
     changes: Readonly<Record<string, string | null>>,
-    options?: CheckOnly,
+    options?: CheckOnly & { readonly topicId?: string },
   ): Promise<TopicDescription | Refusal>;
   /** Raises the number of partitions to `total`; fewer is invalid_partitions. `replicas`: of the new ones. */
   addPartitions(
@@ -366,8 +366,8 @@ export interface TopicVerbs {
   forWrite(name: string): TopicView | Refusal | Promise<TopicView | Refusal>;
   /** max.message.bytes of the topic, or what it would be if a write created the topic. */
   messageBytesMax(name: string): number;
-  /** Calls wake after each advance of a partition's high watermark, after new partitions and after deletion, until
-   *  the returned function is called. wake must be cheap: it schedules, it does not read. */
+  /** Calls wake after each advance of a partition that was fetched here before, after new partitions and after deletion,
+   *  until the returned function is called. wake must be cheap: it schedules, it does not read. */
   subscribe(name: string, wake: () => void): () => void;
   /** Of all topics, internal ones too; a copy. */
   names(): readonly string[];

@@ -64,7 +64,7 @@ export class PartitionLog {
   #neighbour: Neighbour | null = null;
   readonly #wakes = new Set<() => void>();
   #watchers = 0;
-  /** Until then nobody is asked for advances: a topic may have thousands of partitions that nobody reads. */
+  /** It was opened, also by a peer. Until then nobody is asked for advances: thousands of partitions may have no reader. */
   #isUsed = false;
   #isOver = false;
   #stopHearing: (() => void) | null = null;
@@ -148,7 +148,7 @@ export class PartitionLog {
     if (partition === null) this.finder.forget();
     this.finder.here = partition;
     this.#stopHearing = partition?.onAdvance(() => this.#hear()) ?? null;
-    this.#follow();
+    this.#use();
     this.#wake();
   }
 

@@ -119,12 +119,13 @@ export class TopicAdmin {
   async alterConfigs(
     name: string,
     changes: Readonly<Record<string, string | null>>,
-    { validateOnly = false, ...by }: CheckOnly & ByMirror = {},
+    options: CheckOnly & ByMirror & { readonly topicId?: string } = {},
   ): Promise<TopicDescription | Refusal> {
+    const { validateOnly = false, topicId: meantId, ...by } = options;
     // The changes must fit the configs that others have set, and the state does not check that.
     const caughtUp = await this.#parts.sessions.catchUp();
     if (!caughtUp.ok) return caughtUp;
-    const topic = this.#parts.topics.byName(name);
+    const topic = this.#parts.topics.meant({ topic: name, topicId: meantId });
     if (topic === null) return unknownTopic(name);
     const checked = checkChanges(name, changes);
     if (!checked.ok) return checked;

@@ -14,7 +14,7 @@ import { KeyScope } from "../key-scope.ts";
 import { resolveStart, tooManyToTail, unknownTopic, type StartQuery } from "../positions.ts";
 import { filterOf } from "../record-filter.ts";
 import { shownAs, type ShownAs } from "../record-text.ts";
-import { followingConsistency } from "../session.ts";
+import { followingConsistency, namesUnknown } from "../session.ts";
 import type { TailStart } from "../tail-connection.ts";
 import type { TailSubject } from "../tail-reader.ts";
 import type { ManyTopicsCall } from "./route.ts";
@@ -86,8 +86,9 @@ export class TopicChoice {
     const { topics, cluster } = call.services.broker;
     const cursors = cursorsOf(call);
     const missing = () => [...(this.#names ?? [])].find((name) => topics.named(name) === null);
-    // It may have been made through another node a moment ago.
-    if (missing() !== undefined || [...(cursors?.keys() ?? [])].some((id) => !topics.withId(id)))
+    const isAhead = (cursor: string) => namesUnknown(call.services, readCursor(cursor));
+    // It may have been made or grown through another node a moment ago.
+    if (missing() !== undefined || cursors?.values().some(isAhead))
       granted(await cluster.catchUp());
     if (cursors === null && missing() !== undefined) granted(unknownTopic(call, missing()));
     // Compiling is long work too.
