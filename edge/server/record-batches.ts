@@ -81,7 +81,7 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
       caller: call.context.request.address,
       idempotency: plan.idempotency(view, body),
     });
-    return tellWritten(call, view, { batches, outcomes, acks: plan.acks });
+    return tellWritten(call, view, { outcomes, acks: plan.acks });
   } finally {
     for (const { batch } of appends) batch.release();
   }
@@ -166,7 +166,7 @@ function appendOf(
   return { ...append, conditions: { ...conditions, expectedOffset } };
 }
 
-const countOf = (batches: readonly BatchHeader[]): number =>
+const countOf = (batches: readonly { readonly recordCount: number }[]): number =>
   batches.reduce((sum, { recordCount }) => sum + recordCount, 0);
 
 type Outcome = Appended | (Refusal & { readonly partition: number });
@@ -174,19 +174,14 @@ type Outcome = Appended | (Refusal & { readonly partition: number });
 function tellWritten(
   call: RouteContext,
   view: TopicView,
-  written: {
-    readonly batches: readonly BatchHeader[];
-    readonly outcomes: readonly Outcome[];
-    readonly acks: ProduceRequest["acks"];
-  },
+  { outcomes, acks }: Pick<BatchesPlan, "acks"> & { readonly outcomes: readonly Outcome[] },
 ): HttpAnswer {
-  const { batches, outcomes, acks } = written;
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
-  if (acks === "none") return call.json(202, { accepted: countOf(batches) });
   if (acks === "all-regions") setReachedHeader(call, outcomes);
   const appended = outcomes.filter((one) => one.ok);
   if (appended.length === 0) return call.refuse(worstOf(outcomes.filter((one) => !one.ok)));
-  call.services.metrics.recordsWritten += appended.reduce((sum, one) => sum + one.recordCount, 0);
+  if (acks === "none") return call.json(202, { accepted: countOf(appended) });
+  call.services.metrics.recordsWritten += countOf(appended);
   const { partition, baseOffset, recordCount, leaderEpoch } = appended.at(-1)!;
   call.setTermHeader(partition, leaderEpoch);
   call.setSessionHeader(view.topicId, [{ partition, offset: baseOffset + recordCount }]);

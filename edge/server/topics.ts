@@ -9,6 +9,7 @@ import type {
   SeenOffset,
   TopicDescription,
 } from "../../src/broker/broker.ts";
+import { checkTopicConfigs } from "../../src/cluster/topic-settings.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { offsetSchema, type BodyTypes } from "../contract/schemas.ts";
@@ -304,7 +305,9 @@ async function ensure(call: RouteContext, wanted: NewTopic): Promise<HttpAnswer>
   const found = broker.topics.describe(call.topic);
   // It was there, and was deleted at once.
   if ("ok" in found) return await ensure(call, wanted);
-  const differences = differencesOf(wanted, found);
+  const canonical = checkTopicConfigs(wanted.name, wanted.configs ?? {});
+  if (!canonical.ok) return call.refuse(canonical);
+  const differences = differencesOf({ ...wanted, configs: canonical.values }, found);
   if (differences.length === 0) return tellTopic(call, 200, found);
   const detail = `Topic ${call.topic} is there and differs: ${differences.join("; ")}`;
   return call.refuse(refuse("topic_already_exists", detail));

@@ -55,7 +55,8 @@ export function produceErrorCode(refusal: Pick<Refusal, "code">, version: number
 export function fetchErrorCode(refusal: Pick<Refusal, "code">, version: number): number {
   if (refusal.code === "storage_damaged") return errorCodes.corruptMessage;
   // Java's consumer throws at a code that it does not expect of a fetch.
-  if (refusal.code === "overloaded") return errorCodes.notLeaderOrFollower;
+  if (refusal.code === "overloaded" || refusal.code === "request_timed_out")
+    return errorCodes.notLeaderOrFollower;
   return version < 6 ? withoutStorageError(refusal) : errorCode(refusal);
 }
 

@@ -178,3 +178,11 @@ test("what has no meaning for batches is refused", async () => {
   const chosen = await node.ask(`GET ${path}?maxRecords=1`, undefined, accept);
   expect(chosen.json.code).toBe("invalid_request");
 });
+
+test("acks=0 does not count a refused batch as accepted", async () => {
+  await node.ask("PATCH /v1/topics/t/configs", { "max.message.bytes": 200 });
+  const large = batchOf(["x".repeat(300)]);
+  const write = (body: Uint8Array) => node.ask(`POST ${path}?acks=0`, body, asBatches);
+  expect((await write(large)).status).toBe(413);
+  expect((await write(joinBytes([large, batchOf(["a"])]))).json["accepted"]).toBe(1);
+});

@@ -179,3 +179,9 @@ describe("topics", () => {
     expect(json.detail).toContain(hint);
   });
 });
+
+test("PUT can be repeated however its configs are spelled", async () => {
+  const configs = { "min.cleanable.dirty.ratio": 1, "cleanup.policy": "compact, delete" };
+  expect((await node.ask("PUT /v1/topics/t", { configs })).status).toBe(201);
+  expect((await node.ask("PUT /v1/topics/t", { configs })).status).toBe(200);
+});

@@ -17,6 +17,7 @@ test.each([
   [5, "storage_failed", notLeaderOrFollower],
   [6, "storage_failed", kafkaStorageError],
   [12, "overloaded", notLeaderOrFollower],
+  [12, "request_timed_out", notLeaderOrFollower],
   [5, "storage_damaged", corruptMessage],
   [6, "storage_damaged", corruptMessage],
 ] as const)("Fetch %d reports %s as error %d", (version, code, error) => {
