@@ -16,8 +16,8 @@ import type { HttpAnswer } from "../http/message.ts";
 import type {
   Conditions,
   Acks,
-  Appended,
   PartitionAppend,
+  Produced,
   TopicView,
 } from "../../src/broker/broker.ts";
 import { deletedTopic } from "../../src/broker/unknown-names.ts";
@@ -99,8 +99,6 @@ interface Step {
   /** Why it is over before the end of the body, whatever was appended. */
   readonly failed: Refusal | null;
 }
-
-type Outcome = Appended | (Refusal & { readonly partition: number });
 
 class LineWriter {
   readonly #call: RouteContext;
@@ -325,7 +323,7 @@ class LineWriter {
     return cutBefore(batch, index, refuseMisfits([{ code, detail }]));
   }
 
-  async #append(view: TopicView, placed: Placed): Promise<readonly Outcome[]> {
+  async #append(view: TopicView, placed: Placed): Promise<readonly Produced[]> {
     const { slabs, steps, options } = this.#call.services;
     const { address } = this.#call.context.request;
     const conditions = this.#conditions;
@@ -355,7 +353,7 @@ class LineWriter {
   }
 
   /** Conditions come on the partition's route alone: what holds for one batch is asked of the next behind it. */
-  #goOn([outcome]: readonly Outcome[]): void {
+  #goOn([outcome]: readonly Produced[]): void {
     if (!outcome.ok) return;
     const { baseOffset, recordCount } = outcome;
     if (this.#conditions?.expectedOffset !== undefined) {
@@ -443,11 +441,11 @@ const heldUp = refuse(
 
 /** What became of one record: its batch's outcome, and its place in it. */
 interface PlaceOutcome {
-  readonly of: Outcome;
+  readonly of: Produced;
   readonly at: number;
 }
 
-function outcomesByPlace(placed: Placed, outcomes: readonly Outcome[]): readonly PlaceOutcome[] {
+function outcomesByPlace(placed: Placed, outcomes: readonly Produced[]): readonly PlaceOutcome[] {
   const found = Array.from<PlaceOutcome>({ length: placed.records.length });
   placed.appends.forEach(({ places }, append) => {
     const of = outcomes[append];

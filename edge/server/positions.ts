@@ -64,7 +64,7 @@ export const readFields = {
   ...filterFields,
 } as const satisfies Fields;
 
-export type StartQuery = Parsed<typeof startFields>;
+export type StartQuery = Partial<Parsed<typeof startFields>>;
 
 const startNames = Object.keys(startFields) as (keyof StartQuery)[];
 

@@ -32,16 +32,9 @@ export interface BackwardRequest extends PageRoom {
 
 /** `before` as the start of a read forwards, which is the same place. */
 export function placeOfBefore(before: string): StartQuery {
-  const none = {
-    from: undefined,
-    offset: undefined,
-    last: undefined,
-    timestamp: undefined,
-    cursor: undefined,
-  };
-  if (before === "latest") return { ...none, from: before };
-  if (/^\d{1,16}$/.test(before)) return { ...none, offset: Number(before) };
-  return parseTime(before) === null ? { ...none, cursor: before } : { ...none, timestamp: before };
+  if (before === "latest") return { from: before };
+  if (/^\d{1,16}$/.test(before)) return { offset: Number(before) };
+  return parseTime(before) === null ? { cursor: before } : { timestamp: before };
 }
 
 export async function readBackwards(

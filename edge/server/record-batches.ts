@@ -13,6 +13,7 @@ import type {
   Appended,
   FetchedPartition,
   PartitionAppend,
+  Produced,
   ProduceRequest,
   TopicView,
 } from "../../src/broker/broker.ts";
@@ -88,10 +89,10 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
 }
 
 /** Each batch behind the success of the one before: else another writer may move the log end to where a later one is wanted. */
-async function produceInTurn(call: RouteContext, request: ProduceRequest): Promise<Outcome[]> {
+async function produceInTurn(call: RouteContext, request: ProduceRequest): Promise<Produced[]> {
   const { world } = call.services;
   const until = world.monotonic() + request.timeoutMs;
-  const outcomes: Outcome[] = [];
+  const outcomes: Produced[] = [];
   for (const append of request.appends) {
     const last = outcomes.at(-1);
     const timeoutMs = last === undefined ? request.timeoutMs : Math.ceil(until - world.monotonic());
@@ -101,7 +102,7 @@ async function produceInTurn(call: RouteContext, request: ProduceRequest): Promi
   return outcomes;
 }
 
-function notTried(last: Outcome): Outcome {
+function notTried(last: Produced): Produced {
   const refusal = last.ok
     ? refuse("request_timed_out", "Not appended: the batches before it took all of the time")
     : refuse(last.code, "Not appended, as the batch before it failed");
@@ -169,12 +170,10 @@ function appendOf(
 const countOf = (batches: readonly { readonly recordCount: number }[]): number =>
   batches.reduce((sum, { recordCount }) => sum + recordCount, 0);
 
-type Outcome = Appended | (Refusal & { readonly partition: number });
-
 function tellWritten(
   call: RouteContext,
   view: TopicView,
-  { outcomes, acks }: Pick<BatchesPlan, "acks"> & { readonly outcomes: readonly Outcome[] },
+  { outcomes, acks }: Pick<BatchesPlan, "acks"> & { readonly outcomes: readonly Produced[] },
 ): HttpAnswer {
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
   if (acks === "all-regions") setReachedHeader(call, outcomes);

@@ -84,7 +84,7 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   if (!shown.ok) return call.refuse(shown);
   const start = await resolveStart(services, {
     view,
-    query: lastEventId === undefined ? call.query : cursorOnly(lastEventId),
+    query: lastEventId === undefined ? call.query : { cursor: lastEventId },
     partitions: askedPartitions(-1, call.query.partition),
     otherwise: "latest",
     filter,
@@ -105,17 +105,6 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const subject = { topic, topicId, as: shown.as, decodeFor, isolation, filter, partitions };
   const body: LiveBody = (line) => follow(call, line, { subject, positions });
   return respondWithEvents(call, whileAllowed(call, body));
-}
-
-/** What Last-Event-ID says wins over the query's own start. */
-function cursorOnly(cursor: string): {
-  readonly cursor: string;
-  readonly from: undefined;
-  readonly offset: undefined;
-  readonly last: undefined;
-  readonly timestamp: undefined;
-} {
-  return { cursor, from: undefined, offset: undefined, last: undefined, timestamp: undefined };
 }
 
 /** An EventSource stops coming back at 204. */

@@ -13,8 +13,8 @@ import { createHash } from "node:crypto";
 import type {
   Acks,
   Conditions,
-  Appended,
   PartitionAppend,
+  Produced,
   ProduceRequest,
   SeenOffset,
   TopicView,
@@ -269,10 +269,10 @@ const shortAnswerRecordsMax = 256;
 /** How often a write is tried while others delete or grow its topic. */
 const triesMax = 3;
 
-const isWithoutTopic = (outcome: Outcome): outcome is Refusal & { readonly partition: number } =>
+const isWithoutTopic = (outcome: Produced): outcome is Refusal & { readonly partition: number } =>
   !outcome.ok && outcome.code === "unknown_topic_or_partition";
 
-const isStale = (outcome: Outcome): outcome is Refusal & { readonly partition: number } =>
+const isStale = (outcome: Produced): outcome is Refusal & { readonly partition: number } =>
   !outcome.ok && outcome.code === "stale_partition_count";
 
 /** What cannot be meant, told before the body is read. */
@@ -395,8 +395,6 @@ const acksOf: Readonly<Record<string, Acks>> = {
   "0": "none",
 };
 
-type Outcome = Appended | (Refusal & { readonly partition: number });
-
 /** The caller releases the batches. */
 function requestOf(
   call: WriteCall,
@@ -474,7 +472,7 @@ function idempotencyOf(
 function answerOutcomes(
   call: WriteCall,
   view: TopicView,
-  { placed, outcomes }: { placed: Placed; outcomes: readonly Outcome[] },
+  { placed, outcomes }: { placed: Placed; outcomes: readonly Produced[] },
 ): HttpAnswer {
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
   if (call.query.acks === "all-regions") setReachedHeader(call, outcomes);
@@ -497,7 +495,7 @@ function answerOutcomes(
 }
 
 /** Receipts in request order as JSON text, joined by commas. */
-function receiptsOf(call: WriteCall, placed: Placed, outcomes: readonly Outcome[]): string {
+function receiptsOf(call: WriteCall, placed: Placed, outcomes: readonly Produced[]): string {
   const texts = placed.records.map(() => "");
   placed.appends.forEach(({ partition, records, places }, at) => {
     const outcome = outcomes[at];
@@ -513,7 +511,7 @@ function receiptsOf(call: WriteCall, placed: Placed, outcomes: readonly Outcome[
   return texts.join(",");
 }
 
-function setIdempotencyHeaders(call: WriteCall, outcomes: readonly Outcome[]): void {
+function setIdempotencyHeaders(call: WriteCall, outcomes: readonly Produced[]): void {
   let expires = Infinity;
   let replayed = true;
   for (const outcome of outcomes) {
@@ -526,7 +524,7 @@ function setIdempotencyHeaders(call: WriteCall, outcomes: readonly Outcome[]): v
 }
 
 /** How far the partitions go that were written. */
-function writtenBy(outcomes: readonly Outcome[]): readonly SeenOffset[] {
+function writtenBy(outcomes: readonly Produced[]): readonly SeenOffset[] {
   const seen: SeenOffset[] = [];
   for (const one of outcomes)
     if (one.ok) seen.push({ partition: one.partition, offset: one.baseOffset + one.recordCount });

@@ -323,6 +323,8 @@ export interface TopicListQuery {
   readonly shows?: (topic: string) => boolean;
 }
 
+export type Produced = Appended | (Refusal & { readonly partition: number });
+
 /** The verbs about topics. */
 export interface TopicVerbs {
   /** Creates. Refuses: invalid_topic_exception, topic_already_exists, invalid_partitions, invalid_replication_factor,
@@ -379,9 +381,7 @@ export interface TopicVerbs {
 export interface RecordVerbs {
   /** Appends one batch to each named partition, each atomic, none dependent on another. Settles when each is
    *  acknowledged as `acks` asks or refused. Same order as request.appends. Never throws for one partition's sake. */
-  produce(
-    request: ProduceRequest,
-  ): Promise<readonly (Appended | (Refusal & { readonly partition: number }))[]>;
+  produce(request: ProduceRequest): Promise<readonly Produced[]>;
   /** A producer id that nobody else has or can guess, below 2^53, with its first epoch. */
   initProducerId(): Promise<
     { readonly ok: true; readonly producerId: number; readonly epoch: number } | Refusal

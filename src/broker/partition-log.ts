@@ -63,7 +63,6 @@ export class PartitionLog {
   #watch: AdvanceWatch | null = null;
   #neighbour: Neighbour | null = null;
   readonly #wakes = new Set<() => void>();
-  #watchers = 0;
   /** It was opened, also by a peer. Until then nobody is asked for advances: thousands of partitions may have no reader. */
   #isUsed = false;
   #isOver = false;
@@ -266,14 +265,13 @@ export class PartitionLog {
     return new Promise((resolve) => {
       const over = (): void => {
         timer.cancel();
-        stopHearing();
-        unwatch?.();
+        this.removeWaiter(look);
         resolve(this.has(offset));
       };
-      const stopHearing = this.onWake(() => {
+      const look = (): void => {
         if (this.#isOver || this.has(offset)) over();
-      });
-      const unwatch = this.neighbour && this.watch();
+      };
+      this.addWaiter(look);
       const timer = this.#parts.world.setTimer(ms, over);
     });
   }
@@ -320,37 +318,15 @@ export class PartitionLog {
     }
   }
 
-  /** Calls wake after each advance of the high watermark or of the log start, and at the partition's end, until the
-   *  answer is called. */
-  onWake(wake: () => void): () => void {
-    this.#wakes.add(wake);
-    return () => void this.#wakes.delete(wake);
-  }
-
-  /** Somebody waits for what onWake() tells, until the answer is called: without, advances of a log elsewhere may not
-   *  be told. */
-  watch(): () => void {
-    this.#watchers += 1;
-    this.#follow();
-    let isLeft = false;
-    return () => {
-      if (isLeft) return;
-      isLeft = true;
-      this.#watchers -= 1;
-      this.#follow();
-    };
-  }
-
-  /** onWake() and watch() in one, until removeWaiter(). Without their closures: a fetch waits for thousands of logs. */
+  /** Calls wake after each advance of the high watermark or of the log start, and at the partition's end, until
+   *  removeWaiter(). It returns no closure: a fetch waits for thousands of logs. */
   addWaiter(wake: () => void): void {
     this.#wakes.add(wake);
-    this.#watchers += 1;
     this.#follow();
   }
 
   removeWaiter(wake: () => void): void {
     this.#wakes.delete(wake);
-    this.#watchers -= 1;
     this.#follow();
   }
 
@@ -561,7 +537,7 @@ export class PartitionLog {
 
   /** The replica here follows the leader by itself. */
   #follow(): void {
-    const isWanted = this.#watchers > 0 && this.#isUsed && this.here === null && !this.#isOver;
+    const isWanted = this.#wakes.size > 0 && this.#isUsed && this.here === null && !this.#isOver;
     if (!isWanted) return this.#watch?.stop();
     this.#watch ??= new AdvanceWatch({
       ...this.#parts,

@@ -13,7 +13,7 @@ import { isTransactionData } from "../records/control-batch.ts";
 import { refuseSize, type BatchRules, type ValidBatch } from "../records/batch-validator.ts";
 import { foreignRecords, schemasTopic, writerConfig } from "../registry/topic.ts";
 import type { World } from "../world.ts";
-import type { Appended, PartitionAppend, ProduceRequest } from "./broker.ts";
+import type { PartitionAppend, Produced, ProduceRequest } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
 import type { AppendOutcome } from "../partition/append.ts";
 import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
@@ -26,8 +26,6 @@ import type { TransactionVerbs } from "./transactions.ts";
 import type { Schemas } from "../registry/lookup.ts";
 import { refuseForeign } from "../registry/topic-schemas.ts";
 import { refuseMirrored } from "../cluster/topic-owner.ts";
-
-export type Produced = Appended | (Refusal & { readonly partition: number });
 
 export interface ProduceCounters {
   requests: number;

@@ -45,8 +45,6 @@ export class Topic {
   /** Sparse: those that were used. */
   readonly #used: (PartitionLog | undefined)[] = [];
   readonly #subscribers = new Set<() => void>();
-  /** While there are subscribers: one of each log. */
-  #unwatches: (() => void)[] = [];
 
   constructor(logs: PartitionLogs, state: TopicState, defaults: ConfigValues) {
     this.#logs = logs;
@@ -97,8 +95,7 @@ export class Topic {
     if (this.#deleted || !this.has(partition)) return null;
     const log = this.#logs.log(this.logId(partition));
     this.#used[partition] = log;
-    log.onWake(this.#wake);
-    if (this.#subscribers.size > 0) this.#unwatches.push(log.watch());
+    if (this.#subscribers.size > 0) log.addWaiter(this.#wake);
     return log;
   }
 
@@ -142,16 +139,15 @@ export class Topic {
     return this.#logs.bytes(this.logId(partition));
   }
 
-  /** Calls wake after each advance of any partition, after a change of the topic and after its deletion. */
+  /** Calls wake after each advance of a used partition, after a change of the topic and after its deletion. */
   subscribe(wake: () => void): () => void {
     // A wrapper of its own, so that one function can subscribe twice.
     const subscriber = (): void => wake();
     this.#subscribers.add(subscriber);
-    if (this.#subscribers.size === 1)
-      this.#unwatches = this.#used.flatMap((log) => log?.watch() ?? []);
+    if (this.#subscribers.size === 1) for (const log of this.#used) log?.addWaiter(this.#wake);
     return () => {
       if (!this.#subscribers.delete(subscriber) || this.#subscribers.size > 0) return;
-      for (const unwatch of this.#unwatches.splice(0)) unwatch();
+      for (const log of this.#used) log?.removeWaiter(this.#wake);
     };
   }
 

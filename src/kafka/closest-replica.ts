@@ -10,14 +10,10 @@
 import type { Broker } from "../broker/broker.ts";
 import { distance } from "../cluster/regions.ts";
 import type { World } from "../world.ts";
+import type { Place } from "./records.ts";
 
 /** How old the table of regions may be, ms: making it looks at every partition. */
 const regionsMs = 1_000;
-
-interface Place {
-  readonly topic: string;
-  readonly partition: number;
-}
 
 export class ClosestReplica {
   readonly #broker: Broker;

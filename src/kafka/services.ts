@@ -75,16 +75,6 @@ export class Services {
     return this.broker.topics.withId(topicId)?.name ?? null;
   }
 
-  topicNames(): readonly string[] {
-    const names: string[] = [];
-    for (let after: string | null = ""; after !== null;) {
-      const page = this.broker.topics.list({ prefix: "", after, limit: 1_000, internal: true });
-      names.push(...page.items.map(({ name }) => name));
-      after = page.next;
-    }
-    return names;
-  }
-
   /** As clients are told: a partition that nobody leads yet is elected by its first request, at whichever node. In sync are
    *  those whose node lives, unless they are in doubt. */
   leaders(topic: string): readonly ShownLeadership[] {

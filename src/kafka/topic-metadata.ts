@@ -9,7 +9,7 @@ import { refuseMutation } from "./throttling.ts";
 
 /** The names of all topics that the caller may describe. */
 export async function visibleTopics(call: Call): Promise<readonly string[]> {
-  const names = call.services.topicNames();
+  const names = call.services.broker.topics.names();
   await call.widen(names.length);
   const isVisible = await call.budget.map(names, (name) =>
     call.allows("describe", { type: "topic", name }),

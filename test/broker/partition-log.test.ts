@@ -92,7 +92,7 @@ test("without a replica here, an advance that another reader learns of wakes tho
   log.host(null);
   log.finder.moved(3, 2);
   let wakes = 0;
-  log.onWake(() => (wakes += 1));
+  log.addWaiter(() => (wakes += 1));
   await world.until(Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 })));
   expect(wakes).toBe(1);
 });

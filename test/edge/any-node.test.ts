@@ -72,27 +72,27 @@ describe.each(["/v1/topics/t/tail", "/v1/topics/t/tail?key=k", "/v1/tail?topic=t
   },
 );
 
-describe("a node whose metadata is late", () => {
-  /** Node 4 hears of the change only after the request has come. */
-  async function late() {
-    const rig = await withTopic([1, 2, 3]);
-    const { cluster, topics, send } = rig;
-    cluster.network.isolate(4, [1, 2, 3]);
-    const ask = (path: string, init?: RequestInit) => {
-      cluster.world.setTimer(10, () => cluster.network.heal());
-      return cluster.until(send(4, path, init));
-    };
-    const recreate = async () => {
-      must(await cluster.until(topics.delete("t")));
-      must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 3]] })));
-    };
-    const cursor = async () => {
-      const page = await cluster.until(send(1, "/v1/topics/t/records"));
-      return ((await page.json()) as Json).cursor;
-    };
-    return { ...rig, ask, recreate, cursor };
-  }
+/** Node 4 hears of the change only after the request has come. */
+async function late() {
+  const rig = await withTopic([1, 2, 3]);
+  const { cluster, topics, send } = rig;
+  cluster.network.isolate(4, [1, 2, 3]);
+  const ask = (path: string, init?: RequestInit) => {
+    cluster.world.setTimer(10, () => cluster.network.heal());
+    return cluster.until(send(4, path, init));
+  };
+  const recreate = async () => {
+    must(await cluster.until(topics.delete("t")));
+    must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+  };
+  const cursor = async () => {
+    const page = await cluster.until(send(1, "/v1/topics/t/records"));
+    return ((await page.json()) as Json).cursor;
+  };
+  return { ...rig, ask, recreate, cursor };
+}
 
+describe("a node whose metadata is late", () => {
   describe.each(["grown", "recreated"])("takes a cursor of the %s topic", (change) => {
     test.each([
       "/v1/topics/t/records?cursor=",

@@ -11,7 +11,7 @@ import { isInternalTopic } from "../../../src/cluster/topic-names.ts";
 import { readCursor } from "../../../src/records/cursor.ts";
 import { lastEventIdOf } from "../event-source.ts";
 import { KeyScope } from "../key-scope.ts";
-import { resolveStart, tooManyToTail, unknownTopic, type StartQuery } from "../positions.ts";
+import { resolveStart, tooManyToTail, unknownTopic } from "../positions.ts";
 import { filterOf } from "../record-filter.ts";
 import { shownAs, type ShownAs } from "../record-text.ts";
 import { followingConsistency, namesUnknown } from "../session.ts";
@@ -21,13 +21,6 @@ import type { ManyTopicsCall } from "./route.ts";
 
 const patternSizeMax = 1_000;
 const stepMs = 2;
-const nowhere = {
-  from: undefined,
-  offset: undefined,
-  last: undefined,
-  timestamp: undefined,
-  cursor: undefined,
-};
 
 export const joinCursors = (cursors: readonly string[]): string =>
   [cursors.length, ...cursors].join(".");
@@ -102,10 +95,7 @@ export class TopicChoice {
     if (consistency === "linearizable") granted(await cluster.catchUp());
     const starts = views.map(async (view) => {
       const subject = this.#subjectOf(view);
-      const query: StartQuery =
-        cursors === null
-          ? { ...call.query, offset: undefined }
-          : { ...nowhere, cursor: cursors.get(view.topicId) };
+      const query = cursors === null ? call.query : { cursor: cursors.get(view.topicId) };
       const otherwise = cursors === null ? "latest" : "earliest";
       const { filter, isolation } = subject;
       const request = { view, query, partitions: [], filter, consistency, isolation };

@@ -107,7 +107,9 @@ export class LedShare {
       fenced: () => this.drop(),
       isOver: () => this.#isOver,
     });
-    this.#stopHearing = whose.log.onWake(() => (whose.isLed() ? this.#offer() : this.drop()));
+    const hear = (): void => (whose.isLed() ? this.#offer() : this.drop());
+    whose.log.addWaiter(hear);
+    this.#stopHearing = () => whose.log.removeWaiter(hear);
   }
 
   /** `waiter`: the node that is told, once, when there may be more. Never rejects. */

@@ -41,7 +41,7 @@ export const describeLogDirs = api({
       return { errorCode: errorCodes.clusterAuthorizationFailed, results: [] };
     const asked =
       topics === null
-        ? services.topicNames().map((topic) => ({ topic, partitions: null }))
+        ? services.broker.topics.names().map((topic) => ({ topic, partitions: null }))
         : await distinct(topics, ({ topic }) => topic, call.budget);
     const told = await call.budget.each(asked, (one: Asked) => sizesOf(one, services));
     const shown = told.filter(({ partitions }) => partitions.length > 0);

@@ -36,7 +36,9 @@ export const electLeaders = api({
     const asked: readonly {
       readonly topic: string;
       readonly partitions: readonly number[] | null;
-    }[] = topicPartitions ?? services.topicNames().map((topic) => ({ topic, partitions: null }));
+    }[] =
+      topicPartitions ??
+      services.broker.topics.names().map((topic) => ({ topic, partitions: null }));
     const replicaElectionResults = await call.budget.each(
       await distinct(asked, ({ topic }) => topic, call.budget),
       async ({ topic, partitions }) => {

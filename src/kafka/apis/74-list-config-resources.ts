@@ -30,7 +30,7 @@ export const listConfigResources = api({
     const isWanted = (type: number): boolean =>
       resourceTypes.length === 0 || resourceTypes.includes(type);
     const { topic, broker, group } = resourceType;
-    const topics = isWanted(topic) ? services.topicNames() : [];
+    const topics = isWanted(topic) ? services.broker.topics.names() : [];
     const nodes = isWanted(broker) ? services.addresses.all(call.reachedAt) : [];
     const groups = isWanted(group) ? await services.groups.configured() : [];
     if ("ok" in groups) return { errorCode: groupErrorCode(groups), configResources: [] };
