@@ -60,16 +60,14 @@ export function nameFault(request: GroupRequest): Refusal | null {
   for (const [field, value] of Object.entries(request) as [string, unknown][])
     if (typeof value === "string" && value.length > nameCharsMax && field !== "reason")
       return tooLong("invalid_request", field);
-  const names =
-    request.kind === "joinGroup"
-      ? request.protocols.map(({ name }) => name)
-      : request.kind === "consumerHeartbeat" ||
-          request.kind === "shareHeartbeat" ||
-          request.kind === "poll"
-        ? request.topics
-        : null;
-  const isFaulty = names?.some((name) => name.length > nameCharsMax) ?? false;
-  return isFaulty ? tooLong("invalid_request", "The name of a topic or protocol") : null;
+  const isFaulty = listedNames(request).some((name) => name.length > nameCharsMax);
+  return isFaulty ? tooLong("invalid_request", "The name of a topic, protocol or instance") : null;
+}
+
+function listedNames(request: GroupRequest): readonly string[] {
+  if (request.kind === "joinGroup") return request.protocols.map(({ name }) => name);
+  if (request.kind === "leaveGroup") return request.members.map((one) => one.instanceId ?? "");
+  return "rackId" in request ? (request.topics ?? []) : [];
 }
 
 function tooLong(code: "invalid_group_id" | "invalid_request", what: string): Refusal {

@@ -147,3 +147,14 @@ describe("a coordinator", () => {
     );
   });
 });
+
+test("a long name in a LeaveGroup does not reach the group's record", () => {
+  const club = new Club();
+  club.ask("joinGroup", { newMemberId: "ana" });
+  club.trial.pass(500);
+  club.ask("joinGroup", { newMemberId: "ben", mustKnowId: true });
+  const members = [{ memberId: "ben", instanceId: "x".repeat(32_767), reason: null }];
+  club.ask("leaveGroup", { members });
+  club.trial.pass(60_000);
+  expect(club.now("describeGroup").state).toBe("Empty");
+});
