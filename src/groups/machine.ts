@@ -19,7 +19,7 @@ import {
 } from "./classic/rebalance.ts";
 import { heartbeatOfClassic, leaveClassicGroup, syncClassicGroup } from "./classic/sync-group.ts";
 import { CommitHistory } from "./commit-history.ts";
-import { assignWhenDue, consumerState } from "./consumer/assignment.ts";
+import { assignNow, consumerState } from "./consumer/assignment.ts";
 import {
   heartbeatAsClassic,
   joinAsClassic,
@@ -100,6 +100,7 @@ export function groupMachine(given: {
         classic: new Map(),
         commits: new CommitHistory(room, usage),
         seen: new Map(),
+        deferred: new Set(),
         misplaced: new Set(),
         searches: new Map(),
         heard: new Map(),
@@ -336,7 +337,7 @@ function expire(turn: Turn, name: string): void {
     case "sweep":
       return sweep(turn);
     case "assign":
-      return assignWhenDue(turn, groupId);
+      return assignNow(turn, groupId);
     case "patterns":
       return search(turn, groupId);
     case "join":

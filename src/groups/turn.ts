@@ -25,6 +25,8 @@ export interface GroupMemory {
   readonly commits: CommitHistory;
   /** Topics.version that each consumer group has taken into account. */
   readonly seen: Map<string, number>;
+  /** Consumer groups whose next target waits for its deadline. */
+  readonly deferred: Set<string>;
   /** Groups that the last sweep found far from their replicas. */
   readonly misplaced: Set<string>;
   /** Searches for topics by pattern that are under way. */

@@ -45,7 +45,7 @@ export class TrialTopics implements Topics {
 const client = { clientId: "test", clientHost: "/127.0.0.1" };
 const text = new TextEncoder();
 
-const consumerHeartbeat = {
+export const consumerHeartbeat = {
   ...client,
   instanceId: null,
   rackId: null,

@@ -87,11 +87,17 @@ export function assignWhenDue(turn: Turn, groupId: string): void {
   if (group === null || group.target.assignmentEpoch >= group.group.epoch) return;
   const { assignmentTimestamp: last } = group.target;
   const waitMs = last === 0 ? 0 : last + settingsOf(turn, groupId).assignmentIntervalMs - turn.time;
-  if (waitMs > 0) {
-    turn.remind("assign", groupId, "", waitMs);
-    return;
-  }
+  if (waitMs <= 0) return assignNow(turn, groupId);
+  // Set once: the log's time stands still after a clock that was ahead, and each heartbeat would put the deadline off.
+  if (!turn.memory.deferred.has(groupId)) turn.remind("assign", groupId, "", waitMs);
+  turn.memory.deferred.add(groupId);
+}
+
+export function assignNow(turn: Turn, groupId: string): void {
+  turn.memory.deferred.delete(groupId);
   turn.remind("assign", groupId, "", null);
+  const group = consumerState(turn, groupId);
+  if (group === null || group.target.assignmentEpoch >= group.group.epoch) return;
   turn.write(targetRecords(turn, groupId, group));
   // Classic members hear of it with their heartbeats, and have to join again for it.
   for (const [memberId, { metadata }] of group.members)
