@@ -96,6 +96,8 @@ export function assignWhenDue(turn: Turn, groupId: string): void {
 export function assignNow(turn: Turn, groupId: string): void {
   turn.memory.deferred.delete(groupId);
   turn.remind("assign", groupId, "", null);
+  // The hash must be that of the topics that are assigned: a new coordinator may not know all of them yet.
+  refresh(turn, groupId, null);
   const group = consumerState(turn, groupId);
   if (group === null || group.target.assignmentEpoch >= group.group.epoch) return;
   turn.write(targetRecords(turn, groupId, group));

@@ -18,12 +18,11 @@ import {
 import { blankMember, type ConsumerState, type MemberState } from "../group-state.ts";
 import type { AnswerOf, RequestOf } from "../requests.ts";
 import type { Turn } from "../turn.ts";
-import { assignWhenDue, consumerState, refresh } from "./assignment.ts";
+import { assignWhenDue, consumerState } from "./assignment.ts";
 import {
-  changeOf,
-  isEqual,
+  advance,
+  followTopics,
   memberOf,
-  reconcile,
   replace,
   sizeFault,
   withInstance,
@@ -55,13 +54,8 @@ export function joinAsClassic(
   if (tooMuch !== null) return tooMuch;
   const before = joining(turn, group, { ...request, memberId });
   if ("ok" in before) return before;
-  const why = changeOf(before.metadata, metadata, memberId);
-  if (!group.members.has(memberId) || !isEqual(metadata, before.metadata))
-    turn.write([{ type: "consumerMember", key: { groupId, memberId }, value: metadata }]);
-  if (why !== null) refresh(turn, groupId, why);
-  assignWhenDue(turn, groupId);
   const owned = withIds(turn, subscription.ownedPartitions);
-  const after = reconcile(turn, { groupId, memberId }, { owned, mustLook: why !== null });
+  const after = advance(turn, { groupId, memberId }, { before, metadata, owned });
   turn.remind("session", groupId, memberId, request.sessionTimeoutMs);
   // Until it has asked for its partitions.
   turn.remind("revoke", groupId, memberId, request.rebalanceTimeoutMs);
@@ -168,6 +162,7 @@ export function syncAsClassic(
   // What it has to give up now it confirms by joining once more.
   const isRevoking = current.state === memberStates.unrevoked;
   turn.remind("revoke", groupId, memberId, isRevoking ? metadata.rebalanceTimeoutMs : null);
+  followTopics(turn, groupId);
   const partitions = withNames(turn, current.assignedPartitions);
   const version = readSubscription(agreed.metadata)?.version ?? 0;
   return {

@@ -74,15 +74,8 @@ export function consumerHeartbeat(
     (isNewPattern ? patternFault(group, pattern) : null) ??
     sizeFault(turn, group, { groupId, memberId, metadata });
   if (fault !== null) return fault;
-  const why = changeOf(before.metadata, metadata, memberId);
-  if (!group.members.has(memberId) || !isEqual(metadata, before.metadata))
-    turn.write([{ type: "consumerMember", key: { groupId, memberId }, value: metadata }]);
-  const haveTopicsChanged = turn.memory.seen.get(groupId) !== turn.topics.version;
-  if (why !== null || haveTopicsChanged) refresh(turn, groupId, why);
-  if (isNewPattern || haveTopicsChanged) searchSoon(turn, groupId);
-  turn.memory.seen.set(groupId, turn.topics.version);
-  assignWhenDue(turn, groupId);
-  const after = reconcile(turn, { groupId, memberId }, { owned, mustLook: why !== null });
+  const after = advance(turn, { groupId, memberId }, { before, metadata, owned });
+  if (isNewPattern) searchSoon(turn, groupId);
   const timeoutMs = sessionMs(turn, groupId, after);
   turn.remind("session", groupId, memberId, timeoutMs);
   const isKnown = noteAcknowledgement(turn, request, { before, after });
@@ -95,6 +88,30 @@ export function consumerHeartbeat(
     assignment: !isKnown || mustTell(request, before, after) ? assignmentOf(after) : null,
     ...(pattern !== "" && { forbiddenTopics: metadata.forbiddenTopics }),
   };
+}
+
+/** Takes what a member of either protocol says about itself, and brings it one step nearer to its target. */
+export function advance(
+  turn: Turn,
+  key: KeyOf<"consumerMember">,
+  said: { readonly before: MemberState } & Pick<MemberState, "metadata"> & Pick<Heartbeat, "owned">,
+): MemberState {
+  const { before, metadata, owned } = said;
+  const why = changeOf(before.metadata, metadata, key.memberId);
+  if (why !== null || !isEqual(metadata, before.metadata))
+    turn.write([{ type: "consumerMember", key, value: metadata }]);
+  if (why !== null) refresh(turn, key.groupId, why);
+  followTopics(turn, key.groupId);
+  assignWhenDue(turn, key.groupId);
+  return reconcile(turn, key, { owned, mustLook: why !== null });
+}
+
+/** Before a member is told partitions: topics that this node does not know yet are left out, and must bring a new epoch later. */
+export function followTopics(turn: Turn, groupId: string): void {
+  if (turn.memory.seen.get(groupId) === turn.topics.version) return;
+  turn.memory.seen.set(groupId, turn.topics.version);
+  refresh(turn, groupId, null);
+  searchSoon(turn, groupId);
 }
 
 /** Why a group of classic members would not take who joins; null: it would. Writes nothing. */
@@ -308,7 +325,7 @@ function updated(before: MemberState["metadata"], request: Heartbeat): MemberSta
 }
 
 /** Why the group has to be assigned anew; null: it has not. */
-export function changeOf(
+function changeOf(
   before: MemberState["metadata"],
   after: MemberState["metadata"],
   memberId: string,
@@ -330,7 +347,7 @@ export function isEqual(a: object, b: object): boolean {
 }
 
 /** One step towards the target, written down if it is one. */
-export function reconcile(
+function reconcile(
   turn: Turn,
   key: { readonly groupId: string; readonly memberId: string },
   how: { readonly owned: readonly OwnedByMember[] | null; readonly mustLook: boolean },
