@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 
 import { Club, idOf } from "./club.ts";
+import { NewMember, subscriptionOf } from "./members.ts";
 
 const bytes = (length: number) => [{ name: "range", metadata: new Uint8Array(length) }];
 
@@ -157,4 +158,16 @@ test("a long name in a LeaveGroup does not reach the group's record", () => {
   club.ask("leaveGroup", { members });
   club.trial.pass(60_000);
   expect(club.now("describeGroup").state).toBe("Empty");
+});
+
+test("a classic member with megabytes of metadata joins a consumer group again at little cost", () => {
+  const club = new Club();
+  new NewMember(club, "ana", ["orders"]).step();
+  const [first, protocols] = [bytes(3_900_000), bytes(3_900_000)];
+  for (const [{ metadata }] of [first, protocols]) metadata.set(subscriptionOf(["orders"]));
+  const { memberId } = club.now("joinGroup", { protocols: first });
+  const [before, written] = [process.cpuUsage(), club.trial.log.length];
+  club.now("joinGroup", { memberId, protocols });
+  expect(process.cpuUsage(before).user).toBeLessThan(500_000);
+  expect(club.trial.log).toHaveLength(written);
 });

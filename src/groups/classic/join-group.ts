@@ -11,6 +11,7 @@
 //
 // Left to others: the rebalance itself (rebalance.ts).
 
+import { Buffer } from "node:buffer";
 import type { Ticket } from "../../coordinator/machine.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
@@ -209,12 +210,7 @@ export function notMember(groupId: string, memberId: string): Refusal {
 function hasSameProtocols(a: readonly ClassicProtocol[], b: readonly ClassicProtocol[]): boolean {
   return (
     a.length === b.length &&
-    a.every(({ name, metadata }, at) => {
-      const other = b[at].metadata;
-      const isSame =
-        metadata.length === other.length && metadata.every((byte, i) => byte === other[i]);
-      return b[at].name === name && isSame;
-    })
+    a.every((one, at) => one.name === b[at].name && !Buffer.compare(one.metadata, b[at].metadata))
   );
 }
 

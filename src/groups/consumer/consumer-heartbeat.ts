@@ -5,6 +5,7 @@
 // Promise: what a member hears stands in the log. Left to others: targets (assignment.ts), steps (reconciliation.ts),
 // classic members of the same group (classic-members.ts).
 
+import { isDeepStrictEqual as isEqual } from "node:util";
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, noRoomToSearch, tooMuchSaid, tooMuchWanted } from "../bounds.ts";
 import { settingsOf } from "../group-configs.ts";
@@ -339,11 +340,6 @@ function changeOf(
   return before.serverAssignor === after.serverAssignor
     ? null
     : `${memberId} wants another assignor`;
-}
-
-/** Plain data. */
-export function isEqual(a: object, b: object): boolean {
-  return a === b || JSON.stringify(a) === JSON.stringify(b);
 }
 
 /** One step towards the target, written down if it is one. */
