@@ -333,3 +333,25 @@ describe("classic and new members", () => {
     );
   });
 });
+
+test("a delayed heartbeat does not take back the place that a static member has left", () => {
+  const club = new Club();
+  const instanceId = "a";
+  join(club, "ben");
+  club.trial.pass(1_000);
+  join(club, "a-1", { instanceId });
+  beat(club, "ben", 1, { owned: owned(0, 1) });
+  beat(club, "a-1", 2);
+  beat(club, "a-1", -2, { instanceId });
+  club.ask("consumerHeartbeat", { memberId: "a-1", memberEpoch: 2, owned: owned(2, 3) });
+  expect(join(club, "a-2", { instanceId }).assignment).toEqual(owned(2, 3));
+});
+
+test("a member that names a topic twice owns the partitions of both entries", () => {
+  const club = new Club();
+  join(club, "ana");
+  club.trial.pass(1_000);
+  join(club, "ben");
+  beat(club, "ana", 1, { owned: [...owned(2, 3), ...owned(0, 1)] });
+  expect(beat(club, "ben", 2, { wantsAssignment: true }).assignment).toEqual([]);
+});

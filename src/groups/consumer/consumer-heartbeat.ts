@@ -378,13 +378,7 @@ function ownedAtMost(
   if (metadata.forbiddenTopics.length === 0 || !metadata.subscribedTopicRegex) return null;
   const forbidden = new Set(metadata.forbiddenTopics.map((name) => topics.named(name)?.topicId));
   const all = [...current.assignedPartitions, ...current.partitionsPendingRevocation];
-  return Array.from(
-    Map.groupBy(
-      all.filter(({ topicId }) => !forbidden.has(topicId)),
-      ({ topicId }) => topicId,
-    ),
-    ([topicId, parts]) => ({ topicId, partitions: parts.flatMap(({ partitions }) => partitions) }),
-  );
+  return all.filter(({ topicId }) => !forbidden.has(topicId));
 }
 
 export function sessionMs(turn: Turn, groupId: string, { metadata }: MemberState): number {

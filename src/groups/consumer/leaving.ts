@@ -25,6 +25,8 @@ export function leaveConsumerGroup(
     const value = {
       ...member.current,
       memberEpoch,
+      // Or a delayed heartbeat would pass for a repeat, and take the place again.
+      previousMemberEpoch: memberEpoch,
       assignedPartitions,
       partitionsPendingRevocation: [],
     };

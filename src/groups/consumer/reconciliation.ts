@@ -66,16 +66,16 @@ export function hasExactly(owned: readonly OwnedByMember[], of: OwnedPartitions)
   return partitionCount(owned) === partitionCount(of) && overlap(of, owned, false).length === 0;
 }
 
-/** Those of `had` that are in the target, or those that are not. */
+/** Those of `had` that are in the target, or those that are not. The target may name a topic twice. */
 function overlap(
   had: OwnedPartitions,
   target: TopicPartitions,
   isWanted: boolean,
 ): OwnedPartitions {
-  const byTopic = new Map(target.map(({ topicId, partitions }) => [topicId, partitions]));
+  const byTopic = Map.groupBy(target, ({ topicId }) => topicId);
   return had.flatMap((owned) => {
     const { topicId, partitions } = owned;
-    const wanted = new Set(byTopic.get(topicId));
+    const wanted = new Set(byTopic.get(topicId)?.flatMap((one) => one.partitions));
     const places = [...partitions.keys()].filter((at) => wanted.has(partitions[at]) === isWanted);
     if (places.length === 0) return [];
     const epochs = epochsOf(owned);
