@@ -14,6 +14,8 @@ const lateMsMax = 1_000;
 const graceMs = 500;
 /** How long deadlines may keep the thread before requests have their turn, ms. */
 const roundMs = 2;
+/** Fewer ended deadlines are not worth making the heap anew. */
+const endedMin = 64;
 
 interface Noted {
   readonly name: string;
@@ -30,7 +32,7 @@ export class Deadlines {
   readonly #world: World;
   readonly #onDue: () => void;
   readonly #deadlines = new Map<string, Deadline>();
-  /** A heap, the earliest first; one of each name that counts, and until their time those that ended or came earlier. */
+  /** A heap, the earliest first; one of each name that counts, and some that ended or came earlier. */
   #noted: Noted[] = [];
   #timer: Timer | null = null;
   #timerAt = Infinity;
@@ -65,6 +67,11 @@ export class Deadlines {
     }
     this.#deadlines.set(name, { at, notedAt: at });
     this.#push({ name, at });
+    // Members choose their timeouts, up to 24 days: what has ended cannot stay until its time. A sorted list is a heap.
+    if (this.#noted.length > 2 * this.#deadlines.size + endedMin)
+      this.#noted = [...this.#deadlines]
+        .map(([one, { notedAt }]) => ({ name: one, at: notedAt }))
+        .sort((a, b) => a.at - b.at);
     if (at < this.#timerAt) this.#wait();
   }
 

@@ -80,3 +80,19 @@ test("a deadline that is always due again lets others have the thread", async ()
   await world.run(100);
   expect(rounds).toEqual(Array.from({ length: 10 }, () => 1));
 });
+
+test("far deadlines that have ended take no room, and the others stay in order", async () => {
+  const world = new VirtualWorld(1);
+  const due: string[] = [];
+  const deadlines = new Deadlines(world, () => {
+    for (let name = deadlines.due(); name !== null; name = deadlines.due()) due.push(name);
+  });
+  for (const ms of [300, 100, 200]) deadlines.set(String(ms), world.monotonic() + ms);
+  for (let i = 0; i < 10_000; i += 1) {
+    deadlines.set("rebalance", world.monotonic() + 2 ** 31 - 1);
+    deadlines.set("rebalance", null);
+  }
+  expect(deadlines.noted).toBeLessThan(100);
+  await world.run(300);
+  expect(due).toEqual(["100", "200", "300"]);
+});
