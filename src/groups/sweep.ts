@@ -36,7 +36,7 @@ export function sweep(turn: Turn): void {
 
 function expired(turn: Turn, groupId: string, time: number): readonly GroupRecord[] {
   const offsets = offsetsState(turn.states, groupId);
-  const gone = offsets === undefined ? [] : expiredOffsets(turn, offsets, { groupId, time });
+  const gone = offsets ? [...expiredOffsets(turn, offsets, { groupId, time }).take(recordsMax)] : [];
   let left = -gone.length;
   for (const { columns } of offsets?.topics.values() ?? []) left += columns.length / 4;
   const isEmpty = left === 0 && !turn.memory.classic.has(groupId) && !hasMembers(turn, groupId);
@@ -49,17 +49,16 @@ function hasMembers(turn: Turn, groupId: string): boolean {
   return group !== undefined && group.members.size > 0;
 }
 
-function expiredOffsets(
+function* expiredOffsets(
   turn: Turn,
   { topics }: GroupOffsets,
   { groupId, time }: { readonly groupId: string; readonly time: number },
-): readonly GroupRecord[] {
+): Generator<GroupRecord, void, undefined> {
   const { settings } = turn;
   const read = subscribedTopics(turn, groupId);
-  if (read === null) return [];
+  if (read === null) return;
   const since = emptySince(turn, groupId);
   const retentionMs = turn.retentionMs();
-  const records: GroupRecord[] = [];
   for (const [topic, offsets] of topics) {
     // A node may not know a new topic yet; one that is unknown for so long was deleted.
     const isGone = turn.topics.withId(offsets.topicId) === null;
@@ -67,10 +66,9 @@ function expiredOffsets(
     if (read.has(topic) && !isGone) continue;
     for (const committed of offsetsOf(offsets)) {
       const from = isGone ? committed.time : Math.max(committed.time, since);
-      if (time - from >= ageMsMax) records.push(tombstoneOf(groupId, topic, committed.partition));
+      if (time - from >= ageMsMax) yield tombstoneOf(groupId, topic, committed.partition);
     }
   }
-  return records;
 }
 
 /** When the last member left; 0: unknown, or there are some. */
