@@ -105,6 +105,12 @@ export function groupErrorCode({ code }: Pick<Refusal, "code">): number {
   return codes[ofCoordinator[code] ?? code].kafka;
 }
 
+/** Of SyncGroup and Heartbeat. Kafka never says there that it is loading, and clients throw at that code. */
+export function memberErrorCode(refusal: Pick<Refusal, "code">): number {
+  const isLoading = refusal.code === "coordinator_load_in_progress";
+  return isLoading ? errorCodes.coordinatorNotAvailable : groupErrorCode(refusal);
+}
+
 /** Who leads instead, for answers that have room for it (KIP-951): it saves the client a question. */
 export function currentLeader({ members }: Pick<Refusal, "members">) {
   const leaderId = members?.["leader"];

@@ -28,3 +28,14 @@ test.each(["JoinGroup", "SyncGroup"])(
     expect(Bun.peek(answer)).toMatchObject({ errorCode: errorCodes.coordinatorNotAvailable });
   },
 );
+
+test.each(["SyncGroup", "Heartbeat"])("%s never says that the coordinator loads", async (name) => {
+  const call = {
+    services: { groups: { ask: () => ({ ok: false, code: "coordinator_load_in_progress" }) } },
+    signal: new AbortController().signal,
+    may: () => true,
+    budget: { map: () => [] },
+  } as unknown as Call;
+  const answer = await apiNamed(name).handle({ groupId: "g" } as never, call);
+  expect(answer).toMatchObject({ errorCode: errorCodes.coordinatorNotAvailable });
+});

@@ -1,7 +1,7 @@
 // A member of a classic group is alive, and hears whether it has to join again.
 
 import { api } from "../api.ts";
-import { errorCodes, groupErrorCode } from "../errors.ts";
+import { errorCodes, memberErrorCode } from "../errors.ts";
 import { int16, int32, string } from "../../schema/field.ts";
 
 export const heartbeat = api({
@@ -21,6 +21,6 @@ export const heartbeat = api({
       return { errorCode: errorCodes.groupAuthorizationFailed };
     const identity = { memberId, instanceId, generation: generationId };
     const answer = await call.services.groups.ask({ kind: "heartbeat", groupId, ...identity });
-    return { errorCode: answer.ok ? 0 : groupErrorCode(answer) };
+    return { errorCode: answer.ok ? 0 : memberErrorCode(answer) };
   },
 });

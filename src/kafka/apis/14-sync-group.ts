@@ -1,7 +1,7 @@
 // The leader of a classic group brings everybody's assignment; every member fetches its own.
 
 import { api } from "../api.ts";
-import { errorCodes, groupErrorCode } from "../errors.ts";
+import { errorCodes, memberErrorCode } from "../errors.ts";
 import { askInRebalance } from "../group-requests.ts";
 import { array, bytes, int16, int32, string } from "../../schema/field.ts";
 
@@ -45,7 +45,7 @@ export const syncGroup = api({
         assignment: one.assignment.slice(),
       })),
     });
-    if (!answer.ok) return { ...none, errorCode: groupErrorCode(answer) };
+    if (!answer.ok) return { ...none, errorCode: memberErrorCode(answer) };
     const { protocolType, protocol: protocolName, assignment } = answer;
     return { errorCode: 0, protocolType, protocolName, assignment };
   },
