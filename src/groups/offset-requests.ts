@@ -8,7 +8,7 @@ import { noUuid } from "../schema/field.ts";
 import { noRoomFor, noRoomForPending } from "./bounds.ts";
 import { classicSpeaker } from "./classic/sync-group.ts";
 import { awaitHeartbeat } from "./classic/rebalance.ts";
-import { hasSince } from "./consumer/reconciliation.ts";
+import { heldSince } from "./consumer/reconciliation.ts";
 import { offsetOf, offsetsOf, type CommittedOffset, type TopicOffsets } from "./group-offsets.ts";
 import { groupState, offsetsState, type ConsumerState } from "./group-state.ts";
 import { pendingOf, pendingOffsets } from "./pending-offsets.ts";
@@ -209,12 +209,11 @@ function consumerRefusalOf(group: ConsumerState, request: Commit): Refusal | nul
       "Members of consumer groups commit with version 9 or later",
     );
   const { memberEpoch } = member.current;
+  if (generation === memberEpoch) return null;
+  const has = heldSince(member, generation);
   const isOwn = ({ topicId, partitions }: OfTopic<PartitionOffset>): boolean =>
-    partitions.every(({ partition }) => {
-      const since = hasSince(member, topicId, partition);
-      return since !== null && since <= generation;
-    });
-  if (generation === memberEpoch || (generation < memberEpoch && topics.every(isOwn))) return null;
+    partitions.every(({ partition }) => has(topicId, partition));
+  if (generation < memberEpoch && topics.every(isOwn)) return null;
   const detail = `Member ${memberId} of group ${groupId} is in epoch ${memberEpoch}, got ${generation}`;
   return refuse(isClassic || !knowsEpochs ? "illegal_generation" : "stale_member_epoch", detail);
 }

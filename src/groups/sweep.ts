@@ -36,7 +36,9 @@ export function sweep(turn: Turn): void {
 
 function expired(turn: Turn, groupId: string, time: number): readonly GroupRecord[] {
   const offsets = offsetsState(turn.states, groupId);
-  const gone = offsets ? [...expiredOffsets(turn, offsets, { groupId, time }).take(recordsMax)] : [];
+  const gone = offsets
+    ? [...expiredOffsets(turn, offsets, { groupId, time }).take(recordsMax)]
+    : [];
   let left = -gone.length;
   for (const { columns } of offsets?.topics.values() ?? []) left += columns.length / 4;
   const isEmpty = left === 0 && !turn.memory.classic.has(groupId) && !hasMembers(turn, groupId);

@@ -25,7 +25,7 @@ import { deadlineName, type Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh, wantedTopics } from "./assignment.ts";
 import { assignors } from "./assignors.ts";
 import { patternFault, searchSoon } from "./patterns.ts";
-import { hasExactly, hasSince, memberStates, reconciled, withoutTaken } from "./reconciliation.ts";
+import { hasExactly, heldSince, memberStates, reconciled, withoutTaken } from "./reconciliation.ts";
 
 type Heartbeat = RequestOf<"consumerHeartbeat">;
 
@@ -290,19 +290,16 @@ function speaking(group: ConsumerState, request: Heartbeat): MemberState | Refus
   const member = memberOf(group, request);
   if ("ok" in member) return member;
   const { memberEpoch: epoch, previousMemberEpoch: previous } = member.current;
+  if (request.memberEpoch === epoch) return member;
   // The answer with the newest epoch may have been lost: the member asks again with the one before.
-  const isRepeat = request.memberEpoch === previous && hasOnly(member, request.owned);
-  if (request.memberEpoch === epoch || isRepeat) return member;
+  if (request.memberEpoch === previous && hasOnly(member, request.owned)) return member;
   const detail = `Member ${request.memberId} of group ${request.groupId} is in epoch ${epoch}, got ${request.memberEpoch}: it must give up its partitions and join again`;
   return refuse("fenced_member_epoch", detail);
 }
 
 function hasOnly(member: MemberState, owned: readonly OwnedByMember[] | null): boolean {
-  return (
-    owned?.every(({ topicId, partitions }) =>
-      partitions.every((partition) => hasSince(member, topicId, partition) !== null),
-    ) ?? false
-  );
+  const has = heldSince(member, Infinity);
+  return owned?.every((one) => one.partitions.every((at) => has(one.topicId, at))) ?? false;
 }
 
 /** What was left out stays as it was. Who joins says all that it reads: a static member may be back with another program. */

@@ -6,7 +6,7 @@ import { offsetsState, type MemberState } from "../group-state.ts";
 import { pendingOffsetOf } from "../pending-offsets.ts";
 import type { OfTopic, PartitionOffset, RequestOf } from "../requests.ts";
 import type { Turn } from "../turn.ts";
-import { hasSince } from "./reconciliation.ts";
+import { heldSince } from "./reconciliation.ts";
 
 type Poll = RequestOf<"poll">;
 
@@ -25,12 +25,10 @@ export function fencedPoll(
       return { topicId, partitions: partitions.map(({ partition }) => partition) };
     }),
   ];
+  const has = heldSince(member, memberEpoch);
   const lost = worked.flatMap(({ topicId, partitions }) => {
     const topic = topics.withId(topicId)?.name ?? "";
-    const gone = partitions.filter((partition) => {
-      const since = hasSince(member, topicId, partition);
-      return since === null || since > memberEpoch;
-    });
+    const gone = partitions.filter((partition) => !has(topicId, partition));
     return gone.map((partition) => ({ topic, partition }));
   });
   if (lost.length === 0) return null;

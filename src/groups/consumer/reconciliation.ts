@@ -91,11 +91,8 @@ function overlap(
 
 /** What of the target is new and nobody else's. */
 function gain(kept: OwnedPartitions, { target, epoch, free }: Goal) {
-  const missing = target.flatMap(({ topicId, partitions }) => {
-    const has = new Set(kept.find((one) => one.topicId === topicId)?.partitions);
-    const others = partitions.filter((partition) => !has.has(partition));
-    return others.length === 0 ? [] : [{ topicId, partitions: others }];
-  });
+  const wanted = target.map((one) => ({ ...one, assignmentEpochs: null }));
+  const missing = overlap(wanted, kept, false);
   const open = missing.length === 0 ? missing : free(missing);
   const gained = open.map((one) => ({ ...one, assignmentEpochs: one.partitions.map(() => epoch) }));
   return { gained, isComplete: partitionCount(open) === partitionCount(missing) };
@@ -151,15 +148,15 @@ export function withoutTaken(
   })).filter(({ partitions }) => partitions.length > 0);
 }
 
-/** The epoch since which a member has the partition, or has to give it up; null: it has not. */
-export function hasSince(
-  { current }: MemberState,
-  topicId: string,
-  partition: number,
-): number | null {
+/** Tells whether the member has had a partition since that epoch; it may still have to give it up. */
+export function heldSince({ current }: MemberState, epoch: number) {
+  const held = new Map<string, Set<number>>();
   for (const owned of [...current.assignedPartitions, ...current.partitionsPendingRevocation]) {
-    const at = owned.topicId === topicId ? owned.partitions.indexOf(partition) : -1;
-    if (at >= 0) return epochsOf(owned)[at];
+    const own = held.get(owned.topicId) ?? new Set();
+    for (const [at, since] of epochsOf(owned).entries())
+      if (since <= epoch) own.add(owned.partitions[at]);
+    held.set(owned.topicId, own);
   }
-  return null;
+  return (topicId: string, partition: number): boolean =>
+    held.get(topicId)?.has(partition) ?? false;
 }
