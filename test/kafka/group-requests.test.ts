@@ -36,6 +36,6 @@ test.each(["SyncGroup", "Heartbeat"])("%s never says that the coordinator loads"
     may: () => true,
     budget: { map: () => [] },
   } as unknown as Call;
-  const answer = await apiNamed(name).handle({ groupId: "g" } as never, call);
+  const answer = await apiNamed(name).handle({ groupId: "g" }, call);
   expect(answer).toMatchObject({ errorCode: errorCodes.coordinatorNotAvailable });
 });

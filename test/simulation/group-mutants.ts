@@ -8,6 +8,7 @@ const ofRebalances = [
     file: "src/groups/consumer/conversion.ts",
     find: "if (fault !== null) return fault;",
     replace: "",
+    test: "test/groups/conversion.test.ts",
   },
   {
     id: "a new coordinator knows only the chosen protocol",
@@ -51,6 +52,7 @@ const ofRebalances = [
     file: "src/groups/consumer/classic-members.ts",
     find: "if (canBecomeClassic(joined))",
     replace: "if (false)",
+    test: "test/groups/conversion.test.ts",
   },
   {
     id: "a pattern gets no share of what others read",
