@@ -2,12 +2,12 @@
 
 import { headerNames } from "../contract/names.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import { RivuletError } from "./errors.ts";
+import { badAnswer } from "./errors.ts";
 import type { GroupLag, GroupView, LagHistory } from "./group-view.ts";
 import { queryOf } from "./query.ts";
 import type { Histogram, HistogramOptions, LiveStats, Stats, StatsOptions } from "./stats.ts";
 import { TailConnection } from "./tail-connection.ts";
-import { segment, type Ask, type Transport } from "./transport.ts";
+import { get, segment, topicPath, type Ask, type Transport } from "./transport.ts";
 import { fenceToken } from "./writing.ts";
 
 type ConfigValue = string | number | boolean;
@@ -71,12 +71,6 @@ export interface ListOptions extends CallOptions {
   readonly internal?: boolean;
 }
 
-const topicPath = (name: string): string => `/v1/topics/${segment(name)}`;
-
-function asked(path: string, signal?: AbortSignal, query = new URLSearchParams()): Ask {
-  return { method: "GET", path, query, repeatable: true, signal };
-}
-
 export class Admin {
   readonly #transport: Transport;
 
@@ -88,41 +82,54 @@ export class Admin {
   createTopic(name: string, options: TopicOptions & CallOptions = {}): Promise<Topic> {
     const { signal, ...wanted } = options;
     const body = { name, ...wanted };
-    return this.#ask({ method: "POST", path: "/v1/topics", repeatable: false, signal }, body);
+    return this.#transport.json(
+      { method: "POST", path: "/v1/topics", repeatable: false, signal },
+      body,
+    );
   }
 
   /** Creates it unless it is there as wanted. Rejects with `topic_already_exists` when it is there and differs. */
   ensureTopic(name: string, options: TopicOptions & CallOptions = {}): Promise<Topic> {
     const { signal, ...wanted } = options;
-    return this.#ask({ method: "PUT", path: topicPath(name), repeatable: true, signal }, wanted);
+    return this.#transport.json(
+      { method: "PUT", path: topicPath(name), repeatable: true, signal },
+      wanted,
+    );
   }
 
   describeTopic(name: string, { signal }: CallOptions = {}): Promise<Topic> {
-    return this.#ask(asked(topicPath(name), signal));
+    return this.#transport.json(get(topicPath(name), signal));
   }
 
   /** All topics by name, a page at a time. */
   listTopics(options: ListOptions = {}): AsyncGenerator<Topic, void> {
-    const { prefix = "", internal = false, signal } = options;
-    const query = new URLSearchParams({ limit: "1000" });
-    if (prefix !== "") query.set("prefix", prefix);
-    if (internal) query.set("internal", "true");
-    return this.#pages(asked("/v1/topics", signal, query));
+    const { prefix, internal, signal } = options;
+    const query = queryOf({
+      limit: 1000,
+      prefix: prefix || undefined,
+      internal: internal || undefined,
+    });
+    return this.#pages(get("/v1/topics", signal, query));
   }
 
   /** The topic and its records. Not sent again when its outcome is unknown. */
   async deleteTopic(name: string, { signal }: CallOptions = {}): Promise<void> {
-    await this.#ask({ method: "DELETE", path: topicPath(name), repeatable: false, signal });
+    await this.#transport.json({
+      method: "DELETE",
+      path: topicPath(name),
+      repeatable: false,
+      signal,
+    });
   }
 
   /** Raises the number of partitions; keys go elsewhere from then on. */
   addPartitions(name: string, partitions: number, { signal }: CallOptions = {}): Promise<Topic> {
     const ask = { method: "PATCH", path: topicPath(name), repeatable: false, signal } as const;
-    return this.#ask(ask, { partitions });
+    return this.#transport.json(ask, { partitions });
   }
 
   async listConfigs(name: string, { signal }: CallOptions = {}): Promise<readonly TopicConfig[]> {
-    return await this.#items(asked(`${topicPath(name)}/configs`, signal));
+    return await this.#items(get(`${topicPath(name)}/configs`, signal));
   }
 
   /** null resets one. */
@@ -132,12 +139,12 @@ export class Admin {
     { signal }: CallOptions = {},
   ): Promise<Topic> {
     const path = `${topicPath(name)}/configs`;
-    return this.#ask({ method: "PATCH", path, repeatable: true, signal }, changes);
+    return this.#transport.json({ method: "PATCH", path, repeatable: true, signal }, changes);
   }
 
   listPartitions(name: string, { signal }: CallOptions = {}): Promise<readonly Partition[]> {
-    const query = new URLSearchParams({ limit: "1000" });
-    return this.#items(asked(`${topicPath(name)}/partitions`, signal, query));
+    const query = queryOf({ limit: 1000 });
+    return this.#items(get(`${topicPath(name)}/partitions`, signal, query));
   }
 
   /** Each partition's offset at a time: "earliest", "latest", ms since the epoch, a Date, or RFC 3339. */
@@ -146,12 +153,12 @@ export class Admin {
     at: string | number | Date,
     { signal }: CallOptions = {},
   ): Promise<readonly PartitionOffset[]> {
-    return this.#items(asked(`${topicPath(name)}/offsets`, signal, queryOf({ at })));
+    return this.#items(get(`${topicPath(name)}/offsets`, signal, queryOf({ at })));
   }
 
   /** How far topics reach, and how much was written to them lately: the first 100 by name, or those named. */
   stats({ topics = [], step = "second", after, signal }: StatsOptions = {}): Promise<Stats> {
-    return this.#ask(asked("/v1/stats", signal, queryOf({ step, topic: topics, after })));
+    return this.#transport.json(get("/v1/stats", signal, queryOf({ step, topic: topics, after })));
   }
 
   /** How far topics reach, once a second: the first 1,000 by name, or those named. Rejects with `connection_failed` when the
@@ -160,7 +167,7 @@ export class Admin {
     topics,
     signal,
   }: Pick<StatsOptions, "topics" | "signal"> = {}): AsyncGenerator<LiveStats, void> {
-    const ask = asked("/v1/stats/live", signal, queryOf({ topic: topics }));
+    const ask = get("/v1/stats/live", signal, queryOf({ topic: topics }));
     const connection = await TailConnection.open(this.#transport, ask);
     try {
       for (;;)
@@ -172,12 +179,12 @@ export class Admin {
 
   /** How much was written to a topic when, as far back as its log reaches. */
   histogram(name: string, { signal, ...wanted }: HistogramOptions = {}): Promise<Histogram> {
-    return this.#ask(asked(`${topicPath(name)}/histogram`, signal, queryOf(wanted)));
+    return this.#transport.json(get(`${topicPath(name)}/histogram`, signal, queryOf(wanted)));
   }
 
   /** Nodes and controller, as the node that answers sees them. */
   describeCluster({ signal }: CallOptions = {}): Promise<ClusterView> {
-    return this.#ask(asked("/v1/cluster", signal));
+    return this.#transport.json(get("/v1/cluster", signal));
   }
 
   /** Consumer groups by name, each with how far it is behind. `topic`: only those with offsets there. */
@@ -190,16 +197,16 @@ export class Admin {
     void
   > {
     const query = queryOf({ lag: true, prefix, topic });
-    return this.#pages(asked("/v1/groups", signal, query));
+    return this.#pages(get("/v1/groups", signal, query));
   }
 
   describeGroup(name: string, { signal }: CallOptions = {}): Promise<GroupView> {
-    return this.#ask(asked(`/v1/groups/${segment(name)}`, signal));
+    return this.#transport.json(get(`/v1/groups/${segment(name)}`, signal));
   }
 
   /** A group's lag over the last ten minutes. */
   lagHistory(name: string, { signal }: CallOptions = {}): Promise<LagHistory> {
-    return this.#ask(asked(`/v1/groups/${segment(name)}/lag`, signal));
+    return this.#transport.json(get(`/v1/groups/${segment(name)}/lag`, signal));
   }
 
   /** Deletes the records before an offset; resolves to where the log starts now. */
@@ -212,9 +219,9 @@ export class Admin {
     }: CallOptions & { readonly partition: number; readonly before: number },
   ): Promise<number> {
     const path = `${topicPath(name)}/partitions/${partition}/records`;
-    const query = new URLSearchParams({ before: String(before) });
+    const query = queryOf({ before: String(before) });
     const ask = { method: "DELETE", path, query, repeatable: true, signal } as const;
-    const { logStartOffset } = await this.#ask<{ readonly logStartOffset: number }>(ask);
+    const { logStartOffset } = await this.#transport.json<{ readonly logStartOffset: number }>(ask);
     return logStartOffset;
   }
 
@@ -227,19 +234,13 @@ export class Admin {
     const path = `${topicPath(name)}/partitions/${partition}/fence`;
     const repeatable = expected === undefined;
     if (token !== null) {
-      await this.#ask({ method: "PUT", path, repeatable, signal }, { token, expected });
+      await this.#transport.json({ method: "PUT", path, repeatable, signal }, { token, expected });
       return;
     }
     const headers: Record<string, string> = repeatable
       ? {}
       : { [headerNames.fence]: fenceToken("expected", expected) };
-    await this.#ask({ method: "DELETE", path, headers, repeatable, signal });
-  }
-
-  async #ask<T>(ask: Ask, body?: unknown): Promise<T> {
-    const headers = { "content-type": "application/json" };
-    const withBody = body === undefined ? ask : { ...ask, headers, body: JSON.stringify(body) };
-    return (await this.#transport.request(withBody)).json as T;
+    await this.#transport.json({ method: "DELETE", path, headers, repeatable, signal });
   }
 
   async #items<T>(ask: Ask): Promise<readonly T[]> {
@@ -253,9 +254,7 @@ export class Admin {
     for (;;) {
       const { json, status } = await this.#transport.request({ ...ask, query });
       const { items, next } = json as { readonly items?: unknown; readonly next?: unknown };
-      if (!Array.isArray(items)) {
-        throw new RivuletError("The answer holds no list", { code: "bad_answer", status });
-      }
+      if (!Array.isArray(items)) throw badAnswer(status, "a list");
       yield* items as T[];
       if (typeof next !== "string") return;
       query.set("after", next);

@@ -1,6 +1,5 @@
 // The atomic commit: records in many topics, a group's progress and conditions, all or nothing, in one request.
 
-import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { Receipt } from "./errors.ts";
 import { recordText, type NewRecord } from "./new-record.ts";
 import type { Transport } from "./transport.ts";
@@ -67,7 +66,7 @@ export async function commit(
     method: "POST",
     path: "/v1/transactions",
     headers: {
-      [headerNames.contentType]: isLarge ? mediaTypes.lines : mediaTypes.json,
+      "content-type": isLarge ? "application/x-ndjson" : "application/json",
       ...(idempotencyKey !== undefined && conditionHeaders({ idempotencyKey })),
     },
     body: isLarge

@@ -132,19 +132,14 @@ export class Client {
     options: ConnectOptions,
     environment: Environment = defaultEnvironment,
   ) {
-    const { fetch = environment.fetch, headers = {}, token, signal, onRetry } = options;
-    const { attemptMsMax = 30_000, retryMsMax = 120_000 } = options;
+    const { fetch = environment.fetch, attemptMsMax = 30_000, retryMsMax = 120_000 } = options;
     this.#transport = new Transport(
       { ...environment, fetch },
       {
+        ...options,
         urls: String(urls)
           .split(/, *(?=http)/)
           .map(baseUrl),
-        discover: options.discover,
-        headers,
-        token,
-        signal,
-        onRetry,
         onExpired: options.onExpired ?? warnOfExpiredOnce(),
         attemptMsMax,
         retryMsMax,
@@ -191,13 +186,8 @@ export class Client {
   /** Makes the caller the only writer under the id: commits with an earlier fence are complete by now, or are refused. */
   async raiseFence(id: string, { signal }: CallOptions = {}): Promise<Fence> {
     const path = `/v1/transactions/fences/${segment(id)}`;
-    const { json } = await this.#transport.request({
-      method: "POST",
-      path,
-      repeatable: true,
-      signal,
-    });
-    return { id, epoch: (json as Fence).epoch };
+    const ask = { method: "POST", path, repeatable: true, signal } as const;
+    return { id, epoch: (await this.#transport.json<Fence>(ask)).epoch };
   }
 
   /** For many records: batches, back-pressure, flush(). */
@@ -243,12 +233,11 @@ export class Client {
   }
 
   /** @internal JSON to a route that has no method here. Unlike fetch() it leaves a node that hangs, and rejects with refusals. */
-  async ask({
+  ask({
     body,
     ...ask
   }: Omit<Ask, "body" | "headers"> & { readonly body: object }): Promise<unknown> {
-    const headers = { "content-type": "application/json" };
-    return (await this.#transport.request({ ...ask, headers, body: JSON.stringify(body) })).json;
+    return this.#transport.json(ask, body);
   }
 
   /** What has no method here (GET /v1/openapi.json lists all that a node does): one request, and the answer as it comes,

@@ -5,11 +5,12 @@
 // Promise: each record from the start on is handed out once by this consumer, in order within its partition. `cursor` is
 // behind the last record that was handed out, whatever has come ahead of it. Partitions that are made later join.
 
+import type { Topic } from "./admin.ts";
 import { pause } from "./environment.ts";
 import { RivuletError } from "./errors.ts";
 import type { ReadRecord } from "./read-record.ts";
 import { TailFollower, type ConsumeOptions } from "./tail-follower.ts";
-import { segment, type Transport } from "./transport.ts";
+import { get, topicPath, type Transport } from "./transport.ts";
 
 type Result = IteratorResult<ReadRecord, undefined>;
 const over: Result = { done: true, value: undefined };
@@ -195,10 +196,8 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   }
 
   async #askPartitions(): Promise<number> {
-    const path = `/v1/topics/${segment(this.#topic)}`;
-    const { signal } = this.#leaving;
-    const answer = await this.#transport.request({ method: "GET", path, repeatable: true, signal });
-    return (answer.json as { readonly partitions: number }).partitions;
+    const ask = get(topicPath(this.#topic), this.#leaving.signal);
+    return (await this.#transport.json<Topic>(ask)).partitions;
   }
 }
 

@@ -88,19 +88,28 @@ export class RivuletError extends Error {
   }
 }
 
+/** An answer below 400 lacks what a node's would have. */
+export function badAnswer(status: number, lacks: string, sideEffects?: SideEffects): RivuletError {
+  return new RivuletError(`Answered ${status} without ${lacks}`, {
+    code: "bad_answer",
+    status,
+    sideEffects,
+  });
+}
+
+function amended(error: ErrorFacts & Error, facts: Partial<ErrorFacts>): RivuletError {
+  return new RivuletError(error.message, { ...error, cause: error.cause, ...facts });
+}
+
 /** The same error after an earlier attempt whose outcome nobody knows. */
 export function afterUnknown(error: RivuletError): RivuletError {
   if (error.sideEffects === "unknown") return error;
-  const { message, code, status, retryable, retryAfterMs, problem, receipts, cause } = error;
-  const facts = { code, status, retryable, retryAfterMs, problem, receipts, cause };
-  return new RivuletError(message, { ...facts, sideEffects: "unknown" });
+  return amended(error, { sideEffects: "unknown" });
 }
 
 /** The same error, where a topic that is not there may be made any moment. */
 export function awaited(error: RivuletError): RivuletError {
-  const { message, code, status, problem } = error;
-  if (code !== "unknown_topic_or_partition") return error;
-  return new RivuletError(message, { code, status, problem, retryable: true });
+  return error.code === "unknown_topic_or_partition" ? amended(error, { retryable: true }) : error;
 }
 
 /** Statuses that proxies and platforms answer without a problem, and that pass. */
@@ -131,13 +140,9 @@ export function errorOfAnswer(answer: {
 }
 
 export function errorOfProblem(problem: Problem): RivuletError {
-  const { code, status, retryable, sideEffects, retryAfterMs, detail } = problem;
-  return new RivuletError(`${code}: ${detail}`, {
-    code,
-    status,
-    retryable,
-    sideEffects,
-    retryAfterMs: retryAfterMs ?? null,
+  return new RivuletError(`${problem.code}: ${problem.detail}`, {
+    ...problem,
+    receipts: null,
     problem,
   });
 }

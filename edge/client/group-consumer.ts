@@ -309,21 +309,14 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     return over;
   }
 
-  async #ask(
+  #ask(
     verb: "poll" | "heartbeat" | "leave",
     wants: Readonly<Record<string, unknown>>,
     signal?: AbortSignal,
   ): Promise<Answered> {
-    const answer = await this.#transport.request({
-      method: "POST",
-      path: this.#path + verb,
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify(wants),
-      repeatable: true,
-      signal,
-      waitMs: Number(wants["waitMs"] ?? 0),
-    });
-    return answer.json as Answered;
+    const path = this.#path + verb;
+    const waitMs = Number(wants["waitMs"] ?? 0);
+    return this.#transport.json({ method: "POST", path, repeatable: true, signal, waitMs }, wants);
   }
 }
 

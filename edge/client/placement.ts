@@ -3,9 +3,9 @@
 // Promise: the order of records given is kept while the number of partitions is asked for. Keyless records stay on one
 // partition while a batch fills, then go on to the next (as Kafka's sticky partitioner does).
 
-import { RivuletError } from "./errors.ts";
+import { badAnswer, RivuletError } from "./errors.ts";
 import { partitionForKey } from "./murmur2.ts";
-import { segment, type Transport } from "./transport.ts";
+import { get, topicPath, type Transport } from "./transport.ts";
 
 /** How old a number of partitions may be, ms: Kafka's metadata.max.age.ms. */
 const countAgeMsMax = 300_000;
@@ -83,13 +83,7 @@ async function askPartitions(
   topic: string,
   signal: AbortSignal | undefined,
 ): Promise<number> {
-  const path = `/v1/topics/${segment(topic)}`;
-  const { json, status } = await transport.request({
-    method: "GET",
-    path,
-    repeatable: true,
-    signal,
-  });
+  const { json, status } = await transport.request(get(topicPath(topic), signal));
   const { partitions, configs } = json as {
     readonly partitions?: unknown;
     readonly configs?: Record<string, string>;
@@ -100,6 +94,5 @@ async function askPartitions(
       code: "invalid_option",
     });
   if (typeof partitions === "number" && partitions > 0) return partitions;
-  const message = "The topic's description has no partitions";
-  throw new RivuletError(message, { code: "bad_answer", status });
+  throw badAnswer(status, "partitions");
 }

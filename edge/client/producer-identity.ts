@@ -5,7 +5,7 @@
 // the next batch goes under a new id, which begins at 0.
 
 import { headerNames } from "../contract/names.ts";
-import { RivuletError } from "./errors.ts";
+import { badAnswer } from "./errors.ts";
 import type { Transport } from "./transport.ts";
 
 /** Sequences are int32 and wrap from 2^31 - 1 to 0. */
@@ -29,7 +29,7 @@ export class ProducerIdentity {
     if (typeof producerId === "number" && typeof epoch === "number") {
       return new ProducerIdentity(producerId, epoch);
     }
-    throw new RivuletError("The answer holds no producer id", { code: "bad_answer", status });
+    throw badAnswer(status, "a producer id");
   }
 
   /** Headers of the partition's next batch of so many records. */
@@ -41,28 +41,5 @@ export class ProducerIdentity {
       [headerNames.producerEpoch]: String(this.#epoch),
       [headerNames.producerSequence]: String(sequence),
     };
-  }
-}
-
-/** The identity in use, shared by all partitions of a producer. */
-export class Identities {
-  readonly #transport: Transport;
-  readonly #signal: AbortSignal | undefined;
-  #current: Promise<ProducerIdentity> | null = null;
-
-  constructor(transport: Transport, signal: AbortSignal | undefined) {
-    this.#transport = transport;
-    this.#signal = signal;
-  }
-
-  /** One question at a time, however many partitions wait for it. */
-  current(): Promise<ProducerIdentity> {
-    this.#current ??= ProducerIdentity.ask(this.#transport, this.#signal);
-    return this.#current;
-  }
-
-  /** A batch failed: the next one begins anew. */
-  drop(): void {
-    this.#current = null;
   }
 }

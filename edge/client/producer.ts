@@ -12,7 +12,7 @@ import { RivuletError, type Receipt } from "./errors.ts";
 import { BatchQueue, type Batch, type Waiting } from "./batch-queue.ts";
 import { keyBytes, recordText, type NewRecord } from "./new-record.ts";
 import { TopicPlacement } from "./placement.ts";
-import { Identities } from "./producer-identity.ts";
+import { ProducerIdentity } from "./producer-identity.ts";
 import type { Transport } from "./transport.ts";
 import { newIdempotencyKey, placesOf, writeAsk, type Place } from "./writing.ts";
 
@@ -47,9 +47,10 @@ export class Producer implements AsyncDisposable {
   readonly #lanes = new Map<string, BatchQueue>();
   /** By topic; only where the client places records. */
   readonly #placements = new Map<string, TopicPlacement>();
-  readonly #identities: Identities;
+  /** Shared by all partitions; dropped when a batch fails. */
+  #identity: Promise<ProducerIdentity> | null = null;
   #bufferedBytes = 0;
-  #roomWaiters: (() => void)[] = [];
+  readonly #roomWaiters: (() => void)[] = [];
   /** The first failure since the last flush, if any. Shared by the flushes that are under way. */
   #failure: unknown[] = [];
   #closed = false;
@@ -58,7 +59,6 @@ export class Producer implements AsyncDisposable {
     this.#transport = transport;
     this.#options = options;
     this.#bufferBytesMax = options.bufferBytesMax ?? 16 * 1024 * 1024;
-    this.#identities = new Identities(transport, options.signal);
   }
 
   /** Bytes that wait for their receipts. */
@@ -138,10 +138,7 @@ export class Producer implements AsyncDisposable {
 
   #release(bytes: number): void {
     this.#bufferedBytes -= bytes;
-    if (!this.#hasRoom()) return;
-    const waiters = this.#roomWaiters;
-    this.#roomWaiters = [];
-    for (const tell of waiters) tell();
+    if (this.#hasRoom()) for (const tell of this.#roomWaiters.splice(0)) tell();
   }
 
   #hasRoom(): boolean {
@@ -194,15 +191,19 @@ export class Producer implements AsyncDisposable {
     try {
       const identity =
         idempotence === "producer"
-          ? (await this.#identities.current()).headers(to.name, count)
+          ? (await this.#identify()).headers(to.name, count)
           : { [headerNames.idempotencyKey]: newIdempotencyKey(this.#transport.environment) };
       const headers = coded === null ? identity : { ...identity, "content-encoding": "gzip" };
       const ask = writeAsk({ topic, partition, body, headers, acks, signal });
       return placesOf(await this.#transport.request(ask), count);
     } catch (thrown) {
-      this.#identities.drop();
+      this.#identity = null;
       throw thrown;
     }
+  }
+
+  #identify(): Promise<ProducerIdentity> {
+    return (this.#identity ??= ProducerIdentity.ask(this.#transport, this.#options.signal));
   }
 }
 

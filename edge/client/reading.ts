@@ -2,10 +2,10 @@
 
 import { headerNames } from "../contract/names.ts";
 import { isDate } from "./built-ins.ts";
-import { RivuletError } from "./errors.ts";
+import { badAnswer, RivuletError } from "./errors.ts";
 import { queryOf } from "./query.ts";
 import { ReadRecord, type RecordJson } from "./read-record.ts";
-import { segment, type Answer, type Ask } from "./transport.ts";
+import { get, topicPath, type Answer, type Ask } from "./transport.ts";
 
 /** Where reading begins. An offset is of one partition; `last` counts back in each. */
 export type Start =
@@ -113,27 +113,19 @@ export function readAsk(
   if (maxRecords !== undefined) query.set("maxRecords", String(maxRecords));
   if (maxBytes !== undefined) query.set("maxBytes", String(maxBytes));
   if (waitMs > 0) query.set("waitMs", String(waitMs));
-  const path = `/v1/topics/${segment(topic)}/records`;
-  const headers: Record<string, string> = consistency
-    ? { [headerNames.consistency]: consistency }
-    : {};
   return {
-    method: "GET",
-    path,
-    query,
-    headers,
-    repeatable: true,
+    ...get(`${topicPath(topic)}/records`, signal, query),
+    headers: consistency ? { [headerNames.consistency]: consistency } : {},
     hedgeable: !waitMs,
-    signal,
     waitMs,
   };
 }
 
 /** Throws RivuletError `bad_answer` when it is no page. */
-export function pageOf({ json, headers }: Answer): Page {
+export function pageOf({ status, json, headers }: Answer): Page {
   const page = json as Omit<Page, "records"> & { readonly records: readonly RecordJson[] };
   if (!Array.isArray(page.records) || typeof page.cursor !== "string") {
-    throw new RivuletError("The answer to a read holds no records", { code: "bad_answer" });
+    throw badAnswer(status, "records");
   }
   const records = page.records.map((record) => new ReadRecord(record));
   const age = headers.get(headerNames.ageMs);

@@ -11,7 +11,7 @@
 
 import type { RivuletError } from "./errors.ts";
 
-export const backOff = { baseMs: 100, maxMs: 5_000 } as const;
+const backOff = { baseMs: 100, maxMs: 5_000 } as const;
 
 export interface Failure {
   readonly error: RivuletError;

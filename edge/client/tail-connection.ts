@@ -5,7 +5,7 @@
 
 import { tailTimes } from "../contract/names.ts";
 import type { Environment } from "./environment.ts";
-import { RivuletError } from "./errors.ts";
+import { badAnswer, RivuletError } from "./errors.ts";
 import { EventParser, type ServerEvent } from "./event-parser.ts";
 import type { Ask, OpenAnswer, Transport } from "./transport.ts";
 
@@ -17,7 +17,8 @@ export class TailConnection {
   readonly #answer: OpenAnswer;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
   readonly #parser = new EventParser();
-  #heard = 0;
+  /** Pieces that have come; the first is the node's greeting. */
+  heard = 0;
 
   private constructor(environment: Environment, answer: OpenAnswer, body: ReadableStream) {
     this.#environment = environment;
@@ -27,22 +28,13 @@ export class TailConnection {
 
   static async open(transport: Transport, ask: Ask): Promise<TailConnection> {
     const answer = await transport.open(ask);
-    const { body, headers } = answer.response;
+    const { body, headers, status } = answer.response;
     const type = headers.get("content-type") ?? "";
     if (body !== null && type.startsWith("text/event-stream")) {
       return new TailConnection(transport.environment, answer, body);
     }
     answer.close();
-    const { status } = answer.response;
-    throw new RivuletError(`The tail answered ${status} without events`, {
-      code: "bad_answer",
-      status,
-    });
-  }
-
-  /** Pieces that have come; the first is the node's greeting. */
-  get heard(): number {
-    return this.#heard;
+    throw badAnswer(status, "events");
   }
 
   /** The next events, perhaps none of them complete. Rejects with RivuletError when the connection is over. */
@@ -55,7 +47,7 @@ export class TailConnection {
     try {
       const { done, value } = await this.#reader.read();
       if (!done) {
-        this.#heard++;
+        this.heard++;
         return this.#parser.push(value);
       }
     } catch (thrown) {

@@ -16,7 +16,7 @@ import type { ServerEvent } from "./event-parser.ts";
 import { ReadRecord, type RecordJson } from "./read-record.ts";
 import { startQuery, type Showing, type Start } from "./reading.ts";
 import { TailConnection } from "./tail-connection.ts";
-import { segment, type Transport } from "./transport.ts";
+import { get, topicPath, type Transport } from "./transport.ts";
 
 export interface Gap {
   readonly partition: number;
@@ -152,13 +152,10 @@ export class TailFollower {
     const from = this.#isAwaited ? "earliest" : (this.#options.from ?? "latest");
     const last = this.#events.findLast(({ id }) => id !== "")?.id ?? this.cursor;
     const start = last === null ? from : { cursor: last };
+    const query = startQuery(start, this.#options);
     return TailConnection.open(this.#transport, {
-      method: "GET",
-      path: `/v1/topics/${segment(this.#topic)}/tail`,
-      query: startQuery(start, this.#options),
+      ...get(`${topicPath(this.#topic)}/tail`, this.#life.signal, query),
       headers: { accept: "text/event-stream" },
-      repeatable: true,
-      signal: this.#life.signal,
     });
   }
 

@@ -12,7 +12,7 @@ import { headerNames } from "../contract/names.ts";
 import { Attempt, connectionFailed, isUntrusted, LinkedSignal } from "./attempt.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { pause, type Environment } from "./environment.ts";
-import { afterUnknown, errorOfAnswer, RivuletError } from "./errors.ts";
+import { afterUnknown, badAnswer, errorOfAnswer, RivuletError } from "./errors.ts";
 import { hedged } from "./hedging.ts";
 import { Nodes, type Node } from "./nodes.ts";
 import { Sessions } from "./sessions.ts";
@@ -22,15 +22,15 @@ import type { TokenSource } from "./tokens.ts";
 
 export interface TransportOptions {
   readonly urls: readonly string[];
-  readonly discover: boolean | undefined;
-  readonly token: string | TokenSource | undefined;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly signal: AbortSignal | undefined;
+  readonly discover?: boolean;
+  readonly token?: string | TokenSource;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal;
   /** Time for one attempt, ms, beside what the node was asked to wait. */
   readonly attemptMsMax: number;
   /** Time for all attempts of one request, ms. */
   readonly retryMsMax: number;
-  readonly onRetry: ((error: RivuletError, delayMs: number) => void) | undefined;
+  readonly onRetry?: (error: RivuletError, delayMs: number) => void;
   readonly onExpired: (count: number, topics: readonly string[]) => void;
 }
 
@@ -118,6 +118,13 @@ export class Transport {
     }
   }
 
+  /** As request(), with JSON both ways. `T` is the caller's word. */
+  async json<T>(ask: Ask, body?: object): Promise<T> {
+    const headers = { "content-type": "application/json" };
+    return (await this.request(body ? { ...ask, headers, body: JSON.stringify(body) } : ask))
+      .json as T;
+  }
+
   /** Never throws: the records are written, and a caller who heard otherwise would send them again. */
   #tellExpired(count: number, { topics = [] }: Ask): void {
     try {
@@ -152,7 +159,7 @@ export class Transport {
       try {
         return await this.#fetch(ask, node, signal);
       } catch (thrown) {
-        if (thrown instanceof RivuletError || isAborted(signal)) throw thrown;
+        if (thrown instanceof RivuletError || signal?.aborted) throw thrown;
         const failure = connectionFailed(thrown, `${ask.method} ${node.url}${ask.path}`);
         this.#failed(node, failure);
         const isSafe = failure.sideEffects === "none" || ask.repeatable;
@@ -197,8 +204,8 @@ export class Transport {
     this.#underWay++;
     try {
       const answer = await answerOf(await this.#fetch(ask, node, attempt.signal));
-      const judged = ask.judge?.(answer) ?? null;
-      if (judged !== null) throw judged;
+      const judged = ask.judge?.(answer);
+      if (judged) throw judged;
       return answer;
     } catch (thrown) {
       throw this.#failed(node, attempt.failure(thrown, { ask, url: node.url }));
@@ -250,7 +257,7 @@ export class Transport {
 
   /** After a 401 nothing was done: it is sent once more if there is another token. */
   async #fetch(ask: Ask, node: Node, signal: AbortSignal | undefined): Promise<Response> {
-    if (isAborted(signal)) throw signal?.reason;
+    if (signal?.aborted) throw signal.reason;
     const { token } = this.#options;
     if (typeof token !== "function") return await this.#send(ask, node, { signal, bearer: token });
     const bearer = await unlessAborted(token(), signal);
@@ -275,13 +282,13 @@ export class Transport {
     Object.assign(headers, ask.headers);
     if (bearer !== undefined) headers["authorization"] = `Bearer ${bearer}`;
     const query = ask.query === undefined || ask.query.size === 0 ? "" : `?${ask.query}`;
-    const init: RequestInit = { method: ask.method, signal: signal ?? null };
-    if (ask.body !== undefined) init.body = ask.body as BodyInit;
+    const init = { method: ask.method, signal, headers, body: ask.body as BodyInit };
     const sentAt = this.environment.monotonic();
-    const response = await fetchAtLeader(this.environment.fetch, node.url + ask.path + query, {
-      ...init,
-      headers,
-    }).catch((thrown: unknown) => {
+    const response = await fetchAtLeader(
+      this.environment.fetch,
+      node.url + ask.path + query,
+      init,
+    ).catch((thrown: unknown) => {
       throw unsendable(headers) ?? thrown;
     });
     this.#wasAnswered = true;
@@ -318,9 +325,10 @@ function unlessAborted(token: string | Promise<string>, signal?: AbortSignal): P
   }).finally(() => link.release());
 }
 
-const get = (path: string): Ask => ({ method: "GET", path, repeatable: true });
-
-const isAborted = (signal: AbortSignal | undefined): boolean => signal?.aborted === true;
+/** A GET, which may always be sent again. */
+export function get(path: string, signal?: AbortSignal, query?: URLSearchParams): Ask {
+  return { method: "GET", path, query, repeatable: true, signal };
+}
 
 const isLong = ({ body }: Ask): boolean => (body?.length ?? 0) > 65_536;
 
@@ -331,11 +339,7 @@ async function answerOf(response: Response): Promise<Answer> {
   const json = parsed(text);
   if (status >= 400) throw errorOfAnswer({ status, headers, json });
   if (json !== undefined) return { status, headers, json };
-  throw new RivuletError(`Answered ${status} without JSON: is a Rivulet node there?`, {
-    code: "bad_answer",
-    status,
-    sideEffects: "unknown",
-  });
+  throw badAnswer(status, "JSON: is a Rivulet node there?", "unknown");
 }
 
 function parsed(text: string): unknown {
@@ -348,3 +352,5 @@ function parsed(text: string): unknown {
 
 /** A name as one segment of a path. */
 export const segment = (name: string): string => encodeURIComponent(name);
+
+export const topicPath = (name: string): string => `/v1/topics/${segment(name)}`;

@@ -1,10 +1,10 @@
 // One write request: its body, its headers, and what became of each record.
 
-import { headerNames, mediaTypes } from "../contract/names.ts";
+import { headerNames } from "../contract/names.ts";
 import type { Environment } from "./environment.ts";
-import { errorOfProblem, isProblem, RivuletError, type Receipt } from "./errors.ts";
+import { badAnswer, errorOfProblem, isProblem, RivuletError, type Receipt } from "./errors.ts";
 import { queryOf } from "./query.ts";
-import { segment, type Answer, type Ask } from "./transport.ts";
+import { topicPath, type Answer, type Ask } from "./transport.ts";
 
 /** "all" (default): committed. "all-regions": also in every region that has a replica. "1": durable on the leader. */
 export type Acks = "all" | "all-regions" | "1";
@@ -28,8 +28,8 @@ export function writeAsk(parts: WriteParts): Ask {
   const place = partition === null ? "" : `/partitions/${partition}`;
   return {
     method: "POST",
-    path: `/v1/topics/${segment(topic)}${place}/records`,
-    headers: { [headerNames.contentType]: mediaTypes.json, ...headers },
+    path: `${topicPath(topic)}${place}/records`,
+    headers: { "content-type": "application/json", ...headers },
     body,
     repeatable: true,
     topics: [topic],
@@ -108,11 +108,7 @@ export type Place = Receipt | RivuletError;
 export function placesOf({ status, json }: Answer, count: number): readonly Place[] {
   const { receipts } = json as { readonly receipts?: unknown };
   if (Array.isArray(receipts) && receipts.length === count) return receipts.map(placeOf);
-  throw new RivuletError(`Answered ${status} without a receipt for each of ${count} records`, {
-    code: "bad_answer",
-    status,
-    sideEffects: "unknown",
-  });
+  throw badAnswer(status, `a receipt for each of ${count} records`, "unknown");
 }
 
 function placeOf(place: unknown): Place {
