@@ -22,6 +22,7 @@ import { Group } from "./group.ts";
 import { defaultEnvironment, type Environment, type Fetch } from "./environment.ts";
 import { RivuletError, type Receipt } from "./errors.ts";
 import { recordText, type NewRecord } from "./new-record.ts";
+import { refuseUnknown } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
 import {
   pageOf,
@@ -132,6 +133,17 @@ export class Client {
     options: ConnectOptions,
     environment: Environment = defaultEnvironment,
   ) {
+    refuseUnknown(options, [
+      "token",
+      "discover",
+      "fetch",
+      "headers",
+      "signal",
+      "attemptMsMax",
+      "retryMsMax",
+      "onRetry",
+      "onExpired",
+    ]);
     const { fetch = environment.fetch, attemptMsMax = 30_000, retryMsMax = 120_000 } = options;
     this.#transport = new Transport(
       { ...environment, fetch },
@@ -161,6 +173,14 @@ export class Client {
     records: NewRecord | readonly NewRecord[],
     options: SendOptions = {},
   ): Promise<Receipt | readonly Receipt[]> {
+    refuseUnknown(options, [
+      "partition",
+      "expectedOffset",
+      "fence",
+      "idempotencyKey",
+      "acks",
+      "signal",
+    ]);
     const list = (Array.isArray(records) ? records : [records]) as readonly NewRecord[];
     const { partition, acks, signal } = options;
     const { idempotencyKey = newIdempotencyKey(this.#transport.environment) } = options;
@@ -223,9 +243,9 @@ export class Client {
   /** One record's value as it is stored; null: a tombstone. One attempt; rejects with `record_not_found` or `offset_out_of_range`. */
   async readValue(
     topic: string,
-    { partition, offset, ...options }: Pick<Receipt, "partition" | "offset"> & CallOptions,
+    { partition, offset, signal }: Pick<Receipt, "partition" | "offset"> & CallOptions,
   ): Promise<Uint8Array | null> {
-    const ask = readAsk(topic, { ...options, from: { offset }, partitions: [partition] });
+    const ask = readAsk(topic, { signal, from: { offset }, partitions: [partition] });
     ask.query?.set("as", "raw");
     const answer = await this.#transport.open(ask);
     const bytes = await answer.response.arrayBuffer().finally(() => answer.close());

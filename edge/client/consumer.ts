@@ -8,7 +8,9 @@
 import type { Topic } from "./admin.ts";
 import { pause } from "./environment.ts";
 import { RivuletError } from "./errors.ts";
+import { refuseUnknown } from "./options.ts";
 import type { ReadRecord } from "./read-record.ts";
+import { readerOptions } from "./reading.ts";
 import { TailFollower, type ConsumeOptions } from "./tail-follower.ts";
 import { get, topicPath, type Transport } from "./transport.ts";
 
@@ -47,6 +49,7 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   #turn: Promise<unknown> = Promise.resolve();
 
   constructor(transport: Transport, topic: string, options: ConsumeOptions) {
+    refuseUnknown(options, [...readerOptions, "partitions", "where", "onGap"]);
     this.#transport = transport;
     this.#topic = topic;
     this.#options = options;

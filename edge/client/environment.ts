@@ -27,7 +27,8 @@ export const defaultEnvironment: Environment = {
   random: () => Math.random(),
   randomBytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   setTimer(delayMs, fn) {
-    const handle = setTimeout(fn, delayMs);
+    // A longer delay, Infinity too, would fire at once.
+    const handle = setTimeout(fn, Math.min(delayMs, 2 ** 31 - 1));
     return () => clearTimeout(handle);
   },
   defer: (fn) => queueMicrotask(fn),

@@ -16,7 +16,7 @@ export const clientCodes = {
   closed: "The producer was closed",
   gap: "Retention has passed the position: records are missing",
   invalid_record: "The record cannot be written as it is",
-  invalid_option: "An option of the call, or of connect(), has no such value",
+  invalid_option: "An option of the call, or of connect(), is unknown or has no such value",
 } as const;
 
 /** What a node says of a refusal; a code may bring members of its own, such as currentOffset. */
@@ -101,25 +101,18 @@ function amended(error: ErrorFacts & Error, facts: Partial<ErrorFacts>): Rivulet
   return new RivuletError(error.message, { ...error, cause: error.cause, ...facts });
 }
 
-/** The same error after an earlier attempt whose outcome nobody knows. */
+/** The same error after an earlier attempt whose outcome nobody knows: that may have written any of the records. */
 export function afterUnknown(error: RivuletError): RivuletError {
-  if (error.sideEffects === "unknown") return error;
-  return amended(error, { sideEffects: "unknown" });
+  const receipts = error.receipts?.map((one) =>
+    one instanceof RivuletError ? afterUnknown(one) : one,
+  );
+  return amended(error, { sideEffects: "unknown", receipts });
 }
 
 /** The same error, where a topic that is not there may be made any moment. */
 export function awaited(error: RivuletError): RivuletError {
   return error.code === "unknown_topic_or_partition" ? amended(error, { retryable: true }) : error;
 }
-
-/** Statuses that proxies and platforms answer without a problem, and that pass. */
-const passing: Readonly<Record<number, SideEffects>> = {
-  408: "unknown",
-  429: "none",
-  502: "unknown",
-  503: "unknown",
-  504: "unknown",
-};
 
 /** The error of an answer of 400 and above. */
 export function errorOfAnswer(answer: {
@@ -129,12 +122,12 @@ export function errorOfAnswer(answer: {
 }): RivuletError {
   const { status, headers, json } = answer;
   if (isProblem(json)) return errorOfProblem(json);
-  const sideEffects = passing[status] ?? (status < 500 ? "none" : "unknown");
   return new RivuletError(`Answered ${status} by something that is no Rivulet node`, {
     code: "bad_answer",
     status,
-    retryable: status in passing,
-    sideEffects,
+    // From 502 on a gateway has not reached the node; Cloudflare says so with 520 to 530.
+    retryable: status === 408 || status === 429 || status >= 502,
+    sideEffects: status === 408 || status >= 500 ? "unknown" : "none",
     retryAfterMs: retryAfter(headers),
   });
 }

@@ -246,6 +246,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     if (!(thrown instanceof RivuletError)) throw thrown;
     // Its topics are not there yet, so all that they will hold is new.
     const isAwaited = thrown.code === "unknown_topic_or_partition" && this.#beatAt === 0;
+    if (isAwaited && this.#idleIn <= 0) return this.stop();
     if (isAwaited && this.#wants.from === "latest") this.#wants.from = "earliest";
     const failed = { before: this.#failures++, repeatable: true };
     // A deleted input fails one commit. To wait for a topic of the output would run the handler again and again.

@@ -4,6 +4,8 @@ import { encode, type Encoded } from "./atomic.ts";
 import { GroupConsumer, type GroupOptions, type GroupTopics } from "./group-consumer.ts";
 import type { GroupRecord } from "./group-record.ts";
 import type { NewRecord } from "./new-record.ts";
+import { refuseUnknown } from "./options.ts";
+import { readerOptions } from "./reading.ts";
 import type { Transport } from "./transport.ts";
 
 /** What a handler writes exactly once. */
@@ -45,6 +47,15 @@ export class Group {
     first: Options | Handler = {},
     options: Options = {},
   ): GroupConsumer | Promise<void> {
+    refuseUnknown(typeof first === "function" ? options : first, [
+      ...readerOptions,
+      "idleMs",
+      "sessionTimeoutMs",
+      "workMsMax",
+      "maxRecords",
+      "onGap",
+      "exactlyOnce",
+    ]);
     const of = { group: this.#name, topics };
     if (typeof first === "function")
       return handleEach(new GroupConsumer(this.#transport, of, options), first, options);

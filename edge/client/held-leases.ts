@@ -41,8 +41,8 @@ export class LeasedRecord extends GroupRecord {
   }
 
   /** Another try would not help: when the handler returns, the record goes to the group's dead-letter topic. */
-  reject(reason = "Rejected by its handler"): void {
-    this.#rejection = reason;
+  reject(reason: unknown = "Rejected by its handler"): void {
+    this.#rejection = String(reason);
   }
 
   /** @internal */

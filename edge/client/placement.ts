@@ -3,8 +3,9 @@
 // Promise: the order of records given is kept while the number of partitions is asked for. Keyless records stay on one
 // partition while a batch fills, then go on to the next (as Kafka's sticky partitioner does).
 
-import { badAnswer, RivuletError } from "./errors.ts";
+import { badAnswer } from "./errors.ts";
 import { partitionForKey } from "./murmur2.ts";
+import { refuseOption } from "./options.ts";
 import { get, topicPath, type Transport } from "./transport.ts";
 
 /** How old a number of partitions may be, ms: Kafka's metadata.max.age.ms. */
@@ -89,10 +90,7 @@ async function askPartitions(
     readonly configs?: Record<string, string>;
   };
   // The encoded key chooses the partition, and only the node has it.
-  if (configs?.["key.schema.subject"])
-    throw new RivuletError('key.schema.subject needs idempotence "key"', {
-      code: "invalid_option",
-    });
+  if (configs?.["key.schema.subject"]) refuseOption('key.schema.subject needs idempotence "key"');
   if (typeof partitions === "number" && partitions > 0) return partitions;
   throw badAnswer(status, "partitions");
 }

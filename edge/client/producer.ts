@@ -11,6 +11,7 @@ import { gzipped } from "./compression.ts";
 import { RivuletError, type Receipt } from "./errors.ts";
 import { BatchQueue, type Batch, type Waiting } from "./batch-queue.ts";
 import { keyBytes, recordText, type NewRecord } from "./new-record.ts";
+import { refuseUnknown } from "./options.ts";
 import { TopicPlacement } from "./placement.ts";
 import { ProducerIdentity } from "./producer-identity.ts";
 import type { Transport } from "./transport.ts";
@@ -56,6 +57,16 @@ export class Producer implements AsyncDisposable {
   #closed = false;
 
   constructor(transport: Transport, options: ProducerOptions) {
+    refuseUnknown(options, [
+      "lingerMs",
+      "maxBytes",
+      "maxCount",
+      "bufferBytesMax",
+      "idempotence",
+      "compression",
+      "acks",
+      "signal",
+    ]);
     this.#transport = transport;
     this.#options = options;
     this.#bufferBytesMax = options.bufferBytesMax ?? 16 * 1024 * 1024;
@@ -67,14 +78,15 @@ export class Producer implements AsyncDisposable {
   }
 
   /** Resolves when the record is committed. Rejects with RivuletError or the reason of an abort; need not be awaited.
-   *  */
-  send(topic: string, record: NewRecord): Promise<Receipt> {
+   *  Unlike the client's send(), it takes no options. */
+  send(topic: string, record: NewRecord, options: Record<string, never> = {}): Promise<Receipt> {
     const sent = new Promise<Receipt>((resolve, reject) => {
       const fail = (error: unknown): void => {
         this.#failure[0] ??= error;
         reject(error);
       };
       try {
+        refuseUnknown(options, []);
         const bytes = this.#admit(record);
         const release = (): void => this.#release(bytes.length);
         this.#enqueue(topic, record, {

@@ -1,8 +1,9 @@
 // Reading a page: where it starts, and what comes back.
 
-import { headerNames } from "../contract/names.ts";
+import { consistencyPattern, headerNames } from "../contract/names.ts";
 import { isDate } from "./built-ins.ts";
-import { badAnswer, RivuletError } from "./errors.ts";
+import { badAnswer } from "./errors.ts";
+import { refuseOption, refuseUnknown } from "./options.ts";
 import { queryOf } from "./query.ts";
 import { ReadRecord, type RecordJson } from "./read-record.ts";
 import { get, topicPath, type Answer, type Ask } from "./transport.ts";
@@ -26,6 +27,9 @@ export interface Showing {
   /** Only these members of JSON values, cut out at the node: `["id", "address.city"]`. */
   readonly fields?: readonly string[] | undefined;
 }
+
+/** Options that reads, tails and groups all have. */
+export const readerOptions = ["from", "isolation", "schema", "fields", "signal"] as const;
 
 export interface ReadOptions extends Showing {
   /** Default: earliest. */
@@ -86,10 +90,7 @@ export function startQuery(
   options: Pick<ReadOptions, "schema" | "fields" | "partitions" | "where" | "isolation">,
 ): URLSearchParams {
   const { partitions, where, isolation } = options;
-  if (partitions?.length === 0) {
-    const message = "Cannot read: partitions is an empty list; leave it out for all";
-    throw new RivuletError(message, { code: "invalid_option" });
-  }
+  if (partitions?.length === 0) refuseOption("partitions is an empty list; leave it out for all");
   return queryOf({
     // The node refuses a bare number or Date; spread, it would vanish.
     ...(typeof from !== "object" || isDate(from) ? { from } : from),
@@ -109,6 +110,20 @@ export function readAsk(
   options: Omit<ReadOptions, "from"> & { readonly from?: Place },
 ): Ask {
   const { from = "earliest", signal, maxRecords, maxBytes, consistency, waitMs = 0 } = options;
+  refuseUnknown(options, [
+    ...readerOptions,
+    "partitions",
+    "where",
+    "consistency",
+    "maxRecords",
+    "maxBytes",
+    "waitMs",
+  ]);
+  if (consistency && !consistencyPattern.test(consistency))
+    refuseOption(
+      "consistency must be one of local, bounded=5s (whole s, m or h), leader, linearizable",
+      consistency,
+    );
   const query = startQuery(from, options);
   if (maxRecords !== undefined) query.set("maxRecords", String(maxRecords));
   if (maxBytes !== undefined) query.set("maxBytes", String(maxBytes));

@@ -15,6 +15,7 @@ import { pause, type Environment } from "./environment.ts";
 import { afterUnknown, badAnswer, errorOfAnswer, RivuletError } from "./errors.ts";
 import { hedged } from "./hedging.ts";
 import { Nodes, type Node } from "./nodes.ts";
+import { refuseOption } from "./options.ts";
 import { Sessions } from "./sessions.ts";
 import { retryDelay, type Failure } from "./retry.ts";
 import { fetchAtLeader } from "./redirect.ts";
@@ -106,8 +107,8 @@ export class Transport {
         } catch (thrown) {
           if (!(thrown instanceof RivuletError)) throw thrown;
           if (thrown.code === "attempt_timed_out" && isLong(ask)) patience *= 2;
-          unknown ||= thrown.sideEffects === "unknown";
-          const error = unknown ? afterUnknown(thrown) : thrown;
+          const error: RivuletError = unknown ? afterUnknown(thrown) : thrown;
+          unknown = error.sideEffects === "unknown";
           const delayMs = this.delayAfter(error, { before, repeatable: ask.repeatable });
           if (delayMs === null || this.environment.monotonic() + delayMs > until) throw error;
           await pause(this.environment, delayMs, link.signal);
@@ -289,7 +290,8 @@ export class Transport {
       node.url + ask.path + query,
       init,
     ).catch((thrown: unknown) => {
-      throw unsendable(headers) ?? thrown;
+      refuseUnsendable(headers);
+      throw thrown;
     });
     this.#wasAnswered = true;
     this.#sessions.heard(ask, response);
@@ -300,19 +302,17 @@ export class Transport {
   }
 }
 
-/** The header that no fetch sends: trying again would change nothing. null: it was something else. */
-function unsendable(headers: Readonly<Record<string, string>>): RivuletError | null {
+/** Throws for a header that no fetch sends: trying again would change nothing. */
+function refuseUnsendable(headers: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(headers)) {
     try {
       new Headers().set(name, value);
     } catch {
       // The platform's error is left out: it quotes the value.
       const option = name === "authorization" ? "token" : `headers: "${name}"`;
-      const message = `Cannot send ${option}: a header holds no such characters`;
-      return new RivuletError(message, { code: "invalid_option" });
+      refuseOption(`Cannot send ${option}: a header holds no such characters`);
     }
   }
-  return null;
 }
 
 /** A token source that hangs must not outlast the attempt. */
@@ -350,7 +350,8 @@ function parsed(text: string): unknown {
   }
 }
 
-/** A name as one segment of a path. */
-export const segment = (name: string): string => encodeURIComponent(name);
+/** A name as one segment of a path. A variable that is not set must not make a topic "undefined". */
+export const segment = (name: string): string =>
+  encodeURIComponent(name ?? refuseOption(`The name must be text, got ${String(name)}`));
 
 export const topicPath = (name: string): string => `/v1/topics/${segment(name)}`;

@@ -3,6 +3,7 @@
 import { headerNames } from "../contract/names.ts";
 import type { Environment } from "./environment.ts";
 import { badAnswer, errorOfProblem, isProblem, RivuletError, type Receipt } from "./errors.ts";
+import { refuseOption } from "./options.ts";
 import { queryOf } from "./query.ts";
 import { topicPath, type Answer, type Ask } from "./transport.ts";
 
@@ -24,7 +25,7 @@ export interface WriteParts {
 export function writeAsk(parts: WriteParts): Ask {
   const { topic, partition, body, headers, acks, signal } = parts;
   if (!/^(all|all-regions|1)$/.test(acks ?? "all"))
-    refuse('acks must be "all", "all-regions" or "1"', acks);
+    refuseOption('acks must be "all", "all-regions" or "1"', acks);
   const place = partition === null ? "" : `/partitions/${partition}`;
   return {
     method: "POST",
@@ -47,21 +48,20 @@ export interface Conditions {
   readonly idempotencyKey: string;
 }
 
-/** What a write's options ask for, as headers. Throws RivuletError `invalid_option` in the options' own names, which the
- *  node does not know. */
+/** What a write's options ask for, as headers. Throws RivuletError `invalid_option`. */
 export function conditionHeaders(options: Conditions): Record<string, string> {
   const { partition, expectedOffset, fence, idempotencyKey } = options;
   if (!/^[!-~]{1,255}$/.test(idempotencyKey)) {
-    refuse("idempotencyKey must be 1 to 255 visible ASCII characters", idempotencyKey);
+    refuseOption("idempotencyKey must be 1 to 255 visible ASCII characters", idempotencyKey);
   }
   const headers: Record<string, string> = { [headerNames.idempotencyKey]: idempotencyKey };
   const wants = (name: string): void => {
-    if (partition === undefined) refuse(`${name} is of one partition: name it as well`, undefined);
+    if (partition === undefined) refuseOption(`${name} is of one partition: name it as well`);
   };
   if (expectedOffset !== undefined) {
     wants("expectedOffset");
     if (!(Number.isSafeInteger(expectedOffset) && expectedOffset >= 0)) {
-      refuse("expectedOffset must be an offset, 0 or above", expectedOffset);
+      refuseOption("expectedOffset must be an offset, 0 or above", expectedOffset);
     }
     headers[headerNames.expectedOffset] = String(expectedOffset);
   }
@@ -75,12 +75,7 @@ export function conditionHeaders(options: Conditions): Record<string, string> {
 /** The token, if it is one; `option` is what it was given as. */
 export function fenceToken(option: string, token: string): string {
   if (/^[!-~]{1,64}$/.test(token)) return token;
-  return refuse(`${option} must be 1 to 64 visible ASCII characters`, token);
-}
-
-function refuse(why: string, found: unknown): never {
-  const got = found === undefined ? "" : `, got ${JSON.stringify(found)}`;
-  throw new RivuletError(`Cannot write: ${why}${got}`, { code: "invalid_option" });
+  return refuseOption(`${option} must be 1 to 64 visible ASCII characters`, token);
 }
 
 /** Once: whoever copies an old log would have a line for each batch. */

@@ -34,6 +34,9 @@ export const headerNames = {
   logStartOffset: "rivulet-log-start-offset",
 } as const;
 
+/** The values of Rivulet-Consistency. */
+export const consistencyPattern = /^(local|leader|linearizable|bounded=[1-9][0-9]{0,5}[smh])$/;
+
 /** Every header that begins so is Rivulet's own: one that a route does not know is refused. */
 export const ownHeaderPrefix = "rivulet-";
 

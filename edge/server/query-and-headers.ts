@@ -6,7 +6,7 @@
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import { sessionSchema } from "../contract/session.ts";
-import { headerNames, ownHeaderPrefix } from "../contract/names.ts";
+import { consistencyPattern, headerNames, ownHeaderPrefix } from "../contract/names.ts";
 import type { Field, Fields, Route } from "./route.ts";
 import { clipped, faultsOf, unknownName } from "./validate.ts";
 import type { HeaderTable } from "../http/message.ts";
@@ -23,7 +23,7 @@ export const commonHeaders = {
   [headerNames.consistency]: {
     schema: {
       type: "string",
-      pattern: "^(local|leader|linearizable|bounded=[1-9][0-9]{0,5}[smh])$",
+      pattern: consistencyPattern.source,
       description:
         "How fresh a read must be. leader (the default): as the partition's leader has it. linearizable: as it has it after a majority has confirmed that it leads. local: as the node that was asked has it, which may lag behind. bounded=5s (or 2m, 1h): local if that is no older, else linearizable.",
     },

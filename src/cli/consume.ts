@@ -207,7 +207,7 @@ async function readToEnd(client: Client, { call, printer, told }: Reading): Prom
   const wanted = {
     where,
     isolation: isolationOf(call),
-    // The node refuses a level that it does not know.
+    // The client refuses a level that it does not know.
     consistency: (call.options.consistency ?? undefined) as ReadOptions["consistency"],
     schema: decodes(call),
     maxRecords: pageRecords,

@@ -136,6 +136,11 @@ describe("group().consume()", () => {
     await consumer.return();
   });
 
+  test("is idle also while its topic is not there", async () => {
+    const consumer = client.group("idle").consume("never-made", { idleMs: 0 });
+    expect((await consumer.next()).done).toBe(true);
+  });
+
   test("two share the partitions, and together have each record once", async () => {
     const topic = await topicOf(200, 4);
     const seen: GroupRecord[] = [];

@@ -113,3 +113,10 @@ test("a worker that has waited for its topic begins at the first record", async 
   await inVirtualTime(() => lease({ ask } as unknown as Client, options, () => undefined));
   expect(starts).toEqual(["latest", "earliest"]);
 });
+
+test("a record that is rejected with an Error is settled", async () => {
+  const worked = await inVirtualTime(() =>
+    leaseOnce(farNode(1), queue, (record) => record.reject(new Error("bad"))),
+  );
+  expect(worked).toEqual({ acknowledged: 0, failed: 1, lost: 0 });
+});

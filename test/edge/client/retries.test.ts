@@ -51,6 +51,12 @@ describe("what is sent again", () => {
       write: true,
       create: false,
     },
+    {
+      name: "Cloudflare's 521",
+      first: new Response("", { status: 521 }),
+      write: true,
+      create: false,
+    },
     { name: "a proxy's 429", first: new Response("", { status: 429 }), write: true, create: true },
     { name: "a 200 that is no JSON", first: new Response("<html>"), write: false, create: false },
   ];
@@ -94,6 +100,15 @@ describe("what is sent again", () => {
     expect(failure.sideEffects).toBe("unknown");
     expect(failure.receipts?.[0]).toMatchObject({ offset: 1 });
     expect(failure.receipts?.[1]).toMatchObject({ code: "message_too_large", sideEffects: "none" });
+  });
+
+  test("a record that an earlier attempt may have written is not told as unwritten", async () => {
+    const error = { ...overloaded, retryable: false, title: "", detail: "" };
+    const part = json(207, { receipts: [{ partition: 0, offset: 1, timestamp: 1 }, { error }] });
+    const producer = scripted(["broken", part]).client.producer();
+    const [first, second] = [producer.send("t", record), producer.send("t", record)];
+    expect((await first).offset).toBe(1);
+    expect((await failureOf(second)).sideEffects).toBe("unknown");
   });
 
   test("an error tells of an earlier attempt whose outcome is unknown", async () => {

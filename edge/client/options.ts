@@ -1,0 +1,15 @@
+// Wrong options are refused in the caller's own words, which a node does not know.
+
+import { RivuletError } from "./errors.ts";
+
+export function refuseOption(why: string, found?: unknown): never {
+  const got = found === undefined ? "" : `, got ${JSON.stringify(found)}`;
+  throw new RivuletError(why + got, { code: "invalid_option" });
+}
+
+/** Ignored, a misplaced `key` would cost the order, and a misplaced `cursor` records. */
+export function refuseUnknown<T extends object>(options: T, known: readonly (keyof T)[]): void {
+  for (const name of Object.keys(options) as (keyof T & string)[])
+    if (options[name] !== undefined && !known.includes(name))
+      refuseOption(`There is no option "${name}" among { ${known.join(", ")} }`);
+}

@@ -1,0 +1,40 @@
+// What a program without a type checker may pass.
+
+import { expect, test } from "bun:test";
+import { connect, type Client } from "../../../edge/client/client.ts";
+import { defaultEnvironment } from "../../../edge/client/environment.ts";
+import { scripted } from "./scripted-node.ts";
+
+const record = { value: "x" };
+const unset = undefined as never;
+
+const rows: [string, (client: Client) => unknown][] = [
+  ['no option "key"', (client) => client.send("t", record, { key: "k" } as never)],
+  ['no option "key"', (client) => client.producer().send("t", record, { key: "k" } as never)],
+  ['no option "ack"', (client) => client.producer({ ack: "all-regions" } as never)],
+  ['no option "partition"', (client) => client.read("t", { partition: 0 } as never)],
+  ['no option "cursor"', (client) => client.readBackwards("t", { cursor: "c" } as never)],
+  ['no option "cursor"', (client) => client.consume("t", { cursor: "c" } as never)],
+  ['no option "where"', (client) => client.group("g").consume("t", { where: "a:1" } as never)],
+  ['no option "apiKey"', () => connect("http://one", { apiKey: "secret" } as never)],
+  ["consistency must be", (client) => client.read("t", { consistency: "strong" as never })],
+  ["consistency must be", (client) => client.read("t", { consistency: "bounded=0.5s" })],
+  ["name must be text", (client) => client.send(unset, record)],
+  ["name must be text", (client) => client.producer().send(unset, record)],
+  ["name must be text", (client) => client.group(unset).consume("t")],
+];
+
+test.each(rows)("is refused before anything is asked (%#): %s", async (words, call) => {
+  const { client, asked } = scripted([], { retryMsMax: 0 });
+  const thrown = await Promise.try(call, client).catch((error: unknown) => error);
+  expect(thrown).toMatchObject({ code: "invalid_option", message: expect.stringContaining(words) });
+  expect(asked).toEqual([]);
+});
+
+test("a time limit of Infinity does not expire at once", async () => {
+  let hasFired = false;
+  const cancel = defaultEnvironment.setTimer(Infinity, () => (hasFired = true));
+  await new Promise<void>((resolve) => defaultEnvironment.setTimer(2, resolve));
+  cancel();
+  expect(hasFired).toBe(false);
+});
