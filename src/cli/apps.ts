@@ -11,6 +11,7 @@ import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
+import { tell } from "./outcome.ts";
 
 interface App {
   readonly name: string;
@@ -179,11 +180,5 @@ async function show({ options, terminal }: Invocation, status: Status): Promise<
 /** A Fault says all in its words. The stack of anything else may be in the app's own code. */
 const withoutOurStack = (trace: string): string =>
   trace.replace(/^Fault: (.*?)(?:\n +at [^\n]*)+$/s, "$1");
-
-async function tell({ options, terminal }: Invocation, json: unknown, words: string): Promise<0> {
-  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
-  else terminal.say(words);
-  return 0;
-}
 
 const pathOf = (name: string): string => `/v1/apps/${segment(name)}`;

@@ -8,6 +8,7 @@ import type { Invocation, Run } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 import { tableLines } from "./format.ts";
 import { nameValues } from "./name-value.ts";
+import { tell } from "./outcome.ts";
 
 interface Connector {
   readonly name: string;
@@ -184,11 +185,5 @@ async function itemsOf<Item>({ options }: Invocation, below: string) {
 async function print<Item>(call: Invocation, items: readonly Item[], line: (item: Item) => string) {
   for (const item of items)
     await call.terminal.out(`${call.options.json ? JSON.stringify(item) : line(item)}\n`);
-  return 0;
-}
-
-async function tell({ options, terminal }: Invocation, json: unknown, words: string) {
-  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
-  else terminal.say(words);
   return 0;
 }

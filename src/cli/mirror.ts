@@ -6,6 +6,7 @@ import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
+import { tell } from "./outcome.ts";
 
 interface Mirror {
   readonly name: string;
@@ -202,12 +203,6 @@ function read(file: string, what: "token" | "authority"): string {
     // Without its name, which may be a key that was given in its place.
     throw new Failure(`Cannot read the file of the ${what}: ${reasonOf(thrown).split(",")[0]}`);
   }
-}
-
-async function tell({ options, terminal }: Invocation, json: unknown, words: string): Promise<0> {
-  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
-  else terminal.say(words);
-  return 0;
 }
 
 const pathOf = ({ positionals }: Invocation): string => `/v1/mirrors/${segment(positionals[0])}`;

@@ -5,6 +5,7 @@ import { Client, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { plural, tableLines } from "./format.ts";
 import { escapeControls } from "./record-line.ts";
+import { tell } from "./outcome.ts";
 
 /** The members of answers that these commands print; there may be more. */
 interface Attempt {
@@ -132,10 +133,4 @@ async function ask<Answer>({ options, positionals }: Invocation, below: string, 
 
 function print({ options, terminal }: Invocation, json: unknown, lines: readonly string[]) {
   return terminal.out(`${options.json ? JSON.stringify(json) : lines.join("\n")}\n`);
-}
-
-async function tell(call: Invocation, json: unknown, words: string): Promise<number> {
-  if (call.options.json) await print(call, json, []);
-  else call.terminal.say(words);
-  return 0;
 }

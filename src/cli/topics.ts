@@ -5,6 +5,7 @@ import { plural, tableLines } from "./format.ts";
 import { Client, isObject, segment } from "./client.ts";
 import { Failure } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
+import { tell } from "./outcome.ts";
 
 /** The members of a topic that these commands print; the answer may hold more. */
 interface Topic {
@@ -79,9 +80,11 @@ export async function createTopic({ options, positionals, terminal }: Invocation
     },
   });
   const topic = json as Topic;
-  if (options.json) await terminal.out(`${JSON.stringify(topic)}\n`);
-  else terminal.say(`Created ${topic.name} with ${plural(topic.partitions, "partition")}`);
-  return 0;
+  return await tell(
+    { options, terminal },
+    topic,
+    `Created ${topic.name} with ${plural(topic.partitions, "partition")}`,
+  );
 }
 
 export async function describeTopic({
@@ -154,18 +157,14 @@ export async function alterTopic({ options, positionals, terminal }: Invocation)
     const body = { partitions: options.partitions };
     topic = (await client.ask(path, { method: "PATCH", body })).json;
   }
-  if (options.json) await terminal.out(`${JSON.stringify(topic)}\n`);
-  else terminal.say(`Altered ${name}`);
-  return 0;
+  return await tell({ options, terminal }, topic, `Altered ${name}`);
 }
 
 export async function deleteTopic({ options, positionals, terminal }: Invocation): Promise<number> {
   const [name] = positionals;
   const path = `/v1/topics/${segment(name)}`;
   await new Client(options).ask(path, { method: "DELETE" });
-  if (options.json) await terminal.out(`${JSON.stringify({ deleted: name })}\n`);
-  else terminal.say(`Deleted ${name}`);
-  return 0;
+  return await tell({ options, terminal }, { deleted: name }, `Deleted ${name}`);
 }
 
 /** --set and --reset as the body of a PATCH. */
