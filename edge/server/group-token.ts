@@ -12,6 +12,7 @@
 import { Buffer } from "node:buffer";
 import { murmur2 } from "../../src/bytes/murmur2.ts";
 import { VarintReader, writeVarint, writeVarlong } from "../../src/bytes/varint.ts";
+import { uuidText } from "../../src/bytes/uuid-text.ts";
 
 /** What a member has in hand of one partition: the records from `start` up to `next` (exclusive). */
 export interface InHand {
@@ -85,8 +86,7 @@ export function readToken(text: string, owner: TokenOwner): GroupToken | null {
 }
 
 function readTopic(bytes: Buffer, reader: VarintReader, into: InHand[]): void {
-  const hex = bytes.toString("hex", reader.skip(idBytes), reader.at);
-  const topicId = hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+  const topicId = uuidText(bytes.subarray(reader.skip(idBytes), reader.at));
   let partition = 0;
   for (let left = reader.varint(); left > 0 && !reader.failed; left -= 1) {
     partition += reader.varint();

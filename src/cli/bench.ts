@@ -56,7 +56,7 @@ interface BenchTopic {
 
 /** A topic of the bench's own, or the one that a person named. Throws Failure where it would write unasked. */
 async function openTopic(client: Client, plan: BenchPlan): Promise<BenchTopic> {
-  const name = plan.topic ?? `rivulet-bench-${hex(systemWorld.randomBytes(4))}`;
+  const name = plan.topic ?? `rivulet-bench-${systemWorld.randomBytes(4).toHex()}`;
   const path = `/v1/topics/${segment(name)}`;
   if (plan.topic !== null) {
     const found = await client.ask(path, { accept: [404] });
@@ -101,8 +101,4 @@ async function deleteTopic(
     if (!(fault instanceof Failure)) throw fault;
     terminal.say(`The topic ${name} is still there. Delete it: rivulet topics delete ${name}`);
   }
-}
-
-function hex(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("hex");
 }

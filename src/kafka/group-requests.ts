@@ -6,6 +6,7 @@ import { noUuid } from "../schema/field.ts";
 import type { Timer } from "../world.ts";
 import type { Call } from "./api.ts";
 import { errorCodes } from "./errors.ts";
+import { uuidText } from "../bytes/uuid-text.ts";
 
 /** As Kafka shows a member's client. */
 export function clientOf({ clientId, caller }: Call) {
@@ -14,8 +15,7 @@ export function clientOf({ clientId, caller }: Call) {
 
 /** In Kafka's form: what the member calls itself, and something that nobody else has. */
 export function newMemberId({ clientId, services }: Call, instanceId: string | null): string {
-  const hex = Buffer.from(services.world.randomBytes(16)).toString("hex");
-  const id = hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+  const id = uuidText(services.world.randomBytes(16));
   return `${instanceId ?? clientId ?? ""}-${id}`;
 }
 

@@ -278,7 +278,7 @@ function requestOf({ dir, identity }: Opened, needs: JoinNeeds): JoinRequest {
   const behind = lost?.members.recovery;
   const isGivenUp = needs.acceptLoss === true && replacesItself(identity, peer);
   return {
-    requestId: dir === null ? hex(world.randomBytes(16)) : joinRequestId(dir, world),
+    requestId: dir === null ? world.randomBytes(16).toHex() : joinRequestId(dir, world),
     version,
     levels,
     http,
@@ -296,5 +296,3 @@ function requestOf({ dir, identity }: Opened, needs: JoinNeeds): JoinRequest {
     recovery: typeof behind === "number" ? behind : (identity?.recovery ?? 0),
   };
 }
-
-const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");

@@ -8,6 +8,7 @@
 import { Buffer } from "node:buffer";
 import { int32At } from "../bytes/big-endian.ts";
 import type { RecordHeader } from "./batch-builder.ts";
+import { uuidText } from "../bytes/uuid-text.ts";
 
 export const recordParts = ["key", "value"] as const;
 export type RecordPart = (typeof recordParts)[number];
@@ -43,11 +44,7 @@ function split(bytes: Uint8Array): Framed | null {
     return id > 0 ? { id, payload: bytes.subarray(schemaPrefixBytes) } : null;
   }
   if (bytes[0] !== 1 || bytes.length < 17) return null;
-  const hex = Buffer.from(bytes.subarray(1, 17)).toString("hex");
-  return {
-    id: hex.replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-"),
-    payload: bytes.subarray(17),
-  };
+  return { id: uuidText(bytes.subarray(1, 17)), payload: bytes.subarray(17) };
 }
 
 /** The first record of a batch that names this schema; `id` null: that names none. */

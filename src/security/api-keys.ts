@@ -5,7 +5,6 @@
 // Promise: a key is shown once, when it is made; the cluster keeps its SHA-256. A slow hash would add nothing to 256
 // random bits. Left to others: whether the caller may manage keys (each door asks before).
 
-import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import type { Caller, Credential } from "../authorize.ts";
 import { table, type RowChange } from "../cluster/security-state.ts";
@@ -45,7 +44,7 @@ const idBytes = 8;
 const keys = table<KeyRow>("apiKeys");
 
 export function newKeyText(world: World, id: string): string {
-  return `${apiKeyPrefix}${id}_${hex(world.randomBytes(32))}`;
+  return `${apiKeyPrefix}${id}_${world.randomBytes(32).toHex()}`;
 }
 
 const keyForm = `${apiKeyPrefix}([\\da-z]{1,${2 * idBytes}})_[\\da-f]{64}`;
@@ -104,7 +103,7 @@ export async function addApiKey(
     : "a principal must be like User:billing";
   if (fault !== null) return refuse("invalid_request", `Cannot add the key: ${fault}`);
   const { world } = security;
-  const id = hex(world.randomBytes(idBytes));
+  const id = world.randomBytes(idBytes).toHex();
   const key = newKeyText(world, id);
   const createdAt = world.now();
   const expiresAt = ttlMs === null ? null : createdAt + ttlMs;
@@ -168,5 +167,3 @@ function liveRow(security: Security, id: string): KeyRow | null {
 function shown(id: string, { principal, description, createdAt, expiresAt }: KeyRow): ApiKey {
   return { id, principal, description, createdAt, expiresAt };
 }
-
-const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");

@@ -186,7 +186,7 @@ export class PeerRoutes {
     const said = encodeHelloAnswer(answer);
     const transcript = transcriptOf(bytes, said);
     this.#makeRoom();
-    this.#sessions.set(hex(answer.session), {
+    this.#sessions.set(answer.session.toHex(), {
       hello,
       transcript,
       createdAt: world.monotonic(),
@@ -436,8 +436,6 @@ function isOpen({ opened }: Session): boolean {
   for (const { inbound } of opened.values()) if (!inbound.ended) return true;
   return false;
 }
-
-const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
 function headerOf({ headers }: PeerRequest, name: string): string {
   const value = headers[name];
