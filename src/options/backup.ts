@@ -1,9 +1,7 @@
 // Options about backups and restores: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
+import { text, type Option } from "./option.ts";
 
-const text = (flag: string, unit: string, why: string) =>
-  ({ flag, env: null, kind: "text", default: null, unit, why }) as const;
 const flag = (name: string, why: string) =>
   ({ flag: name, env: null, kind: "flag", default: false, unit: "", why }) as const;
 

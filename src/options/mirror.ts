@@ -1,9 +1,6 @@
 // Options about mirrors: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
-
-const text = (flag: string, unit: string, why: string) =>
-  ({ flag, env: null, kind: "text", default: null, unit, why }) as const;
+import { text, type Option } from "./option.ts";
 
 export const mirrorOptions = {
   mirrorFrom: text("from", "URL", "A node of the source, or several parted by commas"),

@@ -26,3 +26,7 @@ export interface Option {
   /** One sentence for a person. */
   readonly why: string;
 }
+
+/** One command's option that takes any text and has no default. */
+export const text = (flag: string, unit: string, why: string) =>
+  ({ flag, env: null, kind: "text", default: null, unit, why }) as const;

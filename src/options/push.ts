@@ -1,9 +1,7 @@
 // Options about leases and subscriptions: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
+import { text, type Option } from "./option.ts";
 
-const text = (flag: string, unit: string, why: string) =>
-  ({ flag, env: null, kind: "text", default: null, unit, why }) as const;
 const count = (flag: string, max: number, why: string) =>
   ({ ...text(flag, "N", why), kind: "integer", min: 1, max }) as const;
 const time = (flag: string, why: string) =>

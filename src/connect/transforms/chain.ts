@@ -15,7 +15,7 @@ import { dropHeaders, headerFrom, insertHeader } from "./headers.ts";
 import { extractNewRecordState } from "./new-record-state.ts";
 import { filter, predicates, regexRouter } from "./routing.ts";
 import { timestampConverter, timestampRouter } from "./timestamps.ts";
-import type { Definition, Transform } from "./transform.ts";
+import { refuseSetting, type Definition, type Transform } from "./transform.ts";
 
 /** `settings`: those below `transforms.NAME.`. null drops the record. It must not change what it is given. */
 export type OwnTransform = (record: ConnectRecord, settings: RawConfig) => ConnectRecord | null;
@@ -125,7 +125,7 @@ function stepOf(alias: string, config: RawConfig, { own, warn }: ChainContext): 
     : make(transforms, config, { prefix, warn });
   if (predicate === null) return { alias, type, transform };
   if (!parseConfig(names, config).predicates.includes(predicate))
-    refuse(`${prefix}predicate`, `must be named in predicates, got ${predicate}`);
+    refuseSetting(`${prefix}predicate`, `must be named in predicates, got ${predicate}`);
   const holds = make(predicates, config, { prefix: `predicates.${predicate}.`, warn });
   return { alias, type, transform: (one) => (holds(one) === negate ? one : transform(one)) };
 }
@@ -139,14 +139,20 @@ function make<Made>(
   const { type } = parseConfig(stepSettings, config, prefix);
   const [name, side] = type.replace(packages, "").split("$");
   if (Object.hasOwn(substitutes, type))
-    refuse(`${prefix}type`, `cannot be ${type}: ${substitutes[type]}`);
+    refuseSetting(`${prefix}type`, `cannot be ${type}: ${substitutes[type]}`);
   if (!Object.hasOwn(known, name)) {
     const own = prefix.startsWith("transforms.") ? ", or a file in --plugins" : "";
-    refuse(`${prefix}type`, `must be one of ${Object.keys(known).join(", ")}${own}, got ${type}`);
+    refuseSetting(
+      `${prefix}type`,
+      `must be one of ${Object.keys(known).join(", ")}${own}, got ${type}`,
+    );
   }
   const definition = known[name];
   if (definition.sided ? side !== "Key" && side !== "Value" : side !== undefined)
-    refuse(`${prefix}type`, `must be ${definition.sided ? `${name}$Key or ${name}$Value` : name}`);
+    refuseSetting(
+      `${prefix}type`,
+      `must be ${definition.sided ? `${name}$Key or ${name}$Value` : name}`,
+    );
   warnOfOthers({ ...stepSettings, ...definition.settings }, config, place);
   const settings = parseConfig(definition.settings, config, prefix);
   try {
@@ -181,8 +187,4 @@ const nothing = {
 function below(config: RawConfig, prefix: string): RawConfig {
   const own = Object.entries(config).filter(([key]) => key.startsWith(prefix));
   return Object.fromEntries(own.map(([key, value]) => [key.slice(prefix.length), value]));
-}
-
-function refuse(key: string, why: string): never {
-  throw new ConfigError({ [key]: [`${key} ${why}`] });
 }
