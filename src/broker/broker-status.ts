@@ -18,5 +18,4 @@ export interface BrokerStatus {
   readonly warnings: readonly string[];
   readonly topics: number;
   readonly partitions: number;
-  readonly uptimeMs: number;
 }

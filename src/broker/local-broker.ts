@@ -111,12 +111,10 @@ export class LocalBroker implements Broker {
   readonly #shares: LazyShares;
   readonly #registry: LazyRegistry;
   readonly #parts: BrokerParts;
-  readonly #startedAt: number;
   #closed: Promise<void> | null = null;
 
   constructor(parts: BrokerParts) {
     this.#parts = parts;
-    this.#startedAt = parts.world.monotonic();
     this.topics = topicVerbs(parts);
     this.records = recordVerbs(parts);
     this.#shares = new LazyShares(parts);
@@ -202,7 +200,7 @@ export class LocalBroker implements Broker {
   }
 
   status(): BrokerStatus {
-    const { controller, topics, world, nodeId, version } = this.#parts;
+    const { controller, topics, nodeId, version } = this.#parts;
     const reason = this.#unready();
     return {
       nodeId,
@@ -217,7 +215,6 @@ export class LocalBroker implements Broker {
       warnings: this.#warnings(),
       topics: topics.count,
       partitions: controller.state.partitions,
-      uptimeMs: world.monotonic() - this.#startedAt,
     };
   }
 

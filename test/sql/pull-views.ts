@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { cellOf, viewColumnOf } from "../../src/sql/cells.ts";
-import { toJsonText } from "../../src/sql/formats/json-values.ts";
+import { jsonTextWriter } from "../../src/sql/formats/json-values.ts";
 import { parseType } from "../../src/sql/parser.ts";
 import { resolveType } from "../../src/sql/resolve-type.ts";
 import type { Row, StructType } from "../../src/sql/types.ts";
@@ -30,7 +30,7 @@ export class ViewFile {
     const columns = type.fields.map((field, at) => viewColumnOf(field, at === 0));
     const cells = type.fields.map((field) => cellOf(field.type));
     const rows = Iterator.from(view.rows).map((row) => ({
-      json: toJsonText(row, type),
+      json: jsonTextWriter(type)(row),
       cells: cells.map((cell, at) => cell(row[at])),
     }));
     return this.#fill({ name, columns, indexes: view.indexes ?? [] }, rows);

@@ -180,8 +180,6 @@ function kindOf(json: unknown): string {
   return typeof json === "object" || typeof json === "bigint" ? "a number" : `a ${typeof json}`;
 }
 
-export const toJsonText = (value: Value, type: SqlType): string => jsonTextWriter(type)(value);
-
 /** What writes values of a type as JSON text. NaN and the infinities are strings. */
 export function jsonTextWriter(type: SqlType): (value: Value) => string {
   const write = presentWriter(type) as (value: Value) => string;

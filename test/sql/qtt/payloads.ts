@@ -11,7 +11,7 @@ import {
   schemaIdOf,
   type FormatSpec,
 } from "../../../src/sql/formats/format.ts";
-import { jsonTextReader, toJsonText } from "../../../src/sql/formats/json-values.ts";
+import { jsonTextReader, jsonTextWriter } from "../../../src/sql/formats/json-values.ts";
 import { fetchSchema } from "../../../src/sql/plan/schemas.ts";
 import { latestSchema, specOf, type Part, type Stored } from "../../../src/sql/plan/storage.ts";
 import type { Sandbox } from "../../../src/sql/sandbox.ts";
@@ -69,9 +69,8 @@ export async function jsonOf(
   const row = createFormat(own, { sourceOf: () => found?.source, idOf: () => id! }).decode(bytes);
   const value = isBare ? (row?.[0] ?? null) : row;
   return parseJson(
-    toJsonText(
+    jsonTextWriter(type)(
       type.kind === "STRUCT" && value !== null ? (value as Row).map(unlessEmpty) : value,
-      type,
     ),
   );
 }
