@@ -189,7 +189,7 @@ export function applyChange(base: Base, change: ConfChange): ChangeResult {
 /** What leaves a joint configuration. */
 export const leaveJointChange: ConfChange = { transition: "auto", steps: [] };
 
-export function wantsJoint(change: ConfChange): boolean {
+function wantsJoint(change: ConfChange): boolean {
   return change.transition !== "auto" || change.steps.length > 1;
 }
 

@@ -45,10 +45,7 @@ export function jointCommitted(voters: Voters, acked: Acknowledged): number {
   return Math.min(incoming, majorityCommitted(voters.outgoing, acked));
 }
 
-export function majorityVote(
-  voters: readonly NodeId[],
-  votes: ReadonlyMap<NodeId, boolean>,
-): VoteResult {
+function majorityVote(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   if (voters.length === 0) return "won";
   let granted = 0;
   let missing = 0;

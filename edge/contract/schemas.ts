@@ -296,7 +296,7 @@ const clusterLevel = answer({
 /** What a lost majority has left of a log. */
 const configValue: Schema = { type: ["string", "integer", "number", "boolean"] };
 
-export const newTopicFields: Readonly<Record<string, Schema>> = {
+const newTopicFields: Readonly<Record<string, Schema>> = {
   partitions: { type: "integer", minimum: 1, maximum: limits.partitionsPerTopicMax },
   replicationFactor: { type: "integer", minimum: 1, maximum: 32_767 },
   configs: { type: "object", additionalProperties: configValue },

@@ -15,7 +15,7 @@
 import { compareDecimals, parseDecimal } from "./decimal.ts";
 import { someField, stringEnd, unquote } from "./json-field.ts";
 
-export const whereLimits = { charsMax: 1_024, termsMax: 8, searchCharsMax: 128 } as const;
+const whereLimits = { charsMax: 1_024, termsMax: 8, searchCharsMax: 128 } as const;
 
 /** null: there is none, or its bytes are no UTF-8. */
 export interface WhereRecord {

@@ -18,7 +18,7 @@ import { largeBytesMin, type Size } from "./turns.ts";
 import { partitionsOf } from "./whole-topic.ts";
 
 /** What a request holds for each of its partitions, about: a position or a batch, the question to the broker, its answer. */
-export const partitionBytes = 512;
+const partitionBytes = 512;
 
 /** A guess at what a pattern matches. */
 const patternPartitions = 1_000;

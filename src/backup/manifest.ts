@@ -29,7 +29,7 @@ const format = 1;
 export const summaryBytesMax = 4_096;
 /** About a million objects. */
 export const manifestBytesMax = 256 * 1024 * 1024;
-export const objectBytesMax = 32 * 1024 * 1024;
+const objectBytesMax = 32 * 1024 * 1024;
 
 export const count: Reader<number> = (value, name) => {
   if (offset(value, name) >= 0) return value as number;

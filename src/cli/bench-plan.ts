@@ -6,7 +6,7 @@
 import type { Options } from "../options/table.ts";
 import { Failure } from "./failure.ts";
 
-export const phaseNames = ["write", "read", "tail"] as const;
+const phaseNames = ["write", "read", "tail"] as const;
 export type PhaseName = (typeof phaseNames)[number];
 
 /** Bounds of one run, whatever it is asked for. */

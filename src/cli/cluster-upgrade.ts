@@ -74,7 +74,7 @@ export function levelText({ level, next, missing, held, risesAt }: LevelRow): st
 }
 
 /** Region by region, the controller's leader last: it hands over once, and not to a node that is next. */
-export function restartOrder({ nodes, controller }: ClusterAnswer): readonly NodeRow[] {
+function restartOrder({ nodes, controller }: ClusterAnswer): readonly NodeRow[] {
   const last = nodes.find(({ nodeId }) => nodeId === controller.leader);
   const rank = (node: NodeRow): number =>
     node === last ? 2 : last !== undefined && node.region === last.region ? 1 : 0;

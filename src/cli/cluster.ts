@@ -157,7 +157,7 @@ function clockText({ nodeId, clockAheadMs }: NodeRow): readonly string[] {
 }
 
 /** "led by node 2 in term 4; members 1 (20 entries behind for 3.20 s), 2, 3 (learner)" */
-export function groupText({ leader, term, members }: GroupRow): string {
+function groupText({ leader, term, members }: GroupRow): string {
   const led = leader === null ? "NO LEADER" : `led by node ${leader} in term ${term}`;
   if (members.length === 0) return led;
   const shown = members.map(({ nodeId, voter, inSync, lagEntries, lagMs }) => {

@@ -21,7 +21,7 @@ export interface ValueRule {
 export type ParsedValue =
   { readonly ok: true; readonly value: string } | { readonly ok: false; readonly fault: string };
 
-export const longMax = 9_223_372_036_854_775_807n;
+const longMax = 9_223_372_036_854_775_807n;
 const ranges = {
   int: { min: -2_147_483_648n, max: 2_147_483_647n },
   long: { min: -9_223_372_036_854_775_808n, max: longMax },

@@ -16,7 +16,7 @@ export interface ReplicaIdentity {
 }
 
 export const nodeIdMax = 2 ** 20 - 1;
-export const incarnationMax = 2 ** 32;
+const incarnationMax = 2 ** 32;
 const incarnationFactor = 2 ** 20;
 
 export function raftIdOf({ nodeId, incarnation }: ReplicaIdentity): number {

@@ -7,7 +7,7 @@ import type { Settings } from "./subscription.ts";
 type Need = readonly [Action, Resource & { readonly name: string }];
 
 /** The rights that deliveries need. */
-export function needsOf({ group, topics, deadLetterTopic }: Settings): readonly Need[] {
+function needsOf({ group, topics, deadLetterTopic }: Settings): readonly Need[] {
   const written = deadLetterTopic === null ? [] : [deadLetterTopic];
   return [
     ["read", { type: "group", name: group }],

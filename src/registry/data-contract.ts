@@ -21,7 +21,7 @@ export const readMetadata: Reader<Metadata> = objectOf({
 
 const migrationModes = ["UPGRADE", "DOWNGRADE", "UPDOWN"];
 const dataModes = ["WRITE", "READ", "WRITEREAD"];
-export const rulePhases = ["migrationRules", "domainRules", "encodingRules"] as const;
+const rulePhases = ["migrationRules", "domainRules", "encodingRules"] as const;
 
 const ruleMembers = objectOf({
   name: text,

@@ -4,7 +4,7 @@
 import { table } from "../cluster/security-state.ts";
 
 /** The weakest first. "observe": only changes of the cluster are refused, and the audit log says what else would be. */
-export const authModes = ["off", "observe", "on"] as const;
+const authModes = ["off", "observe", "on"] as const;
 export type AuthMode = (typeof authModes)[number];
 
 export interface AuthOptions {

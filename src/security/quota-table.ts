@@ -8,7 +8,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import type { Security } from "./security.ts";
 
 /** A second at each node: bytes, bytes, percent of its thread, partitions created or deleted. */
-export const rateNames = [
+const rateNames = [
   "producer_byte_rate",
   "consumer_byte_rate",
   "request_percentage",

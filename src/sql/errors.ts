@@ -1,7 +1,7 @@
 // What SQL refuses, by a code that stays. Thrown: a statement has one outcome.
 
 /** Each code, and when it is given. */
-export const sqlCodes = {
+const sqlCodes = {
   syntax: "The text is no statement.",
   invalid_statement: "The statement breaks a rule of the language.",
   invalid_property: "A property is unknown, or its value is not allowed.",

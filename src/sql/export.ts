@@ -11,7 +11,7 @@ import { delimiterOf } from "./formats/delimited.ts";
 import { isBare } from "./formats/format.ts";
 import type { Column, SqlType } from "./types.ts";
 
-export const exportTargets = ["flink", "risingwave"] as const;
+const exportTargets = ["flink", "risingwave"] as const;
 
 export interface ExportOptions {
   readonly to: (typeof exportTargets)[number];

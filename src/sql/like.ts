@@ -9,7 +9,7 @@ export type LikePart = readonly (string | null)[];
 const patternLengthMax = 1_000;
 
 /** Throws SqlError (invalid_value) for a pattern that is too long or ends in its escape. */
-export function likeParts(pattern: string, escape?: string): LikePart[] {
+function likeParts(pattern: string, escape?: string): LikePart[] {
   if (pattern.length > patternLengthMax)
     fail("invalid_value", `A LIKE pattern may have ${patternLengthMax} characters`);
   const parts: (string | null)[][] = [[]];

@@ -310,7 +310,7 @@ function ordering({ expression, descending, nulls }: Ordering): string {
   );
 }
 
-export function printType(type: TypeSyntax): string {
+function printType(type: TypeSyntax): string {
   switch (type.kind) {
     case "named":
       return printName(type.name);

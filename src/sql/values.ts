@@ -12,7 +12,7 @@ export type List = readonly Value[];
 export type Entries = readonly (readonly [Value, Value])[];
 
 /** Of one computed string or BYTES value. */
-export const lengthMax = 8 * 1_048_576;
+const lengthMax = 8 * 1_048_576;
 /** Of one computed array or map. */
 export const itemsMax = 100_000;
 

@@ -3,7 +3,7 @@
 import type { Expression } from "./syntax.ts";
 
 /** The same expression with `change` applied to each of its direct parts, from left to right. */
-export function mapParts(node: Expression, change: (part: Expression) => Expression): Expression {
+function mapParts(node: Expression, change: (part: Expression) => Expression): Expression {
   switch (node.kind) {
     case "call":
       return { ...node, args: node.args.map((part) => change(part)) };

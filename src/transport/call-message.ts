@@ -10,7 +10,7 @@ import { pack } from "msgpackr/pack";
 import { codes, Fault, type Refusal } from "../errors.ts";
 import { unpackFromPeer } from "./message-pack.ts";
 
-export const callKinds = ["question", "answer", "fault", "cancel", "lost"] as const;
+const callKinds = ["question", "answer", "fault", "cancel", "lost"] as const;
 
 export interface CallMessage {
   readonly kind: (typeof callKinds)[number];

@@ -15,7 +15,7 @@ import { putInt32, uint32At } from "../bytes/big-endian.ts";
 import { limits } from "../limits.ts";
 
 export const frameHeaderBytes = 28;
-export const frameVersion = 1;
+const frameVersion = 1;
 export const flagFirst = 1;
 export const flagLast = 2;
 /** An empty frame that asks for an acknowledgement and nothing else. */

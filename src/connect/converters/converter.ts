@@ -27,7 +27,7 @@ export interface HeaderConverter {
   decode(header: readonly [name: string, value: Wire]): Header;
 }
 
-export const jsonSettings = {
+const jsonSettings = {
   "schemas.enable": bool({
     default: true,
     doc: "Each record is {schema, payload}. Where no converter is named, the default is false.",

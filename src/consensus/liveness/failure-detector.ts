@@ -330,6 +330,6 @@ function newPeer(): Peer {
   };
 }
 
-export function equalSums(x: LedSum, y: LedSum): boolean {
+function equalSums(x: LedSum, y: LedSum): boolean {
   return x.count === y.count && x.a === y.a && x.b === y.b;
 }

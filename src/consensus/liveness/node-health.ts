@@ -11,10 +11,10 @@
 // (any flush under 5 s) changes nothing. Left to others: handing over (host).
 
 export const flushMsMax = 5_000;
-export const flushMsFit = 1_000;
+const flushMsFit = 1_000;
 export const stalledMsMax = 5_000;
 /** Fit again only after this long without a reason, so that leaderships do not swing, ms. */
-export const fitAfterMs = 2_000;
+const fitAfterMs = 2_000;
 
 export type UnfitReason = "storage" | "flush" | "lanes";
 

@@ -47,7 +47,7 @@ export function encodeOrder(logId: string, source: number, append: Message<Paylo
   return { head, body: [encodeMessage(logId, { ...append, entries: [] }).head], flow: logId };
 }
 
-export function decodeOrder(
+function decodeOrder(
   { from, head, body }: InPacket,
   { nodeId, slabs }: DecodeContext,
 ): RelayOrder | PacketRefusal {
@@ -70,7 +70,7 @@ export function encodeRelayed(leader: number, packet: OutPacket): OutPacket {
 }
 
 /** The message as if its leader had sent it here. */
-export function decodeRelayed(
+function decodeRelayed(
   { head, body }: InPacket,
   context: DecodeContext,
 ): DecodedMessage | PacketRefusal {

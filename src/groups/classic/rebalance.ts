@@ -39,7 +39,7 @@ export function prepareRebalance(turn: Turn, group: ClassicGroup, reason: string
   turn.remind("join", group.groupId, "", waitMs);
 }
 
-export function completeIfAllJoined(turn: Turn, group: ClassicGroup): void {
+function completeIfAllJoined(turn: Turn, group: ClassicGroup): void {
   const isWaiting = group.initialWait !== null;
   if (group.phase === "PreparingRebalance" && !isWaiting && group.haveAllJoined)
     completeJoin(turn, group);

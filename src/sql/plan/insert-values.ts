@@ -42,7 +42,7 @@ export function insertValues(
 }
 
 /** Throws SqlError unless rows may be put into it. */
-export function writableSource(source: Source): Stored {
+function writableSource(source: Source): Stored {
   const name = printName(source.name);
   if (source.topic === undefined)
     fail("invalid_statement", `${name} is a view: only its query writes to it`);
@@ -58,7 +58,7 @@ export function writableSource(source: Source): Stored {
 }
 
 /** Without `columns`: all keys, then all values. Those left out are NULL. Throws SqlError. */
-export function givenRow(
+function givenRow(
   source: Source,
   { columns: named, values }: { columns: readonly string[]; values: readonly Expression[] },
   environment: Environment,

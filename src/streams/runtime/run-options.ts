@@ -51,7 +51,7 @@ export interface TaskReport {
   readonly lag: number;
 }
 
-export const shardsMax = 256;
+const shardsMax = 256;
 
 const choices = {
   onError: ["stop", "skip", "dead-letter"],
