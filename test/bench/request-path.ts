@@ -2,7 +2,8 @@
 // `bun test/bench/request-path.ts [CHECKOUT] [--only produce,fetch] [--list]`.
 //
 // A node runs under Deno's coverage with and without the requests, which come one after another. A function counts when it
-// was called about once a request or more; getters, callbacks and field initializers are functions too. Load changes nothing.
+// was called about once a request or more; getters, callbacks and field initializers are functions too.
+// On a busy machine timers and idle rounds add about ten.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
