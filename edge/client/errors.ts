@@ -97,7 +97,10 @@ export function badAnswer(status: number, lacks: string, sideEffects?: SideEffec
   });
 }
 
-function amended(error: ErrorFacts & Error, facts: Partial<ErrorFacts>): RivuletError {
+function amended(
+  error: ErrorFacts & { readonly message: string },
+  facts: Partial<ErrorFacts>,
+): RivuletError {
   return new RivuletError(error.message, { ...error, cause: error.cause, ...facts });
 }
 
