@@ -12,6 +12,7 @@ import type { Message } from "../../raft/types.ts";
 import { Fault } from "../errors.ts";
 import type { Journal, LogEnd, ReplicaState } from "../journal/journal.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
+import { Semaphore } from "../semaphore.ts";
 import { sleep, within, type World } from "../world.ts";
 import { committedIn } from "./committed-index.ts";
 import { keepRecords, type KeepBatches } from "./keep-records.ts";
@@ -51,8 +52,7 @@ export class UnconfirmedTails {
   readonly #parts: UnconfirmedTailsParts;
   /** The latest of each replica. */
   readonly #copies = new WeakMap<ReplicaState, Copy>();
-  /** The latest copies, oldest first: a new one waits for the first. */
-  readonly #turns = Array.from({ length: copiesAtOnceMax }, () => Promise.resolve());
+  readonly #turns = new Semaphore(copiesAtOnceMax);
 
   constructor(parts: UnconfirmedTailsParts) {
     this.#parts = parts;
@@ -81,8 +81,7 @@ export class UnconfirmedTails {
       return last.pending;
     const copy: Copy = { index, lastIndex: log.lastIndex, lastTerm: log.lastTerm, pending: null };
     this.#copies.set(log, copy);
-    copy.pending = this.#turns.shift()!.then(() => this.#copy(log, copy, unconfirmed));
-    this.#turns.push(copy.pending);
+    copy.pending = this.#turns.run(() => this.#copy(log, copy, unconfirmed));
     return copy.pending;
   }
 

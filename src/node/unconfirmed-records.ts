@@ -5,7 +5,7 @@
 // at a start and behind each new one.
 
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { UnconfirmedOutlet } from "../consensus/unconfirmed-tails.ts";
 import { isThere } from "../file-presence.ts";
 import { syncFolder, syncOffThread } from "../journal/file-sync.ts";
@@ -42,13 +42,13 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
 
   /** Cost: two flushes. They must not block: a deposed leader comes with hundreds of tails. */
   readonly keep: UnconfirmedOutlet["keep"] = async ({ logId, offset }, batches) => {
-    const { world, log } = this.#parts;
+    const { log } = this.#parts;
     const folder = this.#folder;
     const bytes = Buffer.concat(batches);
     checkRoom(this.#dir, bytes.length + spareBytes);
     if (mkdirSync(folder, { recursive: true }) !== undefined)
       for (const parent of [dirname(folder), this.#dir]) syncFolder(parent);
-    const name = `${Math.floor(world.now())}_${logId.replace("/", "-")}_${offset}.log`;
+    const name = this.#freeName(`${logId.replace("/", "-")}_${offset}.log`);
     const file = join(folder, name);
     writeFileSync(`${file}.tmp`, bytes);
     await syncOffThread(`${file}.tmp`);
@@ -64,6 +64,14 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
   onFailed(logId: string, thrown: unknown): void {
     const words = `A replica drops records that it does not know to be committed, and could not copy them (${String(thrown)}). That matters only if a node was restored from an older copy`;
     this.#parts.log.write("warn", words, { log: logId });
+  }
+
+  /** Two terms may have had other records at one offset: the second copy takes the next free millisecond. */
+  #freeName(ending: string): string {
+    for (let ms = Math.floor(this.#parts.world.now()); ; ms += 1) {
+      const file = join(this.#folder, `${ms}_${ending}`);
+      if (!isThere(file) && !isThere(`${file}.tmp`)) return basename(file);
+    }
   }
 
   /** Never throws. `newest` stays, also if the clock was set back. */

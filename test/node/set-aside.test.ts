@@ -132,3 +132,16 @@ test("the thread is free while unconfirmed records are flushed", async () => {
     rmSync(dir, { recursive: true });
   }
 });
+
+test("copies of one offset in one millisecond each get a file", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  try {
+    const parts = { world: { now: () => 1 }, log: { write: () => undefined } };
+    const records = new UnconfirmedRecords(dir, parts);
+    const keep = (byte: number) => records.keep({ logId: "t/3", offset: 7 }, [Uint8Array.of(byte)]);
+    const files = [await keep(1), ...(await Promise.all([keep(2), keep(3)]))];
+    expect(files.map((file) => readFileSync(file)[0])).toEqual([1, 2, 3]);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
