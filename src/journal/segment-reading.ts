@@ -103,9 +103,10 @@ export class SegmentReading {
       if (run === null || run.firstIndex > index || run.lastIndex < index)
         return { index: this.#hole(name, { index }, index).firstIndex, offset };
       if (run.maxTimestamp >= youngerThan)
-        for (const item of this.#blocksOf({ ...run, logId: name.logId }, { index }))
-          if (isDamage(item) || item.maxTimestamp >= youngerThan)
-            return firstYoung(item, youngerThan);
+        for (const item of this.#blocksOf({ ...run, logId: name.logId }, { index })) {
+          const found = firstYoung(item, { index, timestamp: youngerThan });
+          if (found !== null) return found;
+        }
       [index, offset] = [run.lastIndex + 1, run.nextOffset];
     }
     return null;
@@ -192,19 +193,18 @@ function firstSince(item: BlockOrDamage, from: { index: number; timestamp: numbe
   return null;
 }
 
-/** Where retention by age stops in the first block with a young record. A cleaned block may hold records of many days, so
- *  there it is the first young batch. */
-function firstYoung(item: BlockOrDamage, timestamp: number): Place {
-  const first = { index: item.firstIndex, offset: item.firstOffset };
-  if (isDamage(item) || !isCleanedBlock(item)) return first;
+/** Where retention by age stops in a block, which may hold records of many days: at the first young entry, or batch if it is cleaned. */
+function firstYoung(item: BlockOrDamage, from: { index: number; timestamp: number }): Place | null {
+  if (!isDamage(item) && item.maxTimestamp < from.timestamp) return null;
+  if (isDamage(item) || !isCleanedBlock(item)) return firstSince(item, from);
   const { batches } = item;
-  let { offset } = first;
+  let offset = item.firstOffset;
   for (let at = 0; at < batches.length; at += batchBytesAt(batches, at)) {
     const newest = maxTimestampAt(batches, at);
-    if (newest >= timestamp || newest < 0) break;
+    if (newest >= from.timestamp || newest < 0) break;
     offset = nextOffsetAt(batches, at);
   }
-  return { ...first, offset };
+  return { index: item.firstIndex, offset };
 }
 
 /** Whether a cleaned entry still has a batch at or behind the place. */

@@ -329,7 +329,7 @@ export interface StatePart {
 export type Wanted =
   /** The first entry in [fromIndex, endIndex) with records whose largest timestamp is this or a later one. */
   | { readonly timestamp: number; readonly fromIndex: number; readonly endIndex: number }
-  /** Retention by age: the first block in [fromIndex, endIndex) that has a record of this time or a later one. What cannot be
+  /** Retention by age: the first entry in [fromIndex, endIndex) that has a record of this time or a later one. What cannot be
    *  read counts as young. */
   | { readonly youngerThan: number; readonly fromIndex: number; readonly endIndex: number }
   /** Retention by size: the first span before endIndex that must stay, so that at least `keptBytes` do; null: none

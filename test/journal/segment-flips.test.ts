@@ -98,8 +98,10 @@ test("a flipped bit in a block's time, or in its index, lets retention pass no y
 
 test("a young record below the log's start does not hold retention up", () => {
   const { flipped } = sealed(join(dir, "deleted"), outOfOrder());
-  const wanted = { youngerThan: 10_000, fromIndex: 295, endIndex: 301 };
-  expect(flipped(99, 0).find(name, wanted)).toBeNull();
+  for (const fromIndex of [251, 295]) {
+    const wanted = { youngerThan: 10_000, fromIndex, endIndex: 301 };
+    expect(flipped(99, 0).find(name, wanted)).toBeNull();
+  }
 });
 
 test("a bit that makes text of no UTF-8 is damage, and does not end the process", () => {

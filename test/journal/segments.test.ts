@@ -156,9 +156,7 @@ for (const [form, make] of [
       expect(await find({ keptBytes: 200_000, fromIndex: 1, endIndex: 301 })).toEqual(place(101));
       expect(await find({ keptBytes: 200_000, fromIndex: 1, endIndex: 201 })).toEqual(place(1));
       expect(await find({ keptBytes: 0, fromIndex: 1, endIndex: 301 })).toBeNull();
-      const young = await find({ youngerThan: 1_500, ...all });
-      expect(young!.index).toBeGreaterThan(100);
-      expect(young!.index).toBeLessThanOrEqual(150);
+      expect(await find({ youngerThan: 1_500, ...all })).toEqual(place(150));
       expect(await find({ youngerThan: 3_001, ...all })).toBeNull();
     });
 
