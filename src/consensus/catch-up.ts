@@ -10,6 +10,7 @@
 // core asks again then, and not at once for ever. Left to others: the bulk lane.
 
 import type { Journal, ReadResult } from "../journal/journal.ts";
+import { batchBytesOf } from "../journal/own-batches.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import { Sums } from "../sums.ts";
 import type { World } from "../world.ts";
@@ -196,10 +197,7 @@ export class CatchUpReads {
       nextAt: -Infinity,
     };
     this.#histories.set(to, history);
-    if (lo <= history.lastIndex)
-      history.nextAt = throttle.charge(
-        entries.reduce((sum, { batch }) => sum + (batch?.bytes.length ?? 0), 0),
-      );
+    if (lo <= history.lastIndex) history.nextAt = throttle.charge(batchBytesOf(entries));
   }
 
   /** The log may have been cut and written anew since the read began, by another leader whom this one has followed

@@ -20,6 +20,7 @@ import type {
 } from "../../raft/types.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type Journal, type ReplicaWrite } from "../journal/journal.ts";
+import { batchBytesOf } from "../journal/own-batches.ts";
 import { limits } from "../limits.ts";
 import { logIndex, termsToSkipMax } from "../quantities.ts";
 import type { LocalReplicaId, LogIndex, Term } from "../quantities.ts";
@@ -371,7 +372,7 @@ export class RaftDriver {
   async #follow(node: RawNode<Payload>, underWay: WriteUnderWay): Promise<void> {
     const { context, log } = this.#parts;
     const { write, responses } = underWay;
-    const bytes = node.core.role === "leader" ? 0 : bytesOf(write);
+    const bytes = node.core.role === "leader" ? 0 : batchBytesOf(write.entries ?? []);
     context.received.bytes += bytes;
     const fault = await log.write(write).then(() => null, asFault);
     context.received.bytes -= bytes;
@@ -493,10 +494,6 @@ interface WriteUnderWay {
 }
 
 const nothing: readonly Message<Payload>[] = [];
-
-function bytesOf({ entries = [] }: ReplicaWrite): number {
-  return entries.reduce((sum, { batch }) => sum + (batch?.bytes.length ?? 0), 0);
-}
 
 /** What was thrown, as a fault whose effects are not known. */
 function asFault(reason: unknown): Fault {

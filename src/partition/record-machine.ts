@@ -7,6 +7,7 @@
 // partition's, in parts of any number. Left to others: what it does (src/coordinator).
 
 import { int32At, putInt32 } from "../bytes/big-endian.ts";
+import { joinBytes } from "../bytes/join.ts";
 import type { StateSink } from "../consensus/replica.ts";
 import { partsOf } from "../consensus/state-parts.ts";
 import type { Refusal } from "../errors.ts";
@@ -72,7 +73,7 @@ export function sinkOfBoth(own: (bytes: Uint8Array) => void, machine: RecordMach
   const take = (part: Uint8Array): void => {
     if (head.length === wanted) return rest.take(part);
     const taken = part.subarray(0, wanted - head.length);
-    head = joined(head, taken);
+    head = joinBytes([head, taken]);
     if (head.length === lengthBytes && wanted === lengthBytes) wanted += int32At(head, 0);
     if (taken.length < part.length) take(part.subarray(taken.length));
   };
@@ -83,11 +84,4 @@ export function sinkOfBoth(own: (bytes: Uint8Array) => void, machine: RecordMach
       rest.end();
     },
   };
-}
-
-function joined(a: Uint8Array, b: Uint8Array): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(a.length + b.length);
-  bytes.set(a);
-  bytes.set(b, a.length);
-  return bytes;
 }
