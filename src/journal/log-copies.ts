@@ -29,7 +29,7 @@ export class LogCopies implements Copies {
   }
 
   send(replica: LocalReplicaId): OutgoingCopy | null {
-    const log = this.#log(replica);
+    const log = this.#parts.table.living(replica);
     if (log.isBeingCleaned) return null;
     const { logStart: start, cleaned, lastTime, sealedAs } = log;
     const epochs = log.epochs.filter(({ index }) => index <= cleaned.index);
@@ -58,12 +58,12 @@ export class LogCopies implements Copies {
   }
 
   receive(replica: LocalReplicaId, head: CopyHead): IncomingCopy {
-    return new Incoming(this.#parts, this.#log(replica), head);
+    return new Incoming(this.#parts, this.#parts.table.living(replica), head);
   }
 
   async readRange(replica: LocalReplicaId, range: IndexRange): Promise<readonly Block[]> {
     try {
-      const blocks = await this.#read(this.#log(replica), range);
+      const blocks = await this.#read(this.#parts.table.living(replica), range);
       return blocks.some(isCleanedBlock) ? [] : blocks;
     } catch (error) {
       if (error instanceof Fault && lacking.has(error.code)) return [];
@@ -72,11 +72,11 @@ export class LogCopies implements Copies {
   }
 
   isSmall(replica: LocalReplicaId): boolean {
-    return this.#log(replica).liveBytes < this.#parts.settings.mendedLogBytesMin;
+    return this.#parts.table.living(replica).liveBytes < this.#parts.settings.mendedLogBytesMin;
   }
 
   isMendable(replica: LocalReplicaId, only?: IndexRange): boolean {
-    const log = this.#log(replica);
+    const log = this.#parts.table.living(replica);
     const { cleaned, hardState, isBeingCleaned } = log;
     if (isBeingCleaned) return false;
     return holesOf(log, only).every(
@@ -85,7 +85,7 @@ export class LogCopies implements Copies {
   }
 
   async mend(replica: LocalReplicaId, fetch: Fetch, only?: IndexRange): Promise<void> {
-    const log = this.#log(replica);
+    const log = this.#parts.table.living(replica);
     const { sealedAs } = log;
     log.cleaningHolds += 1;
     try {
@@ -141,12 +141,6 @@ export class LogCopies implements Copies {
     const blocks = blocksOfEntries(page.entries);
     page.release();
     return blocks;
-  }
-
-  #log(replica: LocalReplicaId): ReplicaLog {
-    const log = this.#parts.table.logs.get(replica);
-    if (log !== undefined) return log;
-    throw new Fault("unknown_topic_or_partition", `Cannot copy log ${replica}: it was dropped`);
   }
 }
 

@@ -48,6 +48,13 @@ export class LogTable {
   /** Logs whose entries are sealed under the number of a copy, by that number. */
   readonly copied = new Map<number, ReplicaLog>();
 
+  /** For a reader, whose log may have been dropped while it waited: then it throws unknown_topic_or_partition. */
+  living(number: number): ReplicaLog {
+    const log = this.logs.get(number);
+    if (log !== undefined) return log;
+    throw new Fault("unknown_topic_or_partition", `Cannot read log ${number}: it was dropped`);
+  }
+
   /** The log whose entries lie in segments under the number. */
   sealedAs(number: number): ReplicaLog | undefined {
     const log = this.copied.get(number) ?? this.logs.get(number);

@@ -38,6 +38,7 @@ import { damageRow } from "./control-rows.ts";
 import { encodeFrame } from "./frame.ts";
 import { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
+import { batchBytesOf } from "./own-batches.ts";
 import { followsState, queuedDrop, queuedWrite } from "./queued-write.ts";
 import { Reading } from "./reading.ts";
 import { missingTail, nameHoles, recover, type Recovered } from "./recovery.ts";
@@ -308,7 +309,7 @@ class OpenJournal implements Journal {
     if (!holdsData(entries)) return;
     const refusal = write.usesReserve === true ? (fault ?? this.#compactor.stuck) : this.#refusal();
     if (refusal !== null) throw refusal;
-    const bytes = entries.reduce((sum, { batch }) => sum + (batch?.bytes.length ?? 0), 0);
+    const bytes = batchBytesOf(entries);
     const { queueBytesMax } = this.#settings;
     const pending = this.#writer.bytesPending;
     if (pending + bytes <= queueBytesMax || pending === 0) return;
@@ -376,7 +377,7 @@ class OpenJournal implements Journal {
   }
 
   read(request: ReadRequest): ReadResult | Promise<ReadResult> {
-    return this.#reading.read(this.#log(request.replica), request);
+    return this.#reading.read(this.#table.living(request.replica), request);
   }
 
   applied(replica: LocalReplicaId, index: LogIndex): void {
@@ -400,7 +401,11 @@ class OpenJournal implements Journal {
     timestamp: number,
     endIndex: LogIndex,
   ): Promise<FoundTimestamp | null> {
-    return this.#reading.findTimestamp(this.#log(replica), { timestamp, fromIndex: 0, endIndex });
+    return this.#reading.findTimestamp(this.#table.living(replica), {
+      timestamp,
+      fromIndex: 0,
+      endIndex,
+    });
   }
 
   async retentionPoint(

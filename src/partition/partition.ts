@@ -346,7 +346,7 @@ export class Partition {
       const barrier = await this.replica.readBarrier(barrierMs);
       if (!barrier.ok) return barrier;
     }
-    const { highWatermark, logStart } = this.replica;
+    const { highWatermark } = this.replica;
     const wanted = before === -1 ? highWatermark : before;
     if (wanted < 0 || wanted > highWatermark) {
       const detail = `Cannot delete records before ${before}: the high watermark is ${highWatermark}`;
@@ -354,8 +354,7 @@ export class Partition {
       const refusal = refuse("offset_out_of_range", detail, { members });
       return stands(this.replica, refusal) ? refusal : await confirmed(this.replica, refusal);
     }
-    const past = wanted <= logStart.offset;
-    let done = await (past ? this.replica.advanceLogStart(logStart) : this.#startAt(wanted));
+    let done = await this.#startAt(wanted);
     // Behind the cut: a manifest that is opened later begins there by itself.
     if (done.ok && wanted > (this.manifest?.startOffset ?? wanted)) {
       done = await this.warm();
@@ -495,11 +494,14 @@ export class Partition {
   }
 
   async #startAt(before: number): Promise<Done> {
+    const { replica } = this;
+    if (before <= replica.logStart.offset) return await replica.advanceLogStart(replica.logStart);
     try {
-      await this.replica.lead();
-      return await this.replica.advanceLogStart(await this.#reader.startAt(before));
+      await replica.lead();
+      return await replica.advanceLogStart(await this.#reader.startAt(before));
     } catch (thrown) {
-      return refusalOf(thrown);
+      // Retention or another deletion may have gone further meanwhile.
+      return before < replica.logStart.offset ? await this.#startAt(before) : refusalOf(thrown);
     }
   }
 

@@ -8,7 +8,7 @@
 
 import { Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
 import type { Replica } from "../consensus/replica.ts";
-import type { Journal, LogStart, ReadFrom, ReadResult } from "../journal/journal.ts";
+import type { Journal, LogStart, ReadFrom, ReadResult, ReplicaState } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
@@ -67,11 +67,14 @@ interface BatchRun {
 
 export class Reader {
   readonly #parts: ReaderParts;
+  /** Kept, for the replica may be dropped while a search waits. */
+  readonly #stored: ReplicaState;
   /** null: nobody has searched yet. */
   #searches: Semaphore | null = null;
 
   constructor(parts: ReaderParts) {
     this.#parts = parts;
+    this.#stored = parts.journal.state(parts.replica.number);
   }
 
   /** The first offset that can be read, here or from the tier. */
@@ -151,7 +154,7 @@ export class Reader {
 
   async #findLocal(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
     const { replica, journal } = this.#parts;
-    const start = replica.logStart.offset;
+    const [start, storedStart] = [replica.logStart.offset, this.#stored.logStart];
     try {
       if ("offset" in sought) {
         const from = { offset: offset(Math.max(start, sought.offset)) };
@@ -164,14 +167,17 @@ export class Reader {
       await this.#checkBefore(record?.offset ?? replica.highWatermark);
       return record;
     } catch (thrown) {
-      return refusalOf(thrown);
+      const refusal = refusalOf(thrown);
+      // Retention or a deletion has taken the entry at which it stood.
+      const isOvertaken =
+        refusal.code === "offset_out_of_range" && this.#stored.logStart !== storedStart;
+      return isOvertaken ? await this.#findLocal(sought) : refusal;
     }
   }
 
   /** Throws if the record before that offset is lost: its time is lost with it, so a search may have passed over what it sought. */
   async #checkBefore(end: number): Promise<void> {
-    const { replica, journal } = this.#parts;
-    if (end <= replica.logStart.offset || journal.state(replica.number).damage.length === 0) return;
+    if (end <= this.#parts.replica.logStart.offset || this.#stored.damage.length === 0) return;
     (await this.#read({ offset: offset(end - 1) }, 1)).release();
   }
 

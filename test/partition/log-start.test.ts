@@ -6,7 +6,7 @@ import { expect, spyOn, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { createReplicaHost } from "../../src/consensus/host.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
-import { createPartition } from "../../src/partition/partition.ts";
+import { createPartition, type Partition } from "../../src/partition/partition.ts";
 import { systemWorld } from "../../src/world.ts";
 import { FolderJournal } from "../journal/folder-journal.ts";
 import { SimulatedStore } from "../journal/simulated-store.ts";
@@ -52,21 +52,50 @@ test("a search by time goes on behind a segment whose only young record was dele
   expect(found).toEqual({ offset: 240, timestamp: 9_000 });
 }, 30_000);
 
-test("a read from the disk that a deletion overtakes is told the new log start", async () => {
+/** A partition of three entries, whose next read of the journal waits for goOn(). */
+async function withHeldRead() {
   const world = new VirtualWorld();
   const store = new SimulatedStore({ random: () => world.random() });
   const slabs = createSlabPool();
   const journal = await world.until(openJournal({ world, store, slabs, freeBytesMin: 0 }));
   const host = createReplicaHost({ world, journal, nodeId: 1 });
   const partition = createPartition({ host, journal, slabs, logId: "topic/0" });
-  await world.until(partition.append({ batch: batchOf({ values: ["a", "b"] }), acks: "all" }));
+  for (const value of "abc")
+    await world.until(partition.append({ batch: batchOf({ values: [value] }), acks: "all" }));
+  const { promise, resolve: goOn } = Promise.withResolvers<void>();
+  spyOn(journal, "read").mockImplementationOnce((request) =>
+    promise.then(() => journal.read(request)),
+  );
+  return { world, host, partition, goOn };
+}
 
-  const turn = Promise.withResolvers<void>();
-  using reads = spyOn(journal, "read");
-  reads.mockImplementationOnce((request) => turn.promise.then(() => journal.read(request)));
-  const reading = partition.fetch({ offset: 0, maxBytes: 1_000 });
+test.each<[string, (partition: Partition) => unknown, object]>([
+  [
+    "a read from the disk is told the new log start",
+    (partition) => partition.fetch({ offset: 0, maxBytes: 1_000 }),
+    { code: "offset_out_of_range", members: { logStartOffset: 2, highWatermark: 3 } },
+  ],
+  [
+    "a search by time goes on",
+    (partition) => partition.findRecord({ timestamp: 0 }),
+    { offset: 2 },
+  ],
+  ["a search by offset goes on", (partition) => partition.findRecord({ offset: 0 }), { offset: 2 }],
+  ["a smaller one succeeds", (partition) => partition.deleteRecords(1), { logStartOffset: 2 }],
+])("when a deletion overtakes it, %s", async (_, ask, expected) => {
+  const { world, partition, goOn } = await withHeldRead();
+  const answer = Promise.resolve(ask(partition));
+  await world.run(1);
   await world.until(partition.deleteRecords(2));
-  turn.resolve();
-  const members = { logStartOffset: 2, highWatermark: 2 };
-  expect(await reading).toMatchObject({ code: "offset_out_of_range", members });
+  goOn();
+  expect(await world.until(answer)).toMatchObject(expected);
+});
+
+test("searches that wait while their replica is removed are told so", async () => {
+  const { world, host, partition, goOn } = await withHeldRead();
+  const answers = Promise.all([0, 1].map((timestamp) => partition.findRecord({ timestamp })));
+  await world.until(host.remove(partition.logId));
+  goOn();
+  const gone = { code: "unknown_topic_or_partition" };
+  expect(await world.until(answers)).toMatchObject([gone, gone]);
 });
