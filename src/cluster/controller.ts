@@ -190,6 +190,11 @@ export class Controller implements StateMachine {
     return this.#hasCaughtUp || this.leads;
   }
 
+  /** A read barrier has passed, after a start that found no leader in time. */
+  noteCaughtUp(): void {
+    this.#hasCaughtUp = true;
+  }
+
   /** The replica here has lost something, and the state is not yet that of its successor. */
   get isBeingReplaced(): boolean {
     return this.#renewing || this.#coming !== null || this.replica.damaged;
@@ -247,9 +252,7 @@ export class Controller implements StateMachine {
   recover(): void {
     if (this.#recovering || this.ready) return;
     this.#recovering = true;
-    const over = (): void => {
-      this.#recovering = false;
-    };
+    const over = (): void => void (this.#recovering = false);
     const led = this.alone ? this.replica.lead() : this.replica.leader(followMsMax);
     led.then(over, over);
   }
@@ -315,12 +318,9 @@ export class Controller implements StateMachine {
     if (last === undefined) return;
     this.#appliedIndex = last.index;
     this.#conditions.check();
-    if (this.#appliedSinceSnapshot >= snapshotEvery)
-      void this.#cut({
-        index: logIndex(last.index + 1),
-        prevTerm: last.term,
-        offset: last.baseOffset,
-      });
+    if (this.#appliedSinceSnapshot < snapshotEvery) return;
+    const { index, term: prevTerm, baseOffset: offset } = last;
+    void this.#cut({ index: logIndex(index + 1), prevTerm, offset });
   }
 
   snapshot(): Iterable<Uint8Array> {

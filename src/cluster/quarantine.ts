@@ -188,6 +188,7 @@ export class Quarantine {
     const isValid = (): boolean =>
       !this.#closed && controller.replica === replica && !controller.isBeingReplaced;
     if (!isCurrent || !isValid()) return;
+    controller.noteCaughtUp();
     if (!this.#isChosen) this.#choose();
     const held = this.#stillHeld();
     const answers = await this.#ask(held);
@@ -212,7 +213,7 @@ export class Quarantine {
         else if (candidate !== null) this.#tellIfAlone(candidate);
       }
     }
-    this.#parts.stranded.findUnknown(state);
+    this.#parts.stranded.findUnknown(this.#parts.controller);
   }
 
   /** Also if there are more voters by now: a leader that inherits a promotion commits behind it alone (vote-floor.ts). */

@@ -9,7 +9,7 @@
 //
 // Promise: one change a log at a time; what is wanted is read anew before each step; a retained replica stays a member until the
 // controller has released it; a voter leaves without a fresh copy in its place only when the leader has found its own
-// whole (leader-scrub.ts); data dies only where isGone() says so.
+// whole (leader-scrub.ts); data dies only where a committed record says so.
 // Nothing happens for logs that are as they should be: the tick costs a look at the logs led here. Left to
 // others: what is wanted (planner.ts), how a replica is opened (the owner of the logs).
 
@@ -288,6 +288,8 @@ export class Reconciler {
     if (logId === controllerLogId) return false;
     const incarnation = logs.incarnationOf(logId);
     if (incarnation === null) return false;
+    // The state forgets a deleted topic without waiting for a node that was away while its replica moved on.
+    if (controller.isDeleted(placeOf(logId)?.topicId ?? "")) return true;
     return isGone(controller.state, logId, { nodeId, incarnation });
   }
 

@@ -7,13 +7,14 @@
 // Promise: nothing is removed here, and a copy that fails stops nothing. Left to others: when each is due (quarantine.ts);
 // keeping a replica until its records have room (consensus/damage-reports.ts).
 
-import { controllerLogId, type ReplicaIdentity } from "../consensus/identity.ts";
+import { controllerLogId, topicIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
 import { keepRecords, type KeepBatches } from "../consensus/keep-records.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import type { ClusterState } from "./cluster-state.ts";
+import type { Controller } from "./controller.ts";
 import { initialMembersOf, isGone, placeOf } from "./initial-members.ts";
 import type { StartingNode } from "./older-metadata.ts";
 
@@ -85,15 +86,17 @@ export class StrandedRecords {
     }
   }
 
-  /** Names the replicas with records of which the current `state` knows nothing. They are set aside, in the background, if it has
+  /** Names the replicas with records of which the current metadata knows nothing. They are set aside, in the background, if it has
    *  taken the place of one that may have been ahead. An older folder's are of topics deleted since: they could fill the disk. */
-  findUnknown(state: ClusterState): void {
+  findUnknown(controller: Controller): void {
+    const { state } = controller;
     const { host, nodeId, outlet } = this.#parts;
     const why = "The cluster's metadata does not know a replica on this disk, so it is not served";
     const advice =
       "Unless its topic was deleted, put a copy of the stopped node's folder at DIR/set-aside/old, and read it: rivulet consume TOPIC_ID --file DIR/set-aside/old";
     for (const logId of host.logIds()) {
       if (logId === controllerLogId || initialMembersOf(state, logId, nodeId) !== null) continue;
+      if (controller.isDeleted(topicIdOf(logId))) continue;
       const log = host.stored(logId)!;
       const isEmpty = log.nextOffset === log.logStart.offset;
       if (isEmpty || isGone(state, logId, { nodeId, incarnation: log.incarnation })) continue;

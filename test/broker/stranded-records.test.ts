@@ -129,7 +129,7 @@ test("a topic that only the newest of all copies knows is set aside", async () =
 });
 
 test.each(["runs on", "crashes"])(
-  "a topic that was deleted since the copy is named, but not copied: the node %s",
+  "a topic that was deleted since the copy is dropped or named, but not copied: the node %s",
   async (how) => {
     const cluster = await BrokerCluster.of(3, {
       settings: { "log.retention.check.interval.ms": "1000" },
@@ -150,6 +150,30 @@ test.each(["runs on", "crashes"])(
     }
     await start(cluster, node);
     expect(node.setAside).toEqual([]);
-    expect(node.said).toEqual(saying("Unless its topic was deleted"));
+    // A start replays the deletion, and so drops the replica.
+    const stays = how === "runs on";
+    expect(node.host.logIds()).toHaveLength(stays ? 2 : 1);
+    expect(node.said).toEqual(stays ? saying("Unless its topic was deleted") : []);
+  },
+);
+
+test.each(["in time", "late", "late, by a snapshot"])(
+  "a topic that was moved off an absent node and deleted is dropped in silence: it hears %s",
+  async (when) => {
+    const settings = { "log.retention.check.interval.ms": "1000" };
+    const cluster = await BrokerCluster.of(4, { settings });
+    const [{ broker }, , , away] = cluster.nodes;
+    await create(cluster, "t", [4, 1, 2]);
+    away.crash();
+    await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes: [1, 2, 3] }]));
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+    must(await cluster.until(broker.topics.delete("t")));
+    await cluster.eventually("its end", () => broker.controller.state.deleted.size === 0);
+    if (when.endsWith("snapshot")) cluster.leading("controller")!.broker.controller.cutLog();
+    if (when !== "in time") cluster.network.isolate(4, [1, 2, 3]);
+    await cluster.until(away.start());
+    cluster.network.heal();
+    await cluster.eventually("the drop", () => away.host.logIds().length === 1);
+    expect(away.said).toEqual([]);
   },
 );
