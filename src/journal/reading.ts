@@ -182,6 +182,7 @@ export class Reading {
         sealedIndex < logStart.index
           ? null
           : await this.#parts.segments.find(log.sealedName, wanted());
+      if (log.dropped) throw gone(log);
       if (sealed !== null) return sealed;
       // Rows that were sealed meanwhile are in neither answer.
       if (log.rows !== rows || rows.first !== first) continue;

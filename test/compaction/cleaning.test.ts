@@ -1,6 +1,6 @@
 // Compaction in one journal: its rules one by one, then random histories beside the model. SEEDS=N runs more of them.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { constants, zstdCompressSync } from "node:zlib";
 import { withDate, type TombstoneDate } from "../../src/journal/cleaning/cleaned.ts";
@@ -269,3 +269,13 @@ test.each(seeds)(
     log.check();
   },
 );
+
+test("a search by time in a log that is dropped meanwhile is refused", () => {
+  const log = new KeyedLog();
+  log.put(["a", "1"]);
+  log.clean();
+  const { journal, replica } = log;
+  using finds = spyOn(log.store.segments, "find");
+  finds.mockImplementationOnce(() => journal.drop(replica).then(() => null));
+  expect(() => log.wait(journal.findTimestamp(replica, 0, logIndex(2)))).toThrow("it was dropped");
+});
