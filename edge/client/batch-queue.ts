@@ -8,7 +8,7 @@
 // others of its batch, of which nothing was appended, go again without it. Left to others: how a batch is sent.
 
 import type { Environment } from "./environment.ts";
-import { RivuletError, type Receipt } from "./errors.ts";
+import { amended, RivuletError, type Receipt } from "./errors.ts";
 import type { Place } from "./writing.ts";
 
 /** What a batch should take. One that took twice as long was too large for its way. */
@@ -95,15 +95,23 @@ export class BatchQueue {
   }
 
   async #run(): Promise<void> {
+    let failedInRow = 0;
     while (this.#waiting() > 0) {
       await this.#linger();
       const batch = this.#take();
       const body = bodyOf(batch);
       const begun = this.#environment.monotonic();
+      const behind = this.#waiting();
       try {
         this.#settle(batch, await this.#send({ body, count: batch.length }));
+        failedInRow = 0;
       } catch (thrown) {
         this.#fail(batch, thrown);
+        const isOutage = thrown instanceof RivuletError && thrown.retryable && !thrown.receipts;
+        failedInRow = isOutage ? failedInRow + 1 : 0;
+        // These have waited through all retries. With as many for each batch, a full buffer would take a day to fail.
+        if (isOutage && failedInRow > 1)
+          this.#rejectAll(this.#shift(behind), amended(thrown, { sideEffects: "none" }));
       }
       this.#fitUplink(body.length, this.#environment.monotonic() - begun);
     }
@@ -137,9 +145,13 @@ export class BatchQueue {
       const full = bytes > this.#batchBytes() || end - this.#head >= this.#options.maxCount;
       if (full && end > this.#head) break;
     }
-    const batch = this.#queue.slice(this.#head, end);
-    this.#head = end;
-    if (end * 2 > this.#queue.length) this.#requeue([]);
+    return this.#shift(end - this.#head);
+  }
+
+  #shift(count: number): Waiting[] {
+    const batch = this.#queue.slice(this.#head, this.#head + count);
+    this.#head += count;
+    if (this.#head * 2 > this.#queue.length) this.#requeue([]);
     for (const waiting of batch) this.#queuedBytes -= waiting.bytes.length;
     return batch;
   }

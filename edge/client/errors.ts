@@ -97,7 +97,8 @@ export function badAnswer(status: number, lacks: string, sideEffects?: SideEffec
   });
 }
 
-function amended(
+/** The same error with other facts. */
+export function amended(
   error: ErrorFacts & { readonly message: string },
   facts: Partial<ErrorFacts>,
 ): RivuletError {
