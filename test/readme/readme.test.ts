@@ -11,13 +11,16 @@ import { join } from "node:path";
 import { sparePort } from "../world/spare-port.ts";
 
 const root = join(import.meta.dir, "..", "..");
-const front = readFileSync(join(root, "README.md"), "utf8");
+const read = (page: string): string => readFileSync(join(root, page), "utf8");
+const front = read("README.md");
+const pages = front.split("## Pages")[1].match(/(?<=\()docs\/[\w-]+\.md(?=\))/g)!;
 /** The README and the pages that it lists, in their order. */
-const readme = [...front.matchAll(/^\| \[(docs\/[\w-]+\.md)\]/gm)]
-  .map(([, page]) => readFileSync(join(root, page), "utf8"))
-  .reduce((text, page) => `${text}\n${page}`, front);
-/** Has nodes of its own. */
-const threeNodes = /^## Three nodes\n[\s\S]*?(?=^## )/m.exec(front)?.[0] ?? "";
+const readme = [front, ...pages.map(read)].join("\n");
+/** These two have nodes of their own. */
+const clusterStart = /^## Three nodes\n[\s\S]*?(?=^## )/m.exec(front)![0];
+const clusterPage = read("docs/cluster.md");
+const threeNodes = clusterStart + clusterPage;
+const oneNode = readme.replace(clusterStart, "").replace(clusterPage, "");
 const npm = Bun.which("npm");
 const curl = Bun.which("curl");
 const kcat = Bun.which("kcat");
@@ -57,7 +60,7 @@ afterAll(async () => {
 }, 20_000);
 
 describe.skipIf(npm === null || curl === null)("the README's transcripts", () => {
-  for (const { command, output } of transcript(readme.replace(threeNodes, "")))
+  for (const { command, output } of transcript(oneNode))
     test.skipIf(/\bkcat\b/.test(command) && kcat === null)(
       command.slice(0, 100),
       async () => {
@@ -70,12 +73,12 @@ describe.skipIf(npm === null || curl === null)("the README's transcripts", () =>
 });
 
 /** The three commands as they stand there, on free ports and in folders that are removed; with them running, the
- *  transcripts of that section. */
+ *  transcripts of that section and of the page on clusters. */
 test.skipIf(npm === null || curl === null)(
   "the README's three nodes",
   async () => {
     const ports = new Map<string, string>();
-    for (const [port] of threeNodes.matchAll(/\b74[89]\d\b/g))
+    for (const [port] of clusterStart.matchAll(/\b74[89]\d\b/g))
       if (!ports.has(port)) ports.set(port, String(await sparePort()));
     const back = new Map([...ports].map(([shown, used]) => [used, shown]));
     const [starts] = blocks("sh", threeNodes);
@@ -106,8 +109,8 @@ test.skipIf(npm === null || curl === null)(
   60_000,
 );
 
-test("the README's three regions are its three nodes, each with --region", () => {
-  const [nodes, regions] = [threeNodes, front.split("## Three regions")[1]].map((section) =>
+test("the three regions are the README's three nodes, each with --region", () => {
+  const [nodes, regions] = [threeNodes, read("docs/regions.md")].map((section) =>
     blocks("sh", section)[0].replaceAll(/--region [a-z]+ |\.\/\S+|(?<=:74[89])\d/g, ""),
   );
   expect(regions).toBe(nodes);
@@ -155,7 +158,7 @@ for (const [i, code] of blocks("ts").entries()) {
 
 test("the README's Worker is the example that the client's tests run", () => {
   const [worker] = blocks("js");
-  const example = readFileSync(join(root, "edge/client/examples/worker.js"), "utf8");
+  const example = read("edge/client/examples/worker.js");
   // The client's own README is that of the package which holds nothing else.
   expect(worker).toBe(example.replace("@rivulet/client", "rivulet/client"));
 });

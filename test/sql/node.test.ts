@@ -261,7 +261,6 @@ test.each([
   "the statements of %s run",
   async (page, row) => {
     await using broker = await startBroker();
-    if (page === "README.md") await broker.send("orders", { value: { total: 12 } });
     const text = await Bun.file(`${import.meta.dir}/../../${page}`).text();
     const blocks = [...text.matchAll(/^```sql\n(.*?)^```/gms)].map(([, block]) => block);
     await using pushed = await sqlAt(broker.url).follow(blocks.join(""));

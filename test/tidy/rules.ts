@@ -439,12 +439,12 @@ function withoutComments(text: string): string {
   return text.replaceAll(/\/\*[\s\S]*?\*\//g, "").replaceAll(/(^|[\s;{}(,])\/\/.*$/gm, "$1");
 }
 
-/** Folders that the README's map must name: those below src and edge, and the other tops. */
-export function unmapped(readme: string, paths: readonly string[]): string[] {
+/** Folders that the map in docs/development.md must name: those below src and edge, and the other tops. */
+export function unmapped(map: string, paths: readonly string[]): string[] {
   const parts = new Set(
     paths.filter((path) => /^(src|raft|edge|drizzle|test)\//.test(path)).map(mapped),
   );
-  return [...parts].filter((part) => part !== "" && !readme.includes(`| \`${part}\``));
+  return [...parts].filter((part) => part !== "" && !map.includes(`| \`${part}\``));
 }
 
 function mapped(path: string): string {

@@ -32,8 +32,8 @@ describe("every file", () => {
     expect(await longFunctions(["src", "raft", "edge"])).toBe("");
   }, 30_000);
 
-  test("lies in a folder that the README's map names", () => {
-    expect(unmapped(read("README.md"), paths)).toEqual([]);
+  test("lies in a folder that the map names", () => {
+    expect(unmapped(read("docs/development.md"), paths)).toEqual([]);
   });
 });
 
