@@ -1,7 +1,8 @@
 // Which node a command asks, and whom it trusts for https.
 //
-//   the node     --url  >  the node that holds --data, if that is given or the node speaks TLS  >  the default URL
-//   trusted      --ca   >  tls/ca.pem in --data, for the node that holds it                     >  the system's authorities
+//   the node     --url  >  --data  >  the URL of a variable or file  >  the node that holds the data folder, if a variable or file
+//                names that or the node speaks TLS  >  the default URL
+//   trusted      --ca   >  tls/ca.pem in --data, for the node that holds it  >  the system's authorities
 //
 // Promise: a data folder that nobody has named, and that a stranger may have put here, sends no command to another machine.
 
@@ -12,12 +13,21 @@ import { authorityFile } from "../node/data-folder.ts";
 import type { Options } from "../options/table.ts";
 import type { Invocation } from "./commands.ts";
 import { credentialOf, holdsFolder, urlOfFolder } from "./credential.ts";
+import { Failure } from "./failure.ts";
 
-/** The options, with what a command needs to be let in. Throws Failure or Fault for a file that cannot be read. */
+/** The options, with what a command needs to be let in. Throws Failure or Fault for a file that cannot be read, and
+ *  Failure when no node runs on --data. */
 export async function withTarget({ options, origins, terminal }: Invocation): Promise<Options> {
   const found = urlOfFolder(options.data);
+  const isFlag = (name: "data" | "url") => origins.get(name)?.at(-1)?.origin === `--${name}`;
+  const isChosen = isFlag("data") && !isFlag("url");
+  // Any other node may belong to another cluster.
+  if (isChosen && found === "")
+    throw new Failure(
+      `No node runs on ${options.data}, or you may not read that folder. With --nodes, name one node's folder, such as DIR/1. Or give --url URL`,
+    );
   const isBelieved = origins.has("data") || isOfThisMachine(found);
-  const own = origins.has("url") || !isBelieved ? "" : found;
+  const own = (origins.has("url") && !isChosen) || !isBelieved ? "" : found;
   const isMeant = own.startsWith("https:") || (own !== "" && origins.has("data"));
   const aimed = isMeant ? { ...options, url: own } : options;
   const token = credentialOf(aimed, terminal.env);

@@ -5,6 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { withTarget } from "../../src/cli/target.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { runLine } from "./memory-terminal.ts";
 
 test.each([
   ["https://127.0.0.1:7000", [], "https://127.0.0.1:7000"],
@@ -22,4 +24,20 @@ test.each([
     terminal: { env: { RIVULET_TOKEN: "production" } },
   };
   expect((await withTarget(call as never)).url).toBe(wanted);
+});
+
+test("--data never sends a command to another cluster, unless --url does", async () => {
+  await using meant = await startBroker();
+  await using other = await startBroker();
+  for (const broker of [meant, other]) await broker.createTopic("orders");
+  const data = mkdtempSync(join(tmpdir(), "rivulet-target-"));
+  using _ = { [Symbol.dispose]: () => rmSync(data, { recursive: true }) };
+  const run = (line: string) =>
+    runLine(`${line} --data ${data}`, { env: { RIVULET_URL: other.url } });
+
+  expect((await run("topics delete orders")).err).toContain(`No node runs on ${data}`);
+  writeFileSync(join(data, "lock.json"), JSON.stringify({ url: meant.url }));
+  expect((await run("topics delete orders")).code).toBe(0);
+  expect((await run(`topics list --url ${meant.url}`)).out).toBe("");
+  expect((await run(`topics list --url ${other.url}`)).out).toContain("orders");
 });
