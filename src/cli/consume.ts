@@ -22,7 +22,7 @@ import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
 import { systemWorld } from "../world.ts";
 import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure } from "./failure.ts";
+import { Failure, WrongUsage } from "./failure.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isOneLine, lineGroups } from "./lines.ts";
 import type { RecordJson } from "../../edge/client/read-record.ts";
@@ -39,9 +39,10 @@ interface Reading {
 }
 
 export async function consume(call: Invocation): Promise<number> {
-  const { consistency, untilEnd, group, file } = call.options;
+  const { consistency, untilEnd, group, file, from, last } = call.options;
+  if (from !== null && last !== null) throw new WrongUsage("Give --from or --last, not both");
   if (consistency !== null && (!untilEnd || group !== null || file !== null))
-    throw new Failure(
+    throw new WrongUsage(
       "--consistency says where --until-end ends: it needs that, and goes with neither --group nor --file",
     );
   if (call.options.file !== null) return await printSetAside(call, call.options.file);
@@ -180,7 +181,7 @@ class Printer {
 async function printSetAside(call: Invocation, path: string): Promise<number> {
   const { group, last, where, partition, from } = call.options;
   if (group !== null || last !== null || where !== null || from === "latest" || decodes(call))
-    throw new Failure(
+    throw new WrongUsage(
       "--group, --last, --from latest, --where and --decode need a node: they do not go with --file",
     );
   const start = positionOf(from ?? "earliest") as { offset?: number; timestamp?: number };
@@ -335,13 +336,15 @@ async function followInGroup(client: Client, { call, printer, told }: Reading): 
   const { options, positionals } = call;
   const { group, from, partition, last, untilEnd } = options;
   if (partition !== null || last !== null)
-    throw new Failure("--partition and --last do not go with --group: the group shares partitions");
+    throw new WrongUsage(
+      "--partition and --last do not go with --group: the group shares partitions",
+    );
   if (options.where !== null)
-    throw new Failure(
+    throw new WrongUsage(
       "--where does not go with --group: the group would commit records that nobody saw",
     );
   if (from !== null && from !== "earliest" && from !== "latest")
-    throw new Failure("With --group, --from is where a new group begins: earliest or latest");
+    throw new WrongUsage("With --group, --from is where a new group begins: earliest or latest");
   const endOf = untilEnd
     ? endsOf(await client.read(positionals[0], { from: "latest", isolation: isolationOf(call) }))
     : () => Infinity;
@@ -405,7 +408,7 @@ function positionOf(from: string): Start {
   if (/^\d{1,16}$/.test(from)) return { offset: Number(from) };
   if (/^\d{4}-\d\d-\d\d/.test(from) && !Number.isNaN(Date.parse(from)))
     return { timestamp: Date.parse(from) };
-  throw new Failure(
+  throw new WrongUsage(
     `--from must be earliest, latest, an offset or a time such as 2026-01-31T12:00:00Z, got "${from}"`,
   );
 }

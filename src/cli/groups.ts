@@ -2,7 +2,7 @@
 
 import type { Invocation } from "./commands.ts";
 import { Client, isObject, segment } from "./client.ts";
-import { Failure, WrongUsage } from "./failure.ts";
+import { WrongUsage } from "./failure.ts";
 import { tableLines, timeText, waitingText } from "./format.ts";
 
 /** The members of answers that these commands print; there may be more. */
@@ -148,14 +148,14 @@ export async function resetGroup({ options, positionals, terminal }: Invocation)
   return 0;
 }
 
-/** As the door takes it. Throws Failure for what is no place. */
+/** As the door takes it. Throws WrongUsage for what is no place. */
 function targetOf(to: string): unknown {
   if (to === "earliest" || to === "latest") return to;
   if (/^[+-]\d{1,15}$/.test(to)) return { shiftBy: Number(to) };
   if (/^\d{1,15}$/.test(to)) return { offset: Number(to) };
   if (/^\d{4}-\d\d-\d\d/.test(to) && !Number.isNaN(Date.parse(to)))
     return { timestamp: new Date(to).toISOString() };
-  throw new Failure(
+  throw new WrongUsage(
     `--to must be earliest, latest, an offset, +N, -N or a time such as 2026-01-31T12:00:00Z, got "${to}"`,
   );
 }

@@ -3,7 +3,7 @@
 import type { Provider } from "../security/providers.ts";
 import { Client, segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure } from "./failure.ts";
+import { WrongUsage } from "./failure.ts";
 import { tableLines } from "./format.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
@@ -12,7 +12,7 @@ const path = "/v1/oidc-providers";
 export async function addProvider({ options, positionals, terminal }: Invocation): Promise<number> {
   const [name] = positionals;
   const { issuer, oidcClientId, audience, claim } = options;
-  if (issuer === null) throw new Failure("Give --issuer URL");
+  if (issuer === null) throw new WrongUsage("Give --issuer URL");
   const body = {
     name,
     issuer,

@@ -9,7 +9,7 @@ import { mintToken, type Right } from "../../edge/client/client.ts";
 import { rightsFault } from "../security/rights.ts";
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure } from "./failure.ts";
+import { Failure, WrongUsage } from "./failure.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 export function makePair({ positionals: [name], terminal }: Invocation): Promise<number> {
@@ -35,9 +35,9 @@ export async function addSigningKey({
   terminal,
 }: Invocation): Promise<number> {
   if (options.publicKey === null)
-    throw new Failure("--max-ttl is for a signing key: give --public FILE");
+    throw new WrongUsage("--max-ttl is for a signing key: give --public FILE");
   if ((options.ttlMs ?? options.description) !== null)
-    throw new Failure("--ttl and --description are for API keys; a signing key has --max-ttl");
+    throw new WrongUsage("--ttl and --description are for API keys; a signing key has --max-ttl");
   const publicKey = readKey(options.publicKey);
   if (!publicKey.includes("BEGIN PUBLIC KEY") || publicKey.includes("PRIVATE"))
     throw new Failure(`${options.publicKey} must hold a public key as PEM, and no private one`);
@@ -60,7 +60,7 @@ export async function mint({
 }: Invocation): Promise<number> {
   const { subject, tokenTtlMs } = options;
   if (subject === null || options.may.length === 0)
-    throw new Failure("Give --subject TEXT and --may JSON");
+    throw new WrongUsage("Give --subject TEXT and --may JSON");
   const may = orFail("read --may", () => options.may.flatMap((text) => JSON.parse(text) as Right));
   const fault = rightsFault(may);
   if (fault !== null) throw new Failure(`Cannot mint a token: ${fault}`);

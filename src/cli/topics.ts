@@ -3,7 +3,7 @@
 import type { Invocation } from "./commands.ts";
 import { plural, tableLines } from "./format.ts";
 import { Client, isObject, segment } from "./client.ts";
-import { Failure } from "./failure.ts";
+import { WrongUsage } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
 import { tell } from "./outcome.ts";
 
@@ -145,7 +145,7 @@ export async function alterTopic({ options, positionals, terminal }: Invocation)
   const changes = configChanges(options);
   const changesConfigs = Object.keys(changes).length > 0;
   if (options.partitions === null && !changesConfigs)
-    throw new Failure("Nothing to alter: give --partitions N, --set NAME=VALUE or --reset NAME");
+    throw new WrongUsage("Nothing to alter: give --partitions N, --set NAME=VALUE or --reset NAME");
   const client = new Client(options);
   const path = `/v1/topics/${segment(name)}`;
   let topic: unknown = null;

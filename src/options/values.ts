@@ -16,7 +16,7 @@ import {
   type Origins,
 } from "./table.ts";
 
-/** The values that the sources and defaults give to `names`. The last of two equal flags wins, lists gather. */
+/** The values that the sources and defaults give to `names`. Lists gather; of a machine's option given twice the last wins. */
 export function readOptions(
   names: readonly OptionName[],
   sources: OptionSources,
@@ -93,6 +93,9 @@ function parse(option: Option, values: readonly (string | true)[]): unknown {
       return values.map((one) => formFault(option, String(one))).find(isFault) ?? values;
     default:
       if (text === true) return { wrong: `needs a value: ${option.unit}` };
+      // A wrapper's --url may be overridden, but a second --topic or --execute is meant in addition to the first.
+      if (option.env === null && new Set(values).size > 1)
+        return { wrong: "may be given only once" };
       return parseOne(option, text);
   }
 }

@@ -156,3 +156,19 @@ function options(line: string, env: Readonly<Record<string, string>> = {}) {
   if (parsed.kind !== "run") throw new Error(JSON.stringify(parsed));
   return parsed.options;
 }
+
+test.each([
+  ["sql -e a; -e b;", "--execute may be given only once"],
+  ["groups reset g --topic a --topic b --to earliest", "--topic may be given only once"],
+  ["acl add u --deny read --topic t --from-host ::1 --from-host ::2", "only once"],
+  ["consume t --partition 0 --partition 1", "only once"],
+  ["consume t --from earliest --last 1", "not both"],
+  ["consume t --from yesterday", "--from must be"],
+  ["groups reset g --topic t --to start", "--to must be"],
+  ["topics alter t", "Nothing to alter"],
+  ["topics alter t --set retention.ms", "NAME=VALUE"],
+])("%s is a wrong command line", async (line, words) => {
+  const { code, err } = await runLine(`${line} --url 127.0.0.1:2 --url 127.0.0.1:1`);
+  expect(err).toContain(words);
+  expect(code).toBe(2);
+});
