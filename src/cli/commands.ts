@@ -46,6 +46,32 @@ export interface Command {
   readonly load: () => Promise<Run>;
 }
 
+/** What `start` runs with, and `config` shows. */
+const nodeOptionNames: readonly OptionName[] = [
+  "data",
+  "http",
+  "kafka",
+  "kafkaAdvertise",
+  "kafkaGateway",
+  "registry",
+  ...tlsOptionNames,
+  ...peerOptionNames,
+  "nodes",
+  "hosts",
+  "corsOrigins",
+  "durability",
+  "tier",
+  ...jobOptionNames,
+  "pushAllow",
+  "alertWebhook",
+  "alertRules",
+  "config",
+  "configFile",
+  "stopTimeoutMs",
+  "logLevel",
+  "logFormat",
+];
+
 const rows: readonly Command[] = [
   {
     name: "start",
@@ -57,33 +83,7 @@ const rows: readonly Command[] = [
       "brings the same log back, also after a crash. A second Ctrl-C leaves at once; nothing acknowledged is lost.\n" +
       "With --peer the node is a member of a cluster: the first one forms it, each further one names any member with\n" +
       "--join, at its first start. A node that ran alone becomes the first of a cluster by a start with --peer.",
-    options: [
-      "data",
-      "http",
-      "kafka",
-      "kafkaAdvertise",
-      "kafkaGateway",
-      "registry",
-      ...tlsOptionNames,
-      ...peerOptionNames,
-      "nodes",
-      "hosts",
-      "corsOrigins",
-      "durability",
-      "tier",
-      ...jobOptionNames,
-      "pushAllow",
-      "alertWebhook",
-      "alertRules",
-      "acceptLoss",
-      "clusterId",
-      "config",
-      "configFile",
-      "stopTimeoutMs",
-      "logLevel",
-      "logFormat",
-      "json",
-    ],
+    options: [...nodeOptionNames, "acceptLoss", "clusterId", "json"],
     examples: [
       ["rivulet start", "on 127.0.0.1:7480, data in ./rivulet-data"],
       ["rivulet start --data /var/lib/rivulet --http 127.0.0.1:9000", "elsewhere"],
@@ -124,27 +124,7 @@ const rows: readonly Command[] = [
       "Prints every option and broker setting with its value, and whether a flag, a variable, a line of the config file\n" +
       "or the default gives it. A flag wins over a variable, a variable over the file. What it prints is itself a config\n" +
       "file (TOML). No file is read unless --config-file or RIVULET_CONFIG_FILE names it. Nothing is started.",
-    options: [
-      "data",
-      "http",
-      "kafka",
-      "kafkaAdvertise",
-      "kafkaGateway",
-      "registry",
-      ...tlsOptionNames,
-      ...peerOptionNames,
-      "nodes",
-      "hosts",
-      "corsOrigins",
-      "durability",
-      "config",
-      "configFile",
-      "stopTimeoutMs",
-      "logLevel",
-      "logFormat",
-      "url",
-      "json",
-    ],
+    options: [...nodeOptionNames, "url", "json"],
     examples: [
       ["rivulet config > rivulet.toml", "a file to begin with"],
       ["rivulet config --config-file rivulet.toml", "check a file, see what it changes"],

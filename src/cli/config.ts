@@ -2,6 +2,7 @@
 //
 // Promise: what it prints is itself a config file that means the same wherever it is put; a value that `start` would
 // refuse is refused here, and nothing is started or touched. A secret is not printed: its line is a comment.
+// Left to `start`: checking buckets, alerts and allowed hosts.
 
 import { resolve } from "node:path";
 import { brokerSettings, parseBrokerSettings } from "../cluster/broker-settings.ts";
@@ -51,7 +52,9 @@ function optionRow({ options, origins }: Invocation, name: OptionName): Row {
   const from = origins.get(name)?.at(-1)?.origin ?? "default";
   // From wherever it is read: a place is meant from here, or from the file that named it.
   const onDisk = (option.unit === "DIR" || option.unit === "FILE") && typeof value === "string";
-  const told = option.secret === true && value !== null ? hidden : value;
+  // Whoever knows the URL of a Slack webhook can post there.
+  const isSecret = option.secret === true || name === "alertWebhook";
+  const told = isSecret && value !== null ? hidden : value;
   return { name: option.flag, value: onDisk ? resolve(value) : told, from };
 }
 
@@ -104,7 +107,8 @@ function defaultsText({ doors }: Protection): string {
 }
 
 /** TOML has no word for nothing: what is not set, and what is not shown, is a comment. */
-function optionLine({ name, value }: Row): string {
-  if (value === null) return `# ${name} is not set`;
+function optionLine({ name, value, from }: Row): string {
+  // Written out, the default URL would send commands past the node that this file starts.
+  if (value === null || (name === "url" && from === "default")) return `# ${name} is not set`;
   return value === hidden ? `# ${name} is set` : `${name} = ${JSON.stringify(value)}`;
 }

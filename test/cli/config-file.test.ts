@@ -146,6 +146,21 @@ describe("a file", () => {
 });
 
 describe("rivulet config", () => {
+  test("keeps the options of tiering, jobs and alerts, but hides a webhook", async () => {
+    const env = { RIVULET_TIER: "s3://old", RIVULET_ALERT_WEBHOOK: "https://chat.invalid/T0" };
+    const { out } = await runLine("config --allow-deploy", { env });
+    expect(out).toContain("# alert-webhook is set");
+    expect((await told(out)).options).toMatchObject({
+      tier: { value: ["s3://old"] },
+      "allow-deploy": { value: true },
+    });
+  });
+
+  test("writes no URL that nobody gave", async () => {
+    const { out } = await runLine("config --http 127.0.0.1:9000");
+    expect((await told(out)).options.url.from).toBe("default");
+  });
+
   test("refuses a broker setting that the node would refuse", async () => {
     const { code, err } = await runLine("config --config num.partition=3");
     expect(err).toContain("did you mean num.partitions?");
