@@ -10,6 +10,7 @@ import { version } from "../version.ts";
 import { parseCommandLine, type Parsed } from "./arguments.ts";
 import type { Command } from "./commands.ts";
 import { ClosedPipe, Failure, WrongUsage } from "./failure.ts";
+import { escapeControls } from "./format.ts";
 import { family, manual, overview } from "./help.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -21,7 +22,8 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
     if (thrown instanceof ClosedPipe) return 0;
     // A bug keeps its stack; a failure or a disk's fault is told in one sentence.
     const known = thrown instanceof Failure || thrown instanceof Fault;
-    terminal.say(known ? `rivulet: ${thrown.message}` : String((thrown as Error)?.stack ?? thrown));
+    const words = known ? `rivulet: ${thrown.message}` : String((thrown as Error)?.stack ?? thrown);
+    terminal.say(escapeControls(words));
     return thrown instanceof WrongUsage ? 2 : 1;
   }
 }
@@ -56,7 +58,7 @@ async function run(parsed: Parsed, terminal: Terminal): Promise<number> {
         options,
         origins,
         positionals,
-        terminal: isEndless ? terminal : outlasting(terminal),
+        terminal: isEndless ? terminal : guarded(terminal),
       };
       const asksNode = parsed.command.options.includes("url") && parsed.command.name !== "config";
       if (!asksNode) return command(call);
@@ -67,14 +69,18 @@ async function run(parsed: Parsed, terminal: Terminal): Promise<number> {
   }
 }
 
-/** Drops what nobody reads: behind `| head` too a command does all its work, and its exit code is its verdict. */
-function outlasting(terminal: Terminal): Terminal {
+/** Drops what nobody reads: behind `| head` too a command does all its work, and its exit code is its verdict.
+ *  Escapes what a screen would obey: clients choose the names of groups and members, and errors quote records. */
+function guarded(terminal: Terminal): Terminal {
+  const shown = (data: string | Uint8Array) =>
+    typeof data === "string" && terminal.screen() !== null ? escapeControls(data) : data;
+  const say: Terminal["say"] = (line) => terminal.say(escapeControls(line));
   const out: Terminal["out"] = (data) =>
-    terminal.out(data).catch((thrown: unknown) => {
+    terminal.out(shown(data)).catch((thrown: unknown) => {
       if (!(thrown instanceof ClosedPipe)) throw thrown;
     });
   // Not a copy, which would ask `typed` and so open standard input.
-  return Object.assign(Object.create(terminal) as Terminal, { out });
+  return Object.assign(Object.create(terminal) as Terminal, { out, say });
 }
 
 function helpText(about: Command | string | null): string {

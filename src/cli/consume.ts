@@ -23,11 +23,12 @@ import { systemWorld } from "../world.ts";
 import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
+import { escapeControls } from "./format.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isOneLine, lineGroups } from "./lines.ts";
 import type { RecordJson } from "../../edge/client/read-record.ts";
 import { printFormatOf } from "./schema-properties.ts";
-import { escapeControls, lineOfRecord, type PrintFormat } from "./record-line.ts";
+import { lineOfRecord, type PrintFormat } from "./record-line.ts";
 
 const pageRecords = 1_000;
 const pageBytes = 4 * 1024 * 1024;
@@ -147,7 +148,7 @@ class Printer {
     if (this.done) return;
     if (record.valueError)
       this.#call.terminal.say(
-        `Partition ${record.partition}, offset ${record.offset}: ${escapeControls(Buffer.from(record.valueError))}`,
+        `Partition ${record.partition}, offset ${record.offset}: ${escapeControls(record.valueError)}`,
       );
     const line = lineOfRecord(record, this.#format);
     if (this.#watchesLineEnds && !isOneLine(line)) this.#warnOfLineEnd(record);
@@ -165,7 +166,7 @@ class Printer {
     this.#lines = [];
     this.#bytes = 0;
     const { terminal } = this.#call;
-    const shown = terminal.screen() === null ? bytes : escapeControls(bytes);
+    const shown = terminal.screen() === null ? bytes : escapeControls(bytes.toString());
     if (bytes.length > 0) this.#writing = this.#writing.then(() => terminal.out(shown));
     return this.#writing;
   }

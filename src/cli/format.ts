@@ -1,4 +1,4 @@
-// Amounts as people read them: bytes, times, tables.
+// Values as people read them: bytes, times, tables, text.
 
 const units = ["B", "kB", "MB", "GB", "TB"] as const;
 
@@ -42,5 +42,13 @@ export function tableLines(rows: readonly (readonly string[])[]): readonly strin
       .map((cell, at) => cell.padEnd(widths[at]))
       .join("  ")
       .trimEnd(),
+  );
+}
+
+/** For a terminal: control and direction characters as JSON escapes, so that a stranger's text cannot send it commands. */
+export function escapeControls(text: string): string {
+  return text.replaceAll(
+    /(?![\n\t])[\p{Cc}\p{Bidi_Control}]/gu,
+    (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }

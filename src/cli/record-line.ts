@@ -157,16 +157,6 @@ export function lineOfRecord(record: RecordJson, format: PrintFormat): Uint8Arra
   ]);
 }
 
-/** For a terminal: control and direction characters as JSON escapes, so that a record cannot send it commands. */
-export function escapeControls(lines: Buffer): string {
-  return lines
-    .toString()
-    .replaceAll(
-      /(?![\n\t])[\p{Cc}\p{Bidi_Control}]/gu,
-      (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
-    );
-}
-
 /** Null prints as null, as Kafka's own consumer does. */
 function bytesOf(text: string | null | undefined, base64: string | null | undefined): Uint8Array {
   return base64 === undefined || base64 === null

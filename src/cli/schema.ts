@@ -11,7 +11,6 @@ import { segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
-import { escapeControls } from "./record-line.ts";
 import { notCompatible, SchemaClient, versionsPath } from "./schema-client.ts";
 import { schemaBody } from "./schema-file.ts";
 
@@ -144,6 +143,6 @@ export async function print(
   lines: readonly string[],
 ): Promise<number> {
   const text = (options.json ? [JSON.stringify(json)] : lines).map((line) => `${line}\n`).join("");
-  await terminal.out(terminal.screen() === null ? text : escapeControls(Buffer.from(text)));
+  await terminal.out(text);
   return 0;
 }

@@ -1,10 +1,8 @@
 // rivulet subscriptions: put, list, describe, attempts, test, pause, resume, rotate, delete.
 
-import { Buffer } from "node:buffer";
 import { Client, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
-import { plural, tableLines } from "./format.ts";
-import { escapeControls } from "./record-line.ts";
+import { escapeControls, plural, tableLines } from "./format.ts";
 import { tell } from "./outcome.ts";
 
 /** The members of answers that these commands print; there may be more. */
@@ -123,7 +121,7 @@ const cellsOf = (one: Attempt): readonly string[] => [
 /** A stranger wrote it. */
 function answerText({ status, error }: Attempt): string {
   const text = [status ?? [], error ?? []].flat().join(" ").replaceAll(/\s+/g, " ").trim();
-  return escapeControls(Buffer.from(text));
+  return escapeControls(text);
 }
 
 async function ask<Answer>({ options, positionals }: Invocation, below: string, how?: Ask) {

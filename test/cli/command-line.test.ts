@@ -6,6 +6,7 @@ import { commands } from "../../src/cli/commands.ts";
 import { parseCommandLine } from "../../src/cli/arguments.ts";
 import type { Option } from "../../src/options/option.ts";
 import { optionTable } from "../../src/options/table.ts";
+import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "./memory-terminal.ts";
 
 describe("a wrong command line ends with 2 and names the nearest word:", () => {
@@ -171,4 +172,15 @@ test.each([
   const { code, err } = await runLine(`${line} --url 127.0.0.1:2 --url 127.0.0.1:1`);
   expect(err).toContain(words);
   expect(code).toBe(2);
+});
+
+test("the name of a group cannot steer the terminal", async () => {
+  await using broker = await startBroker();
+  await broker.send("orders", { value: "paid" });
+  const how = { env: { RIVULET_URL: broker.url }, screen: { columns: 80, rows: 24 } };
+  const name = "a\x1b[2Jb";
+  const reset = await runLine(`groups reset ${name} --topic orders --to earliest`, how);
+  expect(reset.err).toStartWith("a\\u001b[2Jb");
+  for (const line of ["groups list", `groups describe ${name}`])
+    expect((await runLine(line, how)).out).toStartWith("a\\u001b[2Jb");
 });
