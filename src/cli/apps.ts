@@ -39,12 +39,16 @@ const looksMax = 300;
 export async function deployApp(call: Invocation): Promise<number> {
   const { name, ...body } = await packed(call.positionals[0]);
   const { json } = await new Client(call.options).ask(pathOf(name), { method: "PUT", body });
-  const status = await statusOnce(call, name, ({ state, trace, report }) =>
+  const isSettled = ({ state, trace, report }: Status["tasks"][number]): boolean =>
     state === "running"
       ? report.revision === (json as App).revision
-      : state !== "unassigned" && trace !== null,
+      : state !== "unassigned" && trace !== null;
+  const status = await statusOnce(call, name, isSettled);
+  const code = await show(call, status);
+  if (status.tasks.every(isSettled)) return code;
+  throw new Failure(
+    `The new code is stored, but does not run on every shard yet. See: rivulet apps status ${name}`,
   );
-  return await show(call, status);
 }
 
 export async function listApps({ options, terminal }: Invocation): Promise<number> {
