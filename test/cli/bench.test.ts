@@ -16,7 +16,7 @@ afterAll(() => broker[Symbol.asyncDispose]());
 
 /** Where something must be measured the line takes a second: a busy machine stands still for longer than 200 ms. */
 const bench = (line: string) =>
-  runLine(`bench --duration 200ms ${line}`.trim(), {
+  runLine(`bench ${line.includes("--duration") ? "" : "--duration 200ms "}${line}`.trim(), {
     env: { RIVULET_URL: broker.url },
     onPause: () => Bun.sleep(1),
   });
