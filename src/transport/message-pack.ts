@@ -4,12 +4,18 @@
 // has proved anything. What that costs is the engine's affair: arrays of 10^7 announced items, 200 deep, cost neither Bun
 // 1.4 nor Deno 2.9 any memory to speak of, and 55 ms at most; we do not want to depend on it. Promise: what is read takes
 // room in proportion to its own bytes; what cannot be read is told, never thrown.
+//
+// msgpackr's own extensions are refused. They read beyond their lengths, and with its references 800 bytes make a list of 2^40
+// items, which the decoder itself turns into text.
 
 import { unpack } from "msgpackr/unpack";
 
 import { uint32At } from "../bytes/big-endian.ts";
 
 export type Unpacked = { readonly ok: true; readonly value: unknown } | { readonly ok: false };
+
+/** undefined and dates: pack() writes no others. */
+const plainExtensions: readonly number[] = [0, 0xff];
 
 /** What a peer sent; its shape is the reader's to check. Refers to the bytes. */
 export function unpackFromPeer(bytes: Uint8Array): Unpacked {
@@ -21,7 +27,7 @@ export function unpackFromPeer(bytes: Uint8Array): Unpacked {
   }
 }
 
-/** One value that ends where the bytes end, and no length in it beyond them. Cost: O(values). */
+/** One value that ends where the bytes end, with no length beyond them and only plain extensions. Cost: O(values). */
 export function lengthsFit(bytes: Uint8Array): boolean {
   let at = 0;
   // Values that are announced and have yet to come: each takes a byte at least.
@@ -30,11 +36,16 @@ export function lengthsFit(bytes: Uint8Array): boolean {
     if (awaited > bytes.length - at) return false;
     const type = bytes[at];
     const [header, follows, items] = extentOf(bytes, at, type);
+    if (isExtension(type) && !plainExtensions.includes(bytes[at + header])) return false;
     at += header + follows;
     awaited += items - 1;
     if (!(at <= bytes.length)) return false;
   }
   return at === bytes.length;
+}
+
+function isExtension(type: number): boolean {
+  return (type >= 0xc7 && type <= 0xc9) || (type >= 0xd4 && type <= 0xd8);
 }
 
 /** Of the value at `at`: bytes of its type and length, raw bytes behind them, values in it. */

@@ -11,6 +11,11 @@ const plain = fc.anything({
   maxDepth: 4,
 });
 
+const extensionsOf = (type: number) => [
+  ...[1, 2, 4, 8, 16].map((length, at) => [0xd4 + at, type, ...new Uint8Array(length)]),
+  ...[1, 2, 4].map((size, at) => [0xc7 + at, ...new Uint8Array(size), type]),
+];
+
 describe("MessagePack of a peer", () => {
   test("is read whatever it holds", () => {
     const values: unknown[] = [undefined, null, -1, 2 ** 40, 1.5, "x".repeat(70_000), new Date(5)];
@@ -57,6 +62,12 @@ describe("MessagePack of a peer", () => {
     // Each array alone would fit: together they announce more than there is.
     const nested = Array.from({ length: 200 }, () => [0xdc, 1, 0]).flat();
     expect(lengthsFit(Uint8Array.from(nested))).toBe(false);
+  });
+
+  test("is refused with any extension but undefined and dates, in each of their forms", () => {
+    for (let type = 0; type <= 0xff; type += 1)
+      for (const form of extensionsOf(type))
+        expect([form, lengthsFit(Uint8Array.from(form))]).toEqual([form, type % 0xff === 0]);
   });
 
   test("is refused or read, and never thrown at, whatever the bytes are", () => {

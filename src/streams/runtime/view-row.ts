@@ -5,12 +5,13 @@
 // Promise: a row carries its own JSON text, so every node answers with the very text that the app made.
 
 import { Buffer } from "node:buffer";
-import { pack, unpack } from "msgpackr";
+import { pack } from "msgpackr";
 import type { Client } from "../../../edge/client/client.ts";
 import { toArray } from "../../dataflow/key-bytes.ts";
 import type { View, ViewRow } from "../../dataflow/ports.ts";
 import type { ViewChange } from "../../dataflow/topology.ts";
 import { Fault } from "../../errors.ts";
+import { unpackFromPeer } from "../../transport/message-pack.ts";
 import { topicOfView, type ViewColumn } from "../../views/table.ts";
 import { namesOf, tags, textOf, type ChangelogRecord } from "./changelog-format.ts";
 import { topicOrNew } from "./changelog.ts";
@@ -87,7 +88,7 @@ function asJson(this: Record<string, unknown>, name: string, value: unknown): un
   return given instanceof Set ? [...given] : value;
 }
 
-/** `view` is in lower case. */
+/** `view` is in lower case. Any writer of the changelog may have forged the record: throws if it is no row. */
 export function readViewRecord({ key, value }: ChangelogRecord): {
   view: string;
   key: Uint8Array;
@@ -99,7 +100,9 @@ export function readViewRecord({ key, value }: ChangelogRecord): {
     key: key.subarray(end + 1),
   };
   if (value === null) return { ...place, row: null };
-  const [json, cells] = unpack(value) as [string, Cell[] | null];
+  const read = unpackFromPeer(value);
+  if (!read.ok) throw new TypeError("Cannot read a row of a view: it must be plain MessagePack");
+  const [json, cells] = read.value as [string, Cell[] | null];
   return { ...place, row: cells === null ? { json } : { json, cells } };
 }
 

@@ -7,7 +7,7 @@ import { connect } from "../../../edge/client/client.ts";
 import { Steps } from "../../../edge/server/steps.ts";
 import { app, type App } from "../../../src/streams/index.ts";
 import { resetApp } from "../../../src/streams/runtime/reset.ts";
-import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
+import { readViewRecord, viewRecord } from "../../../src/streams/runtime/view-row.ts";
 import { startCluster } from "../../../src/testing/index.ts";
 import { RowTail } from "../../../src/views/tail.ts";
 import { chromiumPath } from "../../console/browser/visit.ts";
@@ -198,6 +198,12 @@ test("whatever is read while large epochs come in sums to 0, also after the node
 
 const rowOf = (key: string) =>
   viewRecord({ view: "products", id: key, row: { key, value: { price: 1 }, time: 0 } }, undefined);
+
+test("a forged row with references is not unpacked: they can take the node for ever", () => {
+  const { key, value } = rowOf("mug");
+  const referable = Uint8Array.of(0xd6, 0x69, 0, 0, 0, 1, ...value!);
+  expect(() => readViewRecord({ key, value: referable })).toThrow("plain MessagePack");
+});
 
 test("a read waits for the end of an epoch of which the copy has a part", async () => {
   await using rig = await Rig.start();
