@@ -5,6 +5,7 @@ import { appendFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "
 import { join } from "node:path";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
+import { batchOf } from "../partition/batches.ts";
 import { connectAt, eventually, plugins, scratchFolder } from "./rest.ts";
 
 setDefaultTimeout(90_000);
@@ -217,6 +218,29 @@ test.concurrent("the largest record has room for a dead letter's headers", async
     1_048_400,
   );
 });
+
+test.concurrent(
+  "records with the most headers, or with any time, become dead letters",
+  async () => {
+    await broker.createTopic("odd", {
+      configs: { "message.timestamp.after.max.ms": `${2 ** 50}` },
+    });
+    const headers = Array.from({ length: 1_000 }, () => ["a", null] as const);
+    await broker.send("odd", [
+      { value: "{1", headers },
+      { value: "{2", timestamp: 2 ** 45 },
+    ]);
+    await fetch(`${broker.url}/v1/topics/odd/partitions/0/records`, {
+      method: "POST",
+      headers: { "content-type": "application/vnd.rivulet.record-batch" },
+      body: batchOf({ values: ["{3"], timestamp: -5 }).bytes.slice(),
+    });
+    const tolerant = { "errors.tolerance": "all", "errors.deadletterqueue.topic.name": "odd-dead" };
+    await put("odd", picky("odd", tolerant));
+    const letters = await broker.waitFor("odd-dead", 3, { timeoutMs: 45_000 });
+    expect(letters.map(({ value }) => value)).toEqual(["{1", "{2", "{3"]);
+  },
+);
 
 const committedBy = async (name: string) =>
   (await ask(`GET /v1/groups/connect-${name}/offsets`)).json["items"];

@@ -4,7 +4,7 @@ import type { Broker } from "../../src/broker/broker.ts";
 import type { LeasedRecord, LeaseRequest, Settlement } from "../../src/broker/shares.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { granted } from "../../src/errors.ts";
-import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
+import { batchBytes, buildBatch, type RecordHeader } from "../../src/records/batch-builder.ts";
 import { openRecords } from "../../src/records/record-iterator.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
@@ -17,11 +17,16 @@ export const valuesOf = (records: readonly LeasedRecord[]): string[] =>
   records.map(({ value }) => textOf(value));
 
 /** One batch. What stands before a colon is the record's key as well. */
-export async function send(broker: Broker, values: readonly string[], partition = 0) {
+export async function send(
+  broker: Broker,
+  values: readonly string[],
+  partition = 0,
+  headers: readonly RecordHeader[] = [],
+) {
   const records = values.map((value) => ({
     key: value.includes(":") ? Buffer.from(value.split(":")[0]) : null,
     value: Buffer.from(value),
-    headers: [],
+    headers,
     timestamp: -1,
   }));
   const bytes = new Uint8Array(batchBytes(records));

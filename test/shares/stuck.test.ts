@@ -5,7 +5,7 @@ import { PartitionLog } from "../../src/broker/partition-log.ts";
 import { refuse } from "../../src/errors.ts";
 import { sleep } from "../../src/world.ts";
 import { must } from "../broker/harness.ts";
-import { deadLetterTopic, groupId, Queue, topic } from "./queue.ts";
+import { deadLetterTopic, groupId, Queue, send, topic } from "./queue.ts";
 
 setDefaultTimeout(60_000);
 
@@ -48,6 +48,19 @@ test("the node says why dead letters wait, and they follow the group to another 
   expect(await queue.deadLetters()).toMatchObject([{ value: "no key" }]);
   expect(warnings.join()).toMatch(/group workers .* to keyed: .*key/);
   expect(queue.broker.status().warnings).toEqual([]);
+});
+
+test("a record with the most headers becomes a dead letter, and holds up no other", async () => {
+  const queue = await Queue.of();
+  const headers = Array.from({ length: 1_000 }, () => ["a", null] as const);
+  must(await queue.cluster.until(send(queue.broker, ["full"], 0, headers)));
+  await queue.send(["next"]);
+  await queue.settle(await queue.lease({ deadLetterTopic }), { type: "reject" });
+  await queue.pass(1_000);
+  expect(await queue.deadLetters()).toMatchObject([
+    { value: "full", offset: "0" },
+    { value: "next" },
+  ]);
 });
 
 test("a leader that is silent does not use up the leases that another has given", async () => {

@@ -9,6 +9,7 @@ import { encodeUtf8 } from "../../bytes/unicode.ts";
 import { granted } from "../../errors.ts";
 import { batchBytes, buildBatch, type NewRecord } from "../../records/batch-builder.ts";
 import { batchHeaderBytes, nextOffsetAt } from "../../records/batch-layout.ts";
+import { letterHeaders } from "../../records/letter-headers.ts";
 import type { ReadRecord } from "../../records/record-iterator.ts";
 import type { DeadLetter } from "../../shares/share-partition.ts";
 import type { BrokerParts } from "../local-broker.ts";
@@ -115,5 +116,10 @@ function headersOf(origin: Origin, letter: DeadLetter): NewRecord["headers"] {
 function withOriginal(bare: NewRecord, original: ReadRecord | undefined): NewRecord {
   if (original === undefined) return bare;
   const own = original.headers.filter(([name]) => !name.startsWith(prefix));
-  return { ...bare, key: original.key, value: original.value, headers: [...own, ...bare.headers] };
+  return {
+    ...bare,
+    key: original.key,
+    value: original.value,
+    headers: letterHeaders(own, bare.headers),
+  };
 }

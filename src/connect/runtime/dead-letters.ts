@@ -2,6 +2,7 @@
 
 import type { AtomicRecord, HeaderValue } from "../../../edge/client/client.ts";
 import { limits } from "../../limits.ts";
+import { letterHeaders } from "../../records/letter-headers.ts";
 import type { Wire } from "../converters/converter.ts";
 import type { Origin } from "../data.ts";
 import type { SinkSettings } from "./assignment.ts";
@@ -57,7 +58,9 @@ export function deadLetterOf(
   };
   const more = settings["errors.deadletterqueue.context.headers.enable"] ? context : {};
   const told = Object.entries(more).map(([name, one]) => [prefix + name, String(one)] as const);
-  return { topic, key, value, timestamp, headers: [...headers, ...told] };
+  // Only a batch can bring a time before 1970.
+  const dated = timestamp >= 0 && { timestamp };
+  return { topic, key, value, ...dated, headers: letterHeaders(headers, told) };
 }
 
 /** A dead letter as the record that it was; null: it is not this connector's. */

@@ -178,7 +178,10 @@ export class SinkSession {
     if (name === null) return [];
     const replicationFactor =
       this.#settings["errors.deadletterqueue.topic.replication.factor"] ?? 0;
-    const configs = { "max.message.bytes": String(deadLetterBytesMax) };
+    const configs = {
+      "max.message.bytes": String(deadLetterBytesMax),
+      "message.timestamp.after.max.ms": String(Number.MAX_SAFE_INTEGER),
+    };
     await createTopic(client, name, {
       configs,
       ...(replicationFactor > 0 && { replicationFactor }),

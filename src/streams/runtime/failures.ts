@@ -5,6 +5,7 @@
 
 import { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
+import { letterHeaders } from "../../records/letter-headers.ts";
 import { epochRecordsMax, messageOf, placeOf, recordFault, type Gathered } from "./epochs.ts";
 
 const refusals = new Set([
@@ -42,7 +43,7 @@ export function deadLetter(
     timestamp: now,
     key: record.key,
     value: record.value,
-    headers: [...record.headers, ...own],
+    headers: letterHeaders(record.headers, own),
   };
 }
 

@@ -118,6 +118,19 @@ test("a record that throws, and one whose result the log refuses, become dead le
   ]);
 });
 
+test("a record with the most headers becomes a dead letter too", async () => {
+  await using rig = await Rig.start();
+  const headers = Array.from({ length: 1_000 }, () => ["a", null] as const);
+  await rig.broker.send("in", [{ ...eight[2], headers }, eight[7]]);
+  const { done } = rig.run({ graph: failing, onError: "dead-letter" });
+  await Promise.race([
+    done,
+    until("the rest", async () => (await valuesOf(rig, "out")).includes(8)),
+  ]);
+  const [letter] = await readAll(rig.client, "bank-dead-letters");
+  expect(letter.headers.at(-1)).toEqual(["__streams.errors.offset", "0"]);
+});
+
 /** Sends `count` results of each number; the last of 2 has a time that the log refuses, that of 3 half a character. */
 const spoiling = (count: number) =>
   graphOf<number>((input) => {
