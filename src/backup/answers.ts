@@ -4,7 +4,7 @@ import { pack } from "msgpackr";
 import { Fault } from "../errors.ts";
 import { clusterIdOf, type MirrorParts } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
-import { unpackFromPeer } from "../transport/message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import { restoreAccess, setAudience } from "./access.ts";
 import { finish, takeCut } from "./cut.ts";
 import { restoreGroup } from "./groups.ts";

@@ -6,7 +6,7 @@ import type { Caller } from "../authorize.ts";
 import { packApart } from "../bytes/pack-apart.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { unpackFromPeer } from "../transport/message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import { sleep } from "../world.ts";
 import { checkNoneSkips, groupsIn, moveBack } from "./groups.ts";
 import { takeOver, type Link } from "./ownership.ts";

@@ -7,7 +7,7 @@ import { pack } from "msgpackr/pack";
 import { Fault } from "../errors.ts";
 import { isSealed, seal, unseal } from "../sealed-secrets.ts";
 import { fetchTrusting } from "../tls/trust.ts";
-import { unpackFromPeer } from "../transport/message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import {
   exchanges,
   protocolVersion,

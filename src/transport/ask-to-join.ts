@@ -3,7 +3,7 @@
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";
 import { encodeHead } from "./call-message.ts";
-import { unpackFromPeer } from "./message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import { faultIn, shakeHands } from "./handshake-client.ts";
 import { Http1Wire } from "./http1-wire.ts";
 import { Http2Wire } from "./http2-wire.ts";

@@ -8,7 +8,7 @@
 import { pack } from "msgpackr/pack";
 
 import { codes, Fault, type Refusal } from "../errors.ts";
-import { unpackFromPeer } from "./message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 
 const callKinds = ["question", "answer", "fault", "cancel", "lost"] as const;
 

@@ -17,7 +17,7 @@ import { createHash } from "node:crypto";
 import { pack } from "msgpackr/pack";
 import { crc32c } from "../bytes/crc32c.ts";
 import type { Level, LevelsTold } from "../levels.ts";
-import { unpackFromPeer } from "./message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import type { Proof } from "./peer-auth.ts";
 
 export const nonceBytes = 16;

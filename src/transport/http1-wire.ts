@@ -9,7 +9,7 @@ import { Agent as HttpAgent, type ClientRequest, request as httpRequest } from "
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { unpackFromPeer } from "./message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import { faultIn } from "./handshake-client.ts";
 import { bytesOf } from "./packet.ts";
 import { clientTls } from "./client-tls.ts";

@@ -9,7 +9,7 @@ import { type Levels, misfitBetween } from "../levels.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
 import { encodeFault, encodeHead } from "./call-message.ts";
-import { unpackFromPeer } from "./message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import {
   decodeHello,
   decodeProof,

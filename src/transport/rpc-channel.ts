@@ -31,7 +31,7 @@ import type {
   Calls,
   IncomingCall,
 } from "./calls.ts";
-import { unpackFromPeer } from "./message-pack.ts";
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import { bytesOf } from "./packet.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { InPacket, Lane, OutPacket, Transport, TransportEvents } from "./transport.ts";

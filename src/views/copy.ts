@@ -3,6 +3,7 @@
 // Promise: rows and offsets are written in one transaction, so after a crash it goes on where it was. Left to others:
 // reading the changelog, and keeping readers from half an epoch (follower.ts).
 
+import { unpackFromPeer } from "../bytes/message-pack.ts";
 import type { Connection } from "../journal/sqlite.ts";
 import {
   tags,
@@ -10,7 +11,7 @@ import {
   type ChangelogRecord,
   type EpochEnd,
 } from "../streams/runtime/changelog-format.ts";
-import { readViewRecord, type ViewDefinition } from "../streams/runtime/view-row.ts";
+import type { Cell, StoredRow, ViewDefinition } from "../streams/runtime/view-row.ts";
 import { ViewRows, type RowsState } from "./rows.ts";
 import type { AsOf } from "./table.ts";
 
@@ -201,6 +202,24 @@ export class Copy {
       ]),
     );
   }
+}
+
+/** `view` is in lower case. Any writer of the changelog may have forged the record: throws if it is no row. */
+export function readViewRecord({ key, value }: ChangelogRecord): {
+  view: string;
+  key: Uint8Array;
+  row: StoredRow | null;
+} {
+  const end = key.indexOf(0);
+  const place = {
+    view: String.fromCharCode(...key.subarray(1, Math.min(end, 256))),
+    key: key.subarray(end + 1),
+  };
+  if (value === null) return { ...place, row: null };
+  const read = unpackFromPeer(value);
+  if (!read.ok) throw new TypeError("Cannot read a row of a view: it must be plain MessagePack");
+  const [json, cells] = read.value as [string, Cell[] | null];
+  return { ...place, row: cells === null ? { json } : { json, cells } };
 }
 
 const atStart = (): ShardState => ({ offset: 0, isWhole: true, end: null });

@@ -43,7 +43,7 @@ const families: Readonly<Record<string, (round: number) => string>> = {
     tests(
       "consensus/wire/message-codec",
       "consensus/wire/state-packets",
-      "transport/message-pack",
+      "bytes/message-pack",
       "bytes/varint",
     ),
   wal: (round) => `SEEDS=${2 ** round} ${tests("journal/wal-scan")}`,

@@ -11,7 +11,6 @@ import { toArray } from "../../dataflow/key-bytes.ts";
 import type { View, ViewRow } from "../../dataflow/ports.ts";
 import type { ViewChange } from "../../dataflow/topology.ts";
 import { Fault } from "../../errors.ts";
-import { unpackFromPeer } from "../../transport/message-pack.ts";
 import { topicOfView, type ViewColumn } from "../../views/table.ts";
 import { namesOf, tags, textOf, type ChangelogRecord } from "./changelog-format.ts";
 import { topicOrNew } from "./changelog.ts";
@@ -86,24 +85,6 @@ function asJson(this: Record<string, unknown>, name: string, value: unknown): un
   if (given instanceof Uint8Array) return Buffer.from(given).toString("base64");
   if (given instanceof Map) return Object.fromEntries(given);
   return given instanceof Set ? [...given] : value;
-}
-
-/** `view` is in lower case. Any writer of the changelog may have forged the record: throws if it is no row. */
-export function readViewRecord({ key, value }: ChangelogRecord): {
-  view: string;
-  key: Uint8Array;
-  row: StoredRow | null;
-} {
-  const end = key.indexOf(0);
-  const place = {
-    view: String.fromCharCode(...key.subarray(1, Math.min(end, 256))),
-    key: key.subarray(end + 1),
-  };
-  if (value === null) return { ...place, row: null };
-  const read = unpackFromPeer(value);
-  if (!read.ok) throw new TypeError("Cannot read a row of a view: it must be plain MessagePack");
-  const [json, cells] = read.value as [string, Cell[] | null];
-  return { ...place, row: cells === null ? { json } : { json, cells } };
 }
 
 /** Makes the name lead to the app. Throws Fault `view_name_taken` while it leads to another that has a changelog. */

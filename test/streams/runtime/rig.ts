@@ -7,7 +7,7 @@ import { connect, type Client, type ReadRecord } from "../../../edge/client/clie
 import { tags } from "../../../src/streams/runtime/changelog-format.ts";
 import type { TaskReport } from "../../../src/streams/runtime/run-options.ts";
 import { runTask, type TaskOptions } from "../../../src/streams/runtime/task.ts";
-import { readViewRecord } from "../../../src/streams/runtime/view-row.ts";
+import { readViewRecord } from "../../../src/views/copy.ts";
 import {
   startBroker,
   type TestBroker,

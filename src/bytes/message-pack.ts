@@ -10,7 +10,7 @@
 
 import { unpack } from "msgpackr/unpack";
 
-import { uint32At } from "../bytes/big-endian.ts";
+import { uint32At } from "./big-endian.ts";
 
 export type Unpacked = { readonly ok: true; readonly value: unknown } | { readonly ok: false };
 

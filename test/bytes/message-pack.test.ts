@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { pack } from "msgpackr/pack";
-import { lengthsFit, unpackFromPeer } from "../../src/transport/message-pack.ts";
+import { lengthsFit, unpackFromPeer } from "../../src/bytes/message-pack.ts";
 
 const plain = fc.anything({
   withDate: true,
