@@ -12,6 +12,7 @@ import { nextOffsetAt } from "../records/batch-layout.ts";
 import { sleep } from "../world.ts";
 import type { Call } from "./api.ts";
 import { stepsPerTurn } from "./budget.ts";
+import { readPastEmpty } from "./empty-batches.ts";
 import { portions } from "./request-lists.ts";
 import { entriesOf, type Listing, type Wait } from "./waiting-fetches.ts";
 
@@ -35,7 +36,7 @@ const crowdedWaitMs = 500;
  *  brings is new, and lies in memory for all. The caller releases the answer. */
 export function readOrWait(asked: Asked, listed: Listing, call: Call): Promise<Fetched> {
   // Not awaited: a function that waits would keep the records that it has given up.
-  return readEnough(asked, listed, call).then((fetched) =>
+  return readPastEmpty(asked, call, (from) => readEnough(from, listed, call)).then((fetched) =>
     "ok" in fetched || call.answerRoom.line.enter(call, bytesOf(fetched.partitions))
       ? fetched
       : readInTurn({ ...asked, maxBytes: giveUp(fetched), maxWaitMs: 0 }, listed, call),
@@ -60,7 +61,8 @@ async function readInTurn(asked: Asked, listed: Listing, call: Call): Promise<Fe
   await call.resume();
   const room = call.answerRoom.take(call.signal.aborted ? 0 : asked.maxBytes);
   try {
-    return await read({ ...asked, maxBytes: room.bytesMax }, call);
+    const maxBytes = room.bytesMax;
+    return await readPastEmpty(asked, call, (from) => read({ ...from, maxBytes }, call));
   } finally {
     room.release();
   }
