@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
 import { granted } from "../../src/errors.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { until } from "../node/cluster-processes.ts";
 import { Writer } from "../transactions/writer.ts";
 import { WireClient } from "./wire-client.ts";
 
@@ -125,4 +126,18 @@ test("an open transaction does not shorten an epoch", async () => {
   await using client = await WireClient.connect(cluster.kafka);
   for (const epoch of [1, 99])
     expect(await askEnd(client, epoch)).toMatchObject({ errorCode: 0, endOffset: 1 });
+}, 30_000);
+
+test("a Fetch names the leader only in versions that can tell its address", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("t");
+  await cluster.send("t", { value: "a" });
+  const leaderId = await cluster.leaderOf("t", 0);
+  const { topicId } = cluster.node(leaderId).running!.broker.topics.named("t")!;
+  await using client = await WireClient.connect(cluster.node((leaderId % 3) + 1).kafka);
+  const body = { topics: [{ topic: "t", topicId, partitions: [{ partition: 0 }] }] };
+  const naming = { responses: [{ partitions: [{ errorCode: 6, currentLeader: { leaderId } }] }] };
+  const ask = (version: number) => client.ask({ name: "Fetch", version, body });
+  await until("the leader's name", async () => Bun.deepMatch(naming, await ask(16)));
+  for (const version of [12, 15]) expect(await ask(version)).not.toMatchObject(naming);
 }, 30_000);

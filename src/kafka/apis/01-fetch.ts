@@ -309,7 +309,8 @@ function told(
       errorCode: fetchErrorCode(outcome, version),
       ...none,
       abortedTransactions,
-      ...currentLeader(outcome),
+      // As in Kafka, not without `nodeEndpoints`: kafka-python never reads again from a leader whose address it lacked.
+      ...(version >= 16 && currentLeader(outcome)),
     };
   }
   const { highWatermark, lastStableOffset, logStartOffset, batches: records } = outcome;
