@@ -66,6 +66,8 @@ export const metadata = api({
     let creations = allowAutoTopicCreation && !isAll ? creationsMax : 0;
     const mayCreate = (): boolean => creations-- > 0;
     const how = { mayCreate, tellsRights: includeTopicAuthorizedOperations, call };
+    // Before the brokers: a node that returns meanwhile must not be named as a leader without its address.
+    const described = await call.budget.each(asked, (topic) => describeTopic(topic, how));
     return {
       brokers: addresses.all(call.reachedAt),
       clusterId,
@@ -74,7 +76,7 @@ export const metadata = api({
       }),
       // Any node passes administration on to who decides.
       controllerId: addresses.nodeId,
-      topics: await call.budget.each(asked, (topic) => describeTopic(topic, how)),
+      topics: described,
     };
   },
 });
