@@ -12,6 +12,9 @@ export type Term = number & { readonly __term: never };
 /** By the first election after a start. A forgotten term is led again once in about this many times; Kafka's 31 bits of leader epoch
  *  last for two million skips. */
 export const termsToSkipMax = 1_000;
+/** Skipped where a log goes on without its end: Kafka's clients refuse a leader epoch below one that they have seen. What is lost may
+ *  have held the elections of many restarts, each of which skips terms. 31 bits of epoch last for 20,000 losses. */
+export const termsBehindLoss = 100 * termsToSkipMax;
 /** Node-local number given once to (log id, incarnation) and never reused; 0 is the controller. */
 export type LocalReplicaId = number & { readonly __replica: never };
 

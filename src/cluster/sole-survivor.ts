@@ -16,7 +16,7 @@ import {
   type Journal,
   type LogEntry,
 } from "../journal/journal.ts";
-import { logIndex, offset, term, type LocalReplicaId } from "../quantities.ts";
+import { logIndex, offset, term, termsBehindLoss, type LocalReplicaId } from "../quantities.ts";
 import { encodeConfiguration, nobody, soleVoter } from "../consensus/configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
 import { emptyEntry } from "../journal/lost-entries.ts";
@@ -39,7 +39,7 @@ export async function standAside(journal: Journal, replica: LocalReplicaId): Pro
   await journal.enqueue({ replica, configuration });
 }
 
-/** The host is not open yet. `records`: the log keeps records, so that its offsets jump. */
+/** The host is not open yet. `records`: the log keeps records, so that its offsets and terms jump. */
 export async function makeSoleVoter(
   journal: Journal,
   of: { readonly logId: string; readonly replica: ReplicaIdentity; readonly records: boolean },
@@ -51,7 +51,9 @@ export async function makeSoleVoter(
   const { hardState: before, lastIndex, lastTerm, lastTime, nextOffset } = journal.state(replica);
   // Of committed entries that are lost here nobody else has more: the log goes on where it ends, in a term of its own.
   const isShort = before.commit > lastIndex;
-  const at = term(Math.max(1, before.term, lastTerm) + Number(isShort));
+  const at = term(
+    Math.max(1, before.term, lastTerm) + (records ? termsBehindLoss : Number(isShort)),
+  );
   const commit = logIndex(Math.min(before.commit, lastIndex));
   const hardState: HardState = at === before.term ? before : { term: at, vote: 0, commit };
   const index = logIndex(lastIndex + (records ? 1 : 0));

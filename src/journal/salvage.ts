@@ -8,7 +8,7 @@
 // gone. Left to others: whether it is wanted (node/accept-loss.ts), keeping such a log from its former peers (node/salvaged-member.ts).
 
 import { Fault } from "../errors.ts";
-import { localReplicaId, logIndex, offset, term, termsToSkipMax } from "../quantities.ts";
+import { localReplicaId, logIndex, offset, term, termsBehindLoss } from "../quantities.ts";
 import type { LogIndex } from "../quantities.ts";
 import type { Outcomes } from "../records/loss-batch.ts";
 import type { World } from "../world.ts";
@@ -42,9 +42,6 @@ import { StateFiles } from "./state-copies.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { Wal, walNumber } from "./wal.ts";
 
-/** Kafka's clients refuse a leader epoch below one that they have seen. The lost file may have held the elections of many restarts,
- *  each of which skips terms. 31 bits of epoch last for 20,000 salvages. */
-const termsSkipped = 100 * termsToSkipMax;
 /** A batch counts its offsets in 31 bits. */
 const jumpMax = 2 ** 31 - 1;
 
@@ -126,7 +123,11 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   for (const found of Array.from(table.logs.values())) {
     const isEmptied = parts.only?.emptied?.has(found.logId) === true;
     const log = isEmptied ? beginAnew(table, found) : found;
-    log.hardState = { term: term(found.lastTerm + termsSkipped), vote: 0, commit: log.lastIndex };
+    log.hardState = {
+      term: term(found.lastTerm + termsBehindLoss),
+      vote: 0,
+      commit: log.lastIndex,
+    };
     log.configuration = parts.only?.configurationAt(log.lastIndex) ?? null;
     if (log.logId === metadataLogId) continue;
     const outcomes = parts.only === undefined || isEmptied ? null : allInDoubt;

@@ -9,12 +9,11 @@ import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
+const openInMemory = () =>
+  openJournal({ world: new StillWorld(1), store: createMemoryStore(), slabs: createSlabPool() });
+
 test("a recovery goes on with the successor of a replica that could not be dropped", async () => {
-  const journal = await openJournal({
-    world: new StillWorld(1),
-    store: createMemoryStore(),
-    slabs: createSlabPool(),
-  });
+  const journal = await openInMemory();
   for (const incarnation of [1, 2]) await createSuccessor(journal, { logId: "g", incarnation });
   await makeSoleVoter(journal, {
     logId: "g",
@@ -23,5 +22,14 @@ test("a recovery goes on with the successor of a replica that could not be dropp
   });
   const ends = [...journal.replicas()].map(({ nextOffset }) => Number(nextOffset));
   expect(ends).toEqual([0, offsetsPassedOver]);
+  await journal.close();
+});
+
+test("leader epochs go on far behind those that the lost copies may have reached", async () => {
+  const journal = await openInMemory();
+  const replica = { nodeId: 1, incarnation: 1 };
+  await makeSoleVoter(journal, { logId: "g", replica, records: true });
+  const [{ lastTerm, hardState }] = journal.replicas();
+  expect([Number(lastTerm), Number(hardState.term)]).toEqual([100_001, 100_001]);
   await journal.close();
 });
