@@ -81,8 +81,10 @@ export class GroupMember {
       return refuse("invalid_request", detail);
     }
     const { topics, cluster } = services.broker;
-    // Another node may have heard of a new topic before this one. One that is still unknown then was deleted.
-    if (token.inHand.some(({ topicId }) => topics.withId(topicId) === null)) {
+    // Another node may have heard of a new topic or partition before this one. A topic that is still unknown then was deleted.
+    if (
+      token.inHand.some((one) => one.partition >= (topics.withId(one.topicId)?.partitions ?? 0))
+    ) {
       const caughtUp = await cluster.catchUp();
       if (!caughtUp.ok) return caughtUp;
     }

@@ -11,7 +11,7 @@ import { granted, refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, mayRead, notReadable, offsetFault } from "./group-member.ts";
 import { askGroup, refusedPlace } from "./group-requests.ts";
-import { parseTime, unknownTopic } from "./positions.ts";
+import { parseTime, catchUpWith, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Fields } from "./route.ts";
 
@@ -126,7 +126,10 @@ export async function checkOffsets(
   const idOf = (topic: string) => call.services.broker.topics.named(topic)?.topicId;
   const isStrange = ({ topic, topicId = idOf(topic) }: Offset): boolean =>
     topicId === undefined || topicId !== idOf(topic);
-  if (offsets.some(isStrange)) await call.services.broker.cluster.catchUp();
+  const caughtUp = await (offsets.some(isStrange)
+    ? call.services.broker.cluster.catchUp()
+    : catchUpWith(call, offsets));
+  if (caughtUp?.ok === false) return caughtUp;
   const strange = offsets.find(isStrange)?.topic;
   if (strange !== undefined)
     return idOf(strange) === undefined
@@ -150,7 +153,13 @@ export async function checkOffsets(
 export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer> {
   const body = await call.jsonBody("MoveOffsets");
   if (!body.ok) return call.refuse(body);
-  const { topic, dryRun = false } = body.value;
+  const { topic, partitions = [0], dryRun = false } = body.value;
+  if (!mayRead(call, topic)) return call.refuse(notReadable(call, topic));
+  const behind = await catchUpWith(
+    call,
+    partitions.map((partition) => ({ topic, partition })),
+  );
+  if (behind !== null) return call.refuse(behind);
   const topicId = call.services.broker.topics.named(topic)?.topicId;
   const moves = await movesOf(call, body.value);
   if ("ok" in moves) return call.refuse(moves);
@@ -177,7 +186,6 @@ async function movesOf(
   { topic, partitions, to }: BodyTypes["MoveOffsets"],
 ): Promise<readonly Move[] | Refusal> {
   const { broker } = call.services;
-  if (!mayRead(call, topic)) return notReadable(call, topic);
   const view = broker.topics.named(topic);
   if (view === null) return unknownTopic(call, topic);
   const beyond = partitions?.find((partition) => partition >= view.partitions);

@@ -11,7 +11,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { GroupMember, Held } from "./group-member.ts";
 import { askGroup } from "./group-requests.ts";
-import { logStartBehind } from "./positions.ts";
+import { catchUpWith, logStartBehind } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 
 type From = NonNullable<BodyTypes["GroupJoin"]["from"]>;
@@ -38,6 +38,8 @@ export async function placeNew(
     if (without.length === 0) continue;
     unset.push({ topic, topicId, partitions: without.map(({ partition }) => partition) });
   }
+  const behind = await catchUpWith(call, placed);
+  if (behind !== null) return behind;
   member.place(placed);
   if (unset.length === 0) return null;
   if (from === "none") return noOffset(call.group, unset[0]);

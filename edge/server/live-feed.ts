@@ -10,7 +10,7 @@
 // between. Left to others: what the log says (tail-reader.ts), the connection (tail-connection.ts).
 
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
-import { refusalOf } from "../../src/errors.ts";
+import { refusalOf, type Refusal } from "../../src/errors.ts";
 import { tailTimes } from "../contract/names.ts";
 import type { Deadline } from "./deadlines.ts";
 import { KeyWatch, type Sleeper } from "./key-watch.ts";
@@ -21,6 +21,8 @@ import { TailReader, type Events, type TailEnd, type TailSubject } from "./tail-
 /** Who follows a feed. */
 export interface Subscriber {
   readonly address: string;
+  /** It wants what this node has, however old. */
+  readonly isLocal: boolean;
   /** The feed has moved on. */
   flow(): void;
   finish(end: TailEnd): void;
@@ -91,10 +93,13 @@ export class LiveFeeds {
     return this.#watches.get(key)!;
   }
 
-  /** Calls wake whenever there may be more to read, until the answer is called. */
-  subscribe(services: Services, subject: TailSubject, wake: () => void): () => void {
+  /** Calls wake whenever there may be more to read, or with why this node will not hear of it, until the answer is called. */
+  subscribe(
+    services: Services,
+    subject: TailSubject,
+    wake: (cutOff?: Refusal) => void,
+  ): () => void {
     const unsubscribe = services.broker.topics.subscribe(subject.topic, wake);
-    if (!services.broker.cluster.spansRegions()) return unsubscribe;
     const key = partitionsKey(subject);
     const watch = this.#lagWatches.get(key) ?? new LagWatch(services, subject);
     this.#lagWatches.set(key, watch);
@@ -109,7 +114,6 @@ export class LiveFeeds {
 
   /** The replicas of this region lag, and their leaders answer. */
   prefersLeaders(subject: TailSubject): boolean {
-    if (this.#lagWatches.size === 0) return false;
     return this.#lagWatches.get(partitionsKey(subject))?.prefersLeaders === true;
   }
 
@@ -169,7 +173,10 @@ export class LiveFeed {
   constructor(services: Services, subject: TailSubject, forget: () => void) {
     this.#services = services;
     this.#subject = subject;
-    const unsubscribe = services.feeds.subscribe(services, subject, () => this.#wake());
+    const unsubscribe = services.feeds.subscribe(services, subject, (cutOff) => {
+      if (cutOff === undefined) return this.#wake();
+      for (const one of this.#subscribers) if (!one.isLocal) one.finish({ over: cutOff });
+    });
     this.#stop = () => {
       unsubscribe();
       forget();

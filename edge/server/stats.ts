@@ -10,7 +10,7 @@ import { eventSourceFields } from "./event-source.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
-import { unknownTopic } from "./positions.ts";
+import { catchUpWith, unknownTopic } from "./positions.ts";
 import { listFields } from "./topics.ts";
 import { whileAllowed } from "./while-allowed.ts";
 
@@ -85,7 +85,7 @@ async function getStats(call: RouteContext<typeof statsFields>): Promise<HttpAns
   const { topic, step = "second", prefix = "", after = "", limit = historiesMax } = call.query;
   const page = broker.topics.list({ prefix, after, limit, internal: false, shows: call.shows });
   const names = topic ?? page.items.map(({ name }) => name);
-  const refusal = refusalOfTopics(call, topic ?? [], historiesMax);
+  const refusal = await refusalOfTopics(call, topic ?? [], historiesMax);
   if (refusal !== null) return call.refuse(refusal);
   const [ends, history] = await Promise.all([
     broker.stats.ends(names),
@@ -101,9 +101,9 @@ async function getStats(call: RouteContext<typeof statsFields>): Promise<HttpAns
   });
 }
 
-function followStats(call: RouteContext<typeof liveFields>): HttpAnswer {
+async function followStats(call: RouteContext<typeof liveFields>): Promise<HttpAnswer> {
   const { topic = null } = call.query;
-  const refusal = refusalOfTopics(call, topic ?? [], liveTopicsMax);
+  const refusal = await refusalOfTopics(call, topic ?? [], liveTopicsMax);
   if (refusal !== null) return call.refuse(refusal);
   call.setHeader("cache-control", "no-cache, no-transform");
   // Proxies that hold back what is small would hold back the seconds.
@@ -127,15 +127,20 @@ function followStats(call: RouteContext<typeof liveFields>): HttpAnswer {
   return respond(context, { status: 200, type: mediaTypes.events }, body);
 }
 
-function refusalOfTopics(
+async function refusalOfTopics(
   call: RouteContext,
   names: readonly string[],
   max: number,
-): Refusal | null {
+): Promise<Refusal | null> {
   if (names.length > max)
     return refuse("invalid_request", `At most ${max} topics can be asked for, got ${names.length}`);
   const forbidden = call.forbiddenTopics("describe", names);
   if (forbidden !== null) return forbidden;
+  const behind = await catchUpWith(
+    call,
+    names.map((topic) => ({ topic })),
+  );
+  if (behind !== null) return behind;
   const unknown = names.find((name) => call.services.broker.topics.named(name) === null);
   return unknown === undefined ? null : unknownTopic(call, unknown);
 }

@@ -9,7 +9,7 @@
 
 import { refusalOf } from "../../src/errors.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
-import { tailTimes } from "../contract/names.ts";
+import { headerNames, tailTimes } from "../contract/names.ts";
 import { readCursor, type Position } from "../../src/records/cursor.ts";
 import type { LiveFeed, Subscriber } from "./live-feed.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -35,6 +35,7 @@ export interface TailStart {
 
 export class TailConnection implements Subscriber, Member {
   readonly address: string;
+  readonly isLocal: boolean;
   readonly #caller: Caller;
   readonly #services: Services;
   readonly #subject: TailSubject;
@@ -58,10 +59,11 @@ export class TailConnection implements Subscriber, Member {
 
   constructor(
     services: Services,
-    { request, caller }: RequestContext,
+    { request, caller, headers }: RequestContext,
     { subject, positions, line }: TailStart & { readonly line: TailLine },
   ) {
     this.address = request.address;
+    this.isLocal = headers[headerNames.consistency] === "local";
     this.#caller = caller;
     this.#services = services;
     this.#subject = subject;

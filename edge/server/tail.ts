@@ -100,6 +100,15 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const { name: topic, topicId } = view;
   const { positions } = start;
   const partitions = start.all ? null : positions.map(({ partition }) => partition);
+  // A cursor asks no leader, and a client that is let in again never tries another node. An EventSource would give up at a 503.
+  if (
+    call.query.cursor !== undefined &&
+    lastEventId === undefined &&
+    call.consistency !== "local"
+  ) {
+    const cutOff = await services.broker.records.cutOff(topic, partitions ?? []);
+    if (cutOff !== null) return call.refuse(cutOff);
+  }
   const { decode = false, isolation = "committed" } = call.query;
   const decodeFor = decode ? call.caller : undefined;
   const subject = { topic, topicId, as: shown.as, decodeFor, isolation, filter, partitions };

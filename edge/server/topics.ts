@@ -136,6 +136,7 @@ export const topicRoutes: readonly Route[] = [
       const raised = await call.services.broker.topics.addPartitions(
         call.topic,
         body.value.partitions,
+        meantBy(call),
       );
       if (!("ok" in raised)) call.charge("controller_mutation_rate", raised.partitions - before);
       return answerTopic(call, raised);
@@ -153,7 +154,7 @@ export const topicRoutes: readonly Route[] = [
     answers: { 200: { description: "Deleted", shape: "Deleted" } },
     async handle(call) {
       call.charge("controller_mutation_rate", partitionCountOf(call));
-      const outcome = await call.services.broker.topics.delete(call.topic);
+      const outcome = await call.services.broker.topics.delete(call.topic, meantBy(call));
       return outcome.ok
         ? call.json(200, { name: call.topic, deleted: true })
         : call.refuse(outcome);
@@ -200,7 +201,7 @@ export const topicRoutes: readonly Route[] = [
       const body = await call.jsonBody("AlterConfigs");
       if (!body.ok) return call.refuse(body);
       const changes = configChanges(body.value);
-      const meant = { topicId: call.topicId || undefined };
+      const meant = meantBy(call);
       const altered = await call.services.broker.topics.alterConfigs(call.topic, changes, meant);
       return answerTopic(call, call.lostTopic() ?? altered);
     },
@@ -406,3 +407,5 @@ export function configChanges(
 ): Readonly<Record<string, string | null>> {
   return mapValues(body, (value) => (value === null ? null : String(value)));
 }
+
+const meantBy = ({ topicId }: RouteContext) => ({ topicId: topicId || undefined });

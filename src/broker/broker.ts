@@ -9,6 +9,7 @@ import type { Slice } from "../bytes/slab.ts";
 import type { Upgrade } from "../cluster/committed-level.ts";
 import type { PlacementVerbs } from "./cluster-placement.ts";
 import type { ClusterQuery } from "./cluster-view.ts";
+import type { FollowingVerbs } from "./following.ts";
 import type { MaintenanceVerbs } from "./maintenance.ts";
 import type { NodeState } from "../cluster/node-registry.ts";
 import type { LevelChange } from "../cluster/level-rise.ts";
@@ -325,24 +326,29 @@ export interface TopicListQuery {
 
 export type Produced = Appended | (Refusal & { readonly partition: number });
 
+export interface MeantTopic {
+  /** A topic of that name with another id counts as unknown. */
+  readonly topicId?: string | undefined;
+}
+
 /** The verbs about topics. */
 export interface TopicVerbs {
   /** Creates. Refuses: invalid_topic_exception, topic_already_exists, invalid_partitions, invalid_replication_factor,
    *  invalid_config, storage_full, topic_being_deleted. Resolves when committed and every partition can be written. */
   create(topic: NewTopic, options?: CheckOnly): Promise<TopicDescription | Refusal>;
   /** Refuses storage_full where the disk has no byte left; the topic may still go, once there is room. */
-  delete(name: string): Promise<Refusal | { readonly ok: true }>;
-  /** null resets a config to its default. All or nothing. `topicId`: a topic with another id counts as unknown. */
+  delete(name: string, options?: MeantTopic): Promise<Refusal | { readonly ok: true }>;
+  /** null resets a config to its default. All or nothing. */
   alterConfigs(
     name: string,
     changes: Readonly<Record<string, string | null>>,
-    options?: CheckOnly & { readonly topicId?: string },
+    options?: CheckOnly & MeantTopic,
   ): Promise<TopicDescription | Refusal>;
   /** Raises the number of partitions to `total`; fewer is invalid_partitions. `replicas`: of the new ones. */
   addPartitions(
     name: string,
     total: number,
-    options?: CheckOnly & { readonly replicas?: ReplicaPlaces },
+    options?: CheckOnly & MeantTopic & { readonly replicas?: ReplicaPlaces },
   ): Promise<TopicDescription | Refusal>;
 
   describe(name: string): TopicDescription | Refusal;
@@ -378,7 +384,7 @@ export interface TopicVerbs {
 }
 
 /** The verbs about records and their offsets. */
-export interface RecordVerbs {
+export interface RecordVerbs extends FollowingVerbs {
   /** Appends one batch to each named partition, each atomic, none dependent on another. Settles when each is
    *  acknowledged as `acks` asks or refused. Same order as request.appends. Never throws for one partition's sake. */
   produce(request: ProduceRequest): Promise<readonly Produced[]>;

@@ -46,6 +46,7 @@ import type { Stats, StatsVerbs } from "./stats.ts";
 import type { Compaction } from "./compaction.ts";
 import { LazyRegistry, type RegistryParts } from "./registry/lazy-registry.ts";
 import type { Retention } from "./retention.ts";
+import type { Assignments } from "./assignments.ts";
 import type { TopicAdmin } from "./topic-admin.ts";
 import type { Topics } from "./topics.ts";
 import type { TransactionVerbs } from "./transactions.ts";
@@ -61,6 +62,7 @@ export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"
   readonly host: ReplicaHost;
   readonly controller: Controller;
   readonly topics: Topics;
+  readonly assignments: Assignments;
   readonly admin: TopicAdmin;
   readonly producing: Producing;
   readonly transactions: TransactionVerbs;

@@ -209,6 +209,11 @@ export class PartitionLog {
    *  within maxBytes. Below the log start or above the log end: offset_out_of_range. */
   fetch(from: LogFetch): Read | Promise<Read> {
     if (this.#isOver) return unknownLog(this.logId);
+    // No log has it, and no peer would read the question.
+    if (from.offset < 0 || from.offset > Number.MAX_SAFE_INTEGER)
+      return Promise.resolve(this.currentBounds(from)).then((bounds) =>
+        "ok" in bounds ? bounds : outOfRange(from.offset, bounds),
+      );
     const opening = this.open();
     if (opening === null) return this.#fetch(from);
     return opening.then((refusal) => refusal ?? this.#fetch(from));

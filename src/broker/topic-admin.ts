@@ -27,7 +27,14 @@ import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { within, type World } from "../world.ts";
-import type { CheckOnly, NewTopic, ReplicaPlaces, TopicDescription, TopicView } from "./broker.ts";
+import type {
+  CheckOnly,
+  MeantTopic,
+  NewTopic,
+  ReplicaPlaces,
+  TopicDescription,
+  TopicView,
+} from "./broker.ts";
 import { shapeOf } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
@@ -94,6 +101,21 @@ export class TopicAdmin {
     return "ok" in checked ? checked : await this.#submitNew(checked, copy);
   }
 
+  /** A change of the topic that has the name. If it was judged by one that has a successor already, it is made to that. */
+  async onMeant<Done extends object>(
+    name: string,
+    meant: MeantTopic | undefined,
+    change: () => Promise<Done | Refusal>,
+  ): Promise<Done | Refusal> {
+    const { topics, sessions } = this.#parts;
+    const known = topics.meant({ topic: name, ...meant });
+    if (meant?.topicId !== undefined) return known === null ? unknownTopic(name) : await change();
+    const outcome = await change();
+    if (known === null || !("code" in outcome) || outcome.sideEffects !== "none") return outcome;
+    if (outcome.code === "invalid_partitions") await sessions.catchUp();
+    return known.deleted && topics.byName(name) !== null ? await change() : outcome;
+  }
+
   async delete(name: string): Promise<Refusal | { readonly ok: true }> {
     const { topics, settings } = this.#parts;
     const topic = await this.#lookFor(name);
@@ -119,7 +141,7 @@ export class TopicAdmin {
   async alterConfigs(
     name: string,
     changes: Readonly<Record<string, string | null>>,
-    options: CheckOnly & ByMirror & { readonly topicId?: string } = {},
+    options: CheckOnly & ByMirror & MeantTopic = {},
   ): Promise<TopicDescription | Refusal> {
     const { validateOnly = false, topicId: meantId, ...by } = options;
     // The changes must fit the configs that others have set, and the state does not check that.

@@ -7,6 +7,7 @@ import { changeLevel } from "../cluster/level-rise.ts";
 import { refuse } from "../errors.ts";
 import type { ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
 import { placementVerbs } from "./cluster-placement.ts";
+import { followingVerbs } from "./following.ts";
 import { maintenanceVerbs } from "./maintenance.ts";
 import { stopping } from "./shutdown.ts";
 import { Reassignments } from "./reassignments.ts";
@@ -21,11 +22,14 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
   const leaders = new KnownLeaders(parts);
   return {
     create: (topic, how) => shutdown.whileOpen(() => admin.create(topic, how)),
-    delete: (name) => shutdown.whileOpen(() => admin.delete(name)),
+    delete: (name, how) =>
+      shutdown.whileOpen(() => admin.onMeant(name, how, () => admin.delete(name))),
     alterConfigs: (name, changes, how) =>
       shutdown.whileOpen(() => admin.alterConfigs(name, changes, how)),
-    addPartitions: (name, total, how) =>
-      shutdown.whileOpen(() => admin.addPartitions(name, total, how)),
+    addPartitions: (name, total, { topicId, ...how } = {}) =>
+      shutdown.whileOpen(() =>
+        admin.onMeant(name, { topicId }, () => admin.addPartitions(name, total, how)),
+      ),
     describe(name) {
       const topic = topics.byName(name);
       return topic === null ? unknownTopic(name) : topics.describe(topic);
@@ -53,6 +57,7 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
   const { world, shutdown, producing, idempotentPlacement, fetching, offsets, sessions, fences } =
     parts;
   return {
+    ...followingVerbs(parts),
     produce: (request) => producing.produce(request),
     initProducerId: () =>
       Promise.resolve(

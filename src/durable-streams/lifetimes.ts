@@ -117,7 +117,7 @@ export class Lifetimes {
   async #remove({ path, topicId, fork }: Stream): Promise<void> {
     const { topics } = this.#broker;
     const topic = topics.withId(topicId);
-    const deleted = topic === null ? null : await topics.delete(topic.name);
+    const deleted = topic === null ? null : await topics.delete(topic.name, { topicId });
     if (deleted?.ok === false && topics.withId(topicId) !== null) throw faultOf(deleted);
     await this.#catalog.change((table) => {
       if (table.streams.get(path)?.topicId !== topicId) return [];

@@ -98,7 +98,9 @@ export class Streams {
     const { broker, catalog } = this.#parts;
     granted(await broker.cluster.catchUp());
     if (this.#exists(stream)) {
-      const deleted = await broker.topics.delete(topicOf(stream.basin, stream.name));
+      const deleted = await broker.topics.delete(topicOf(stream.basin, stream.name), {
+        topicId: stream.topicId,
+      });
       if (!deleted.ok && deleted.code !== "unknown_topic_or_partition") granted(deleted);
     }
     await catalog.change((table) => (rowOf(table, stream) ? streamRecord(stream, null) : null));
@@ -170,7 +172,7 @@ export class Streams {
     if (!this.#exists(stream)) throw unknownStream(stream);
     const { configs } = granted(broker.topics.describe(topic));
     if (configs.every((one) => (wanted[one.name] ?? one.value) === one.value)) return;
-    granted(await broker.topics.alterConfigs(topic, wanted));
+    granted(await broker.topics.alterConfigs(topic, wanted, { topicId: stream.topicId }));
     const now = rowOf(await catalog.table(), stream) ?? stream;
     if (!isDeepStrictEqual(topicConfigsOf(now.config), wanted)) await this.#alignTopic(now);
   }

@@ -2,10 +2,14 @@
 
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { createDoor } from "../../edge/server/door.ts";
-// Loading it takes real time, in which virtual time would run on.
+// Loading these takes real time, in which virtual time would run on.
 import "../../edge/server/many-topics/answer.ts";
+import "../../src/broker/shares/share-service.ts";
+import "../../src/groups/machine.ts";
+import "../../src/shares/state-machine.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
+import { at, fetchOf } from "../broker/requests.ts";
 import { EventReader } from "./events.ts";
 import type { Json } from "./harness.ts";
 
@@ -18,28 +22,35 @@ async function withTopic(nodes: readonly number[]) {
   const { topics } = cluster.broker(1);
   const { topicId } = must(await cluster.until(topics.create({ name: "t", replicas: [nodes] })));
   await world.run(1_000);
-  const doors = cluster.nodes.map(({ broker, slabs }) => createDoor({ broker, slabs, world }));
-  const send = async (nodeId: number, path: string, init?: RequestInit) =>
-    await doors[nodeId - 1].fetch(new Request(`http://localhost${path}`, init));
+  const doors = new Map<object, ReturnType<typeof createDoor>>();
+  const send = async (nodeId: number, path: string, init?: RequestInit) => {
+    const { broker, slabs } = cluster.node(nodeId);
+    if (!doors.has(broker)) doors.set(broker, createDoor({ broker, slabs, world }));
+    return await doors.get(broker)!.fetch(new Request(`http://localhost${path}`, init));
+  };
   const write = async (value: string, partition = 0) => {
     const path = `/v1/topics/t/partitions/${partition}/records?key=k`;
     expect((await cluster.until(send(1, path, { method: "POST", body: value }))).status).toBe(200);
     await world.run(1_000);
   };
-  /** The values that have come so far. */
-  const tail = async (nodeId: number, path = "/v1/topics/t/tail") => {
-    const events = new EventReader(await cluster.until(send(nodeId, path)));
+  /** The values and the codes of problems that have come so far. */
+  const tail = async (nodeId: number, path = "/v1/topics/t/tail", init?: RequestInit) => {
+    const events = new EventReader(await cluster.until(send(nodeId, path, init)));
     const values: string[] = [];
     void (async () => {
       for (let event = await events.next(); event !== null; event = await events.next())
-        values.push(...(event.data.match(/(?<="value":")\w+/g) ?? []));
+        values.push(...(event.data.match(/(?<="(?:value|code)":")\w+/g) ?? []));
     })();
     await world.run(1_000);
     return values;
   };
   const grow = async (on: readonly number[]) =>
     must(await cluster.until(topics.addPartitions("t", 2, { replicas: [on] })));
-  return { cluster, topics, topicId, send, write, tail, grow };
+  const cursor = async () => {
+    const page = await cluster.until(send(1, "/v1/topics/t/records"));
+    return ((await page.json()) as Json).cursor;
+  };
+  return { cluster, topics, topicId, send, write, tail, grow, cursor };
 }
 
 describe.each(["/v1/topics/t/tail", "/v1/topics/t/tail?key=k", "/v1/tail?topic=t"])(
@@ -69,8 +80,74 @@ describe.each(["/v1/topics/t/tail", "/v1/topics/t/tail?key=k", "/v1/tail?topic=t
         expect(values.splice(0)).toEqual([`on${nodeId}`]);
       }
     });
+
+    test.each([
+      ["a follower that has lost its leader", 2, [3]],
+      ["a node without a replica that has lost the leader", 4, [3]],
+      ["a leader that has lost all others", 3, [1, 2, 4]],
+    ])("ends at %s, unless it is local", async (_, nodeId, lost) => {
+      const { cluster, tail } = await withTopic([3, 2, 1]);
+      const values = await tail(nodeId, path);
+      const local = await tail(nodeId, path, { headers: { "rivulet-consistency": "local" } });
+      cluster.network.isolate(nodeId, lost);
+      await cluster.world.run(20_000);
+      expect([values, local]).toEqual([["node_unreachable"], []]);
+    });
+
+    test("outlives a leader, and a partition that nobody leads", async () => {
+      const { cluster, write, tail, grow } = await withTopic([3, 2, 1]);
+      await grow([3]);
+      const tails = [await tail(2, path), await tail(4, path)];
+      cluster.node(3).crash();
+      await cluster.world.run(20_000);
+      await write("a");
+      expect(tails).toEqual([["a"], ["a"]]);
+    });
+
+    test("goes on at a follower whose disk hangs", async () => {
+      const { cluster, write, tail } = await withTopic([1, 4, 3]);
+      const values = await tail(4, path);
+      Object.assign(cluster.node(4).diskMs, { append: 600_000 });
+      for (const value of ["a", "b"]) {
+        await write(value);
+        await cluster.world.run(6_000);
+        expect(values.splice(0)).toEqual([value]);
+      }
+    });
   },
 );
+
+test("a follower that has lost its leader sends readers away, but no EventSource that returns", async () => {
+  const { cluster, send, cursor } = await withTopic([3, 2, 1]);
+  const place = await cursor();
+  cluster.network.cut(3, 2);
+  await cluster.world.run(15_000);
+  const asked = ["records?waitMs=30000&cursor=", "tail?cursor=", "tail?lastEventId="];
+  const answers = Promise.all(asked.map((path) => send(2, `/v1/topics/t/${path}${place}`)));
+  expect((await cluster.until(answers)).map(({ status }) => status)).toEqual([503, 503, 200]);
+});
+
+test("a tail that returns after a power cut of all nodes gets the last write", async () => {
+  const { cluster, write, tail, cursor } = await withTopic([1, 2, 3]);
+  const place = await cursor();
+  await write("a");
+  for (const node of cluster.nodes) node.crash();
+  await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+  await cluster.world.run(10_000);
+  const values = await tail(2, `/v1/topics/t/tail?lastEventId=${place}`);
+  await cluster.world.run(10_000);
+  expect(values).toEqual(["a"]);
+});
+
+test.each([-2, 2 ** 63])("offset %d is out of range at every node", async (offset) => {
+  const { cluster } = await withTopic([1, 2, 3]);
+  for (const { broker } of cluster.nodes) {
+    const { partitions } = must(
+      await cluster.until(broker.records.fetch(fetchOf("t", at(0, offset)))),
+    );
+    expect(partitions[0]).toMatchObject({ code: "offset_out_of_range" });
+  }
+});
 
 /** Node 4 hears of the change only after the request has come. */
 async function late() {
@@ -85,11 +162,7 @@ async function late() {
     must(await cluster.until(topics.delete("t")));
     must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 3]] })));
   };
-  const cursor = async () => {
-    const page = await cluster.until(send(1, "/v1/topics/t/records"));
-    return ((await page.json()) as Json).cursor;
-  };
-  return { ...rig, ask, recreate, cursor };
+  return { ...rig, ask, recreate };
 }
 
 describe("a node whose metadata is late", () => {
@@ -114,4 +187,57 @@ describe("a node whose metadata is late", () => {
     expect((await ask(`/v1/topic-ids/${topicId}/configs`, init)).status).toBe(404);
     expect(topics.named("t")?.retentionMs).toBeGreaterThan(1);
   });
+
+  test.each([
+    ["/v1/groups/g/lease", json("POST", { topics: ["u"] })],
+    ["/v1/groups/g/poll", json("POST", { topics: ["u"] })],
+    ["/v1/groups/g/offsets", json("PATCH", { topic: "u", to: "earliest" })],
+    ["/v1/stats?topic=u", {}],
+  ])("finds a new topic in %s", async (path, init) => {
+    const { cluster, ask, topics } = await late();
+    must(await cluster.until(topics.create({ name: "u", replicas: [[1, 2, 3]] })));
+    const answer = await ask(path, init);
+    expect(answer.status, await answer.text()).toBe(200);
+  });
+
+  test("takes a member's token that has a new partition", async () => {
+    const { cluster, send, ask, grow, write } = await late();
+    await grow([1, 2, 3]);
+    await write("a", 1);
+    const path = "/v1/groups/g/poll";
+    const first = await cluster.until(
+      send(1, path, json("POST", { topics: ["t"], waitMs: 9_000 })),
+    );
+    const { token, records } = (await first.json()) as Json;
+    expect(records).toHaveLength(1);
+    await write("b", 1);
+    const answer = await ask(
+      path,
+      json("POST", { token, done: [{ topic: "t", partition: 1, offset: 2 }] }),
+    );
+    expect(answer.status, await answer.text()).toBe(200);
+  });
+
+  describe.each([
+    ["deletes", { method: "DELETE" }, undefined],
+    ["grows", json("PATCH", { partitions: 2 }), 2],
+  ])("%s a topic's successor", (_, init, partitions) => {
+    test("by its name", async () => {
+      const { ask, recreate, topics } = await late();
+      await recreate();
+      expect((await ask("/v1/topics/t", init)).status).toBe(200);
+      expect(topics.named("t")?.partitions).toBe(partitions);
+    });
+
+    test("never by the former id", async () => {
+      const { ask, recreate, topics, topicId } = await late();
+      await recreate();
+      expect((await ask(`/v1/topic-ids/${topicId}`, init)).status).toBe(404);
+      expect(topics.named("t")?.partitions).toBe(1);
+    });
+  });
 });
+
+function json(method: string, body: object): RequestInit {
+  return { method, headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+}

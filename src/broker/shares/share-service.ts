@@ -75,12 +75,14 @@ export class ShareService implements ShareVerbs {
   }
 
   async lease(request: LeaseRequest): Promise<Leased | Refusal> {
-    const { world, topics, shutdown } = this.#parts;
+    const { world, topics, shutdown, sessions } = this.#parts;
     const until = world.monotonic() + request.waitMs;
     const refusal = this.#refusal() ?? refuseLease(request);
     if (refusal !== null) return refusal;
     for (let { waitMs } = request; ; waitMs = Math.max(0, until - world.monotonic())) {
-      const missing = request.topics.find((name) => topics.byName(name) === null);
+      const behind = this.#missing(request.topics) !== undefined && (await sessions.catchUp());
+      if (behind && !behind.ok) return behind;
+      const missing = this.#missing(request.topics);
       if (missing !== undefined) return unknownTopic(missing);
       const named = [...new Set(request.topics)].map((name) => topics.byName(name)!);
       const before = partitionsOf(named);
@@ -92,8 +94,10 @@ export class ShareService implements ShareVerbs {
   }
 
   readonly begin: ShareVerbs["begin"] = async ({ groupId, topics: names, from }) => {
-    const { topics, known } = this.#parts;
-    const missing = names.find((name) => topics.byName(name) === null);
+    const { topics, known, sessions } = this.#parts;
+    const behind = this.#missing(names) !== undefined && (await sessions.catchUp());
+    if (behind && !behind.ok) return behind;
+    const missing = this.#missing(names);
     const refusal = this.#refusal() ?? (missing === undefined ? null : unknownTopic(missing));
     if (refusal !== null) return refusal;
     known.forget(groupId);
@@ -190,6 +194,10 @@ export class ShareService implements ShareVerbs {
     this.#stopHearing();
     this.#ownRoom.close();
     this.#led.close();
+  }
+
+  #missing(names: readonly string[]): string | undefined {
+    return names.find((name) => this.#parts.topics.byName(name) === null);
   }
 
   #refusal(): Refusal | null {

@@ -52,7 +52,7 @@ export const deleteTopics = api({
         const id = known?.topicId ?? topicId;
         const gone =
           refuseMutation(known?.partitions ?? 0, call) ??
-          (await call.services.broker.topics.delete(name));
+          (await call.services.broker.topics.delete(name, given === null ? { topicId } : {}));
         if (gone.ok) return { name, topicId: id, errorCode: 0 };
         return {
           name,

@@ -88,6 +88,6 @@ export async function removeViewName(
 }
 
 async function deleteTopic(broker: Broker, name: string): Promise<void> {
-  const deleted = await broker.topics.delete(name);
+  const deleted = await broker.topics.delete(name, { topicId: broker.topics.named(name)?.topicId });
   if (deleted.ok || deleted.code !== "unknown_topic_or_partition") granted(deleted);
 }

@@ -155,7 +155,7 @@ export class Consumer {
   async standingOf({ token, group, owner }: Instance): Promise<Standing> {
     const { topics, cluster } = this.http.services.broker;
     const { epoch, inHand } = readToken(token, { group, principal: owner })!;
-    if (inHand.some(({ topicId }) => topics.withId(topicId) === null))
+    if (inHand.some((one) => one.partition >= (topics.withId(one.topicId)?.partitions ?? 0)))
       granted(await cluster.catchUp());
     const held = inHand.flatMap((one) => {
       const name = topics.withId(one.topicId)?.name;

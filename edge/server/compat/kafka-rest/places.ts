@@ -19,10 +19,14 @@ export function shownTopics({ services, shows }: RouteContext): readonly TopicDe
   return services.broker.topics.list({ ...all, shows }).items;
 }
 
-/** Also one that was made through another node a moment ago. */
-export async function topicNamed(http: RouteContext, name: string): Promise<TopicView> {
+/** Also one that was made, or got this partition, through another node a moment ago. */
+export async function topicNamed(
+  http: RouteContext,
+  name: string,
+  partition = 0,
+): Promise<TopicView> {
   const { topics, cluster } = http.services.broker;
-  if (topics.named(name) === null) granted(await cluster.catchUp());
+  if (partition >= (topics.named(name)?.partitions ?? 0)) granted(await cluster.catchUp());
   const view = topics.named(name);
   if (view !== null) return view;
   throw new Fault("unknown_topic_or_partition", `Topic ${clipped(name)} not found`);
@@ -37,7 +41,7 @@ export async function known<T extends Place>(
   granted(http.forbiddenTopics(action, new Set(places.map(({ topic }) => topic))) ?? {});
   const found = [];
   for (const one of places) {
-    const view = await topicNamed(http, one.topic);
+    const view = await topicNamed(http, one.topic, Math.max(0, one.partition));
     if (one.partition < 0 || one.partition >= view.partitions)
       throw faultOf(unknownPartition(one.topic, one.partition, view));
     found.push({ ...one, topicId: view.topicId });

@@ -1,0 +1,81 @@
+// Whether this node still hears of what is written to partitions, for readers that only wait to be woken.
+//
+// Promise: while every node with a replica is reached, cutOff() asks nobody. A partition that nobody leads is not cut off: no
+// other node could show more of it. Left to others: regions, whose replicas have an age (regions/marks.ts).
+
+import { idsOf } from "../cluster/layout.ts";
+import { refuse, type Refusal } from "../errors.ts";
+import type { BrokerParts } from "./local-broker.ts";
+import type { PartitionLog } from "./partition-log.ts";
+import { leaderCall } from "./partition-verbs.ts";
+import { seekLeader } from "./regions/regions.ts";
+
+/** How long a replica may take to get what its leader has committed, and another node to answer, ms. */
+const patienceMs = 1_000;
+
+/** No partitions named: all of the topic. */
+export interface FollowingVerbs {
+  /** Whether a replica that local reads use stays behind its leader. Logs without one hold an election. Cost: a call to each leader's node. */
+  lags(topic: string, partitions: readonly number[]): Promise<boolean>;
+  /** node_unreachable if a partition may go on out of this node's reach, else null. Null among regions: their readers stay at home. */
+  cutOff(topic: string, partitions: readonly number[]): Promise<Refusal | null>;
+}
+
+export function followingVerbs(parts: BrokerParts): FollowingVerbs {
+  const { topics, logs, offsets, cluster, controller } = parts;
+  const logsOf = (name: string, partitions: readonly number[]): PartitionLog[] => {
+    const topic = topics.byName(name);
+    if (topic === null || controller.state.nodes.size === 1) return [];
+    const wanted = partitions.length > 0 ? partitions : [...topic.state.assignments.keys()];
+    return wanted.flatMap((partition) => topic.log(partition) ?? []);
+  };
+  return {
+    async lags(topic, partitions) {
+      if (logs.regions.map.areSeveral) return (await offsets.age(topic, partitions)).lags;
+      const followed = logsOf(topic, partitions).filter(
+        (log) => log.here !== null && !log.isLedHere,
+      );
+      followed.forEach(seekLeader);
+      const told = await logs.reports(followed.map(({ logId }) => logId));
+      const reached = followed.map((log) =>
+        log.reaches(told.get(log.logId)?.bounds.highWatermark ?? 0, patienceMs),
+      );
+      return (await Promise.all(reached)).includes(false);
+    },
+    async cutOff(topic, partitions) {
+      const reachesAll = controller.state.nodes.keys().every((nodeId) => cluster.reaches(nodeId));
+      if (reachesAll || logs.regions.map.areSeveral) return null;
+      const found = await Promise.all(logsOf(topic, partitions).map((log) => cutOffOf(parts, log)));
+      return found.find((refusal) => refusal !== null) ?? null;
+    },
+  };
+}
+
+async function cutOffOf(
+  { logs, cluster, assignments }: BrokerParts,
+  { logId, finder, here, isLedHere }: PartitionLog,
+): Promise<Refusal | null> {
+  const leader = finder.known();
+  if (!isLedHere && leader !== null && cluster.reaches(leader)) return null;
+  const members = idsOf(here?.replica.members.voters ?? []);
+  const voters = members.length > 0 ? members : assignments.nodesToAsk(logId);
+  const reached = voters.filter((nodeId) => cluster.reaches(nodeId));
+  const refusal = (whom: string) =>
+    refuse(
+      "node_unreachable",
+      `Cannot follow ${logs.nameOf(logId)} here: this node has no connection to ${whom}. Ask another node`,
+      { retryAfterMs: 1_000 },
+    );
+  if (2 * reached.length < voters.length && cluster.isInMinority())
+    return refusal("most of its replicas");
+  const to = reached.find((nodeId) => nodeId !== assignments.nodeId);
+  if (isLedHere || to === undefined || reached.length === voters.length) return null;
+  const told = await logs.peers.ask(
+    leaderCall,
+    { waitMs: 1 },
+    { to, logId, timeoutMs: patienceMs },
+  );
+  return told.ok && !cluster.reaches(told.leader)
+    ? refusal(`node ${told.leader}, which leads`)
+    : null;
+}
