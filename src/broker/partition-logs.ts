@@ -13,6 +13,7 @@
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Departures } from "../cluster/departures.ts";
 import { placeOf } from "../cluster/initial-members.ts";
+import { hasMajority, idsOf } from "../cluster/layout.ts";
 import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
@@ -211,7 +212,8 @@ export class PartitionLogs {
   }
 
   /** Drops whole entries from the front by age and size; false when it could not. The leader alone cuts: an idle log
-   *  that nobody leads since a restart is woken by its preferred leader, and only when there is something to drop. */
+   *  that nobody leads since a restart is woken by any voter that has something to drop. The preferred leader may be down,
+   *  or lack those records. */
   async cut(logId: string, keep: Keep): Promise<boolean> {
     if (!(await this.isCutDue(logId, keep))) return true;
     const done = await (await this.host(logId))?.applyRetention(keep);
@@ -220,9 +222,17 @@ export class PartitionLogs {
 
   /** Whether cut() would drop something. Opens no partition. */
   async isCutDue(logId: string, keep: Keep): Promise<boolean> {
-    const { assignments, nodeId, partitions } = this.#parts;
-    const leader = this.leaderOf(logId) ?? assignments.of(logId)[0]?.nodeId;
-    return leader === nodeId && (await partitions.retentionDue(logId, keep));
+    return this.#mayCut(logId) && (await this.#parts.partitions.retentionDue(logId, keep));
+  }
+
+  /** Not where no leader can be elected: a round would wait seconds for each such partition. */
+  #mayCut(logId: string): boolean {
+    const { assignments, nodeId, partitions, reachable } = this.#parts;
+    const leaderId = partitions.opened(logId)?.replica.role.leaderId ?? 0;
+    if (leaderId !== 0) return leaderId === nodeId;
+    const voters = idsOf(assignments.of(logId));
+    const down = new Set(voters.filter((voter) => voter !== nodeId && !reachable(voter)));
+    return voters.includes(nodeId) && hasMajority(voters, down);
   }
 
   /** The log itself goes on, by calls, as long as the metadata knows the log. Bytes die only where a committed record

@@ -1,0 +1,51 @@
+// After a restart of all nodes nobody leads a partition until it is used. Its records must expire all the same.
+
+import { expect, test } from "bun:test";
+import { granted } from "../../src/errors.ts";
+import { batchOf } from "./batches.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { produce } from "./requests.ts";
+
+test.each([
+  { when: "its preferred leader is down", missed: [], started: [2, 3] },
+  { when: "its preferred leader lacks them", missed: [1], started: [1, 2, 3] },
+])(
+  "an idle partition's records expire when $when",
+  async ({ missed, started }) => {
+    const settings = { "log.retention.check.interval.ms": "1000" };
+    const cluster = await BrokerCluster.of(3, { settings });
+    const topic = { name: "t", replicas: [[1, 2, 3]], configs: { "retention.ms": "10000" } };
+    const { topicId } = granted(await cluster.until(cluster.broker(2).topics.create(topic)));
+    const append = async (timestamp: number) => {
+      const request = produce("t", batchOf({ value: "x", timestamp }));
+      granted((await cluster.until(cluster.broker(2).records.produce(request)))[0]);
+    };
+    for (const nodeId of missed) cluster.node(nodeId).crash();
+    await cluster.world.run(2_000);
+    await append(0);
+    await cluster.world.run(2_000);
+    await append(cluster.world.now());
+    for (const node of cluster.living) node.crash();
+    await cluster.until(Promise.all(started.map((nodeId) => cluster.node(nodeId).start())));
+    await cluster.world.run(20_000);
+    const starts = cluster.living.map(({ host }) => host.stored(`${topicId}/0`)?.logStart.offset);
+    expect(starts.map(Number)).toEqual(started.map(() => 2));
+  },
+  60_000,
+);
+
+test("partitions that cannot elect a leader do not delay the retention of others", async () => {
+  const settings = { "log.retention.check.interval.ms": "1000", "log.retention.ms": "5000" };
+  const cluster = await BrokerCluster.of(3, { settings });
+  const { topics, records } = cluster.broker(1);
+  for (const name of "abcdefz") {
+    const replicas = name === "z" ? [[1]] : [[1, 3]];
+    granted(await cluster.until(topics.create({ name, replicas })));
+    const batch = batchOf({ value: "x", timestamp: cluster.world.now() });
+    granted((await cluster.until(records.produce(produce(name, batch))))[0]);
+  }
+  await cluster.world.run(2_000);
+  cluster.node(3).crash();
+  await cluster.world.run(8_000);
+  expect(await cluster.until(cluster.read(1, "z"))).toBe("offset_out_of_range");
+}, 60_000);
