@@ -12,7 +12,7 @@ import { logIdOf, placeOf } from "./initial-members.ts";
 import { idsOf, Layout } from "./layout.ts";
 import type { LoadReport } from "./load-reports.ts";
 import { machineOf, regionOf } from "./regions.ts";
-import { replicasOf } from "./topic-state.ts";
+import { includes, replicasOf } from "./topic-state.ts";
 
 const loadExcessMax = 0.25;
 /** Below it a node is not busy, however idle the others are. */
@@ -69,10 +69,7 @@ export function movesUnderWay(
     const topic = state.topic(name)!;
     return [...topic.moves].flatMap(([partition, { settled, initial, removing }]) => {
       if (settled) return [];
-      const added = replicasOf(topic, partition).filter(
-        ({ nodeId, incarnation }) =>
-          !initial.some((one) => one.nodeId === nodeId && one.incarnation === incarnation),
-      );
+      const added = replicasOf(topic, partition).filter((one) => !includes(initial, one));
       return {
         logId: logIdOf({ topicId: topic.topicId, partition }),
         nodeIds: idsOf([...added, ...removing]),

@@ -250,18 +250,7 @@ export class MemberService {
   /** Whether it comes true in time. */
   #soon(condition: (state: ClusterState) => boolean): Promise<boolean> {
     const { controller, world } = this.#parts;
-    if (condition(controller.state)) return Promise.resolve(true);
-    return new Promise((resolve) => {
-      const over = (came: boolean): void => {
-        timer.cancel();
-        end();
-        resolve(came);
-      };
-      const end = controller.onChange(() => {
-        if (condition(controller.state)) over(true);
-      });
-      const timer = world.setTimer(removeMsMax, () => over(false));
-    });
+    return controller.until(() => condition(controller.state), world, removeMsMax);
   }
 }
 

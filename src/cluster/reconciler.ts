@@ -18,7 +18,7 @@ import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import { sleep, type World, type Timer } from "../world.ts";
-import { isGone, placeOf } from "./initial-members.ts";
+import { isGone, logIdOf, placeOf } from "./initial-members.ts";
 import type { Change } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
@@ -218,7 +218,7 @@ export class Reconciler {
   #lookAtMoves({ topicId, moves }: TopicState, before: TopicState): void {
     if (moves === before.moves) return;
     for (const [partition, move] of moves)
-      if (move !== before.moves.get(partition)) this.#look(`${topicId}/${partition}`);
+      if (move !== before.moves.get(partition)) this.#look(logIdOf({ topicId, partition }));
   }
 
   #look(logId: string): void {
@@ -509,7 +509,7 @@ export class Reconciler {
     for (const name of state.names) {
       const { topicId, moves } = state.topic(name)!;
       for (const [partition, { settled, removing }] of moves)
-        if (!settled || removing.length > 0) this.#look(`${topicId}/${partition}`);
+        if (!settled || removing.length > 0) this.#look(logIdOf({ topicId, partition }));
     }
   }
 }

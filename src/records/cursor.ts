@@ -11,6 +11,7 @@
 
 import { Buffer } from "node:buffer";
 import { murmur2 } from "../bytes/murmur2.ts";
+import { uuidText } from "../bytes/uuid-text.ts";
 import { limits } from "../limits.ts";
 
 export interface Position {
@@ -118,7 +119,7 @@ function readOne(text: string): Cursor | null {
   const positions = readPositions(bytes, filtered ? headBytes + 4 : headBytes);
   if (positions === null) return null;
   return {
-    topicId: uuidText(bytes.toString("hex", 2, sumAt)),
+    topicId: uuidText(bytes.subarray(2, sumAt)),
     all: (bytes[1] & allFlag) !== 0,
     filter: filtered ? bytes.readInt32BE(headBytes) : null,
     positions,
@@ -159,9 +160,4 @@ function takeNumber(bytes: Buffer, place: { at: number }): number {
     value += (byte & 0x7f) * scale;
     if (byte < 0x80) return value;
   }
-}
-
-function uuidText(hex: string): string {
-  const parts = [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20)];
-  return `${parts.join("-")}-${hex.slice(20)}`;
 }

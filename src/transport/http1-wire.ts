@@ -7,11 +7,11 @@
 
 import { Agent as HttpAgent, type ClientRequest, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import { lengthOf } from "../bytes/join.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { unpackFromPeer } from "../bytes/message-pack.ts";
 import { faultIn } from "./handshake-client.ts";
-import { bytesOf } from "./packet.ts";
 import { clientTls } from "./client-tls.ts";
 import {
   answeredFault,
@@ -83,7 +83,7 @@ export class Http1Wire implements PeerClient {
     if (this.#closed) return Promise.reject(unreachable(this.#target, "the connection ended"));
     return new Promise((resolve, reject) => {
       const post = tls === null ? httpRequest : httpsRequest;
-      const length = { "content-length": String(bytesOf(parts)) };
+      const length = { "content-length": String(lengthOf(parts)) };
       const options = { host, port, path, method: "POST", agent: this.#agent };
       const request = post({ ...options, headers: { ...headers, ...length } });
       const fail = (why: unknown): void => {
@@ -98,7 +98,7 @@ export class Http1Wire implements PeerClient {
         const got: Uint8Array[] = [];
         response.on("data", (part: Uint8Array) => {
           got.push(Buffer.from(part));
-          if (bytesOf(got) > limits.helloBytesMax) request.destroy();
+          if (lengthOf(got) > limits.helloBytesMax) request.destroy();
         });
         response.on("error", fail);
         response.on("end", () => {

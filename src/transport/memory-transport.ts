@@ -4,8 +4,9 @@
 // close() or kill(). Left to others: faults and the other ends (memory-network.ts).
 
 import { assert } from "../assert.ts";
+import { joinBytes } from "../bytes/join.ts";
 import { limits } from "../limits.ts";
-import { checkedBytesOf, joinBytes } from "./packet.ts";
+import { checkedBytesOf } from "./packet.ts";
 import type { MemoryNetwork } from "./memory-network.ts";
 import {
   type InPacket,

@@ -12,6 +12,7 @@
 // Left to others: the wiring: every event of the transport comes here too, packets of other lanes are passed over.
 
 import { assert } from "../assert.ts";
+import { lengthOf } from "../bytes/join.ts";
 import { Fault, refusalOf } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
@@ -32,7 +33,6 @@ import type {
   IncomingCall,
 } from "./calls.ts";
 import { unpackFromPeer } from "../bytes/message-pack.ts";
-import { bytesOf } from "./packet.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { InPacket, Lane, OutPacket, Transport, TransportEvents } from "./transport.ts";
 
@@ -141,7 +141,7 @@ class LaneCalls implements RpcChannel {
     const { to, verb, body = [] } = request;
     assert(to !== this.#nodeId, `Cannot call ${verb} of node ${to}: it is this node`);
     const head = encodeHead(request.head);
-    const bytes = head.length + bytesOf(body);
+    const bytes = head.length + lengthOf(body);
     const refused = this.#refusal(request, bytes);
     if (refused !== null) {
       request.release?.();
@@ -370,7 +370,7 @@ class LaneCalls implements RpcChannel {
       release?.();
       throw thrown;
     }
-    const bytes = headBytes.length + bytesOf(body);
+    const bytes = headBytes.length + lengthOf(body);
     if (bytes > limits.packetBodyBytesMax) {
       release?.();
       const fault = new Fault("message_too_large", `Cannot answer: ${tooLarge(bytes)}`, {

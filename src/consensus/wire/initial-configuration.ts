@@ -11,6 +11,7 @@ import { pack } from "msgpackr/pack";
 import { unpack } from "msgpackr/unpack";
 
 import type { ConfState } from "../../../raft/types.ts";
+import { joinBytes } from "../../bytes/join.ts";
 import { packetKinds } from "./packet-kinds.ts";
 
 export interface InitialConfiguration {
@@ -35,10 +36,7 @@ export function encodeInitialConfiguration(
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = state;
   const lists = [voters, votersOutgoing, learners, learnersNext];
   const packed = pack([logId, from, to, index, ...lists, autoLeave]);
-  const head = new Uint8Array(1 + packed.length);
-  head[0] = packetKinds.welcome;
-  head.set(packed, 1);
-  return head;
+  return joinBytes([Uint8Array.of(packetKinds.welcome), packed]);
 }
 
 export function decodeInitialConfiguration(head: Uint8Array): DecodedConfiguration | null {

@@ -6,10 +6,9 @@
 // do not ascend, a learner that also votes) is refused. Left to others: the data behind it, which is the host's own.
 
 import type { ConfState, NodeId, Snapshot } from "../../../raft/types.ts";
-import { VarintReader, writeVarlong } from "../../bytes/varint.ts";
+import { VarintReader } from "../../bytes/varint.ts";
+import { packNumbers } from "../../journal/control-rows.ts";
 import { malformed, refusePacket, type PacketRefusal } from "./packet-refusal.ts";
-
-const numberBytesMax = 10;
 
 export function describeSnapshot({ index, term, confState }: Omit<Snapshot, "data">): Uint8Array {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
@@ -23,10 +22,7 @@ export function describeSnapshot({ index, term, confState }: Omit<Snapshot, "dat
       before = id;
     }
   }
-  const bytes = new Uint8Array(numbers.length * numberBytesMax);
-  let end = 0;
-  for (const number of numbers) end = writeVarlong(bytes, end, number);
-  return bytes.slice(0, end);
+  return packNumbers(numbers);
 }
 
 /** All but the data. */

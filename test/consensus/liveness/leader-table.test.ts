@@ -18,7 +18,7 @@ import {
   encodeLists,
   encodeDigest,
 } from "../../../src/consensus/liveness/leader-lists.ts";
-import { joinBytes } from "../../../src/transport/packet.ts";
+import { joinBytes } from "../../../src/bytes/join.ts";
 
 const id = (nodeId: number, incarnation = 1): number => raftIdOf({ nodeId, incarnation });
 

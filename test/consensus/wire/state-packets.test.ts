@@ -8,7 +8,7 @@ import {
   type StateMark,
 } from "../../../src/consensus/wire/state-packets.ts";
 import { limits } from "../../../src/limits.ts";
-import { joinBytes } from "../../../src/transport/packet.ts";
+import { joinBytes } from "../../../src/bytes/join.ts";
 
 const mark: StateMark = {
   of: "state",
