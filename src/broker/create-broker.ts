@@ -365,7 +365,7 @@ async function build(needs: BuildNeeds): Promise<{
     ...services,
     shutdown,
     topics,
-    ...startCleanup({ ...cleaning, purged: tier?.purged }),
+    ...startRounds({ ...cleaning, purged: tier?.purged }),
     warnings: () => [
       ...holdWarnings({ controller, isHeld }),
       ...needs.defaults.warnings(),
@@ -401,10 +401,11 @@ function watchCoordinators(parts: MarkerParts, listen: Listen): CoordinatorWatch
   return watch;
 }
 
-/** The rounds of both cleanup policies. */
-function startCleanup(parts: RetentionParts & CompactionParts) {
+/** The rounds of both cleanup policies, and the waking of idle logs. */
+function startRounds(parts: RetentionParts & CompactionParts) {
   const retention = new Retention(parts);
   const compaction = new Compaction(parts);
+  parts.logs.start();
   retention.start();
   compaction.start();
   return { retention, compaction };

@@ -26,6 +26,7 @@ import type { PartitionReport } from "../partition/report.ts";
 import { SecondVoter } from "./second-voter.ts";
 import { Shutdown } from "./shutdown.ts";
 import { askLeaders, withDoubts, type PartitionReports } from "./leader-reports.ts";
+import { wakeLeaderless } from "./leaderless-logs.ts";
 import type { LogParts } from "./log-parts.ts";
 import { PartitionLog } from "./partition-log.ts";
 import { PeerCalls } from "./peer-calls.ts";
@@ -82,6 +83,12 @@ export class PartitionLogs {
       host: (logId) => this.host(logId),
       peek: (logId) => parts.partitions.peek(logId),
     };
+  }
+
+  /** Begins to wake the logs that nobody leads. */
+  start(): void {
+    const { assignments, world } = this.#parts;
+    if (!assignments.isAlone) void wakeLeaderless(this, world, this.#closing.signal);
   }
 
   /** Cost when it was used before: a map look-up. */
@@ -227,9 +234,18 @@ export class PartitionLogs {
 
   /** Not where no leader can be elected: a round would wait seconds for each such partition. */
   #mayCut(logId: string): boolean {
-    const { assignments, nodeId, partitions, reachable } = this.#parts;
+    const { nodeId, partitions } = this.#parts;
     const leaderId = partitions.opened(logId)?.replica.role.leaderId ?? 0;
-    if (leaderId !== 0) return leaderId === nodeId;
+    return leaderId === 0 ? this.canElect(logId) : leaderId === nodeId;
+  }
+
+  isReplicated(logId: string): boolean {
+    return this.#parts.assignments.of(logId).length > 1;
+  }
+
+  /** This node is a voter of the log, and reaches a majority of them. */
+  canElect(logId: string): boolean {
+    const { assignments, nodeId, reachable } = this.#parts;
     const voters = idsOf(assignments.of(logId));
     const down = new Set(voters.filter((voter) => voter !== nodeId && !reachable(voter)));
     return voters.includes(nodeId) && hasMajority(voters, down);
