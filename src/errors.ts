@@ -222,6 +222,9 @@ export function reportUnexpected(to: typeof report): void {
   report = to;
 }
 
+/** False in tests and simulations: what is caught there to keep a node alive would go unnoticed. */
+export const isUnexpectedReported = (): boolean => report !== null;
+
 /** The refusal that tells a caller of a fault; a thrown value that is no Fault is `unknown_server_error`. */
 export function refusalOf(thrown: unknown): Refusal {
   if (thrown instanceof Fault) {

@@ -11,7 +11,7 @@
 import { int64At } from "../bytes/big-endian.ts";
 import type { Slice, SlabPool } from "../bytes/slab.ts";
 import type { Replica, StateSink } from "../consensus/replica.ts";
-import { Fault, refuse, type Refusal } from "../errors.ts";
+import { Fault, isUnexpectedReported, refusalOf, refuse, type Refusal } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import type { AppendRequest } from "../partition/append.ts";
@@ -103,7 +103,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
       if ("ok" in moment) return answer(moment);
       const ticket = (this.#tickets += 1);
       this.#waiting.set(ticket, answer);
-      this.#take(this.#parts.machine.decide(request, moment, ticket));
+      this.#guard(() => this.#take(this.#parts.machine.decide(request, moment, ticket)), answer);
     });
   }
 
@@ -189,6 +189,19 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     this.#resign();
     this.#memory = memory;
     this.#schedule({ deadlines });
+  }
+
+  /** One group's bug must not end the node, and then each successor. It is logged, and the memory, which may be half changed,
+   *  is made anew from the log. `answer`: of the request that met it. */
+  #guard(decide: () => void, answer?: (refusal: Refusal) => void): void {
+    try {
+      decide();
+    } catch (thrown) {
+      if (!isUnexpectedReported()) throw thrown;
+      const refusal = refusalOf(thrown);
+      answer?.({ ...refusal, sideEffects: "unknown" });
+      this.#fail(startsOver);
+    }
   }
 
   #take(decision: Decision<T>): void {
@@ -328,7 +341,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
       const name = this.#deadlines.due();
       if (name === null) return;
       const moment = { ...this.#now(this.#partition!), memory: this.#memory };
-      this.#take(this.#parts.machine.expire(name, moment));
+      this.#guard(() => this.#take(this.#parts.machine.expire(name, moment)));
     }
   }
 
@@ -394,6 +407,10 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
 }
 
 const notLeading = refuse("not_leader_or_follower", "This node does not coordinate it");
+const startsOver = refuse(
+  "coordinator_not_available",
+  "The coordinator starts over after an error",
+);
 const notReady = refuse("coordinator_load_in_progress", "The coordinator is about to take over", {
   retryAfterMs: resumeMs,
 });

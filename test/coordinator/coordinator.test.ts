@@ -1,7 +1,7 @@
-import { describe, expect, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 
 import { Coordinator } from "../../src/coordinator/coordinator.ts";
-import { Fault, refuse } from "../../src/errors.ts";
+import { Fault, refuse, reportUnexpected } from "../../src/errors.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { slabs } from "../partition/batches.ts";
@@ -81,4 +81,45 @@ test("the log is cut when it is much larger than its states, and the states are 
   await bench.restart();
   expect(await bench.ask(ownerOf("door"))).toEqual({ ok: true, owner: "ana" });
   expect([...bench.coordinator.states.keys()]).toEqual(["door"]);
+});
+
+describe("when the machine throws", () => {
+  const reported: unknown[] = [];
+  beforeEach(() => reportUnexpected((thrown) => reported.push(thrown)));
+  afterEach(() => {
+    reportUnexpected(null);
+    expect(reported.splice(0)).toHaveLength(1);
+  });
+  const withPoison = () =>
+    new CoordinatorBench<Locks>({
+      ...locks,
+      encode(record) {
+        if (record.owner === "poison") throw new Error("Cannot encode it");
+        return locks.encode(record);
+      },
+    });
+  const tryAgain = { code: "coordinator_not_available", sideEffects: "unknown" };
+
+  test("at a request, that one fails, the others ask again, and what was under way counts", async () => {
+    const bench = withPoison();
+    await bench.ask(ownerOf("door"));
+    bench.journal.flushMs = 50;
+    const requests = [lock("door", "ana"), lock("gate", "poison"), lock("door", "ben")];
+    const asked = Promise.all(requests.map((request) => bench.coordinator.ask(request)));
+    expect(await bench.world.until(asked)).toMatchObject([
+      tryAgain,
+      { code: "unknown_server_error" },
+      { code: "coordinator_load_in_progress" },
+    ]);
+    await bench.world.run(200);
+    expect(await bench.ask(ownerOf("door"))).toEqual({ ok: true, owner: "ana" });
+  });
+
+  test("at a deadline, it takes over anew and its deadlines go on", async () => {
+    const bench = withPoison();
+    await bench.ask(lock("door", "ana"));
+    expect(await bench.ask(lock("door", "poison"))).toMatchObject(tryAgain);
+    await bench.world.run(leaseMs + 200);
+    expect([...bench.coordinator.states.keys()]).toEqual([]);
+  });
 });
