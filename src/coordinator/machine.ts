@@ -62,7 +62,8 @@ export interface Moment<T extends MachineTypes> {
   /** As all decisions so far leave them, committed or not. */
   readonly states: ReadStates<T["state"]>;
   readonly memory: T["memory"];
-  /** ms since the epoch, for what is written into records: never earlier than in any record before. */
+  /** ms since the epoch, for what is written into records: never earlier than in any record before. So it stands still after a
+   *  clock that was ahead: measure waits by `now`. */
   readonly time: number;
   /** The leader's monotonic clock, ms, for deadlines. */
   readonly now: number;

@@ -6,6 +6,7 @@
 // the next leader begins with new producer ids. No committed key is evicted before limits.commitKeyAgeMsMin, or its retry would
 // commit twice.
 
+import type { MachineTypes, Moment } from "../coordinator/machine.ts";
 import { limits } from "../limits.ts";
 import type { TransactionState } from "./transaction-record.ts";
 
@@ -14,6 +15,8 @@ export const internalPrefix = "__rivulet/";
 export const isInternalId = (id: string): boolean => id.startsWith(internalPrefix);
 
 export type IdleProducer = Pick<TransactionState, "producerId" | "producerEpoch" | "serial">;
+
+type Clocks = Pick<Moment<MachineTypes>, "time" | "now">;
 
 export class InternalIds {
   /** Producers whose last transaction has all its markers. */
@@ -24,12 +27,12 @@ export class InternalIds {
   /** The other ids without an open transaction, the oldest first. */
   readonly #others = new Set<string>();
 
-  /** The id's transaction is over. */
-  add(id: string, { receipts, updateTime }: TransactionState): void {
+  /** The id's transaction is over. Keys age on the monotonic clock: the log's time may stand still, or leap. */
+  add(id: string, { receipts, updateTime }: TransactionState, { time, now }: Clocks): void {
     this.delete(id);
     if (receipts === "") return void this.#others.add(id);
     const weight = 1 + Math.floor(receipts.length / 512);
-    this.#keys.set(id, { weight, keptUntil: updateTime + limits.commitKeyAgeMsMin });
+    this.#keys.set(id, { weight, keptUntil: now - (time - updateTime) + limits.commitKeyAgeMsMin });
     this.#weight += weight;
   }
 
@@ -39,24 +42,24 @@ export class InternalIds {
     this.#others.delete(id);
   }
 
-  /** From when on a new key has room, ms since the epoch. */
+  /** From when on a new key has room; monotonic, ms. */
   roomAt(weightMax: number): number {
     let weight = this.#weight;
-    let time = 0;
+    let at = 0;
     for (const key of this.#keys.values()) {
       if (weight < weightMax) break;
       weight -= key.weight;
-      time = key.keptUntil;
+      at = key.keptUntil;
     }
-    return time;
+    return at;
   }
 
-  /** Deletes the oldest that may go at `time`, down to `kept` of either kind, and returns them. */
-  evict({ kept, time }: { readonly kept: number; readonly time: number }): readonly string[] {
+  /** Deletes the oldest that may go `now`, down to `kept` of either kind, and returns them. */
+  evict({ kept, now }: { readonly kept: number; readonly now: number }): readonly string[] {
     const evicted = [...this.#others.values().take(Math.max(0, this.#others.size - kept))];
     for (const id of evicted) this.delete(id);
     for (const [id, { keptUntil }] of this.#keys) {
-      if (this.#weight <= kept || keptUntil > time) break;
+      if (this.#weight <= kept || keptUntil > now) break;
       this.delete(id);
       evicted.push(id);
     }

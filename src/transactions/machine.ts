@@ -76,7 +76,7 @@ interface Memory {
   readonly counters: TransactionMetrics["counters"];
   /** While there is one, commits are parked. */
   hold: { readonly token: string; readonly since: number } | null;
-  /** No hold begins earlier, so that commits have at least half of the time. */
+  /** No hold begins earlier, so that commits have at least half of the time. Monotonic, as `since`. */
   holdableAt: number;
 }
 
@@ -172,6 +172,7 @@ class Turn implements Decision<Transactions>, Circumstances {
   confirm = false;
   readonly memory: Memory;
   readonly time: number;
+  readonly now: number;
   readonly settings: TransactionSettings;
   readonly newProducerId: () => number;
   readonly expirationMs: () => number;
@@ -190,6 +191,7 @@ class Turn implements Decision<Transactions>, Circumstances {
     this.#at = at;
     this.memory = at.memory;
     this.time = Math.floor(at.time);
+    this.now = at.now;
     this.settings = settings;
     this.newProducerId = newProducerId;
     this.expirationMs = expirationMs;
@@ -218,7 +220,7 @@ class Turn implements Decision<Transactions>, Circumstances {
 
   /** A deadline is never taken back, which costs more than one that comes in vain: expire() looks at the state. */
   remind(kind: DeadlineKind, id: string, inMs: number): void {
-    this.deadlines.push([`${kind}/${id}`, this.#at.now + inMs]);
+    this.deadlines.push([`${kind}/${id}`, this.now + inMs]);
   }
 }
 
@@ -226,7 +228,7 @@ function takeOver(turn: Turn): void {
   remindOfSweep(turn);
   for (const [id, state] of turn.all().toSorted(([, a], [, b]) => a.updateTime - b.updateTime)) {
     if (!isAtRest(state)) turn.memory.open.set(id, state.startTime);
-    else if (isInternalId(id)) turn.memory.internal.add(id, state);
+    else if (isInternalId(id)) turn.memory.internal.add(id, state, turn);
     turn.memory.ids += weightOf(id);
     turn.memory.openPartitions += countPartitions(state.topics);
     if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
@@ -259,9 +261,9 @@ function decide(turn: Turn, request: TransactionRequest, ticket: Ticket): void {
 function holdCommits(turn: Turn, { token, releases }: RequestOf<"holdCommits">): TransactionAnswer {
   const { memory } = turn;
   if (!releases && memory.hold?.token !== token) {
-    if (memory.hold !== null || turn.time < memory.holdableAt)
+    if (memory.hold !== null || turn.now < memory.holdableAt)
       return refuse("concurrent_transactions", "Another backup holds the commits, or has just now");
-    memory.hold = { token, since: turn.time };
+    memory.hold = { token, since: turn.now };
     turn.remind("hold", "", holdMsMax);
   }
   const since = memory.hold?.token === token ? memory.hold.since : null;
@@ -276,9 +278,9 @@ function holdCommits(turn: Turn, { token, releases }: RequestOf<"holdCommits">):
 }
 
 function endHold(turn: Turn): void {
-  const { memory, time } = turn;
+  const { memory, now } = turn;
   if (memory.hold === null) return;
-  memory.holdableAt = time + Math.min(time - memory.hold.since, holdMsMax);
+  memory.holdableAt = now + Math.min(now - memory.hold.since, holdMsMax);
   memory.hold = null;
   const held = [...memory.parked.keys()].filter((id) => !isPrepared(turn.state(id)));
   for (const parked of held.flatMap((id) => unpark(turn, id))) change(turn, parked);
@@ -365,10 +367,11 @@ function refusePartitions(
 }
 
 function refuseKey(
-  { settings, memory, time }: Turn,
+  { settings, memory, now }: Turn,
   { bodyHash }: TransactionState,
 ): Refusal | null {
-  const retryAfterMs = bodyHash === "" ? 0 : memory.internal.roomAt(settings.keysMax) - time;
+  const retryAfterMs =
+    bodyHash === "" ? 0 : Math.ceil(memory.internal.roomAt(settings.keysMax) - now);
   if (retryAfterMs <= 0) return null;
   memory.counters.transactions_keys_refused_total += 1;
   const detail = `This coordinator must still remember ${settings.keysMax} keys: try later, or commit with a fence`;
@@ -384,22 +387,23 @@ function write(turn: Turn, id: string, state: TransactionState): void {
   turn.records.push({ transactionalId: id, state: { ...state, updateTime: turn.time } });
   if (isAtRest(state)) turn.memory.open.delete(id);
   else turn.memory.open.set(id, state.startTime);
-  if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
+  if (state.status === "Ongoing" && before?.status !== "Ongoing") remindOfTimeout(turn, id, state);
   if (isPrepared(state)) sendMarkers(turn, id, state);
 }
 
 /** It has taken the last idle producer, and the oldest ids make room for it. */
-function beginInternal({ memory: { internal }, settings, records, time }: Turn, id: string): void {
+function beginInternal({ memory: { internal }, settings, records, now }: Turn, id: string): void {
   internal.idle.pop();
   internal.delete(id);
-  for (const transactionalId of internal.evict({ kept: settings.internalIdsKept, time }))
+  for (const transactionalId of internal.evict({ kept: settings.internalIdsKept, now }))
     records.push({ transactionalId, state: null });
 }
 
-function completeInternal({ internal }: Memory, id: string, state: TransactionState): void {
+function completeInternal(turn: Turn, id: string, state: TransactionState): void {
+  const { internal } = turn.memory;
   const { producerId, producerEpoch, serial } = state;
   internal.idle.push({ producerId, producerEpoch, serial });
-  internal.add(id, state);
+  internal.add(id, state, turn);
 }
 
 function remindOfTimeout(turn: Turn, id: string, { startTime, timeoutMs }: TransactionState): void {
@@ -428,7 +432,7 @@ function markersWritten(turn: Turn, request: RequestOf<"markersWritten">): void 
   if (state.status === "PrepareCommit") counters.transactions_committed_total += 1;
   else counters.transactions_aborted_total += 1;
   write(turn, id, completed(state));
-  if (isInternalId(id)) completeInternal(turn.memory, id, turn.state(id)!);
+  if (isInternalId(id)) completeInternal(turn, id, turn.state(id)!);
   for (const parked of unpark(turn, id))
     if (parked.answer?.ok !== true) change(turn, parked);
     else turn.immediateAnswers.push([parked.ticket, { ...parked.answer, isComplete: true }]);

@@ -90,7 +90,9 @@ export function begin(
       ? { answer: "later" }
       : { state: timedOut(before, at), answer: "later" };
   const from = fenceEpoch === null ? { ...unused(at), ...idle } : before!;
-  const begun = { startTime: at.time, serial: Math.max(from.serial + 1, at.time), version: 2 };
+  // Larger than the producer's last one, for partitions, and than the id's, for markersWritten.
+  const serial = Math.max(from.serial + 1, (before?.serial ?? 0) + 1, at.time);
+  const begun = { startTime: at.time, serial, version: 2 };
   const state = { ...from, ...begun, status: "Ongoing", topics, timeoutMs, bodyHash } as const;
   return { state, answer: begunOf(state) };
 }

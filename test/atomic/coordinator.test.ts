@@ -1,7 +1,8 @@
 // What the coordinator remembers of atomic commits, and for how long.
 
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { limits } from "../../src/limits.ts";
+import { noUuid } from "../../src/schema/field.ts";
 import { internalPrefix } from "../../src/transactions/internal-ids.ts";
 import { transactionMachine, type Transactions } from "../../src/transactions/machine.ts";
 import { Trial } from "../coordinator/trial.ts";
@@ -103,4 +104,50 @@ test("a fence has room beside keys, and its epochs rise even after it has expire
   trial.pass(8 * 24 * 3_600_000);
   expect(trial.keys).toBe("");
   expect(trial.raise()).toBeGreaterThan(second);
+});
+
+describe("while the time of the log stands still", () => {
+  const stalled = () => Object.assign(new Commits(), { stampedTime: Date.UTC(2027, 0) });
+
+  test("keys age, and make room", () => {
+    const trial = stalled();
+    for (const key of "abcd") trial.commit(key);
+    expect(trial.tryBegin("e")).toMatchObject({ code: "too_many_idempotency_keys" });
+    trial.pass(limits.commitKeyAgeMsMin);
+    expect(trial.tryBegin("e")).toMatchObject({ ok: true });
+  });
+
+  test("late news of an id's markers does not complete its next transaction", () => {
+    const trial = stalled();
+    const first = trial.commit("a", "");
+    trial.moveLeader();
+    trial.ask({ kind: "end", ...trial.begin("a"), outcome: "commit", receipts: "r" });
+    trial.ask({ kind: "markersWritten", ...first, left: [] });
+    expect(trial.states.get(first.transactionalId)?.status).toBe("PrepareCommit");
+  });
+
+  test("a backup sees a break in its hold, and commits have their share of the time", () => {
+    const trial = stalled();
+    const hold = () =>
+      trial.ask({ kind: "holdCommits", transactionalId: "", token: "t", releases: false }).answer;
+    const first = hold();
+    trial.pass(20_000);
+    const second = hold();
+    expect(second?.ok).toBe(true);
+    expect(second).not.toEqual(first);
+    trial.pass(11_000);
+    expect(hold()).toMatchObject({ code: "concurrent_transactions" });
+  });
+
+  test("a new partition does not put a transaction's timeout off", () => {
+    const trial = stalled();
+    const who = { transactionalId: "pay", producerId: 1, producerEpoch: 0, version: 2 } as const;
+    trial.ask({ kind: "init", ...who, timeoutMs: 1_000, current: null });
+    for (const partition of [0, 1]) {
+      const topics = [{ topic: "t", topicId: noUuid, partitions: [partition] }];
+      trial.ask({ kind: "addPartitions", ...who, topics, verifyOnly: false });
+      trial.pass(600);
+    }
+    expect(trial.states.get("pay")?.status).toBe("PrepareAbort");
+  });
 });

@@ -26,6 +26,8 @@ export class Trial<T extends MachineTypes> {
   /** Moment.now; Moment.time is this much behind the epoch of 2026. */
   now = 1_000;
   replicas = 1;
+  /** The log's newest time, by a clock that was ahead: Moment.time stands still until then. */
+  stampedTime = 0;
   readonly #machine: Machine<T>;
   #states = new StateTable<T["state"]>();
   /** As a follower has them, which reads the log's records one by one. */
@@ -85,7 +87,7 @@ export class Trial<T extends MachineTypes> {
   }
 
   #moment() {
-    const time = Date.UTC(2026, 0) + this.now;
+    const time = Math.max(this.stampedTime, Date.UTC(2026, 0) + this.now);
     return {
       states: this.#states,
       memory: this.#memory,
