@@ -112,10 +112,7 @@ async function shareCoordinator(
     () => import("../shares/state-machine.ts"),
     parts.closing,
   );
-  const machine = shareStateMachine(
-    (topicId) => parts.topics.withId(topicId) !== null,
-    parts.stateRoom,
-  );
+  const machine = shareStateMachine(parts.topics, parts.stateRoom);
   return new Coordinator({ ...parts, machine });
 }
 

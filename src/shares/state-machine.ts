@@ -87,9 +87,21 @@ interface ShareState {
 export interface ShareStates {
   readonly state: ShareState;
   readonly record: StateRecord;
-  readonly memory: { readonly room: NodeRoom; readonly usage: Usage };
+  readonly memory: {
+    readonly room: NodeRoom;
+    readonly usage: Usage;
+    /** Topics that this node did not know at the last sweep. */
+    missed: { readonly topicIds: ReadonlySet<string>; readonly isCaughtUp: () => boolean } | null;
+  };
   readonly request: { readonly [K in StateKind]: StateRequest<K> }[StateKind];
   readonly answer: StateAnswer<StateKind>;
+}
+
+/** The cluster's topics, as this node knows them. */
+interface Topics {
+  withId(topicId: string): object | null;
+  /** The function says whether all that was committed before this call is known by now. */
+  catchUp(): () => boolean;
 }
 
 type At = Moment<ShareStates>;
@@ -106,11 +118,7 @@ const stateBytes = 400;
 const sweepMs = 600_000;
 const done = { ok: true } as const;
 
-/** `hasTopic`: whether this node knows a topic of that id. */
-export function shareStateMachine(
-  hasTopic: (topicId: string) => boolean,
-  room = new NodeRoom(),
-): Machine<ShareStates> {
+export function shareStateMachine(topics: Topics, room = new NodeRoom()): Machine<ShareStates> {
   return {
     encode: encodeRecord,
     decode: decodeRecord,
@@ -119,14 +127,14 @@ export function shareStateMachine(
     takeOver(at) {
       const usage = new Usage(() => ({ groups: 0, bytes: bytesOf([...at.states.keys()]) }));
       room.enter(usage, at);
-      return { memory: { room, usage }, deadlines: [["sweep", at.now + sweepMs]] };
+      return { memory: { room, usage, missed: null }, deadlines: [["sweep", at.now + sweepMs]] };
     },
     resign: ({ usage }) => void room.usages.delete(usage),
     decide(request, at, ticket) {
       const { records, answer } = decide(request, at);
       return { records, answers: [[ticket, answer]], confirm: request.kind === "describe" };
     },
-    expire: (_, at) => sweep(at, hasTopic),
+    expire: (_, at) => sweep(at, topics),
   };
 }
 
@@ -243,12 +251,16 @@ function noRoomFor(keys: readonly ShareKey[], at: At): Refusal | null {
 const bytesOf = (names: readonly string[]): number =>
   names.reduce((sum, name) => sum + stateBytes + 2 * charBytes(name), 0);
 
-/** A node may not know a new topic yet; one that is unknown for so long was deleted. */
-function sweep(at: At, hasTopic: (topicId: string) => boolean): Decision<ShareStates> {
-  const records = Array.from(at.states.keys(), (name) => at.states.get(name)!)
-    .filter(({ key, value }) => !hasTopic(key.topicId) && at.time - value.writeTimestamp > sweepMs)
-    .map(tombstoneOf);
-  return { records, deadlines: [["sweep", at.now + sweepMs]] };
+/** A node may not know a new topic yet. One that the last sweep missed, and that catching up has not brought, was deleted. */
+function sweep({ states, memory, now }: At, topics: Topics): Decision<ShareStates> {
+  const unknown = Array.from(states.keys(), (name) => states.get(name)!).filter(
+    ({ key }) => topics.withId(key.topicId) === null,
+  );
+  const gone = memory.missed?.isCaughtUp() === true ? memory.missed.topicIds : new Set();
+  const records = unknown.filter(({ key }) => gone.has(key.topicId)).map(tombstoneOf);
+  const topicIds = new Set(unknown.map(({ key }) => key.topicId)).difference(gone);
+  memory.missed = topicIds.size === 0 ? null : { topicIds, isCaughtUp: topics.catchUp() };
+  return { records, deadlines: [["sweep", now + sweepMs]] };
 }
 
 /** In a new state epoch. */

@@ -10,7 +10,7 @@ import { shareStateMachine } from "../../src/shares/state-machine.ts";
 import { transactionMachine } from "../../src/transactions/machine.ts";
 import { CoordinatorBench } from "../coordinator/bench.ts";
 import { Trial } from "../coordinator/trial.ts";
-import { Club, idOf } from "./club.ts";
+import { Club, TrialTopics, idOf } from "./club.ts";
 
 const full = "coordinator_not_available";
 const long = "m".repeat(4_000);
@@ -160,7 +160,7 @@ test("ids, queues and groups fill one room, and those that exist go on", () => {
   const club = new Club({ orders: 4 }, {}, room);
   const settings = { idExpirationMs: 5_000 };
   const ids = new Trial(transactionMachine({ newProducerId: () => 7, settings, room }));
-  const queues = new Trial(shareStateMachine(() => true, room));
+  const queues = new Trial(shareStateMachine(new TrialTopics({}), room));
   const init = (transactionalId: string) =>
     ids.ask({ kind: "init", transactionalId, timeoutMs: 1, current: null }).answer;
   const place = { topicId: idOf("orders"), partition: 0 };
@@ -196,7 +196,7 @@ test("members that have come and gone at many coordinators keep no queue out", (
     club.now("consumerHeartbeat", { ...who, memberEpoch: 0 });
     club.now("consumerHeartbeat", { ...who, memberEpoch: -1 });
   }
-  const queues = new Trial(shareStateMachine(() => true, room));
+  const queues = new Trial(shareStateMachine(new TrialTopics({}), room));
   queues.pass(60_000);
   const offsets = [{ topicId: idOf("orders"), partition: 0, startOffset: 0 }];
   expect(queues.ask({ kind: "set", groupId: "new", offsets }).answer).toEqual({ ok: true });

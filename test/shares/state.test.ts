@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { merged, type SavedProgress, type StateBatch } from "../../src/shares/state-batches.ts";
 import { shareStateMachine, type ShareStates } from "../../src/shares/state-machine.ts";
 import { Trial } from "../coordinator/trial.ts";
+import { TrialTopics } from "../groups/club.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 
 const batch = (firstOffset: number, lastOffset: number, deliveryState = 2, deliveryCount = 1) => {
@@ -41,8 +42,8 @@ test("merged() keeps the furthest of each offset, in batches that are in order a
 
 const place = { groupId: "g", topicId: "00000000-0000-4000-8000-000000000001", partition: 0 };
 
-function begun(hasTopic = (): boolean => true) {
-  const trial = new Trial(shareStateMachine(hasTopic));
+function begun(topics = new TrialTopics({})) {
+  const trial = new Trial(shareStateMachine(topics));
   const ask = (request: ShareStates["request"]) => trial.ask(request).answer;
   ask({ kind: "begin", ...place, startOffsets: [5] });
   const open = (leaderEpoch: number, more = {}) =>
@@ -86,7 +87,17 @@ test("a partition that a recovery has set back is read again from where it ends"
 });
 
 test("the state of a deleted topic is swept", () => {
-  const { trial, ask } = begun(() => false);
+  const { trial, ask } = begun();
   trial.pass(1_300_000);
   expect(ask({ kind: "describe", groupId: "g" })).toEqual({ ok: true, partitions: [] });
+});
+
+test("the state of a topic that a lagging node does not know yet is not swept", () => {
+  const topics = Object.assign(new TrialTopics({}), { lags: true });
+  const { trial } = begun(topics);
+  trial.pass(1_300_000);
+  topics.set("orders", 1, place.topicId);
+  topics.lags = false;
+  trial.pass(1_300_000);
+  expect([...trial.states.keys()]).toHaveLength(1);
 });
