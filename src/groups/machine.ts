@@ -63,7 +63,7 @@ import {
   type Surroundings,
   type Topics,
 } from "./turn.ts";
-import { awaitsMetadata, findUnheard } from "./unheard-topics.ts";
+import { awaitsMetadata, behindMetadata, findUnheard } from "./unheard-topics.ts";
 
 export function groupMachine(given: {
   readonly topics: Topics;
@@ -168,12 +168,6 @@ const ofOffsets: ReadonlySet<GroupRequest["kind"]> = new Set([
   "fetchOffsets",
   "poll",
 ]);
-
-const behindMetadata = refuse(
-  "coordinator_load_in_progress",
-  "The group's new coordinator waits for the cluster's metadata",
-  { retryAfterMs: 100 },
-);
 
 function decide(turn: Turn, request: GroupRequest, ticket: Ticket): void {
   if (ofOffsets.has(request.kind) && awaitsMetadata(turn, request.groupId))

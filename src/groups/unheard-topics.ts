@@ -6,6 +6,7 @@
 // Promise: offsets of such a group are neither told, changed nor swept until the node has all the metadata that the
 // coordinators before it had. Other groups, and a log without such topics, do not wait for the controller.
 
+import { refuse } from "../errors.ts";
 import { offsetsOf } from "./group-offsets.ts";
 import { groupIds, groupState, offsetsState } from "./group-state.ts";
 import { pendingOffsets } from "./pending-offsets.ts";
@@ -15,6 +16,12 @@ export interface Unheard {
   readonly groupIds: ReadonlySet<string>;
   readonly isCaughtUp: () => boolean;
 }
+
+export const behindMetadata = refuse(
+  "coordinator_load_in_progress",
+  "The group's coordinator waits for the cluster's metadata",
+  { retryAfterMs: 100 },
+);
 
 /** At a takeover; null: all is known. Cost: the offsets and the members. */
 export function findUnheard(turn: Turn): Unheard | null {

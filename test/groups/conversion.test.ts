@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 
+import { writeAssignment } from "../../src/groups/consumer-protocol.ts";
 import { Club } from "./club.ts";
 import { assignmentOf, ClassicMember, NewMember, subscriptionOf, type Member } from "./members.ts";
 
@@ -161,4 +162,17 @@ describe("between the two rounds of a cooperative rebalance", () => {
     expect(keeping("orders:0").now("joinGroup", back).generation).toBe(2);
     expect(keeping("orders:0", "orders:1").now("joinGroup", back).generation).toBe(1);
   });
+});
+
+test("an assignment that names a topic many times becomes one entry, without repeats", () => {
+  const club = new Club();
+  const protocols = [{ name: "range", metadata: subscriptionOf(["orders"]) }];
+  club.ask("joinGroup", { newMemberId: "ben", protocols });
+  club.trial.pass(4_000);
+  const named = [1, 0, 1, -1].map((partition) => ({ topic: "orders", partitions: [partition] }));
+  const assignments = [{ memberId: "ben", assignment: writeAssignment(named, 0) }];
+  club.now("syncGroup", { memberId: "ben", generation: 1, assignments });
+  new NewMember(club, "ana", ["orders"]).step();
+  const ben = club.now("describeGroup").members.find(({ memberId }) => memberId === "ben");
+  expect(ben).toMatchObject({ assigned: [{ partitions: [0, 1] }] });
 });

@@ -48,3 +48,16 @@ test.each(["joinGroup", "syncGroup"] as const)(
     expect(club.refused("heartbeat", ben)).toBe("rebalance_in_progress");
   },
 );
+
+test("a classic group is converted only when the node knows whether its topics are gone", () => {
+  const club = new Club();
+  settle(club, [new ClassicMember(club, "ben", ["orders"])]);
+  const wants = { topics: ["orders"], owned: [], rebalanceTimeoutMs: 60_000 };
+  const join = () =>
+    club.refused("consumerHeartbeat", { memberId: "ana", memberEpoch: 0, ...wants });
+  club.topics.delete("orders");
+  club.topics.lags = true;
+  expect(join()).toBe("coordinator_load_in_progress");
+  club.topics.lags = false;
+  expect(join()).toBeUndefined();
+});

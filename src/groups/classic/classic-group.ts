@@ -48,6 +48,8 @@ export class ClassicGroup {
   readonly unsynced = new Set<string>();
   /** The wait of a new group for further members; null: it is over. */
   initialWait: { leftMs: number; hasGrown: boolean } | null = null;
+  /** Whether the node has the metadata on which the assignment was made; null: nobody has asked. */
+  isCaughtUp: (() => boolean) | null = null;
 
   constructor(groupId: string) {
     this.groupId = groupId;

@@ -83,6 +83,7 @@ function assign(
   for (const member of group.members.values())
     member.assignment = given.get(member.memberId) ?? nothing;
   group.phase = "Stable";
+  group.isCaughtUp = null;
   turn.write([group.record(turn.time)]);
   for (const member of group.members.values()) {
     if (member.syncing === null) continue;

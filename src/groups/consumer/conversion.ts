@@ -28,6 +28,7 @@ import type { GroupRecord } from "../record-types.ts";
 import type { RequestOf } from "../requests.ts";
 import { SharedMap } from "../shared-map.ts";
 import type { Turn } from "../turn.ts";
+import { behindMetadata } from "../unheard-topics.ts";
 import { joinFault, tombstonesOf } from "./consumer-heartbeat.ts";
 import { joined, memberStates } from "./reconciliation.ts";
 
@@ -70,6 +71,7 @@ export function convertToConsumer(
   // Without the new member nothing would be assigned anew, and a rebalance under way would be forgotten.
   const fault = joinFault(turn, state, request);
   if (fault !== null) return fault;
+  if (awaitsTopics(turn, classic, [...pending.values()].flat())) return behindMetadata;
   for (const member of classic.members.values()) {
     refuseWaiting(turn, member, "rebalance_in_progress");
     turn.remind("session", groupId, member.memberId, member.sessionTimeoutMs);
@@ -82,6 +84,16 @@ export function convertToConsumer(
     ...consumerRecords(groupId, state),
   ]);
   return null;
+}
+
+/** Members own partitions of a topic that this node may not have heard of yet: forgotten, they would get a second owner. */
+function awaitsTopics({ topics }: Turn, group: ClassicGroup, revoked: NamedPartitions): boolean {
+  const assigned = [...group.members.values()].flatMap(
+    ({ assignment }) => readAssignment(assignment)?.assignedPartitions ?? [],
+  );
+  if ([...assigned, ...revoked].every(({ topic }) => topics.named(topic) !== null)) return false;
+  group.isCaughtUp ??= topics.catchUp();
+  return !group.isCaughtUp();
 }
 
 function memberState(
@@ -185,13 +197,13 @@ export function withNames({ topics }: Turn, of: TopicPartitions): NamedPartition
   });
 }
 
-/** The other way round, in order. */
+/** The other way round, in order. Each topic and partition once, whatever a member wrote: reconciliation counts on that. */
 export function withIds({ topics }: Turn, of: NamedPartitions): TopicPartitions {
-  return of.flatMap(({ topic, partitions }) => {
+  return [...Map.groupBy(of, ({ topic }) => topic)].flatMap(([topic, entries]) => {
     const topicId = topics.named(topic)?.topicId;
-    return topicId === undefined
-      ? []
-      : [{ topicId, partitions: partitions.toSorted((a, b) => a - b) }];
+    if (topicId === undefined) return [];
+    const named = new Set(entries.flatMap(({ partitions }) => partitions));
+    return [{ topicId, partitions: [...named].filter((one) => one >= 0).sort((a, b) => a - b) }];
   });
 }
 
