@@ -106,9 +106,9 @@ test("a fence has room beside keys, and its epochs rise even after it has expire
   expect(trial.raise()).toBeGreaterThan(second);
 });
 
-describe("while the time of the log stands still", () => {
-  const stalled = () => Object.assign(new Commits(), { stampedTime: Date.UTC(2027, 0) });
+const stalled = () => Object.assign(new Commits(), { stampedTime: Date.UTC(2027, 0) });
 
+describe("while the time of the log stands still", () => {
   test("keys age, and make room", () => {
     const trial = stalled();
     for (const key of "abcd") trial.commit(key);

@@ -83,6 +83,15 @@ test("the log is cut when it is much larger than its states, and the states are 
   expect([...bench.coordinator.states.keys()]).toEqual(["door"]);
 });
 
+const withPoison = () =>
+  new CoordinatorBench<Locks>({
+    ...locks,
+    encode(record) {
+      if (record.owner === "poison") throw new Error("Cannot encode it");
+      return locks.encode(record);
+    },
+  });
+
 describe("when the machine throws", () => {
   const reported: unknown[] = [];
   beforeEach(() => reportUnexpected((thrown) => reported.push(thrown)));
@@ -90,14 +99,6 @@ describe("when the machine throws", () => {
     reportUnexpected(null);
     expect(reported.splice(0)).toHaveLength(1);
   });
-  const withPoison = () =>
-    new CoordinatorBench<Locks>({
-      ...locks,
-      encode(record) {
-        if (record.owner === "poison") throw new Error("Cannot encode it");
-        return locks.encode(record);
-      },
-    });
   const tryAgain = { code: "coordinator_not_available", sideEffects: "unknown" };
 
   test("at a request, that one fails, the others ask again, and what was under way counts", async () => {

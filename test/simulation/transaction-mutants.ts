@@ -447,7 +447,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a young key is evicted",
     file: "src/transactions/internal-ids.ts",
-    find: " || keptUntil > time",
+    find: " || keptUntil > now",
     replace: "",
     test: "test/atomic/coordinator.test.ts",
   },
