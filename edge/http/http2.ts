@@ -9,6 +9,7 @@ import { constants, createServer, type IncomingHttpHeaders } from "node:http2";
 import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
+import { objectFrom } from "../../src/bytes/numeric-names.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { waits, type Connection, type ConnectionParts } from "./connection.ts";
 import type { HeaderTable, HttpAnswer, HttpBody, HttpRequest } from "./message.ts";
@@ -259,8 +260,6 @@ class Exchange implements HttpRequest, HttpBody, Member {
 
 function tableOf(headers: IncomingHttpHeaders): HeaderTable {
   const fields = Object.entries(headers).filter(([name]) => !name.startsWith(":"));
-  const table = Object.fromEntries(
-    fields.map(([name, value]) => [name, [value].flat().join(", ")]),
-  );
+  const table = objectFrom(fields.map(([name, value]) => [name, [value].flat().join(", ")]));
   return { ...table, host: headers[":authority"] ?? headers.host ?? "" };
 }

@@ -7,6 +7,7 @@
 // in a bare LF (netcat, small devices) is accepted as the last of its connection, so nothing can hide behind it.
 
 import { Buffer } from "node:buffer";
+import { setMember } from "../../src/bytes/numeric-names.ts";
 import type { HeaderTable } from "./message.ts";
 
 export interface RequestHead {
@@ -91,7 +92,7 @@ function takeField(headers: Record<string, string>, line: string): HeadFault | n
   const value = trimmed(line, colon + 1);
   if (value.includes("\r") || value.includes("\n")) return mixedLineEnds;
   const before = Object.hasOwn(headers, name) ? headers[name] : undefined;
-  if (before === undefined) headers[name] = value;
+  if (before === undefined) setMember(headers, name, value);
   else if (!single.has(name)) headers[name] = `${before}${name === "cookie" ? "; " : ", "}${value}`;
   // BusyBox's wget adds its default unless the caller has spelled the name in just its way.
   else if (name === "content-type" && value === "application/x-www-form-urlencoded") return null;

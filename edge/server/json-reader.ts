@@ -4,6 +4,8 @@
 // ended, and that a name came twice. Promise: no recursion, nesting bounded by `depthMax`; every character is looked at
 // once; malformed text ends in one JsonFault that names line and column. Left to others: what the values mean.
 
+import { setMember } from "../../src/bytes/numeric-names.ts";
+
 /** The text is not JSON, or nests too deep. Thrown by the reader, caught where the reading began. */
 export class JsonFault extends Error {
   override readonly name = "JsonFault";
@@ -349,7 +351,7 @@ function readObject(reader: JsonReader, depth: number): unknown {
     if (count === membersMax) reader.fail(`at most ${membersMax} members`);
     const name = reader.name();
     if (Object.hasOwn(object, name)) reader.fail(`"${name.slice(0, 80)}" once`);
-    object[name] = readValue(reader, depth + 1);
+    setMember(object, name, readValue(reader, depth + 1));
   }
   return object;
 }

@@ -3,6 +3,7 @@
 // Why not JSON.parse: six megabytes of `{},` hold the thread for 300 ms and become 150 MB. Promise: as JSON.parse, a name that
 // comes twice has its last value; the number of values is bounded, and with it their memory.
 
+import { objectFrom, parseAnyNames } from "../../src/bytes/numeric-names.ts";
 import { JsonReader, type JsonKind } from "./json-reader.ts";
 
 /** Text that is read before others have their turn. */
@@ -46,7 +47,9 @@ export async function parseInSteps(
   valuesMax: number,
   step: () => Promise<void>,
 ): Promise<unknown> {
-  return text.length <= 2 * stepChars ? JSON.parse(text) : valuesInSteps(text, { valuesMax }, step);
+  return text.length <= 2 * stepChars
+    ? parseAnyNames(text)
+    : valuesInSteps(text, { valuesMax }, step);
 }
 
 interface Open {
@@ -90,5 +93,5 @@ function* read(text: string, wanted: ValuesWanted): Generator<void, unknown> {
 }
 
 function valueOf({ kind, names, values }: Open): unknown {
-  return kind === "list" ? values : Object.fromEntries(names.map((name, at) => [name, values[at]]));
+  return kind === "list" ? values : objectFrom(names.map((name, at) => [name, values[at]]));
 }

@@ -7,6 +7,7 @@
 //
 // Why our own: it was measured at 1.1 to 2.3 times the speed of JSON.parse plus encoding.
 
+import { parseKnownNames } from "../../src/bytes/numeric-names.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -456,7 +457,7 @@ const wantedHeaders = 'must be a list of [name, text | null | {"base64": "..."}]
 
 /** One header out of its JSON text, or what is wrong with it. */
 function headerOf(text: string): RecordHeader | string {
-  const pair: unknown = JSON.parse(text);
+  const pair: unknown = parseKnownNames(text);
   if (!Array.isArray(pair) || pair.length !== 2 || typeof pair[0] !== "string")
     return wantedHeaders;
   const [name, value] = pair as [string, unknown];

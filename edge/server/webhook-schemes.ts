@@ -6,6 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHmac, hash, timingSafeEqual } from "node:crypto";
+import { parseKnownNames } from "../../src/bytes/numeric-names.ts";
 import type { WebhookScheme } from "../contract/webhook-schemas.ts";
 import type { HeaderTable } from "../http/message.ts";
 
@@ -103,7 +104,9 @@ export function eventOf(scheme: WebhookScheme, { claim, body }: Delivery): strin
 
 function memberOf(body: Uint8Array, name: string): string | undefined {
   try {
-    const found = (JSON.parse(new TextDecoder().decode(body)) as Record<string, unknown>)[name];
+    const found = (parseKnownNames(new TextDecoder().decode(body)) as Record<string, unknown>)[
+      name
+    ];
     return typeof found === "string" ? found : undefined;
   } catch {
     return undefined;

@@ -4,7 +4,7 @@ import { pack } from "msgpackr";
 import { Fault } from "../errors.ts";
 import { clusterIdOf, type MirrorParts } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
-import { unpackFromPeer } from "../bytes/message-pack.ts";
+import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { restoreAccess, setAudience } from "./access.ts";
 import { finish, takeCut } from "./cut.ts";
 import { restoreGroup } from "./groups.ts";
@@ -43,7 +43,7 @@ export type AnswerBackup = (
 
 export function backupAnswers(parts: MirrorParts): AnswerBackup {
   return async (route, body, by) => {
-    const unpacked = unpackFromPeer(body);
+    const unpacked = unpackFromStranger(body);
     const { clusterId, verb, question } = envelope(unpacked.ok ? unpacked.value : null, "body");
     const own = clusterIdOf(parts);
     if ((clusterId ?? own) !== own)

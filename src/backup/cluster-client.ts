@@ -3,7 +3,8 @@
 // Promise: all questions go to the cluster that answered the first; they outlast elections and the death of a node, if the
 // client knows another.
 
-import { pack, unpack } from "msgpackr";
+import { pack } from "msgpackr";
+import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { RivuletError, type Client } from "../../edge/client/client.ts";
 import { codes, Fault, type Code } from "../errors.ts";
 import { exchanges, type Answer, type Question, type Verb } from "./protocol.ts";
@@ -52,7 +53,8 @@ async function send<V extends Verb>(
     throw new Fault("node_unreachable", "The node's answer broke off", { cause });
   });
   if (!response.ok) throw problemOf(response.status, Buffer.from(body).toString());
-  return answer(unpack(new Uint8Array(body)), asked.verb) as Answer<V>;
+  const read = unpackFromStranger(new Uint8Array(body));
+  return answer(read.ok ? read.value : null, asked.verb) as Answer<V>;
 }
 
 function problemOf(status: number, body: string): Fault {

@@ -8,23 +8,43 @@
 // msgpackr's own extensions are refused. They read beyond their lengths, and with its references 800 bytes make a list of 2^40
 // items, which the decoder itself turns into text.
 
-import { unpack } from "msgpackr/unpack";
+import { unpack, Unpackr } from "msgpackr/unpack";
 
 import { uint32At } from "./big-endian.ts";
+import { setMember } from "./numeric-names.ts";
 
 export type Unpacked = { readonly ok: true; readonly value: unknown } | { readonly ok: false };
 
 /** undefined and dates: pack() writes no others. */
 const plainExtensions: readonly number[] = [0, 0xff];
 
+const withMaps = new Unpackr({ useRecords: false, mapsAsObjects: false });
+
 /** What a peer sent; its shape is the reader's to check. Refers to the bytes. */
-export function unpackFromPeer(bytes: Uint8Array): Unpacked {
+export const unpackFromPeer = (bytes: Uint8Array): Unpacked => checked(bytes, unpack);
+
+/** The same from anybody who is not a proven member. Slower, but safe from numeric names (numeric-names.ts). */
+export const unpackFromStranger = (bytes: Uint8Array): Unpacked =>
+  checked(bytes, () => withObjects(withMaps.unpack(bytes)));
+
+function checked(bytes: Uint8Array, read: (bytes: Uint8Array) => unknown): Unpacked {
   if (!lengthsFit(bytes)) return { ok: false };
   try {
-    return { ok: true, value: unpack(bytes) as unknown };
+    return { ok: true, value: read(bytes) };
   } catch {
     return { ok: false };
   }
+}
+
+function withObjects(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withObjects);
+  if (!(value instanceof Map)) return value;
+  const object = {};
+  for (const [name, member] of value) {
+    if (typeof name === "object") throw new TypeError("Not a member's name");
+    setMember(object, String(name), withObjects(member));
+  }
+  return object;
 }
 
 /** One value that ends where the bytes end, with no length beyond them and only plain extensions. Cost: O(values). */

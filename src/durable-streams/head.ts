@@ -10,6 +10,7 @@
 // So data and state are committed in one batch, and no crash parts them. Whenever an append crosses a multiple of 256 it also
 // carries the whole state, and a node that knows nothing of a stream reads only from there.
 
+import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { decodeUtf8Lenient, encodeUtf8 } from "../bytes/unicode.ts";
 import type { RecordHeader } from "../records/batch-builder.ts";
 import { streamLimits } from "./limits.ts";
@@ -168,7 +169,7 @@ function producerOf(row: unknown): Producer | null {
 
 function parsed(text: string | null | undefined): unknown {
   try {
-    return text ? JSON.parse(text) : null;
+    return text ? parseKnownNames(text) : null;
   } catch {
     return null;
   }

@@ -3,6 +3,7 @@
 // Promise: each step is in the catalog before it is taken, so the next leader goes on where this one died. A wake is told at
 // least once. Left to others: when to look (durable-streams.ts), what workers answer (subscriptions.ts).
 
+import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { encodeUtf8 } from "../bytes/unicode.ts";
 import type { Outbound } from "../outbound.ts";
 import { nextTurn } from "../world.ts";
@@ -172,7 +173,7 @@ export class Waker {
 
 function saysDone(text: string): boolean {
   try {
-    return (JSON.parse(text) as { done?: unknown } | null)?.done === true;
+    return (parseKnownNames(text) as { done?: unknown } | null)?.done === true;
   } catch {
     return false;
   }

@@ -7,6 +7,7 @@
 // A question about a task goes to the node where it is placed, which first reads the log to its end. So there is no status
 // to keep up to date, and none that is stale.
 
+import { parseAnyNames } from "../bytes/numeric-names.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, refusalOf, type Refusal } from "../errors.ts";
@@ -147,7 +148,7 @@ export class ClusterJobs implements Jobs {
       nodeId === this.#nodeId
         ? this.#askHere(task, question, signal)
         : this.#askThere(nodeId, { task, question }, signal);
-    for await (const text of answers) yield JSON.parse(text) as Answer;
+    for await (const text of answers) yield parseAnyNames(text) as Answer;
   }
 
   async *transient<Answer>(
@@ -168,7 +169,7 @@ export class ClusterJobs implements Jobs {
     });
     try {
       for await (const text of (await starting).ask(question, signal))
-        yield JSON.parse(text) as Answer;
+        yield parseAnyNames(text) as Answer;
     } finally {
       const stopped = starting.then((run) => run.stop()).catch(() => undefined);
       void stopped.then(() => place.release());
@@ -177,7 +178,7 @@ export class ClusterJobs implements Jobs {
 
   /** Another node's request. */
   async answer({ body }: IncomingCall): Promise<CallResult> {
-    const answer = await this.#serve(JSON.parse(decodeUtf8(body) ?? "") as Request);
+    const answer = await this.#serve(parseAnyNames(decodeUtf8(body) ?? "") as Request);
     return { head: {}, body: [encodeUtf8(JSON.stringify(answer ?? null))] };
   }
 
@@ -211,7 +212,7 @@ export class ClusterJobs implements Jobs {
     const body = [encodeUtf8(JSON.stringify(request))];
     const call = { to, verb: jobVerb, head: {}, body, timeoutMs };
     const answer = await forJobs.calls.call(signal === never ? call : { ...call, signal });
-    return JSON.parse(decodeUtf8(answer.body) ?? "") as Answer;
+    return parseAnyNames(decodeUtf8(answer.body) ?? "") as Answer;
   }
 
   async #serve(request: Request): Promise<unknown> {

@@ -6,7 +6,7 @@ import type { Caller } from "../authorize.ts";
 import { packApart } from "../bytes/pack-apart.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { unpackFromPeer } from "../bytes/message-pack.ts";
+import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { sleep } from "../world.ts";
 import { checkNoneSkips, groupsIn, moveBack } from "./groups.ts";
 import { takeOver, type Link } from "./ownership.ts";
@@ -171,7 +171,7 @@ export class Mirrors {
     body: Uint8Array,
     by: { caller: Caller; signal?: AbortSignal },
   ): Promise<Uint8Array> {
-    const read = unpackFromPeer(body);
+    const read = unpackFromStranger(body);
     const { version, clusterId, verb, question } = envelope(read.ok ? read.value : null, "body");
     const own = clusterIdOf(this.#parts);
     if (version !== protocolVersion)

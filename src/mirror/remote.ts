@@ -4,10 +4,11 @@
 
 import { Buffer } from "node:buffer";
 import { pack } from "msgpackr/pack";
+import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { Fault } from "../errors.ts";
 import { isSealed, seal, unseal } from "../sealed-secrets.ts";
 import { fetchTrusting } from "../tls/trust.ts";
-import { unpackFromPeer } from "../bytes/message-pack.ts";
+import { unpackFromStranger } from "../bytes/message-pack.ts";
 import {
   exchanges,
   protocolVersion,
@@ -66,7 +67,7 @@ export class Remote {
       this.#current = (first + tries) % urls.length;
       const url = urls[this.#current];
       try {
-        const read = unpackFromPeer(
+        const read = unpackFromStranger(
           await this.#within(timeoutMs, (signal) => send({ url, route, signal }, body)),
         );
         return answer(read.ok ? read.value : null, verb) as Answer<V>;
@@ -168,7 +169,7 @@ const overHttp: Connect = ({ token, ca }) => {
     if (response.ok) return answer;
     const isProblem = response.headers.get("content-type")?.includes("problem+json") === true;
     if (!isProblem) throw new Error(`status ${response.status}; is a Rivulet node there?`);
-    const { detail, code } = JSON.parse(answer.toString()) as Record<string, string>;
+    const { detail, code } = parseKnownNames(answer.toString()) as Record<string, string>;
     throw new Fault(
       "mirror_source_failed",
       code === "mirror_source_failed" ? detail : `${detail} (${code})`,

@@ -2,6 +2,7 @@
 //
 // Left to others: which addresses may be called (outbound.ts), what an answer means (verdict.ts).
 
+import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { encodeUtf8 } from "../bytes/unicode.ts";
 import { OutboundError, type Outbound } from "../outbound.ts";
 import { unseal } from "../sealed-secrets.ts";
@@ -129,7 +130,7 @@ function errorIn({ status, text }: { readonly status: number; readonly text: str
 
 function errorMember(text: string): string | null {
   try {
-    const { error } = JSON.parse(text) as { readonly error?: unknown };
+    const { error } = parseKnownNames(text) as { readonly error?: unknown };
     return typeof error === "string" ? error : null;
   } catch {
     return null;

@@ -6,6 +6,7 @@
 //   413   several records are sent again in halves (delivery.ts); a single one has failed
 //   else  all have failed, as when there is no answer
 
+import { parseKnownNames } from "../bytes/numeric-names.ts";
 import type { Retry, Settings } from "./subscription.ts";
 
 export interface Place {
@@ -64,7 +65,7 @@ export const isSuccess = (status: number | null): boolean =>
 /** null: it is not the answer that 207 promises. */
 function placesIn(text: string): ReadonlySet<string> | null {
   try {
-    return new Set((JSON.parse(text) as { readonly ack: readonly Place[] }).ack.map(placeKey));
+    return new Set((parseKnownNames(text) as { readonly ack: readonly Place[] }).ack.map(placeKey));
   } catch {
     return null;
   }

@@ -1,6 +1,7 @@
 // What turns JSON into a schema's data and back. One for each format; all run in a Worker, because a stranger's schema or
 // data may take any time.
 
+import { parseAnyNames } from "../bytes/numeric-names.ts";
 import { parseExact } from "./exact-json.ts";
 
 /** Both methods throw Mismatch. */
@@ -30,7 +31,7 @@ export class Mismatch extends Error {
 /** parseExact(), at the speed of JSON.parse where no number can lose a digit. Throws Mismatch. */
 export function parseValue(json: string, keep?: (digits: string) => unknown): unknown {
   try {
-    return /[\d.]{16}/.test(json) ? parseExact(json, keep) : JSON.parse(json);
+    return /[\d.]{16}/.test(json) ? parseExact(json, keep) : parseAnyNames(json);
   } catch (thrown) {
     throw new Mismatch(`must be JSON (${(thrown as Error).message})`);
   }

@@ -1,5 +1,6 @@
 // Metadata and rules of a schema: read, checked and merged. Running the rules is the client's work.
 
+import { objectFrom } from "../bytes/numeric-names.ts";
 import { fail } from "./errors.ts";
 import type { Metadata } from "./format.ts";
 import {
@@ -85,7 +86,7 @@ export function mergeMetadata(...layers: readonly (Metadata | undefined)[]): Met
   if (given.length === 0) return undefined;
   const merged = (part: "tags" | "properties") => {
     const entries = given.flatMap((layer) => Object.entries<unknown>(layer[part] ?? {}));
-    return entries.length === 0 ? undefined : Object.fromEntries(entries);
+    return entries.length === 0 ? undefined : objectFrom(entries);
   };
   const sensitive = given.flatMap((layer) => layer.sensitive ?? []);
   return readMetadata(

@@ -1,5 +1,7 @@
 // JSON whose numbers keep their digits: a long has 19 of them, a double holds 15.
 
+import { parseAnyNames } from "../bytes/numeric-names.ts";
+
 /** A number as it was written. JSON.stringify writes it so again. */
 export interface RawNumber {
   readonly rawJSON: string;
@@ -20,7 +22,7 @@ export function parseExact(
   text: string,
   keep = (source: string): unknown => json.rawJSON(source),
 ): unknown {
-  return JSON.parse(text, (_name, value: unknown, context?: { source: string }) =>
+  return parseAnyNames(text, (_name, value: unknown, context?: { source: string }) =>
     typeof value === "number" && !isExact(value, context!.source) ? keep(context!.source) : value,
   );
 }

@@ -1,6 +1,7 @@
 // Readers of JSON values, for request bodies and stored records. As lenient as Confluent's server: null is the same as
 // absent, unknown members are dropped, and numbers and booleans may come as text.
 
+import { objectFrom } from "../bytes/numeric-names.ts";
 import { fail, type ErrorKind } from "./errors.ts";
 
 /** Throws RegistryError. `at` names the place for the message. */
@@ -48,7 +49,7 @@ export const sortedSet: Reader<readonly string[]> = (value, at) =>
 
 export function mapOf<T>(item: Reader<T>): Reader<Readonly<Record<string, T>>> {
   return (value, at) =>
-    Object.fromEntries(
+    objectFrom(
       sortedEntries(members(value, at)).map(([key, one]) => [key, item(one, `a value of ${at}`)]),
     );
 }

@@ -3,6 +3,7 @@
 // One kind is ours: a NOOP with a value, which keeps a context's highest id once compaction has taken the schema that
 // had it. Other registries pass over NOOPs.
 
+import { parseAnyNames } from "../bytes/numeric-names.ts";
 import { contentJson, contentReaders, guidOf, type Version } from "./content.ts";
 import { readMetadata, readRuleSet } from "./data-contract.ts";
 import { RegistryError } from "./errors.ts";
@@ -108,13 +109,14 @@ const contextJson = (subject: string) => ({ tenant: "default", context: contextO
 export function decodeRecord({ key, value }: RecordText): RegistryRecord | null {
   try {
     // Karapace has written tombstones as empty values.
-    const parsed: unknown = value === null || value === "" ? null : JSON.parse(value);
+    const parsed: unknown = value === null || value === "" ? null : parseAnyNames(value);
     return recordOf(
-      members(JSON.parse(key), "key"),
+      members(parseAnyNames(key), "key"),
       parsed === null ? null : members(parsed, "value"),
     );
   } catch (thrown) {
-    if (thrown instanceof SyntaxError || thrown instanceof RegistryError) return null;
+    if ([SyntaxError, RangeError, RegistryError].some((kind) => thrown instanceof kind))
+      return null;
     throw thrown;
   }
 }

@@ -3,7 +3,9 @@
 // Promise: keys and algorithms are the caller's, never the token's; only a token with a right signature is told what is
 // wrong with it; a token ends at its `exp` by this node's clock.
 
+import { Buffer } from "node:buffer";
 import type { JWK, JWTPayload, JWTVerifyGetKey } from "jose";
+import { hasNumericNames, parseKnownNames } from "../bytes/numeric-names.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { tokenTimes } from "../token-times.ts";
 
@@ -40,13 +42,13 @@ const asymmetric = [
 export const jwkOf = (x: string): JWK => ({ kty: "OKP", crv: "Ed25519", x });
 
 /** What finds the key; not verified. Empty for what is no JWT. */
-export async function peekJwt(
-  text: string,
-): Promise<{ readonly issuer?: string; readonly keyId?: unknown }> {
-  const { decodeJwt, decodeProtectedHeader } = await import("jose");
+export function peekJwt(text: string): { readonly issuer?: string; readonly keyId?: unknown } {
+  const parts = text.split(".", 2).map((part) => Buffer.from(part, "base64url").toString());
+  // jose parses the header before it checks the signature.
+  if (hasNumericNames(parts[0])) return {};
   try {
-    const { iss } = decodeJwt(text);
-    return typeof iss === "string" ? { issuer: iss, keyId: decodeProtectedHeader(text).kid } : {};
+    const [{ kid }, { iss }] = parts.map(parseKnownNames) as Record<string, unknown>[];
+    return typeof iss === "string" ? { issuer: iss, keyId: kid } : {};
   } catch {
     return {};
   }

@@ -6,6 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import type { JSONWebKeySet, JWTVerifyGetKey } from "jose";
+import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
 
@@ -111,7 +112,7 @@ export class OidcClient {
         if ((bytes += chunk.length) > answerBytesMax) throw new Error(`${url} answered too much`);
         chunks.push(chunk);
       }
-      return Object(JSON.parse(Buffer.concat(chunks).toString())) as Json;
+      return Object(parseKnownNames(Buffer.concat(chunks).toString())) as Json;
     } finally {
       timer.cancel();
       over.abort();

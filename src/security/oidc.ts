@@ -100,7 +100,7 @@ export class Oidc {
     audience: string,
   ): Promise<(Verified & { readonly isWithdrawn: () => boolean }) | Refusal> {
     const client = this.#clientOf(provider);
-    const { keyId } = await peekJwt(text);
+    const { keyId } = peekJwt(text);
     const found = await client.discover(keyId);
     if (!found.ok) return found;
     const times = { ttlMsMax: tokenTimes.ttlMsMax, now: this.#security.world.now() };

@@ -138,7 +138,7 @@ export class Tokens {
   }
 
   async #verify(text: string): Promise<Authenticated> {
-    const { issuer = "" } = await peekJwt(text);
+    const { issuer = "" } = peekJwt(text);
     if (/^(?:session|ticket):\d+$/.test(issuer)) return await this.#ofNode(text, issuer);
     const provider = providerOfIssuer(this.#security, issuer);
     return await (provider

@@ -1,5 +1,6 @@
 // The grammar of statements: their first word chooses the rule. SELECT and expressions are query-grammar.ts's.
 
+import { objectFrom } from "../bytes/numeric-names.ts";
 import type { Cursor } from "./cursor.ts";
 import {
   duration,
@@ -114,7 +115,7 @@ function pairs(c: Cursor, key: (c: Cursor) => string): Properties {
     c.expect("=");
     found.set(name, propertyValue(c));
   });
-  return Object.fromEntries(found);
+  return objectFrom(found);
 }
 
 function propertyValue(c: Cursor): Properties[string] {

@@ -3,7 +3,7 @@
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";
 import { encodeHead } from "./call-message.ts";
-import { unpackFromPeer } from "../bytes/message-pack.ts";
+import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { faultIn, shakeHands } from "./handshake-client.ts";
 import { Http1Wire } from "./http1-wire.ts";
 import { Http2Wire } from "./http2-wire.ts";
@@ -71,7 +71,7 @@ async function ask(
     const body = encodeHead(request);
     const headers = handshake.headersFor(`join ${sha256(body)}`);
     const answer = await wire.ask("/peer/v1/join", headers, body);
-    const read = unpackFromPeer(answer.body);
+    const read = unpackFromStranger(answer.body);
     if (answer.status !== 200 || !read.ok) throw answeredFault(target, answer);
     return read.value;
   } catch (thrown) {

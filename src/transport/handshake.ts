@@ -17,7 +17,7 @@ import { createHash } from "node:crypto";
 import { pack } from "msgpackr/pack";
 import { crc32c } from "../bytes/crc32c.ts";
 import type { Level, LevelsTold } from "../levels.ts";
-import { unpackFromPeer } from "../bytes/message-pack.ts";
+import { unpackFromStranger } from "../bytes/message-pack.ts";
 import type { Proof } from "./peer-auth.ts";
 
 export const nonceBytes = 16;
@@ -144,7 +144,7 @@ export function decodeProof(text: string): Proof {
 
 function listIn(bytes: Uint8Array): readonly unknown[] {
   // A copy, because what is read refers to the bytes and is kept.
-  const read = unpackFromPeer(new Uint8Array(bytes));
+  const read = unpackFromStranger(new Uint8Array(bytes));
   return read.ok && Array.isArray(read.value) ? (read.value as unknown[]) : [];
 }
 

@@ -9,7 +9,7 @@ import { type Levels, misfitBetween } from "../levels.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
 import { encodeFault, encodeHead } from "./call-message.ts";
-import { unpackFromPeer } from "../bytes/message-pack.ts";
+import { unpackFromStranger } from "../bytes/message-pack.ts";
 import {
   decodeHello,
   decodeProof,
@@ -242,7 +242,7 @@ export class PeerRoutes {
       // A machine that was replaced has only its certificate of --secure left, and must hear that.
       if (auth.check(shown) !== null) return problem(asker.unproven);
     } else request.trust();
-    const asked = unpackFromPeer(bytes);
+    const asked = unpackFromStranger(bytes);
     if (!asked.ok) return problem(refuse("invalid_request", "Cannot join: MessagePack is wanted"));
     return onJoin(asked.value, asker).then(
       (answer) => octets(encodeHead(answer)),

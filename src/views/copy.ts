@@ -3,7 +3,8 @@
 // Promise: rows and offsets are written in one transaction, so after a crash it goes on where it was. Left to others:
 // reading the changelog, and keeping readers from half an epoch (follower.ts).
 
-import { unpackFromPeer } from "../bytes/message-pack.ts";
+import { parseAnyNames } from "../bytes/numeric-names.ts";
+import { unpackFromStranger } from "../bytes/message-pack.ts";
 import type { Connection } from "../journal/sqlite.ts";
 import {
   tags,
@@ -163,7 +164,7 @@ export class Copy {
   #define(defined: CopyState["defined"]): void {
     for (const rows of this.#views.values()) rows.drop();
     this.#state.defined = defined;
-    const definitions = (JSON.parse(defined.text) as ViewDefinition[]).slice(0, viewsMax);
+    const definitions = (parseAnyNames(defined.text) as ViewDefinition[]).slice(0, viewsMax);
     const prefix = `v${this.topicId.replaceAll("-", "")}_${defined.offset}`;
     this.#views = new Map(
       definitions.map((one, at) => [
@@ -194,7 +195,7 @@ export class Copy {
   #load(): void {
     const text = this.#db.scalar("SELECT state FROM copies WHERE topic_id = ?", [this.topicId]);
     const empty = { shards: [], defined: { text: "[]", offset: -1 }, endSeenAt: 0, views: [] };
-    this.#state = text === null ? empty : (JSON.parse(String(text)) as CopyState);
+    this.#state = text === null ? empty : (parseAnyNames(String(text)) as CopyState);
     this.#views = new Map(
       this.#state.views.map((state) => [
         state.definition.name.toLowerCase(),
@@ -216,7 +217,7 @@ export function readViewRecord({ key, value }: ChangelogRecord): {
     key: key.subarray(end + 1),
   };
   if (value === null) return { ...place, row: null };
-  const read = unpackFromPeer(value);
+  const read = unpackFromStranger(value);
   if (!read.ok) throw new TypeError("Cannot read a row of a view: it must be plain MessagePack");
   const [json, cells] = read.value as [string, Cell[] | null];
   return { ...place, row: cells === null ? { json } : { json, cells } };
@@ -226,6 +227,6 @@ const atStart = (): ShardState => ({ offset: 0, isWhole: true, end: null });
 
 function endOf({ value }: ChangelogRecord): ShardState["end"] {
   if (value === null) return null;
-  const { time, inputs } = JSON.parse(textOf(value)) as EpochEnd;
+  const { time, inputs } = parseAnyNames(textOf(value)) as EpochEnd;
   return { time, inputs };
 }

@@ -3,6 +3,7 @@
 //
 // Promise: whatever a changelog holds, nothing but numbers of our own reaches SQL text. The caller has begun a transaction.
 
+import { parseAnyNames } from "../bytes/numeric-names.ts";
 import type { Connection } from "../journal/sqlite.ts";
 import type { Cell, ViewDefinition, StoredRow } from "../streams/runtime/view-row.ts";
 import type { CellType, ViewColumn, ViewTable } from "./table.ts";
@@ -156,7 +157,7 @@ export class ViewRows {
 
 /** Members that are integers of 64 bits keep their digits. */
 function parseExactly(json: string): Readonly<Record<string, unknown>> {
-  return JSON.parse(json, /\d{16}/.test(json) ? exact : undefined) as Record<string, unknown>;
+  return parseAnyNames(json, /\d{16}/.test(json) ? exact : undefined) as Record<string, unknown>;
 }
 
 const exact = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown =>

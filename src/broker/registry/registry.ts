@@ -8,6 +8,7 @@
 // going to the leader only keeps nodes from overtaking each other. It is no machine of src/coordinator, because that
 // decides without an await (schemas are compared in a Worker) and cuts its log (other registries must be able to read this one).
 
+import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Fault, granted } from "../../errors.ts";
 import { deleteConfig, deleteMode, setConfig, setMode } from "../../registry/config.ts";
@@ -107,7 +108,7 @@ export class Registry implements SchemaLookup {
 
   /** Another node's change. */
   async answer({ body }: IncomingCall): Promise<CallResult> {
-    const change = JSON.parse(decodeUtf8(body) ?? "") as Change;
+    const change = parseAnyNames(decodeUtf8(body) ?? "") as Change;
     if (!Object.hasOwn(changes, change.kind))
       throw new Fault("unsupported_version", `This node does not know the change ${change.kind}`);
     return { head: {}, body: [encodeUtf8(JSON.stringify(await this.#run(change)))] };
@@ -176,7 +177,7 @@ export class Registry implements SchemaLookup {
         body,
         timeoutMs: registryLimits.requestMsMax,
       });
-      return JSON.parse(decodeUtf8(answer.body) ?? "") as Outcome;
+      return parseAnyNames(decodeUtf8(answer.body) ?? "") as Outcome;
     } catch (thrown) {
       if (thrown instanceof Fault && thrown.sideEffects === "none" && thrown.code !== "overloaded")
         return null;

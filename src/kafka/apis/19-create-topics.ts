@@ -1,5 +1,6 @@
 // New topics, or a look at whether they could be made.
 
+import { objectFrom } from "../../bytes/numeric-names.ts";
 import type { NewTopic } from "../../broker/broker.ts";
 import { describedConfig } from "../configs.ts";
 import { controllerErrorCode, errorCodes } from "../errors.ts";
@@ -119,7 +120,7 @@ function newTopic(wish: Wish): NewTopic | { readonly error: number; readonly det
     ...(numPartitions === -1 ? {} : { partitions: numPartitions }),
     ...(replicationFactor === -1 ? {} : { replicationFactor }),
     ...(assignments.length === 0 ? {} : { replicas: placesOf(assignments) }),
-    configs: Object.fromEntries(configs.map(({ name: config, value }) => [config, value ?? ""])),
+    configs: objectFrom(configs.map(({ name: config, value }) => [config, value ?? ""])),
   };
 }
 

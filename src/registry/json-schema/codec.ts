@@ -11,6 +11,7 @@ import Ajv04 from "ajv-draft-04";
 import addFormats from "ajv-formats";
 import { Ajv2019 } from "ajv/dist/2019.js";
 import { Ajv2020 } from "ajv/dist/2020.js";
+import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, parseValue, pointerTo, type Codec } from "../codec.ts";
 import { isJsonObject } from "../exact-json.ts";
@@ -60,7 +61,7 @@ export function jsonCodec(source: SchemaSource): Codec {
 }
 
 function compile({ text, references }: SchemaSource): ValidateFunction {
-  const draft = draftOf(JSON.parse(text));
+  const draft = draftOf(parseAnyNames(text));
   const root = schemaOf(text, draft);
   const ajv = new validators[draft](options);
   addFormats(ajv, { keywords: false });
@@ -94,7 +95,7 @@ function compile({ text, references }: SchemaSource): ValidateFunction {
 
 /** With $async ajv would answer by a promise, which is always true. */
 function schemaOf(text: string, draft: Draft): Record<string, unknown> {
-  const json: unknown = JSON.parse(text);
+  const json: unknown = parseAnyNames(text);
   if (pathChars(json, 0) > pathCharsMax) throw new Error("the paths in the schema are too long");
   adapt(json, draft);
   return isJsonObject(json) ? { ...json, $async: false } : { allOf: [json] };

@@ -1,6 +1,7 @@
 // The texts of a JSON Schema. Both keep the digits of numbers, and neither goes by JavaScript's order of keys, which puts
 // "404" before "default" wherever it was written.
 
+import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { isJsonObject } from "../exact-json.ts";
 import { InvalidSchema } from "../format.ts";
 
@@ -9,7 +10,7 @@ const depthMax = 256;
 /** The value of a text, and the text without blanks. Throws `InvalidSchema` if it is not JSON, or nested too deeply. */
 export function readJson(text: string): { readonly json: unknown; readonly compact: string } {
   try {
-    return { compact: compact(text), json: JSON.parse(text) };
+    return { compact: compact(text), json: parseAnyNames(text) };
   } catch (cause) {
     if (cause instanceof SyntaxError)
       throw new InvalidSchema(`The schema is not JSON: ${cause.message}`, { cause });

@@ -1,5 +1,6 @@
 // The properties of a session, by ksqlDB's names: those that do something here, and those that scripts may keep though they do not.
 
+import { objectFrom } from "../../bytes/numeric-names.ts";
 import type { SqlRequest, SqlSettings } from "../../../edge/contract/sql-lines.ts";
 import { fail } from "../errors.ts";
 import type { Statement } from "../syntax.ts";
@@ -84,7 +85,7 @@ export function settingsAfter(statement: Statement, before: SqlSettings): SqlSet
   const others = Object.entries(before[part]).filter(([other]) => other !== key);
   return checkedSettings({
     ...before,
-    [part]: Object.fromEntries(value === undefined ? others : [...others, [key, value]]),
+    [part]: objectFrom(value === undefined ? others : [...others, [key, value]]),
   });
 }
 

@@ -4,6 +4,7 @@
 //
 // The rights are those that the registry itself asks for (subject-rights.ts).
 
+import { parseKnownNames } from "../../../../src/bytes/numeric-names.ts";
 import type { TopicView } from "../../../../src/broker/broker.ts";
 import { granted } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
@@ -121,7 +122,7 @@ function recordNameOf({ type, text }: Pick<SchemaSource, "type" | "text">): stri
 
 function membersOf(json: string): Readonly<Record<string, unknown>> {
   try {
-    return Object(JSON.parse(json)) as Record<string, unknown>;
+    return Object(parseKnownNames(json)) as Record<string, unknown>;
   } catch {
     return fail("invalid_schema", "Invalid schema: it is not JSON");
   }

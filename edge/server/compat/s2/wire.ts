@@ -19,6 +19,8 @@ import type { AppendJson } from "./shapes.ts";
 export type Format = "utf8" | "base64";
 
 const frameBytesMax = 2 * 1_048_576;
+/** No message that is read has a higher one. As an index, a high number would take memory for all below it. */
+const fieldMax = 3;
 const terminalFlag = 0x80;
 const compressions = [null, "zstd", "gzip"] as const;
 
@@ -92,7 +94,8 @@ function fieldsOf(bytes: Uint8Array, repeatsMax: number): Record<number, Values>
   for (let count = 0; reader.pos < reader.len; count++) {
     if (count > repeatsMax + 8) throw s2Error("invalid", "Too many records or headers");
     const [field, type] = reader.tag();
-    if (type === WireType.LengthDelimited) (fields[field] ??= []).push(reader.bytes());
+    if (field > fieldMax) reader.skip(type, field);
+    else if (type === WireType.LengthDelimited) (fields[field] ??= []).push(reader.bytes());
     else if (type === WireType.Varint) (fields[field] ??= []).push(Number(reader.uint64()));
     else reader.skip(type, field);
   }
