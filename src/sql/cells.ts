@@ -5,6 +5,8 @@
 //   DOUBLE    NaN, which SQLite would take for NULL, as the text "NaN"
 //   ARRAY, MAP, STRUCT   the JSON of the value as types.ts holds it; bigints, bytes and doubles that JSON lacks in objects
 
+import { fail } from "./errors.ts";
+import { parseAnyNames } from "../bytes/numeric-names.ts";
 import { withPoint } from "../bytes/decimal.ts";
 import type { CellType, ViewColumn } from "../views/table.ts";
 import { unscaledOf } from "./decimal.ts";
@@ -13,7 +15,9 @@ import {
   BOOLEAN,
   BYTES,
   DOUBLE,
+  precisionMax,
   STRING,
+  typesIn,
   type Column,
   type SqlType,
   type Value,
@@ -51,9 +55,17 @@ export function cellOf(type: SqlType): (value: Value) => Cell {
 
 /** A column of an app's view has the type of its first value; nested JSON is a STRING. */
 export function typeOfColumn({ name, type, key, declared }: ViewColumn): SqlType {
-  if (declared !== undefined) return declared as SqlType;
+  if (declared !== undefined) return checked(declared as SqlType);
   if (type === "integer" || (key && /^window(?:Start|End)$/.test(name))) return BIGINT;
   return { boolean: BOOLEAN, real: DOUBLE, blob: BYTES, text: STRING, json: STRING }[type];
+}
+
+/** Any writer of the changelog may have declared it, and each value is padded to its scale. Throws SqlError. */
+function checked(declared: SqlType): SqlType {
+  for (const type of typesIn(declared))
+    if (type.kind === "DECIMAL" && !(type.scale >= 0 && type.scale <= precisionMax))
+      fail("invalid_type", `The scale of a view's DECIMAL must be 0 to ${precisionMax}`);
+  return declared;
 }
 
 /** Takes an integer as a bigint or as its digits too. In an app's view, a cell of another kind than its column is null. */
@@ -75,10 +87,13 @@ function presentValue(type: SqlType, isDeclared: boolean): (cell: NonNullable<Ce
     case "text":
       return (cell) => (typeof cell === "string" ? cell : null);
     case "blob":
-      return (cell) => new Uint8Array(cell as Uint8Array);
+      return (cell) => (typeof cell === "object" ? new Uint8Array(cell) : null);
     default:
       return (cell) =>
-        JSON.parse(cell as string, (cell as string).includes("{") ? untagged : undefined) as Value;
+        parseAnyNames(
+          cell as string,
+          (cell as string).includes("{") ? untagged : undefined,
+        ) as Value;
   }
 }
 

@@ -16,9 +16,10 @@ import { builtIn } from "./functions/catalogue.ts";
 import { parseExpression, parseOrderings } from "./parser.ts";
 import { answer, answerBytesMax, type Answer, type Question } from "./pull/answer.ts";
 import { Child, tooSlow } from "./pull/child.ts";
+import { isLight } from "./pull/cost.ts";
 import { Frame, jsonColumn } from "./pull/frame.ts";
 import { glanceRowsMax, Scanner, TooMuch } from "./pull/scan.ts";
-import type { Expression, Query } from "./syntax.ts";
+import type { Query } from "./syntax.ts";
 
 export interface PullsOptions {
   readonly world: Pick<World, "setTimer" | "monotonic">;
@@ -54,7 +55,6 @@ const heldCharsMax = 4 * answerBytesMax;
 const smallCharsMax = 256 * 1024;
 const idleMs = 30_000;
 const glanceMsMax = 10;
-const lightCostMax = 300;
 
 /** It starts no process before a query needs one, and keeps none that is idle for long. */
 export class Pulls {
@@ -249,27 +249,6 @@ export function rowFilter(
     for (const { at, slot, value } of reads) frame.row[slot] = value(cells[at] ?? null);
     return passes(frame.row);
   };
-}
-
-/** Whether planning it and one row of it are sure to cost little. */
-function isLight(tree: Query | Expression): boolean {
-  let cost = 0;
-  JSON.stringify(tree, (name, value: unknown) => {
-    if (name === "query" || (name === "kind" && value === "call")) cost = Infinity;
-    if (name === "kind") cost += value === "cast" ? 20 : 1;
-    if (typeof value === "string") cost += value.length >> 6;
-    if ((value as Expression | null)?.kind === "like") cost += likeCost(value as Like);
-    return cost > lightCostMax ? undefined : value;
-  });
-  return cost <= lightCostMax;
-}
-
-type Like = Extract<Expression, { kind: "like" }>;
-
-/** It takes the text's length times the pattern's, and `a + a + a` is a longer text than any row has. */
-function likeCost({ operand, pattern }: Like): number {
-  const isPlain = operand.kind === "column" || operand.kind === "string";
-  return isPlain && pattern.kind === "string" ? 3 * pattern.value.length : Infinity;
 }
 
 const stopping = (): Fault => new Fault("shutting_down", "The node is stopping");

@@ -171,9 +171,11 @@ function keyExpressions(c: Cursor): Expression[] {
 function opensList(c: Cursor): boolean {
   if (!c.sees("(")) return false;
   for (let ahead = 1, depth = 1; depth > 0; ahead++) {
-    if (c.sees("(", ahead) || c.sees("[", ahead)) depth++;
-    else if (c.sees(")", ahead) || c.sees("]", ahead)) depth--;
-    else if (depth === 1 && c.sees(",", ahead)) return true;
+    // Not by sees(): each level of subqueries passes all tokens within it.
+    const { raw } = c.peek(ahead);
+    if (raw === "(" || raw === "[") depth++;
+    else if (raw === ")" || raw === "]") depth--;
+    else if (depth === 1 && raw === ",") return true;
     else if (c.peek(ahead) === c.peek(ahead + 1)) break;
   }
   return false;

@@ -33,18 +33,18 @@ export class ViewFile {
       json: jsonTextWriter(type)(row),
       cells: cells.map((cell, at) => cell(row[at])),
     }));
-    return this.#fill({ name, columns, indexes: view.indexes ?? [] }, rows);
+    return this.addStored({ name, columns, indexes: view.indexes ?? [] }, rows);
   }
 
   /** As an app's view, whose columns are those of its rows. */
   addInferred(name: string, rows: readonly object[]): ViewTable {
-    return this.#fill(
+    return this.addStored(
       { name, indexes: [] },
       rows.map((row) => ({ json: JSON.stringify(row) })),
     );
   }
 
-  #fill(
+  addStored(
     definition: Parameters<typeof ViewRows.create>[2],
     rows: Iterable<Parameters<ViewRows["apply"]>[0]["row"]>,
   ): ViewTable {

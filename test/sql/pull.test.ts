@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import { SqlError } from "../../src/sql/errors.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
 import { Pulls, rowFilter, type Limits } from "../../src/sql/pull.ts";
+import { isLight } from "../../src/sql/pull/cost.ts";
 import type { Query } from "../../src/sql/syntax.ts";
 import { typeText } from "../../src/sql/types.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -230,4 +231,29 @@ describe("a view's rows", () => {
     ]);
     expect(() => rowFilter(orders, "LEN(customer) > 1")).toThrow(SqlError);
   });
+});
+
+test("a part counts as often as it is compiled", () => {
+  const light = "SELECT *, a + 1 x FROM v JOIN w ON a = b WHERE a BETWEEN 1 AND 2 ORDER BY x";
+  const heavy = [
+    `SELECT ${"CASE WHEN ".repeat(9)} a ${"BETWEEN 0 AND 9 THEN 1 END ".repeat(9)} FROM v`,
+    `SELECT ${"CASE ".repeat(9)} a ${"WHEN 1 THEN 1 WHEN 2 THEN 2 END ".repeat(9)} FROM v`,
+    `SELECT a${" + a".repeat(50)} x FROM v ORDER BY x${", x".repeat(50)}`,
+    `SELECT *${", *".repeat(5)} FROM v${", v".repeat(5)}`,
+  ];
+  expect([light, ...heavy].filter((sql) => isLight(queryOf(sql)))).toEqual([light]);
+});
+
+test("a forged cell of another kind than its column is null, and a forged scale is refused", async () => {
+  const columns = [
+    { name: "A", type: "integer", key: true },
+    { name: "B", type: "blob", key: false },
+  ] as const;
+  file.addStored({ name: "CELLS", columns, indexes: [] }, [
+    { json: "{}", cells: [Uint8Array.of(255), 99] },
+  ]);
+  expect(await rowsOf("SELECT * FROM cells")).toEqual([[null, null]]);
+  const declared = { kind: "DECIMAL", precision: 5, scale: 1e9 };
+  file.addStored({ name: "SCALE", columns: [{ ...columns[0], declared }], indexes: [] }, []);
+  expect(await failure(ask("SELECT * FROM scale"))).toStartWith("invalid_type");
 });

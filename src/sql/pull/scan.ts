@@ -150,13 +150,13 @@ function accessOf({ table, bounds, order }: Scan): {
   return choices.reduce((best, choice) => (choice.score > best.score ? choice : best));
 }
 
-/** libSQL rounds integers beyond 2^53. */
+/** libSQL rounds integers beyond 2^53. It aborts the process at a text that is not UTF-8, so a forged blob must not be cast. */
 function cellText(table: ViewTable, at: number): string {
   if (at < 0) return "_row";
   const { column, type } = table.columns[at];
   const safe = Number.MAX_SAFE_INTEGER;
   return type === "integer"
-    ? `iif(${column} BETWEEN -${safe} AND ${safe}, ${column}, CAST(${column} AS TEXT))`
+    ? `iif(${column} BETWEEN -${safe} AND ${safe}, ${column}, iif(typeof(${column}) = 'integer', CAST(${column} AS TEXT), NULL))`
     : column;
 }
 

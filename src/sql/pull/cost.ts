@@ -1,0 +1,52 @@
+// Which queries and conditions may be compiled and run on the node's thread.
+//
+// Promise: a part counts as often as the compiler writes it out. Each level of BETWEEN doubles its operand, and each use of an
+// alias repeats its expression: 1 KB of SQL has become hundreds of megabytes of JavaScript.
+
+import type { Expression, Query, SelectItem } from "../syntax.ts";
+
+const lightCostMax = 300;
+/** Of all columns of one view, or all fields of one struct. */
+const starCost = 30;
+
+/** Whether planning it and one row of it are sure to cost little. */
+export function isLight(tree: Query | Expression): boolean {
+  const cost = costOf(tree);
+  return cost <= lightCostMax && cost + ("select" in tree ? outputsCost(tree) : 0) <= lightCostMax;
+}
+
+/** What stars stand for, and the names and numbers of outputs in later clauses. */
+function outputsCost({ select, joins, groupBy, having, orderBy }: Query): number {
+  const stars = select.filter(({ kind }) => kind === "all").length;
+  const dearest = Math.max(...select.map((item) => costOf(item) - 1));
+  return starCost * stars * (1 + joins.length) + dearest * costOf([groupBy, having, orderBy]);
+}
+
+function costOf(part: unknown): number {
+  if (typeof part === "string") return part.length >> 6;
+  if (typeof part !== "object" || part === null) return 0;
+  if ("query" in part) return Infinity;
+  const node = part as Expression | SelectItem;
+  let cost = "kind" in part ? 1 + extraCost(node) : 0;
+  for (const [name, inner] of Object.entries(part))
+    cost += costOf(inner) * (name === "operand" ? usesOfOperand(node) : 1);
+  return cost;
+}
+
+function usesOfOperand(node: Expression | SelectItem): number {
+  if (node.kind === "case") return node.branches.length;
+  return node.kind === "between" ? 2 : 1;
+}
+
+function extraCost(node: Expression | SelectItem): number {
+  if (node.kind === "call") return Infinity;
+  if (node.kind === "cast") return 19;
+  if (node.kind === "fields") return node.base.kind === "column" ? starCost : Infinity;
+  return node.kind === "like" ? likeCost(node) : 0;
+}
+
+/** It takes the text's length times the pattern's, and `a + a + a` is a longer text than any row has. */
+function likeCost({ operand, pattern }: Extract<Expression, { kind: "like" }>): number {
+  const isPlain = operand.kind === "column" || operand.kind === "string";
+  return isPlain && pattern.kind === "string" ? 3 * pattern.value.length : Infinity;
+}
