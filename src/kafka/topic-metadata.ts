@@ -26,10 +26,12 @@ export async function describeTopic(
   const { services } = call;
   const isById = asked.name === null || (call.version >= 10 && asked.topicId !== noUuid);
   const name = isById ? services.topicName(asked.topicId) : asked.name;
-  const none = { name, topicId: asked.topicId, partitions: [] };
+  // Before version 12 an answer has no null for a name.
+  const noName = call.version < 12 ? "" : null;
+  const none = { name: name ?? noName, topicId: asked.topicId, partitions: [] };
   if (name === null) return { ...none, errorCode: errorCodes.unknownTopicId };
   if (!call.may("describe", { type: "topic", name }))
-    return { ...none, name: asked.name, errorCode: errorCodes.topicAuthorizationFailed };
+    return { ...none, name: asked.name ?? noName, errorCode: errorCodes.topicAuthorizationFailed };
   let topic = services.broker.topics.named(name);
   if (topic === null) {
     if (!mayCreate()) return { ...none, errorCode: errorCodes.unknownTopicOrPartition };

@@ -27,6 +27,8 @@ export type PausingEncode<F extends Fields> = (
 /** Between two pauses: elements of arrays, or bytes that are copied. */
 export const elementsPerPause = 2_048;
 const bytesPerPause = 256 * 1024;
+/** An error message may quote a text of the greatest length. So many characters fit a string at three bytes each. */
+const messageCharsMax = 10_000;
 
 export function compileDecoder<F extends Fields>(fields: F, version: Version): Decode<F> {
   const decode = compilePausingDecoder(fields, version);
@@ -193,6 +195,8 @@ class EncoderSource extends Source {
       if (!has(field, this.version) || field.tag !== null) continue;
       const value = this.name();
       this.text += `let ${value}=${from}.${name};if(${value}===undefined)${value}=${this.constant(defaultOf(field))};`;
+      if (/errorMessage$/i.test(name))
+        this.text += `${value}&&=${value}.slice(0,${messageCharsMax});`;
       this.value(field, value);
     }
     if (this.isFlexible) this.#tags(fields, from);

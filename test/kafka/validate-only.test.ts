@@ -40,6 +40,7 @@ test("validateOnly refuses a config that this node cannot serve, and changes not
   expect(await check("remote.storage.enable", "true")).toMatchObject({
     responses: [{ errorCode: 40 }],
   });
+  expect(await check("x".repeat(32_767), "1")).toMatchObject({ responses: [{ errorCode: 40 }] });
   expect(await check("retention.ms", "123456")).toMatchObject({ responses: [{ errorCode: 0 }] });
   expect(await (await broker.fetch("/v1/topics/a")).text()).not.toContain("123456");
 }, 30_000);

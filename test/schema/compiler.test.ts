@@ -131,3 +131,10 @@ describe("compiled readers and writers", () => {
     expect(() => decode(new WireReader(bytes))).toThrow(WireFault);
   });
 });
+
+test("an error message that no string could hold is cut", () => {
+  const value = { errorMessage: "€".repeat(40_000) };
+  expect(encode({ errorMessage: string() }, value, { version: 0, isFlexible: false })).toHaveLength(
+    30_002,
+  );
+});

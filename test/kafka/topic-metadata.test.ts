@@ -1,0 +1,13 @@
+import { expect, test } from "bun:test";
+import { startBroker } from "../../src/testing/index.ts";
+import { WireClient } from "./wire-client.ts";
+
+test("an unknown topic id has a null name only in versions that allow it", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const body = { topics: [{ name: null, topicId: "00000000-0000-0000-0000-000000000009" }] };
+  for (const version of [10, 11, 12])
+    expect(await client.ask({ name: "Metadata", version, body })).toMatchObject({
+      topics: [{ errorCode: 100, name: version < 12 ? "" : null }],
+    });
+}, 30_000);
