@@ -119,7 +119,9 @@ export class ViewRows {
 
   get #indexes(): readonly (readonly string[])[] {
     const keys = this.state.columns.filter(({ key }) => key).map(({ name }) => name);
-    return [keys, ...this.state.definition.indexes.slice(0, indexesMax)];
+    const indexes = [keys, ...this.state.definition.indexes.slice(0, indexesMax)];
+    // SQLite stores a cell as often as an index names it, up to 2,000 times.
+    return indexes.map((names) => [...new Set(names)]);
   }
 
   #inferred(json: string): Cell[] {

@@ -257,3 +257,8 @@ test("a forged cell of another kind than its column is null, and a forged scale 
   file.addStored({ name: "SCALE", columns: [{ ...columns[0], declared }], indexes: [] }, []);
   expect(await failure(ask("SELECT * FROM scale"))).toStartWith("invalid_type");
 });
+
+test("an index holds a column once, however often it is named", () => {
+  const view = file.add("TWICE", { columns: "A INT, B INT", indexes: [["B", "A", "B"]], rows: [] });
+  expect(view.indexes).toEqual([["A"], ["B", "A"]]);
+});
