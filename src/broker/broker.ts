@@ -357,7 +357,7 @@ export interface TopicVerbs {
   describePartitions(
     name: string,
   ): readonly PartitionDescription[] | Refusal | Promise<readonly PartitionDescription[] | Refusal>;
-  /** Who leads each partition, by this node's own knowledge: nobody is waited for and nothing is woken. */
+  /** Who leads each partition, by this node's own knowledge: nobody is waited for. Wakes only idle logs that lack a node. */
   leaders(name: string): readonly PartitionLeadership[] | Refusal;
   /** Names in code point order. */
   list(query: TopicListQuery): {

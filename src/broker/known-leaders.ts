@@ -1,8 +1,11 @@
 // Who leads a topic's partitions, for clients that go to the leaders themselves.
 //
-// Promise: nobody is waited for and no idle log is woken. A node hears nothing of a log of which it has no open replica, so it
+// Promise: nobody is waited for. A node hears nothing of a log of which it has no open replica, so it
 // asks behind its answer: a client that was sent to the wrong node and asks again hears better. An epoch is told only where it
 // is known and helps. Left to others: leaders that are down or unknown (kafka/services.ts).
+//
+// franz-go, and librdkafka before 2.8, leave the leader that they know only for one with an epoch. If theirs is down, they
+// send no request that would wake an idle log: so it is woken here, but only while one of its nodes is away.
 
 import type { Change } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
@@ -15,6 +18,8 @@ import type { Topic } from "./topics.ts";
 
 /** Between two rounds of questions, ms. */
 const pauseMs = 100;
+/** How long a round waits for elections, ms. */
+const electMs = 1_000;
 /** So long a topic with the name of a deleted one has no epochs: twice the time after which clients ask by themselves. librdkafka
  *  ignores a leader whose epoch is below the former topic's, until it has heard of one without an epoch. */
 const reusedMs = 600_000;
@@ -46,12 +51,12 @@ export class KnownLeaders {
     const isReused = world.monotonic() < (this.#reusedUntil.get(topic.name) ?? 0);
     return topic.state.assignments.map((replicas, partition) => {
       const logId = topic.logId(partition);
-      const isFollowed = logs.isFollowed(logId);
-      if (!isFollowed) this.#askSoon(logId);
+      const leader = logs.leaderOf(logId);
+      if (leader === null || !logs.isFollowed(logId)) this.#askSoon(logId);
       return {
         partition,
-        leader: logs.leaderOf(logId),
-        leaderEpoch: isFollowed && !isReused ? logs.bounds(logId).leaderEpoch : -1,
+        leader,
+        leaderEpoch: isReused ? -1 : logs.leaderEpochOf(logId),
         replicas: replicas.map(({ nodeId }) => nodeId),
         inDoubt: [...replicas, ...(topic.state.moves.get(partition)?.removing ?? [])]
           .filter((one) => isInDoubt(one, replicas, controller.state.nodes))
@@ -69,11 +74,12 @@ export class KnownLeaders {
   }
 
   async #ask(): Promise<void> {
+    const { logs, world } = this.#parts;
     while (this.#wanted.size > 0) {
       const logIds = [...this.#wanted];
       this.#wanted.clear();
-      await this.#parts.logs.learnLeaders(logIds);
-      await sleep(this.#parts.world, pauseMs);
+      await logs.wakeDegraded(await logs.learnLeaders(logIds), electMs);
+      await sleep(world, pauseMs);
     }
     this.#isAsking = false;
   }

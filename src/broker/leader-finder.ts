@@ -52,6 +52,8 @@ export class LeaderFinder {
   here: Partition | null = null;
   /** What an answer said last, and the role of the replica here at that time. */
   #told: { readonly leader: number | null; readonly role: Role | undefined } | null = null;
+  /** The last leader that told of the log itself. */
+  #confirmed: { readonly leader: number; readonly leaderEpoch: number } | null = null;
   /** Node id -> until when it is passed over, monotonic ms. */
   readonly #passedOver = new Map<number, number>();
   #searching: Promise<Refusal | null> | null = null;
@@ -153,8 +155,14 @@ export class LeaderFinder {
   }
 
   /** That node has just told that it leads. */
-  confirmed(leader: number): void {
+  confirmed(leader: number, leaderEpoch: number): void {
     this.#leaderHint = leader;
+    this.#confirmed = { leader, leaderEpoch };
+  }
+
+  /** The epoch that known() told last; -1: it has told none. */
+  get confirmedEpoch(): number {
+    return this.#confirmed?.leader === this.known() ? this.#confirmed.leaderEpoch : -1;
   }
 
   /** For a request that only this node may answer: who leads. */

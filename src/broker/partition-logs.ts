@@ -145,6 +145,12 @@ export class PartitionLogs {
     return assignments.isAlone ? nodeId : null;
   }
 
+  /** The epoch of leaderOf(); -1: unknown. */
+  leaderEpochOf(logId: string): number {
+    if (this.isFollowed(logId)) return this.bounds(logId).leaderEpoch;
+    return this.#logs.get(logId)?.finder.confirmedEpoch ?? -1;
+  }
+
   /** Of the replica here; null: none is open. Ahead of the leader epoch until a new leader has committed. */
   termOf(logId: string): number | null {
     return this.#parts.partitions.opened(logId)?.replica.role.term ?? null;
@@ -155,16 +161,35 @@ export class PartitionLogs {
     return this.#parts.assignments.isAlone || this.#parts.partitions.opened(logId) !== null;
   }
 
-  /** Corrects leaderOf() by what the leaders tell. Wakes no idle log. */
-  async learnLeaders(logIds: readonly string[]): Promise<void> {
-    if (!this.#shutdown.isOver) this.noteLeaders(await this.reports(logIds));
+  /** Corrects leaderOf() by what the leaders tell, and returns the logs of which none did. Wakes no idle log. */
+  async learnLeaders(logIds: readonly string[]): Promise<readonly string[]> {
+    if (this.#shutdown.isOver) return [];
+    const reports = await this.reports(logIds);
+    this.noteLeaders(reports);
+    return logIds.filter((logId) => !reports.has(logId));
+  }
+
+  /** Of logs without a leader, wakes those that lack a node and have a majority. Waits as untilLed() does. */
+  async wakeDegraded(logIds: readonly string[], timeoutMs: number): Promise<void> {
+    const { assignments, nodeId, reachable } = this.#parts;
+    const degraded = logIds.filter((logId) => {
+      const nodes = assignments.nodesToAsk(logId);
+      const away = nodes.filter((one) => one !== nodeId && !reachable(one));
+      return away.length > 0 && 2 * away.length < nodes.length;
+    });
+    for (const logId of degraded) {
+      // A leader that is only remembered would end the search.
+      const leader = this.isFollowed(logId) ? null : this.leaderOf(logId);
+      if (leader !== null) this.log(logId).finder.moved(leader, null);
+    }
+    await this.untilLed(degraded, timeoutMs);
   }
 
   /** Remembers those of which this node does not hear by itself. */
   noteLeaders(reports: PartitionReports): void {
-    for (const [logId, { leader }] of reports)
+    for (const [logId, { leader, term }] of reports)
       if (!this.isFollowed(logId) && this.#parts.assignments.of(logId).length > 0)
-        this.log(logId).finder.confirmed(leader);
+        this.log(logId).finder.confirmed(leader, term);
   }
 
   /** The leader that is remembered has not told of the log. If it runs, it may have lost its majority, or have restarted:
