@@ -81,6 +81,12 @@ export function controllerErrorCode(refusal: Pick<Refusal, "code">): number {
   return isAway ? codes.request_timed_out.kafka : code;
 }
 
+/** Of a topic that Metadata could not create or look up. Kafka tells no timeout there, and kcat drops its records at one. */
+export function metadataErrorCode(refusal: Pick<Refusal, "code">): number {
+  const code = controllerErrorCode(refusal);
+  return code === codes.request_timed_out.kafka ? errorCodes.leaderNotAvailable : code;
+}
+
 /** The two fields by which most answers tell how a change of the cluster's metadata went. */
 export function errorFields(outcome: Refusal | { readonly ok: true }) {
   if (outcome.ok) return { errorCode: 0, errorMessage: null };

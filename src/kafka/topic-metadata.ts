@@ -4,7 +4,7 @@ import { isInternalTopic } from "../cluster/topic-names.ts";
 import { noUuid } from "../schema/field.ts";
 import type { Call } from "./api.ts";
 import { authorizedOperations } from "./authorized-operations.ts";
-import { errorCode, errorCodes } from "./errors.ts";
+import { errorCodes, metadataErrorCode } from "./errors.ts";
 import { refuseMutation } from "./throttling.ts";
 
 /** The names of all topics that the caller may describe. */
@@ -43,7 +43,7 @@ export async function describeTopic(
     if (creates && refuseMutation(services.config.numPartitions, call) !== null)
       return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
     const made = await services.broker.topics.forWrite(name);
-    if ("ok" in made) return { ...none, errorCode: errorCode(made) };
+    if ("ok" in made) return { ...none, errorCode: metadataErrorCode(made) };
     topic = made;
   }
   await call.widen(topic.partitions);

@@ -2,6 +2,8 @@ import { expect, test } from "bun:test";
 import type { Call } from "../../src/kafka/api.ts";
 import { listOffsets } from "../../src/kafka/apis/02-list-offsets.ts";
 import { fetchErrorCode, produceErrorCode } from "../../src/kafka/errors.ts";
+import { describeTopic } from "../../src/kafka/topic-metadata.ts";
+import { noUuid } from "../../src/schema/field.ts";
 
 const [corruptMessage, leaderNotAvailable, notLeaderOrFollower, kafkaStorageError] = [2, 5, 6, 56];
 
@@ -37,4 +39,16 @@ test("ListOffsets reports a node with too many searches by a code that clients r
   expect(await listOffsets.handle({ topics }, call)).toMatchObject({
     topics: [{ partitions: [{ errorCode: leaderNotAvailable }] }],
   });
+});
+
+test.each([
+  ["request_timed_out", leaderNotAvailable],
+  ["not_leader_or_follower", leaderNotAvailable],
+  ["overloaded", leaderNotAvailable],
+  ["storage_failed", kafkaStorageError],
+])("Metadata reports a creation refused with %s as error %d", async (code, errorCode) => {
+  const topics = { named: () => null, forWrite: () => ({ ok: false, code }) };
+  const call = { may: () => true, services: { config: {}, broker: { topics } } } as unknown as Call;
+  const how = { mayCreate: () => true, tellsRights: false, call };
+  expect(await describeTopic({ name: "t", topicId: noUuid }, how)).toMatchObject({ errorCode });
 });
