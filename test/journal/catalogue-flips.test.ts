@@ -16,9 +16,8 @@ import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
 
 // Real files on a machine that others use too.
-setDefaultTimeout(60_000);
-
 const flips = Number(process.env["SEEDS"] ?? 150);
+setDefaultTimeout(Math.max(flips, 150) * 400);
 const dir = mkdtempSync(join(tmpdir(), "rivulet-catalogue-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 const [kept, gone] = [
