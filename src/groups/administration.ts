@@ -3,7 +3,7 @@
 import { refuse, type Refusal } from "../errors.ts";
 import { nothing, type ClassicGroup } from "./classic/classic-group.ts";
 import { consumerProtocolType, readTopics } from "./consumer-protocol.ts";
-import { assignorOf, wantedTopics } from "./consumer/assignment.ts";
+import { assignorOf, namesWanted } from "./consumer/assignment.ts";
 import { removal } from "./consumer/conversion.ts";
 import { memberStates } from "./consumer/reconciliation.ts";
 import { offsetOf, offsetsOf, type GroupOffsets } from "./group-offsets.ts";
@@ -261,8 +261,7 @@ export function deleteOffsets(
 /** Topics that members read; null: they speak a protocol that nobody here knows. */
 export function subscribedTopics(turn: Turn, groupId: string): ReadonlySet<string> | null {
   const state = groupState(turn.states, groupId);
-  if (state?.type === "consumer")
-    return new Set([...state.members.values()].flatMap((one) => [...wantedTopics(state, one)]));
+  if (state?.type === "consumer") return namesWanted(state);
   const classic = turn.memory.classic.get(groupId);
   const topics = new Set<string>();
   if (classic === undefined || classic.members.size === 0) return topics;

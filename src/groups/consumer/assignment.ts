@@ -42,13 +42,21 @@ function topicsOf(group: ConsumerState, topics: Topics): readonly KnownTopic[] {
   return [...namesWanted(group)].sort().flatMap((name) => topics.named(name) ?? []);
 }
 
-function namesWanted(group: ConsumerState): ReadonlySet<string> {
+/** By any member. */
+export function namesWanted(group: ConsumerState): ReadonlySet<string> {
   const names = new Set<string>();
+  const searchers = new Map<string, MemberState["metadata"]>();
   for (const { metadata } of group.members.values()) {
     for (const name of metadata.subscribedTopicNames) names.add(name);
-    for (const name of foundBy(group, metadata)) names.add(name);
+    if (metadata.subscribedTopicRegex) searchers.set(searchOf(metadata), metadata);
   }
+  for (const one of searchers.values()) for (const name of foundBy(group, one)) names.add(name);
   return names;
+}
+
+/** The same for members to whom foundBy() gives the same: a thousand may have one pattern that finds thousands of topics. */
+function searchOf(of: MemberState["metadata"]): string {
+  return `${of.skipsInternalTopics}/${of.forbiddenTopics.join()}/${of.subscribedTopicRegex ?? ""}`;
 }
 
 /** Changes when a topic comes, goes or gets partitions: 0 for none. */
@@ -138,11 +146,21 @@ function assign(turn: Turn, group: ConsumerState) {
   const topics = topicsOf(group, turn.topics);
   const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
   const sizes = new Map(topics.map(({ topicId, partitions }) => [topicId, partitions]));
+  const subscriptions = new Map<string, ReadonlySet<string>>();
+  const subscriptionOf = (member: MemberState): ReadonlySet<string> => {
+    const named = member.metadata.subscribedTopicNames.filter((name) => ids.has(name));
+    const key = `${named.join()}/${searchOf(member.metadata)}`;
+    const topicIds =
+      subscriptions.get(key) ??
+      new Set([...wantedTopics(group, member)].flatMap((name) => ids.get(name) ?? []));
+    subscriptions.set(key, topicIds);
+    return topicIds;
+  };
   const subscribers = Array.from(members, ([memberId, member]) => ({
     memberId,
     instanceId: member.metadata.instanceId,
     region: turn.topics.regionOf?.(member.metadata.rackId),
-    topics: new Set([...wantedTopics(group, member)].flatMap((name) => ids.get(name) ?? [])),
+    topics: subscriptionOf(member),
     had: new Map(member.target.map(({ topicId, partitions }) => [topicId, partitions])),
   }));
   const assignor = assignors.get(assignorOf(group)) ?? assignors.get(defaultAssignor);

@@ -13,7 +13,7 @@ export interface Subscriber {
   readonly memberId: string;
   readonly instanceId: string | null;
   readonly region?: string | null;
-  /** Topic ids; only those with partitions. */
+  /** Topic ids; only those with partitions. Members that want the same may share one set, which is then read once. */
   readonly topics: ReadonlySet<string>;
   /** What it had before. */
   readonly had: Shares;
@@ -95,8 +95,8 @@ export function uniform(
   const topics = [...free].sort(
     ([a], [b]) => (wanted.get(a)?.length ?? 0) - (wanted.get(b)?.length ?? 0) || (a < b ? -1 : 1),
   );
-  for (const [topicId, partitions] of topics)
-    spread(wanted.get(topicId) ?? [], topicId, partitions);
+  for (const [takers, own] of Map.groupBy(topics, ([topicId]) => wanted.get(topicId)))
+    if (takers !== undefined) spread(takers, own);
   if (!isEqual) even(loads, wanted);
   const balanced = new Map(
     loads.map(({ subscriber, shares }) => [subscriber.memberId, sorted(shares)]),
@@ -104,19 +104,21 @@ export function uniform(
   return regionsOf === undefined ? balanced : nearer(balanced, inOrder(subscribers), regionsOf);
 }
 
-/** Who wants each topic that anybody wants. */
+/** Who wants each topic that anybody wants. Topics with the same takers share one list. */
 function wantedBy(
   loads: readonly Load[],
   sizes: ReadonlyMap<string, number>,
 ): ReadonlyMap<string, readonly Load[]> {
-  const wanted = new Map<string, Load[]>();
-  for (const load of loads)
-    for (const topicId of load.subscriber.topics) {
-      if (!sizes.has(topicId)) continue;
-      const takers = wanted.get(topicId);
-      if (takers === undefined) wanted.set(topicId, [load]);
-      else takers.push(load);
-    }
+  const kinds = [...Map.groupBy(loads, ({ subscriber }) => subscriber.topics).values()];
+  const kindsByTopic = new Map(Array.from(sizes.keys(), (topicId) => [topicId, [] as number[]]));
+  for (const [kind, [{ subscriber }]] of kinds.entries())
+    for (const topicId of subscriber.topics) kindsByTopic.get(topicId)?.push(kind);
+  const wanted = new Map<string, readonly Load[]>();
+  for (const alike of Map.groupBy(kindsByTopic, ([, own]) => own.join()).values()) {
+    const [[, own]] = alike;
+    const takers = own.flatMap((kind) => kinds[kind]);
+    if (takers.length > 0) for (const [topicId] of alike) wanted.set(topicId, takers);
+  }
   return wanted;
 }
 
@@ -179,20 +181,20 @@ function give(load: Load, topicId: string, partition: number): void {
 }
 
 /** Each partition to the one that has least: takers in buckets by what they have. */
-function spread(takers: readonly Load[], topicId: string, partitions: readonly number[]): void {
-  if (takers.length === 0) return;
+function spread(takers: readonly Load[], free: Iterable<[string, readonly number[]]>): void {
   const byCount = takers.toSorted((a, b) => a.count - b.count);
   let level = byCount[0].count;
   let place = 0;
-  for (const partition of partitions) {
-    if (place === byCount.length || byCount[place].count > level) {
-      // Everybody up to here has one more now.
-      level += 1;
-      place = 0;
+  for (const [topicId, partitions] of free)
+    for (const partition of partitions) {
+      if (place === byCount.length || byCount[place].count > level) {
+        // Everybody up to here has one more now.
+        level += 1;
+        place = 0;
+      }
+      give(byCount[place], topicId, partition);
+      place += 1;
     }
-    give(byCount[place], topicId, partition);
-    place += 1;
-  }
 }
 
 /** Moves partitions from who has most to who has at least two less and wants them, until there is none. Each move makes
@@ -200,9 +202,14 @@ function spread(takers: readonly Load[], topicId: string, partitions: readonly n
 function even(loads: readonly Load[], wanted: ReadonlyMap<string, readonly Load[]>): void {
   for (let moved = true; moved;) {
     moved = false;
+    // The least that any of these takers had, which saves most searches. Exact in the last round, where nothing moves.
+    const least = new Map<readonly Load[], number>();
     for (const from of loads.toSorted((a, b) => b.count - a.count))
       for (const [topicId, share] of from.shares) {
-        const to = (wanted.get(topicId) ?? []).reduce((a, b) => (b.count < a.count ? b : a), from);
+        const takers = wanted.get(topicId)!;
+        if (share.length === 0 || (least.get(takers) ?? 0) > from.count - 2) continue;
+        const to = takers.reduce((a, b) => (b.count < a.count ? b : a), from);
+        least.set(takers, to.count);
         while (share.length > 0 && to.count <= from.count - 2) {
           give(to, topicId, share.pop() ?? 0);
           from.count -= 1;

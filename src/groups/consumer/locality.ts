@@ -29,9 +29,9 @@ export function nearer(
   const shares = new Map(
     subscribers.map(({ memberId }) => [memberId, new Map<string, number[]>()]),
   );
-  for (const alike of Map.groupBy(subscribers, ({ topics }) =>
-    [...topics].sort().join(),
-  ).values()) {
+  const subscriptions = new Set(subscribers.map(({ topics }) => topics));
+  const keys = new Map(Array.from(subscriptions, (topics) => [topics, [...topics].sort().join()]));
+  for (const alike of Map.groupBy(subscribers, ({ topics }) => keys.get(topics)).values()) {
     const slots = slotsOf(alike, assignment, regionsOf);
     while (exchange(slots));
     for (const { member, partition } of slots.sort(
