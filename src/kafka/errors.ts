@@ -57,6 +57,8 @@ export function fetchErrorCode(refusal: Pick<Refusal, "code">, version: number):
   // Java's consumer throws at a code that it does not expect of a fetch.
   if (refusal.code === "overloaded" || refusal.code === "request_timed_out")
     return errorCodes.notLeaderOrFollower;
+  // Of a share group's coordinator that is full. Java logs this one and goes on with the other partitions.
+  if (refusal.code === "policy_violation") return codes.unknown_server_error.kafka;
   return version < 6 ? withoutStorageError(refusal) : errorCode(refusal);
 }
 
@@ -100,6 +102,7 @@ const ofCoordinator: Partial<Record<Code, Code>> = {
   region_cut_off: "not_coordinator",
   node_unreachable: "not_coordinator",
   storage_failed: "not_coordinator",
+  storage_damaged: "not_coordinator",
   overloaded: "coordinator_not_available",
   not_enough_replicas: "coordinator_not_available",
   request_timed_out: "coordinator_not_available",

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Call } from "../../src/kafka/api.ts";
 import { listOffsets } from "../../src/kafka/apis/02-list-offsets.ts";
-import { fetchErrorCode, produceErrorCode } from "../../src/kafka/errors.ts";
+import { fetchErrorCode, groupErrorCode, produceErrorCode } from "../../src/kafka/errors.ts";
 import { describeTopic } from "../../src/kafka/topic-metadata.ts";
 import { noUuid } from "../../src/schema/field.ts";
 
@@ -20,10 +20,15 @@ test.each([
   [6, "storage_failed", kafkaStorageError],
   [12, "overloaded", notLeaderOrFollower],
   [12, "request_timed_out", notLeaderOrFollower],
+  [12, "policy_violation", -1],
   [5, "storage_damaged", corruptMessage],
   [6, "storage_damaged", corruptMessage],
 ] as const)("Fetch %d reports %s as error %d", (version, code, error) => {
   expect(fetchErrorCode({ code }, version)).toBe(error);
+});
+
+test("a coordinator whose log is damaged sends its clients to look for another", () => {
+  expect(groupErrorCode({ code: "storage_damaged" })).toBe(16);
 });
 
 test("ListOffsets reports a node with too many searches by a code that clients retry", async () => {

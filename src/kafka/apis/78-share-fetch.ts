@@ -168,9 +168,12 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
   if (!fetched.ok && !codes[fetched.code].retryable) return fetched;
   if (!fetched.ok) await sleep(services.world, Math.min(waitMs, troubleMs));
   const { partitions, leaseMs } = fetched.ok ? fetched : nothing;
-  // The consumer of one that had no room to wait would ask again at once.
-  if (partitions.length === 0 && wait?.signal.aborted !== false && !signal.aborted)
-    call.delayAnswer(Math.min(waitMs, troubleMs));
+  // The consumer would ask again at once, where there was no room to wait or none at the coordinator.
+  const hadNoRoom =
+    partitions.length === 0
+      ? wait?.signal.aborted !== false
+      : partitions.every(({ outcome }) => !outcome.ok && outcome.code === "policy_violation");
+  if (hadNoRoom && !signal.aborted) call.delayAnswer(Math.min(waitMs, troubleMs));
   let bytes = 0;
   for (const { outcome, ...place } of partitions) {
     if (outcome.ok) session.leased.set(nameOfPlace(place), place);
