@@ -62,7 +62,7 @@ export function applyBatch(
 ): void {
   const pending = pendingOffsets(states);
   if (records.every(isTransactional))
-    return setPending(states, [...without(pending, records, ownPlaceOf), ...records]);
+    return setPending(states, [...without(pending, records, ownPlaceOf), ...newest(records)]);
   applyRecords(states, records);
   // A snapshot's offsets are older than its pending ones, whichever come first.
   if (pending.length === 0 || from.baseOffset < 0) return;
@@ -83,6 +83,12 @@ export function applyMarker(states: States<GroupState>, { producerId, type }: Ou
   }
   applyRecords(states, [...committed.values()].reverse());
   setPending(states, left.reverse());
+}
+
+/** A commit may repeat a partition, which countPending() counts once. */
+function newest(records: readonly OffsetRecord[]): readonly OffsetRecord[] {
+  const last = new Set(new Map(records.map((record) => [ownPlaceOf(record), record])).values());
+  return records.filter((record) => last.has(record));
 }
 
 function isTransactional(record: GroupRecord): record is OffsetRecord {

@@ -114,6 +114,14 @@ for (const { what, max, asked } of longRequests) {
   });
 }
 
+test("AddPartitionsToTxn decides few transactions in one turn", async () => {
+  intercept(broker.transactions, "addPartitions", () => count("transactions"));
+  const one = { transactionalId: "a", producerId: 1, producerEpoch: 0, topics: [] };
+  const body = { transactions: Array.from({ length: 100 }, () => one) };
+  await excess(requestBytes({ name: "AddPartitionsToTxn", version: 4, body }));
+  expect(most.get("transactions")).toBeLessThan(10);
+});
+
 function write(name: string, values: readonly string[], { acks = -1, index = 0 } = {}): Buffer {
   const partitionData = values.map((value) => {
     const batch = batchOf({ values: [value], timestamp: Date.now() });

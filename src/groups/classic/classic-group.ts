@@ -65,7 +65,9 @@ export class ClassicGroup {
     for (const member of value.members) {
       const { sessionTimeout: sessionTimeoutMs, rebalanceTimeout } = member;
       const chosen = { name: protocol ?? "", metadata: member.subscription };
-      const protocols = member.protocols.map((one) => (one.name === protocol ? chosen : one));
+      // A member may repeat the name: each copy of its subscription would count against the node's room.
+      const first = member.protocols.findIndex(({ name }) => name === protocol);
+      const protocols = member.protocols.map((one, at) => (at === first ? chosen : one));
       group.#put({
         memberId: member.memberId,
         instanceId: member.groupInstanceId,

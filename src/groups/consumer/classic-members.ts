@@ -207,16 +207,16 @@ export function leaveAsClassic(
   group: ConsumerState,
   { groupId, members }: RequestOf<"leaveGroup">,
 ): AnswerOf<"leaveGroup"> {
-  const gone: string[] = [];
+  const gone = new Set<string>();
   const outcomes = members.map(({ memberId, instanceId }) => {
     const instance = instanceId === null ? null : withInstance(group, instanceId);
     const member =
       memberId === "" && instance !== null
         ? instance
         : memberOf(group, { groupId, memberId, instanceId });
-    if (!("ok" in member)) gone.push(instance?.memberId ?? memberId);
+    if (!("ok" in member)) gone.add(instance?.memberId ?? memberId);
     return { memberId, instanceId, code: "ok" in member ? member.code : null };
   });
-  if (gone.length > 0) removeMembers(turn, groupId, gone, `${named(gone)} left`);
+  if (gone.size > 0) removeMembers(turn, groupId, [...gone], `${named([...gone])} left`);
   return { ok: true, members: outcomes };
 }

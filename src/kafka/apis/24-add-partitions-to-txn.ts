@@ -2,6 +2,7 @@
 // them for its brokers, but some clients choose them.
 
 import { api, type Call } from "../api.ts";
+import { stepsPerTurn } from "../budget.ts";
 import type { Place } from "../records.ts";
 import { errorCodes } from "../errors.ts";
 import { refuseWriter, transactionErrorCode } from "../transaction-requests.ts";
@@ -42,9 +43,16 @@ export const addPartitionsToTxn = api({
     resultsByTopicV3AndBelow: array(topicResult, { to: 3, default: [] }),
   },
   handle: async (request, call) => {
+    const { transactions } = request;
+    // Each costs all partitions that its transaction has, and a request may name a wide one thousands of times.
+    const moreSteps = (): number => (transactions.length > 1 ? stepsPerTurn / 4 : 0);
     if (call.version >= 4)
       return {
-        resultsByTransaction: await call.budget.each(request.transactions, (one) => add(one, call)),
+        resultsByTransaction: await call.budget.each(
+          transactions,
+          (one) => add(one, call),
+          moreSteps,
+        ),
       };
     const only = {
       transactionalId: request.v3AndBelowTransactionalId,
