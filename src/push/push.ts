@@ -102,7 +102,9 @@ export class Push {
     const secret = wanted.secret ?? newSecret(world);
     const owner = ownerFrom(security, caller);
     const own = { name, settings, owner, url: seal(url.href, secrets), origin: url.origin };
-    const subscription = await this.#log.change(name, (before): Subscription => {
+    const subscription = await this.#log.change(name, (before, others): Subscription => {
+      // Again: one may have been stored meanwhile.
+      checkNoRival(wanted, others);
       if (before === undefined)
         return { ...own, id, state: "active", secret: seal(secret, secrets), previous: null };
       guard(before);

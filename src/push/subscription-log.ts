@@ -18,9 +18,12 @@ const triesMax = 50;
 /** So that one batch of 1 MiB holds them, at three bytes a character. */
 const [changesMax, subscriptionCharsMax] = [16, 20_000];
 
+/** `all`: as they are before this change. */
+type Decide<After> = (before: Subscription | undefined, all: Iterable<Subscription>) => After;
+
 interface Change {
   readonly name: string;
-  readonly decide: (before: Subscription | undefined) => Subscription | null;
+  readonly decide: Decide<Subscription | null>;
   readonly resolve: (after: Subscription | null) => void;
   readonly reject: (thrown: unknown) => void;
 }
@@ -50,10 +53,7 @@ export class SubscriptionLog {
   }
 
   /** Stores what `decide` makes of the subscription; null deletes it. It may be asked several times, and may throw. */
-  change<After extends Subscription | null>(
-    name: string,
-    decide: (before: Subscription | undefined) => After,
-  ): Promise<After> {
+  change<After extends Subscription | null>(name: string, decide: Decide<After>): Promise<After> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ name, decide, resolve: resolve as Change["resolve"], reject });
       void this.#writer.during(() => this.#writeWaiting());
@@ -130,7 +130,7 @@ function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly 
   const answers = changes.map(({ name, decide, resolve, reject }) => {
     try {
       const before = written.has(name) ? written.get(name)! : (stored.get(name) ?? null);
-      const after = decide(before ?? undefined);
+      const after = decide(before ?? undefined, allOf({ stored, written }));
       const text = JSON.stringify(after);
       if (text.length > subscriptionCharsMax)
         throw new Fault(
@@ -139,7 +139,9 @@ function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly 
         );
       if (before === null && after !== null) {
         const { principal } = after.owner;
-        const own = () => countOf(principal, { stored, written });
+        const own = () =>
+          [...allOf({ stored, written })].filter(({ owner }) => owner.principal === principal)
+            .length;
         checkShare(principal, { noun: "subscriptions", max: subscriptionsMax, taken: count, own });
       }
       count += Number(after !== null) - Number(before !== null);
@@ -152,13 +154,13 @@ function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly 
   return { written, answers };
 }
 
-function countOf(
-  principal: string,
-  { stored, written }: Record<"stored" | "written", ReadonlyMap<string, Subscription | null>>,
-): number {
-  let count = 0;
-  for (const [name, one] of stored)
-    if (one?.owner.principal === principal && !written.has(name)) count += 1;
-  for (const one of written.values()) if (one?.owner.principal === principal) count += 1;
-  return count;
+function* allOf({
+  stored,
+  written,
+}: Record<
+  "stored" | "written",
+  ReadonlyMap<string, Subscription | null>
+>): Generator<Subscription> {
+  for (const [name, one] of stored) if (one !== null && !written.has(name)) yield one;
+  for (const one of written.values()) if (one !== null) yield one;
 }

@@ -346,6 +346,15 @@ test("a subscription's group is neither shared with another nor deleted under it
   expect((await ask(broker, `DELETE /v1/groups/${one.name}`)).http).toBe(200);
 });
 
+test("of two subscriptions that are made at once with one group, one is refused", async () => {
+  await using one = await subscribe([]);
+  const paths = ["/v1/subscriptions/left", "/v1/subscriptions/right"];
+  const body = { ...one.body, group: "contested" };
+  const answers = await Promise.all(paths.map((path) => ask(broker, `PUT ${path}`, body)));
+  for (const path of paths) await ask(broker, `DELETE ${path}`);
+  expect(new Set(answers.map(({ http }) => http))).toEqual(new Set([201, 409]));
+});
+
 test("describe tells of a target that fails, and rotate needs no body", async () => {
   await using one = await subscribe(["a"], { retry: { minMs: 60_000 } }, () => status(500));
   const describe = () => runLine(`subscriptions describe ${one.name} --url ${broker.url}`);
