@@ -44,3 +44,20 @@ test("validateOnly refuses a config that this node cannot serve, and changes not
   expect(await check("retention.ms", "123456")).toMatchObject({ responses: [{ errorCode: 0 }] });
   expect(await (await broker.fetch("/v1/topics/a")).text()).not.toContain("123456");
 }, 30_000);
+
+test("the REST Proxy's validate_only refuses what the change would", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("a");
+  const clusters = `${broker.url}/compat/rest-proxy/v3/clusters`;
+  const { data } = (await (await fetch(clusters)).json()) as { data: { cluster_id: string }[] };
+  const configs = `${clusters}/${data[0].cluster_id}/topics/a/configs`;
+  const check = async (name: string, value: string) => {
+    const body = JSON.stringify({ data: [{ name, value }], validate_only: true });
+    const headers = { "content-type": "application/json" };
+    return (await fetch(`${configs}:alter`, { method: "POST", headers, body })).status;
+  };
+  expect([await check("remote.storage.enable", "true"), await check("retention.ms", "1")]).toEqual([
+    400, 204,
+  ]);
+  expect(await (await fetch(`${configs}/retention.ms`)).json()).toMatchObject({ is_default: true });
+});

@@ -1,9 +1,8 @@
 // v3: configs of topics, which can be changed, and of nodes, which are given at their start and known to each node alone.
 
-import type { ConfigEntry } from "../../../../../src/broker/broker.ts";
+import type { CheckOnly, ConfigEntry } from "../../../../../src/broker/broker.ts";
 import { brokerSettings } from "../../../../../src/cluster/broker-settings.ts";
 import { topicConfigByName } from "../../../../../src/cluster/topic-configs.ts";
-import { checkConfigNames, checkTopicConfigs } from "../../../../../src/cluster/topic-settings.ts";
 import { Fault, granted } from "../../../../../src/errors.ts";
 import { flag, objectOf, oneOf, text } from "../../../../../src/registry/json-fields.ts";
 import type { RouteContext } from "../../../route-context.ts";
@@ -155,19 +154,17 @@ const readChange = objectOf({
 const readChanges = objectOf({ data: listUpTo(placesMax, readChange), validate_only: flag });
 
 async function alterTopicConfigs({ http }: RestCall) {
-  const { data = [], validate_only: isCheck } = readChanges(await smallBody(http), "The body");
+  const { data = [], validate_only: validateOnly = false } = readChanges(
+    await smallBody(http),
+    "The body",
+  );
   const changes = data.map(({ name, value, operation }) => {
     return [
       required(name, "name"),
       operation === "DELETE" ? null : required(value, "value"),
     ] as const;
   });
-  if (isCheck !== true) return await change(http, Object.fromEntries(changes));
-  const { name } = await topicNamed(http, http.topic);
-  const values = changes.flatMap(([one, value]) => (value === null ? [] : [[one, value] as const]));
-  granted(checkConfigNames(name, Object.keys(Object.fromEntries(changes))) ?? {});
-  granted(checkTopicConfigs(name, Object.fromEntries(values)));
-  return empty(http);
+  return await change(http, Object.fromEntries(changes), { validateOnly });
 }
 
 async function setTopicConfig({ http, params }: RestCall) {
@@ -179,8 +176,12 @@ function resetTopicConfig({ http, params }: RestCall) {
   return change(http, { [params["name"]]: null });
 }
 
-async function change(http: RouteContext, changes: Readonly<Record<string, string | null>>) {
+async function change(
+  http: RouteContext,
+  changes: Readonly<Record<string, string | null>>,
+  how?: CheckOnly,
+) {
   const { name } = await topicNamed(http, http.topic);
-  granted(await http.services.broker.topics.alterConfigs(name, changes));
+  granted(await http.services.broker.topics.alterConfigs(name, changes, how));
   return empty(http);
 }
