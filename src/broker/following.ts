@@ -5,6 +5,8 @@
 
 import { idsOf } from "../cluster/layout.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { sleep } from "../world.ts";
+import type { PartitionReports } from "./leader-reports.ts";
 import type { BrokerParts } from "./local-broker.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { leaderCall } from "./partition-verbs.ts";
@@ -12,10 +14,12 @@ import { seekLeader } from "./regions/regions.ts";
 
 /** How long a replica may take to get what its leader has committed, and another node to answer, ms. */
 const patienceMs = 1_000;
+/** Questions of this long share their calls, ms. With calls of their own, 500 idle tails took 40% of a core. */
+const gatherMs = 250;
 
 /** No partitions named: all of the topic. */
 export interface FollowingVerbs {
-  /** Whether a replica that local reads use stays behind its leader. Logs without one hold an election. Cost: a call to each leader's node. */
+  /** Whether a replica that local reads use stays behind its leader. Logs without one hold an election. Cost: a shared call to each leader's node. */
   lags(topic: string, partitions: readonly number[]): Promise<boolean>;
   /** node_unreachable if a partition may go on out of this node's reach, else null. Null among regions: their readers stay at home. */
   cutOff(topic: string, partitions: readonly number[]): Promise<Refusal | null>;
@@ -29,17 +33,18 @@ export function followingVerbs(parts: BrokerParts): FollowingVerbs {
     const wanted = partitions.length > 0 ? partitions : [...topic.state.assignments.keys()];
     return wanted.flatMap((partition) => topic.log(partition) ?? []);
   };
+  const reportsOf = sharedReports(parts);
   return {
     async lags(topic, partitions) {
       if (logs.regions.map.areSeveral) return (await offsets.age(topic, partitions)).lags;
       const followed = logsOf(topic, partitions).filter(
         (log) => log.here !== null && !log.isLedHere,
       );
-      followed.forEach(seekLeader);
-      const told = await logs.reports(followed.map(({ logId }) => logId));
-      const reached = followed.map((log) =>
-        log.reaches(told.get(log.logId)?.bounds.highWatermark ?? 0, patienceMs),
-      );
+      if (followed.length === 0) return false;
+      const told = await reportsOf(followed);
+      const endOf = ({ logId }: PartitionLog) => told.get(logId)?.bounds.highWatermark ?? 0;
+      const behind = followed.filter((log) => !log.has(endOf(log)));
+      const reached = behind.map((log) => log.reaches(endOf(log), patienceMs));
       return (await Promise.all(reached)).includes(false);
     },
     async cutOff(topic, partitions) {
@@ -48,6 +53,22 @@ export function followingVerbs(parts: BrokerParts): FollowingVerbs {
       const found = await Promise.all(logsOf(topic, partitions).map((log) => cutOffOf(parts, log)));
       return found.find((refusal) => refusal !== null) ?? null;
     },
+  };
+}
+
+/** logs.reports(), once for all who ask within gatherMs. */
+function sharedReports({ world, logs }: BrokerParts) {
+  const wanted = new Set<PartitionLog>();
+  let next: Promise<PartitionReports> | null = null;
+  return (followed: readonly PartitionLog[]): Promise<PartitionReports> => {
+    for (const log of followed) wanted.add(log);
+    return (next ??= sleep(world, gatherMs).then(() => {
+      const asked = [...wanted];
+      wanted.clear();
+      next = null;
+      asked.forEach(seekLeader);
+      return logs.reports(asked.map(({ logId }) => logId));
+    }));
   };
 }
 
