@@ -6,6 +6,7 @@
 // where the group stands. Left to others: the group's rules (the coordinator), records (group-page.ts).
 
 import { hash } from "node:crypto";
+import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import { ownerOf } from "../../src/authorize.ts";
 import { topicsToForbid } from "../../src/broker/forbidden-topics.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "../../src/broker/groups.ts";
@@ -80,14 +81,10 @@ export class GroupMember {
       const detail = `The token is none of group ${group} for ${caller.principal}, or was damaged on its way`;
       return refuse("invalid_request", detail);
     }
-    const { topics, cluster } = services.broker;
-    // Another node may have heard of a new topic or partition before this one. A topic that is still unknown then was deleted.
-    if (
-      token.inHand.some((one) => one.partition >= (topics.withId(one.topicId)?.partitions ?? 0))
-    ) {
-      const caughtUp = await cluster.catchUp();
-      if (!caughtUp.ok) return caughtUp;
-    }
+    const { topics } = services.broker;
+    // A topic that is still unknown afterwards was deleted.
+    const caughtUp = await catchUpWith(services.broker, token.inHand);
+    if (!caughtUp.ok) return caughtUp;
     const held = token.inHand.flatMap((one) => {
       const topic = topics.withId(one.topicId)?.name;
       return topic === undefined ? [] : [{ ...one, topic }];

@@ -3,6 +3,7 @@
 // Promise: a request with an offset that the log cannot have commits nothing. Left to others:
 // who may commit (the coordinator: members in their epoch, and anybody while there are none).
 
+import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic, PartitionOffset } from "../../src/broker/groups.ts";
@@ -11,7 +12,7 @@ import { granted, refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, mayRead, notReadable, offsetFault } from "./group-member.ts";
 import { askGroup, refusedPlace } from "./group-requests.ts";
-import { parseTime, catchUpWith, unknownTopic } from "./positions.ts";
+import { parseTime, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Fields } from "./route.ts";
 
@@ -126,10 +127,8 @@ export async function checkOffsets(
   const idOf = (topic: string) => call.services.broker.topics.named(topic)?.topicId;
   const isStrange = ({ topic, topicId = idOf(topic) }: Offset): boolean =>
     topicId === undefined || topicId !== idOf(topic);
-  const caughtUp = await (offsets.some(isStrange)
-    ? call.services.broker.cluster.catchUp()
-    : catchUpWith(call, offsets));
-  if (caughtUp?.ok === false) return caughtUp;
+  const caughtUp = await catchUpWith(call.services.broker, offsets);
+  if (!caughtUp.ok) return caughtUp;
   const strange = offsets.find(isStrange)?.topic;
   if (strange !== undefined)
     return idOf(strange) === undefined
@@ -153,14 +152,14 @@ export async function checkOffsets(
 export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer> {
   const body = await call.jsonBody("MoveOffsets");
   if (!body.ok) return call.refuse(body);
-  const { topic, partitions = [0], dryRun = false } = body.value;
+  const { topic, partitions = [], dryRun = false } = body.value;
   if (!mayRead(call, topic)) return call.refuse(notReadable(call, topic));
-  const behind = await catchUpWith(
-    call,
-    partitions.map((partition) => ({ topic, partition })),
-  );
-  if (behind !== null) return call.refuse(behind);
-  const topicId = call.services.broker.topics.named(topic)?.topicId;
+  const { broker } = call.services;
+  const named = partitions.map((partition) => ({ topic, partition }));
+  // None named means all, also one that was added a moment ago.
+  const caughtUp = await (named.length > 0 ? catchUpWith(broker, named) : broker.cluster.catchUp());
+  if (!caughtUp.ok) return call.refuse(caughtUp);
+  const topicId = broker.topics.named(topic)?.topicId;
   const moves = await movesOf(call, body.value);
   if ("ok" in moves) return call.refuse(moves);
   const offsets = moves.map(({ partition, new: offset }) => ({

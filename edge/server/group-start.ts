@@ -5,13 +5,14 @@
 // Promise: the beginning is committed at once, so that whoever comes next misses nothing that was written since, and the
 // group's lag is known. Left to others: reading (group-page.ts).
 
+import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { GroupMember, Held } from "./group-member.ts";
 import { askGroup } from "./group-requests.ts";
-import { catchUpWith, logStartBehind } from "./positions.ts";
+import { logStartBehind } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 
 type From = NonNullable<BodyTypes["GroupJoin"]["from"]>;
@@ -38,8 +39,8 @@ export async function placeNew(
     if (without.length === 0) continue;
     unset.push({ topic, topicId, partitions: without.map(({ partition }) => partition) });
   }
-  const behind = await catchUpWith(call, placed);
-  if (behind !== null) return behind;
+  const caughtUp = await catchUpWith(call.services.broker, placed);
+  if (!caughtUp.ok) return caughtUp;
   member.place(placed);
   if (unset.length === 0) return null;
   if (from === "none") return noOffset(call.group, unset[0]);

@@ -42,7 +42,7 @@ import { problemOf } from "./problem.ts";
 import { ReceiptBacklog } from "./receipt-backlog.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
 import { carryingTrace, produce } from "./traces.ts";
-import { topicForWrite } from "./topic-for-write.ts";
+import { catchUpForWrite, topicForWrite } from "./topic-for-write.ts";
 import type { Holder } from "./turns.ts";
 import { payDebt } from "./throttling.ts";
 import { applySchemas, schemaViolation, usesSchemas } from "./schema-write.ts";
@@ -269,6 +269,9 @@ class LineWriter {
       if (lines.records.length === 0) return this.#told(lines, []);
       if (turn === null && !place.take(weightOf(lines)))
         return this.#ending(tooMuchUnderWay, { line: lines.lines[0], receipts: "" });
+      const caughtUp = await catchUpForWrite(this.#call, lines.records);
+      if (caughtUp?.ok === false)
+        return this.#ending(caughtUp, { line: lines.lines[0], receipts: "" });
       // Only now: the lines may have been long in coming.
       const view = topics.withId(topicId);
       if (view === null)

@@ -260,17 +260,6 @@ function newest(known: Partial<PartitionBounds>, told: NonNullable<Refusal["memb
   return { logStartOffset, highWatermark, logEndOffset };
 }
 
-/** Places that are unknown here may have been made through another node a moment ago. A refusal: that cannot be found out. */
-export async function catchUpWith(
-  { services: { broker } }: RouteContext,
-  places: readonly { readonly topic: string; readonly partition?: number }[],
-): Promise<Refusal | null> {
-  const countOf = (topic: string): number => broker.topics.named(topic)?.partitions ?? 0;
-  if (places.every(({ topic, partition = 0 }) => partition < countOf(topic))) return null;
-  const caughtUp = await broker.cluster.catchUp();
-  return caughtUp.ok ? null : caughtUp;
-}
-
 /** 404 that says how to make the topic: a command to paste. */
 export function unknownTopic(call: RouteContext, topic = call.topic): Refusal {
   const { services, context } = call;

@@ -2,6 +2,7 @@
 //
 // Left to others: counting (src/broker/stats.ts), the live stream (live-stats.ts).
 
+import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { TopicEnds, TopicWritten, Written } from "../../src/broker/stats.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
@@ -10,7 +11,7 @@ import { eventSourceFields } from "./event-source.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
-import { catchUpWith, unknownTopic } from "./positions.ts";
+import { unknownTopic } from "./positions.ts";
 import { listFields } from "./topics.ts";
 import { whileAllowed } from "./while-allowed.ts";
 
@@ -136,11 +137,11 @@ async function refusalOfTopics(
     return refuse("invalid_request", `At most ${max} topics can be asked for, got ${names.length}`);
   const forbidden = call.forbiddenTopics("describe", names);
   if (forbidden !== null) return forbidden;
-  const behind = await catchUpWith(
-    call,
+  const caughtUp = await catchUpWith(
+    call.services.broker,
     names.map((topic) => ({ topic })),
   );
-  if (behind !== null) return behind;
+  if (!caughtUp.ok) return caughtUp;
   const unknown = names.find((name) => call.services.broker.topics.named(name) === null);
   return unknown === undefined ? null : unknownTopic(call, unknown);
 }

@@ -5,10 +5,17 @@ import type { Refusal } from "../../src/errors.ts";
 import type { RouteContext } from "./route-context.ts";
 import { throttle } from "./throttling.ts";
 
-/** No promise when the topic is there. */
+/** -1: any. */
+export type Partitioned = readonly { readonly partition: number }[];
+
+/** No promise when the topic is there, with the partitions that the records name. */
 export function topicForWrite(
   call: RouteContext,
+  records: Partitioned = [],
 ): TopicView | Refusal | Promise<TopicView | Refusal> {
+  const waiting = catchUpForWrite(call, records);
+  if (waiting !== null)
+    return waiting.then((caughtUp) => (caughtUp.ok ? topicForWrite(call) : caughtUp));
   const { security, broker } = call.services;
   const { topics } = broker;
   const lost = call.lostTopic();
@@ -21,6 +28,17 @@ export function topicForWrite(
     if (!("ok" in view) && view.created) call.charge("controller_mutation_rate", view.partitions);
     return view;
   });
+}
+
+/** null: no record names a partition beyond those that this node knows of the call's topic. */
+export function catchUpForWrite(
+  { services: { broker }, topic }: RouteContext,
+  records: Partitioned,
+) {
+  const highest = records.reduce((max, { partition }) => Math.max(max, partition), 0);
+  // forWrite() looks for an unknown topic itself.
+  const isBeyond = highest > 0 && highest >= (broker.topics.named(topic)?.partitions ?? Infinity);
+  return isBeyond ? broker.cluster.catchUp() : null;
 }
 
 /** null: each of the topics is there, or the caller may create it, by its rights and its quota. */

@@ -2,6 +2,7 @@
 //
 // Promise: no answer shows a secret, and with seal.key none is stored in the clear. Handlers throw a Fault for a refusal.
 
+import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import { table } from "../../src/cluster/security-state.ts";
 import { Fault, granted } from "../../src/errors.ts";
 import { isSealed, seal } from "../../src/sealed-secrets.ts";
@@ -40,7 +41,7 @@ export async function setWebhook(call: RouteContext): Promise<HttpAnswer> {
   if (asked.secrets.some((secret) => isSealed(secret) || keyOf(scheme, secret) === null))
     throw new Fault("invalid_request", `A secret is not as ${scheme} webhooks have them`);
   granted(call.forbiddenTopics("write", [topic]) ?? {});
-  if (broker.topics.named(topic) === null) granted(await broker.cluster.catchUp());
+  granted(await catchUpWith(broker, [{ topic }]));
   if (broker.topics.named(topic) === null) granted(unknownTopic(call, topic));
   const secrets = asked.secrets.map((secret) => seal(secret, options.secrets ?? null));
   const principal = isSuperUser(caller.principal) ? adminUser : caller.principal;

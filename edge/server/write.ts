@@ -231,7 +231,7 @@ async function writeBody(
   const isLong = bytes.length >= stepBytesMin;
   weighObjects(call, { bytes: bytes.length, objects: objectsIn(input.records) });
   if (isLong) await call.step();
-  const found = topicForWrite(call);
+  const found = topicForWrite(call, input.records);
   const view = found instanceof Promise ? await found : found;
   if ("ok" in view) return call.refuse(view);
   const misfit =

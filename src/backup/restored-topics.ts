@@ -5,6 +5,7 @@
 //
 // Promise: no topic is touched that this very restore has not made. Left to others: its records (logs.ts).
 
+import { catchUpWith } from "../broker/late-metadata.ts";
 import type { NewTopic } from "../broker/broker.ts";
 import { verbs } from "../broker/partition-verbs.ts";
 import {
@@ -86,7 +87,7 @@ export async function restoring(
   { broker }: Asked,
   { topic: name, origin }: Pick<Question<"sum">, "topic" | "origin">,
 ): Promise<TopicState> {
-  if (broker.topics.named(name) === null) granted(await broker.cluster.catchUp());
+  granted(await catchUpWith(broker, [{ topic: name }]));
   const topic = broker.controller.state.topic(name);
   if (topic !== null && stateOf(topic, origin) === "begun") return topic;
   throw notRestoring(name);

@@ -3,6 +3,7 @@
 // Promise: a call sees all that was answered before it, at whichever node. Offsets are the stream's: a fork's go on from its
 // source's. Methods reject with a Rejection or a Fault. Left to others: creation.ts, lifetimes.ts, who may ask (the door).
 
+import { catchUpWith } from "../broker/late-metadata.ts";
 import { appendMs } from "../broker/conditional-append.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { joinBytes } from "../bytes/join.ts";
@@ -120,8 +121,7 @@ export class Streams {
   /** Another node's append. */
   async answer({ head, body }: IncomingCall): Promise<CallResult> {
     const { path, topicId, lengths, ...marks } = head as Forwarded;
-    const { topics, cluster } = this.#parts.broker;
-    if (topics.withId(topicId) === null) granted(await cluster.catchUp());
+    granted(await catchUpWith(this.#parts.broker, [{ topicId }]));
     let end = 0;
     const values = lengths.map((length) => body.subarray(end, (end += length)));
     return { head: await this.logOf({ path, topicId }).append({ ...marks, values }) };

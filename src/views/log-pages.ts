@@ -1,5 +1,6 @@
 // Committed records of a topic, as a node reads them for itself. Every function throws Fault where the broker refuses.
 
+import { catchUpWith } from "../broker/late-metadata.ts";
 import type { Broker, TopicView } from "../broker/broker.ts";
 import { granted } from "../errors.ts";
 import { limits } from "../limits.ts";
@@ -67,7 +68,7 @@ export async function endsOf(broker: Broker, topic: string): Promise<number[]> {
 
 /** Also one that another node has made a moment ago. */
 export async function topicNamed(broker: Broker, name: string): Promise<TopicView | null> {
-  if (broker.topics.named(name) === null) granted(await broker.cluster.catchUp());
+  granted(await catchUpWith(broker, [{ topic: name }]));
   return broker.topics.named(name);
 }
 

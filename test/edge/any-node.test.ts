@@ -3,6 +3,8 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { createDoor } from "../../edge/server/door.ts";
 // Loading these takes real time, in which virtual time would run on.
+import "../../edge/server/compat/rest-proxy/api.ts";
+import "../../edge/server/compat/upstash/api.ts";
 import "../../edge/server/many-topics/answer.ts";
 import "../../src/broker/shares/share-service.ts";
 import "../../src/groups/machine.ts";
@@ -139,6 +141,19 @@ test("a tail that returns after a power cut of all nodes gets the last write", a
   expect(values).toEqual(["a"]);
 });
 
+test("idle tails of different partitions share their questions to a leader", async () => {
+  const { cluster, topics, send } = await withTopic([1, 2, 3]);
+  const replicas = Array.from({ length: 8 }, () => [1, 2, 3]);
+  must(await cluster.until(topics.create({ name: "u", replicas })));
+  const paths = replicas.map((_, partition) => `/v1/topics/u/tail?partition=${partition}`);
+  await cluster.until(Promise.all(paths.map((path) => send(2, path))));
+  await cluster.world.run(2_000);
+  const calls = () => cluster.broker(2).metrics()["forwarded_requests_total"];
+  const before = calls();
+  await cluster.world.run(3_000);
+  expect(calls() - before).toBe(1);
+});
+
 test.each([-2, 2 ** 63])("offset %d is out of range at every node", async (offset) => {
   const { cluster } = await withTopic([1, 2, 3]);
   for (const { broker } of cluster.nodes) {
@@ -200,6 +215,38 @@ describe("a node whose metadata is late", () => {
     expect(answer.status, await answer.text()).toBe(200);
   });
 
+  test("moves a group in a new partition too", async () => {
+    const { ask, grow } = await late();
+    await grow([1, 2, 3]);
+    const answer = await ask("/v1/groups/g/offsets", json("PATCH", { topic: "t", to: "latest" }));
+    expect(((await answer.json()) as Json).items).toHaveLength(2);
+  });
+
+  const record = { partition: 1, value: "YQ==" };
+  test.each([
+    ["/v1/topics/t/records", json("POST", { records: [record] })],
+    ["/v1/topics/t/records", json("POST", record, "application/x-ndjson")],
+    ["/compat/upstash/produce/t", json("POST", record)],
+    [
+      "/compat/rest-proxy/topics/t",
+      json("POST", { records: [record] }, "application/vnd.kafka.binary.v2+json"),
+    ],
+    ["/compat/rest-proxy/topics/t/partitions/1/offsets", {}],
+  ])("finds a new partition in %s (%#)", async (path, init) => {
+    const { cluster, ask, grow } = await late();
+    await grow([1, 2, 3]);
+    const answer = await ask(path, init);
+    expect(await cluster.until(answer.text())).toContain('offset":0');
+  });
+
+  test("finds a new partition in the REST Proxy's v3", async () => {
+    const { cluster, ask, grow } = await late();
+    await grow([1, 2, 3]);
+    const path = `/compat/rest-proxy/v3/clusters/${cluster.broker(1).status().clusterId}/topics/t/records:batch`;
+    const answer = await ask(path, json("POST", { entries: [{ id: "a", partition_id: 1 }] }));
+    expect(await answer.json()).toMatchObject({ successes: [{ partition_id: 1 }] });
+  });
+
   test("takes a member's token that has a new partition", async () => {
     const { cluster, send, ask, grow, write } = await late();
     await grow([1, 2, 3]);
@@ -238,6 +285,6 @@ describe("a node whose metadata is late", () => {
   });
 });
 
-function json(method: string, body: object): RequestInit {
-  return { method, headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+function json(method: string, body: object, type = "application/json"): RequestInit {
+  return { method, headers: { "content-type": type }, body: JSON.stringify(body) };
 }

@@ -11,6 +11,7 @@
 // survives. No coordinator would send its marker, and committed readers would wait for ever.
 
 import { Buffer } from "node:buffer";
+import { catchUpWith } from "../late-metadata.ts";
 import type { Producer } from "../transactions.ts";
 import { unknownPartition } from "../unknown-names.ts";
 import { codes, refuse, type Code, type Refusal } from "../../errors.ts";
@@ -173,7 +174,7 @@ export class Attempt {
 
 async function check({ broker }: AtomicNeeds, condition: Condition): Promise<Refusal | null> {
   const { topic, partition, expectedOffset } = condition;
-  if (partition >= (broker.topics.named(topic)?.partitions ?? 0)) await broker.cluster.catchUp();
+  await catchUpWith(broker, [{ topic, partition }]);
   const bounds = await broker.records.currentBounds(topic, [partition], "linearizable");
   if ("ok" in bounds) return bounds;
   if (bounds.length === 0) return unknownPartition(topic, partition);

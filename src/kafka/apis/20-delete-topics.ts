@@ -1,6 +1,7 @@
 // Deletes topics, by name or by id.
 
-import { controllerErrorCode, errorCodes } from "../errors.ts";
+import { catchUpWith } from "../../broker/late-metadata.ts";
+import { controllerErrorCode, errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, int16, int32, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
@@ -38,6 +39,11 @@ export const deleteTopics = api({
             errorCode: errorCodes.invalidRequest,
             errorMessage: "Give either the topic's name or its id",
           };
+        const caughtUp = await catchUpWith(
+          call.services.broker,
+          given === null ? [{ topicId }] : [],
+        );
+        if (!caughtUp.ok) return { name: given, topicId, ...errorFields(caughtUp) };
         const name = given ?? call.services.topicName(topicId);
         if (name === null)
           return {

@@ -1,5 +1,6 @@
 // Moves the start of logs: what lies before it is deleted.
 
+import { catchUpWith } from "../../broker/late-metadata.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, int16, int32, int64, string } from "../../schema/field.ts";
@@ -26,6 +27,15 @@ export const deleteRecords = api({
   handle: async ({ topics }, call) => ({
     topics: await call.budget.each(topics, async ({ name, partitions }) => {
       const mayDelete = call.may("delete", { type: "topic", name });
+      // If that fails they are told as unknown, after which clients ask again.
+      if (mayDelete)
+        await catchUpWith(
+          call.services.broker,
+          await call.budget.map(partitions, (one) => ({
+            topic: name,
+            partition: one.partitionIndex,
+          })),
+        );
       return {
         name,
         partitions: await call.budget.each(partitions, async ({ partitionIndex, offset }) => {

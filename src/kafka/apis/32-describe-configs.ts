@@ -1,5 +1,6 @@
 // Configs of topics, groups and nodes, with where each value comes from.
 
+import { catchUpWith } from "../../broker/late-metadata.ts";
 import { theCluster } from "../../authorize.ts";
 import { brokerConfigs } from "../broker-configs.ts";
 import { describedConfig, resourceType, type DescribedConfig } from "../configs.ts";
@@ -91,14 +92,16 @@ export const describeConfigs = api({
   },
 });
 
-function configsOf(
+async function configsOf(
   type: number,
   name: string,
   call: Call,
-): readonly DescribedConfig[] | { readonly error: number; readonly detail: string } {
+): Promise<readonly DescribedConfig[] | { readonly error: number; readonly detail: string }> {
   if (type === resourceType.topic) {
     if (!call.may("describe_configs", { type: "topic", name }))
       return { error: errorCodes.topicAuthorizationFailed, detail: `Cannot describe ${name}` };
+    // Without a controller it is answered from what this node has, as in Kafka.
+    await catchUpWith(call.services.broker, [{ topic: name }]);
     const topic = call.services.broker.topics.describe(name);
     if ("ok" in topic) return { error: errorCode(topic), detail: topic.detail };
     return topic.configs.map(describedConfig);

@@ -12,7 +12,7 @@ import { timestampOf } from "../../receipts.ts";
 import type { RecordInput } from "../../record-json.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { encodeRecords, usesSchemas } from "../../schema-write.ts";
-import { topicForWrite } from "../../topic-for-write.ts";
+import { topicForWrite, type Partitioned } from "../../topic-for-write.ts";
 
 export interface Written {
   readonly ok: true;
@@ -34,8 +34,8 @@ export function newRecord(parts: RecordParts): RecordInput {
 }
 
 /** The call's topic. It is created if the node's settings and the caller's rights allow. Throws a Fault. */
-export async function writableTopic(http: RouteContext): Promise<TopicView> {
-  return granted(await topicForWrite(http));
+export async function writableTopic(http: RouteContext, records?: Partitioned): Promise<TopicView> {
+  return granted(await topicForWrite(http, records));
 }
 
 /** Encodes the records if the topic has schemas. Throws a Fault for the first that it cannot take. */

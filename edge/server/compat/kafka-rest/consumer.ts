@@ -5,6 +5,7 @@
 // Left to others: the group's rules (the coordinator, through group-member.ts), keeping it (instances.ts).
 
 import { hash } from "node:crypto";
+import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import { ownerOf } from "../../../../src/authorize.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
 import { pause } from "../../../../src/world.ts";
@@ -153,12 +154,11 @@ export class Consumer {
 
   /** Without topics that are gone, or that the caller may not read any more. */
   async standingOf({ token, group, owner }: Instance): Promise<Standing> {
-    const { topics, cluster } = this.http.services.broker;
+    const { broker } = this.http.services;
     const { epoch, inHand } = readToken(token, { group, principal: owner })!;
-    if (inHand.some((one) => one.partition >= (topics.withId(one.topicId)?.partitions ?? 0)))
-      granted(await cluster.catchUp());
+    granted(await catchUpWith(broker, inHand));
     const held = inHand.flatMap((one) => {
-      const name = topics.withId(one.topicId)?.name;
+      const name = broker.topics.withId(one.topicId)?.name;
       const isRead = name !== undefined && this.http.may("read", { type: "topic", name });
       return isRead ? [{ ...one, topic: name }] : [];
     });

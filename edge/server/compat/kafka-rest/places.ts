@@ -1,5 +1,6 @@
 // Topics and partitions that a request names: that they are there, and offsets in them. Everything throws a Fault.
 
+import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import type { OffsetSpec, TopicDescription, TopicView } from "../../../../src/broker/broker.ts";
 import type { OfTopic } from "../../../../src/broker/groups.ts";
 import { Fault, faultOf, granted } from "../../../../src/errors.ts";
@@ -25,9 +26,9 @@ export async function topicNamed(
   name: string,
   partition = 0,
 ): Promise<TopicView> {
-  const { topics, cluster } = http.services.broker;
-  if (partition >= (topics.named(name)?.partitions ?? 0)) granted(await cluster.catchUp());
-  const view = topics.named(name);
+  const { broker } = http.services;
+  granted(await catchUpWith(broker, [{ topic: name, partition }]));
+  const view = broker.topics.named(name);
   if (view !== null) return view;
   throw new Fault("unknown_topic_or_partition", `Topic ${clipped(name)} not found`);
 }
@@ -41,7 +42,7 @@ export async function known<T extends Place>(
   granted(http.forbiddenTopics(action, new Set(places.map(({ topic }) => topic))) ?? {});
   const found = [];
   for (const one of places) {
-    const view = await topicNamed(http, one.topic, Math.max(0, one.partition));
+    const view = await topicNamed(http, one.topic, one.partition);
     if (one.partition < 0 || one.partition >= view.partitions)
       throw faultOf(unknownPartition(one.topic, one.partition, view));
     found.push({ ...one, topicId: view.topicId });

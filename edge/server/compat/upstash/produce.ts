@@ -86,7 +86,7 @@ async function produce(http: RouteContext, messages: readonly Message[]) {
   const writes = [];
   for (const call of calls) {
     const records = byTopic.get(call.topic)!.map(({ record }) => record);
-    const view = await writableTopic(call);
+    const view = await writableTopic(call, records);
     await admit(call, view, records);
     writes.push({ call, view, records });
   }

@@ -41,7 +41,10 @@ async function produce({ http, params }: RestCall) {
     newRecord({ key: key && bytesOf(key, format), value: value && bytesOf(value, format) }),
   );
   const schemas = recordParts.flatMap((part) => wantedSchema(request, { part, format }) ?? []);
-  const view = await writableTopic(http);
+  const named = sent.map((one) => ({
+    partition: Number(params["partition"] ?? one.partition ?? -1),
+  }));
+  const view = await writableTopic(http, named);
   for (const [at, record] of records.entries()) {
     const partition = params["partition"] ?? sent[at].partition;
     if (partition !== undefined) record.partition = partitionIn(view, partition);

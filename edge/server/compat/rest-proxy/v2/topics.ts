@@ -43,15 +43,19 @@ async function listPartitions({ http }: RestCall) {
 }
 
 async function getPartition({ http, params }: RestCall) {
-  const partition = partitionIn(await topicNamed(http, http.topic), params["partition"]);
+  const partition = await partitionNamed(http, params["partition"]);
   return reply(http, partitionJson((await partitionsOf(http))[partition]));
 }
 
 async function getOffsets({ http, params }: RestCall) {
-  const partition = partitionIn(await topicNamed(http, http.topic), params["partition"]);
+  const partition = await partitionNamed(http, params["partition"]);
   const { records } = http.services.broker;
   const [bounds] = granted(await records.currentBounds(http.topic, [partition]));
   return reply(http, { beginning_offset: bounds.logStartOffset, end_offset: bounds.highWatermark });
+}
+
+async function partitionNamed(http: RouteContext, given: string): Promise<number> {
+  return partitionIn(await topicNamed(http, http.topic, Number(given) || 0), given);
 }
 
 async function partitionsOf(http: RouteContext): Promise<readonly PartitionDescription[]> {

@@ -36,6 +36,7 @@ async function partitionsOf(http: RouteContext): Promise<readonly Partition[]> {
 }
 
 async function partitionOf({ http, params }: RestCall): Promise<Partition> {
+  await topicNamed(http, http.topic, Number(params["partition"]) || 0);
   const partitions = await partitionsOf(http);
   const named = partitions.find(({ partition }) => String(partition) === params["partition"]);
   if (named !== undefined) return named;

@@ -86,9 +86,14 @@ export class RecordWriter {
    *  written to the topic. */
   async write(sent: readonly (() => unknown)[]): Promise<Report[]> {
     const http = this.#http;
-    const view = await writableTopic(http);
+    const read = sent.map(readOrFailure);
+    const named = read.flatMap((one) =>
+      "error_code" in one ? [] : { partition: one.partition_id ?? -1 },
+    );
+    const view = await writableTopic(http, named);
     const prepared: (Prepared | Report)[] = [];
-    for (const parse of sent) prepared.push(await this.#prepare(view, parse).catch(failureOf));
+    for (const one of read)
+      prepared.push("error_code" in one ? one : await this.#prepare(view, one).catch(failureOf));
     const records = prepared.flatMap((one) => ("record" in one ? [one.record] : []));
     const outcomes = (await append(http, view, records)).values();
     const { clusterId } = http.services.broker.status();
@@ -113,8 +118,7 @@ export class RecordWriter {
     });
   }
 
-  async #prepare(view: TopicView, parse: () => unknown): Promise<Prepared> {
-    const sent = readRecord(parse(), "A record");
+  async #prepare(view: TopicView, sent: ReturnType<typeof readRecord>): Promise<Prepared> {
     const headers = (sent.headers ?? []).map(({ name, value }) => {
       const bytes = value === undefined ? null : bytesOfBase64(value, "A header's value");
       return [required(name, "A header's name"), bytes] as const;
@@ -162,6 +166,14 @@ export class RecordWriter {
     if (this.#schemas.size === schemasMax) this.#schemas.clear();
     this.#schemas.set(key, schema);
     return schema;
+  }
+}
+
+function readOrFailure(parse: () => unknown): ReturnType<typeof readRecord> | Report {
+  try {
+    return readRecord(parse(), "A record");
+  } catch (thrown) {
+    return failureOf(thrown);
   }
 }
 
