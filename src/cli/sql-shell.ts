@@ -4,8 +4,6 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import type { SqlSession } from "../../edge/client/sql-session.ts";
-import { SqlError } from "../sql/errors.ts";
-import { tokenize } from "../sql/lexer.ts";
 import { Failure } from "./failure.ts";
 import { SqlPrompt, type Tty } from "./sql-prompt.ts";
 import type { Terminal } from "./terminal.ts";
@@ -66,14 +64,12 @@ export async function runShell(
   }
 }
 
-/** It ends with a semicolon that is in no string or comment. What the lexer refuses for another reason, the node explains. */
-export function isWhole(text: string): boolean {
-  try {
-    return tokenize(text).at(-2)?.raw === ";";
-  } catch (thrown) {
-    if (!(thrown instanceof SqlError)) throw thrown;
-    return /;\s*$/.test(text) && (text.match(/'/g) ?? []).length % 2 === 0;
-  }
+/** A closed comment; or, captured, an open one, text in quotes, or any other character. */
+const piece = /--[^\r\n]*|\/\*.*?\*\/|(\/\*.*|'[^']*'?|"[^"]*"?|`[^`]*`?|\S)/gs;
+
+/** It ends with a semicolon that is in no string or comment. The lexer cannot tell: it stops at the first mistake. */
+function isWhole(text: string): boolean {
+  return [...text.matchAll(piece)].findLast(([, code]) => code)?.[0] === ";";
 }
 
 /** As readline wants them: the words that the last one may become, in its case, and that word. */

@@ -50,3 +50,15 @@ test("Ctrl-D ends a query and the shell", async () => {
   const lines = await screenAfter("SELECT 1 EMIT CHANGES;\r", "\x04");
   expect(lines).toEqual(["sql> SELECT 1 EMIT CHANGES;", "ran"]);
 });
+
+test.each([
+  "/* to start over:\rDROP VIEW v;\rDROP STREAM s DELETE TOPIC;\r*/ SHOW TOPICS;",
+  "SELECT # /*\rDROP VIEW v;\r*/ FROM s;",
+  "-- don't\rSELECT 'it''s;\r' FROM s;",
+  'SELECT "a;\r", `b;\r` FROM s;',
+  "SHOW TOPICS; /*/\r*/ -- that's all",
+  "SELECT '/*', '--' FROM s -- no end;\r;",
+])("a semicolon in a comment or in quotes ends nothing: %j", async (text) => {
+  const lines = await screenAfter(`${text}\rexit\r`);
+  expect(lines.slice(text.split("\r").length)).toEqual(["ran", "sql> exit"]);
+});
