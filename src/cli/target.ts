@@ -9,6 +9,7 @@
 import { existsSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
 import { isLoopback } from "../address.ts";
+import { lockFile } from "../journal/lock-file.ts";
 import { authorityFile } from "../node/data-folder.ts";
 import type { Options } from "../options/table.ts";
 import type { Invocation } from "./commands.ts";
@@ -22,7 +23,7 @@ export async function withTarget({ options, origins, terminal }: Invocation): Pr
   const isFlag = (name: "data" | "url") => origins.get(name)?.at(-1)?.origin === `--${name}`;
   const isChosen = isFlag("data") && !isFlag("url");
   // Any other node may belong to another cluster.
-  if (isChosen && found === "")
+  if (isChosen && (found === "" || !(await isHeld(options.data))))
     throw new Failure(
       `No node runs on ${options.data}, or you may not read that folder. With --nodes, name one node's folder, such as DIR/1. Or give --url URL`,
     );
@@ -44,4 +45,12 @@ function isOfThisMachine(url: string): boolean {
   if (host === undefined) return false;
   if (isLoopback(host) || host === hostname()) return true;
   return Object.values(networkInterfaces()).some((all) => all?.some((one) => one.address === host));
+}
+
+/** A killed node leaves its URL in the folder, and another node may have that port by now. */
+async function isHeld(data: string): Promise<boolean> {
+  if (!existsSync(lockFile(data))) return false;
+  const shared = (await import("../journal/folder-lock.ts")).shareFolder(data);
+  if ("release" in shared) shared.release();
+  return "heldBy" in shared;
 }

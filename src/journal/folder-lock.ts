@@ -60,11 +60,12 @@ export class FolderLock {
 }
 
 /** Takes the lock, or returns who holds it (null: nobody said). Makes the folder. Throws Fault storage_failed when the
- *  folder cannot be made or written. */
-export function lockFolder(dir: string): { readonly lock: FolderLock } | Held {
+ *  folder cannot be made or written. Blocks for up to `waitMs` while another holds it. */
+export function lockFolder(dir: string, waitMs = 0): { readonly lock: FolderLock } | Held {
   makeFolder(dir);
   // A journal file would need room, and a node must start on a full disk.
-  const taken = take(dir, "rw", "PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE");
+  const sql = `PRAGMA busy_timeout=${waitMs}; PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE`;
+  const taken = take(dir, "rw", sql);
   return "heldBy" in taken ? taken : { lock: new FolderLock(dir, taken) };
 }
 
@@ -79,7 +80,7 @@ export function shareFolder(dir: string): { readonly release: () => void } | Hel
 function take(dir: string, mode: "ro" | "rw", sql: string): Connection | Held {
   const connection = openSqlite(lockFile(dir), mode);
   try {
-    // Who comes second is told at once.
+    // Who comes second is told at once, unless `sql` says otherwise.
     connection.exec("PRAGMA busy_timeout=0");
     connection.exec(sql);
     return connection;

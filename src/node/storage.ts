@@ -92,7 +92,8 @@ export async function openStorage(
   let lock: FolderLock | null = null;
   try {
     const { lockFolder } = await import("../journal/folder-lock.ts");
-    const locked = lockFolder(dir);
+    // A command with --data holds the lock for a moment, to see whether a node runs.
+    const locked = lockFolder(dir, 250);
     if ("lock" in locked) {
       lock = locked.lock;
       lock.announce({ pid: process.pid, url: "", startedAt: world.now() });

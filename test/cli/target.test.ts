@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { withTarget } from "../../src/cli/target.ts";
+import { lockFolder, type FolderLock } from "../../src/journal/folder-lock.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "./memory-terminal.ts";
 
@@ -36,8 +37,13 @@ test("--data never sends a command to another cluster, unless --url does", async
     runLine(`${line} --data ${data}`, { env: { RIVULET_URL: other.url } });
 
   expect((await run("topics delete orders")).err).toContain(`No node runs on ${data}`);
-  writeFileSync(join(data, "lock.json"), JSON.stringify({ url: meant.url }));
+  const { lock } = lockFolder(data) as { lock: FolderLock };
+  lock.announce({ url: meant.url, pid: process.pid, startedAt: 0 });
   expect((await run("topics delete orders")).code).toBe(0);
+  lock.release();
+  // What a killed node leaves behind. Another one has its port now.
+  lock.announce({ url: other.url, pid: process.pid, startedAt: 0 });
+  expect((await run("topics delete orders")).err).toContain(`No node runs on ${data}`);
   expect((await run(`topics list --url ${meant.url}`)).out).toBe("");
   expect((await run(`topics list --url ${other.url}`)).out).toContain("orders");
 });
