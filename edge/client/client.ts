@@ -240,16 +240,15 @@ export class Client {
     return pageOf(answer) as BackwardPage;
   }
 
-  /** One record's value as it is stored; null: a tombstone. One attempt; rejects with `record_not_found` or `offset_out_of_range`. */
+  /** One record's value as it is stored; null: a tombstone. Rejects with `record_not_found` or `offset_out_of_range`. */
   async readValue(
     topic: string,
     { partition, offset, signal }: Pick<Receipt, "partition" | "offset"> & CallOptions,
   ): Promise<Uint8Array | null> {
     const ask = readAsk(topic, { signal, from: { offset }, partitions: [partition] });
     ask.query?.set("as", "raw");
-    const answer = await this.#transport.open(ask);
-    const bytes = await answer.response.arrayBuffer().finally(() => answer.close());
-    return answer.response.status === 204 ? null : new Uint8Array(bytes);
+    const { status, bytes } = await this.#transport.request({ ...ask, raw: true });
+    return status === 204 ? null : bytes!;
   }
 
   /** @internal JSON to a route that has no method here. Unlike fetch() it leaves a node that hangs, and rejects with refusals. */

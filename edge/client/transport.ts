@@ -51,6 +51,8 @@ export interface Ask {
   readonly topics?: readonly string[];
   /** How long the node may wait before it answers, ms. */
   readonly waitMs?: number;
+  /** Its answer is bytes, not JSON. */
+  readonly raw?: boolean;
   /** An answer below 400 that is a failure all the same. */
   readonly judge?: (answer: Answer) => RivuletError | null;
 }
@@ -59,6 +61,8 @@ export interface Answer {
   readonly status: number;
   readonly headers: Headers;
   readonly json: unknown;
+  /** Only of a raw ask. */
+  readonly bytes?: Uint8Array;
 }
 
 /** An answer whose body is read piece by piece; close() ends it. */
@@ -141,7 +145,7 @@ export class Transport {
     const attempt = this.#begin(ask, node);
     try {
       const response = await this.#fetch(ask, node, attempt.signal);
-      if (response.status >= 400) await answerOf(response); // it throws what the answer tells
+      if (response.status >= 400) await answerOf(response, ask); // it throws what the answer tells
       attempt.disarm();
       return { response, close: () => attempt.close() };
     } catch (thrown) {
@@ -204,7 +208,7 @@ export class Transport {
   async #whole(ask: Ask, node: Node, attempt: Attempt): Promise<Answer> {
     this.#underWay++;
     try {
-      const answer = await answerOf(await this.#fetch(ask, node, attempt.signal));
+      const answer = await answerOf(await this.#fetch(ask, node, attempt.signal), ask);
       const judged = ask.judge?.(answer);
       if (judged) throw judged;
       return answer;
@@ -333,8 +337,10 @@ export function get(path: string, signal?: AbortSignal, query?: URLSearchParams)
 const isLong = ({ body }: Ask): boolean => (body?.length ?? 0) > 65_536;
 
 /** Reads the body. Throws the error that it tells. */
-async function answerOf(response: Response): Promise<Answer> {
+async function answerOf(response: Response, { raw }: Ask): Promise<Answer> {
   const { status, headers } = response;
+  if (raw && response.ok)
+    return { status, headers, json: null, bytes: new Uint8Array(await response.arrayBuffer()) };
   const text = await response.text();
   const json = parsed(text);
   if (status >= 400) throw errorOfAnswer({ status, headers, json });
