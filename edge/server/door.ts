@@ -508,7 +508,9 @@ function answerUnrouted(services: Services, context: RequestContext): HttpAnswer
 function meant({ path, request: { method } }: RequestContext): string | null {
   if (path.length > 300) return null;
   const bare = path.replaceAll(/\/(?=\/|$)/g, "");
-  const near = [bare, `${bare}/records`, `/v1${bare}`, `/v1${bare}/records`].find((candidate) =>
+  // Else a topic named "records" would be offered for a PUT, or for a DELETE.
+  const longer = method === "GET" || method === "POST" ? `${bare}/records` : bare;
+  const near = [bare, longer, `/v1${bare}`, `/v1${longer}`].find((candidate) =>
     routes.some((route) => route.method === method && matches(route, candidate)),
   );
   return near === undefined ? null : `did you mean ${method} ${near}?`;

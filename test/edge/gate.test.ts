@@ -249,6 +249,13 @@ describe("routes", () => {
     expect(json.detail).toEndWith(`; did you mean ${meant}?`);
   });
 
+  test.each(["DELETE /v1/topics/", "DELETE /v1/groups", "DELETE /v1/topics/t/partitions/0"])(
+    "%s is not told to delete something else",
+    async (line) => {
+      expect((await (await open()).ask(line)).json.detail).not.toContain("did you mean");
+    },
+  );
+
   test("a path or method that is none is 404 or 405 with Allow", async () => {
     const door = await open();
     expect((await door.ask("GET /v1/nothing")).status).toBe(404);
