@@ -96,3 +96,12 @@ test("an Enter that is held while a stranger's link opens a form does not send i
   await keyboard.press("Enter");
   await tab.sees(".window .value", ["meant", "pay"]);
 });
+
+test("a long topic name leaves room for the other columns on a phone", async () => {
+  await using broker = await startBroker();
+  await broker.send("company.division.orders.enriched.by-customer", [{ value: "x" }]);
+  await using tab = await visit(broker, "topics", { viewport: { width: 375, height: 700 } });
+  await tab.sees("tbody", "no group");
+  await tab.page.evaluate(() => document.fonts.ready);
+  expect(await tab.page.locator(".page").evaluate(({ scrollWidth }) => scrollWidth)).toBe(375);
+});
