@@ -13,6 +13,7 @@ import {
   type TopicView,
 } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { parseIsoTime } from "../../src/iso-time.ts";
 import { limits } from "../../src/limits.ts";
 import { decodeSchema, fieldsSchema } from "../contract/basic-schemas.ts";
 import { isolationSchema } from "../contract/isolation.ts";
@@ -219,10 +220,10 @@ export function parseTime(text: string): number | null {
   }
   if (!rfc3339.test(text)) return null;
   // The "+" of a time zone arrives as a space where it was not percent-encoded.
-  const value = Date.parse(
+  const value = parseIsoTime(
     `${text.slice(0, 10)}T${text.slice(11).replace(" ", "+").toUpperCase()}`,
   );
-  return Number.isNaN(value) || value < 0 ? null : value;
+  return value === null || value < 0 ? null : value;
 }
 
 /** 416 with both ends of the log: as the refusal tells them (another node may have refused), else as this node knows.

@@ -8,6 +8,7 @@ import { summaryOf, type SavedDefinition } from "../backup/manifest.ts";
 import { inLanes } from "../backup/tries.ts";
 import { findBackup, numbersIn, prune, verify } from "../backup/upkeep.ts";
 import { Fault } from "../errors.ts";
+import { parseIsoTime } from "../iso-time.ts";
 import { systemWorld as world } from "../world.ts";
 import { unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -177,8 +178,8 @@ export function untilOf({ options: { backupUntil: until } }: Invocation): number
   if (until === null) return null;
   const ago = /^(\d{1,6})([smhd])$/.exec(until);
   if (ago !== null) return world.now() - Number(ago[1]) * unitsMs[ago[2]];
-  const at = /^\d{4}-\d\d-\d\dT.*(?:Z|[+-]\d\d:\d\d)$/.test(until) ? Date.parse(until) : Number.NaN;
-  if (!Number.isNaN(at)) return at;
+  const at = /^\d{4}-\d\d-\d\dT.*(?:Z|[+-]\d\d:\d\d)$/.test(until) ? parseIsoTime(until) : null;
+  if (at !== null) return at;
   throw new WrongUsage(
     `--until must be like 2026-03-01T14:00:00Z, or 1d for a day ago, got "${until}"`,
   );

@@ -19,6 +19,7 @@ import { errorOfProblem, isProblem } from "../../edge/client/errors.ts";
 import { queryOf } from "../../edge/client/query.ts";
 import { decoding, type ReadOptions } from "../../edge/client/reading.ts";
 import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
+import { parseIsoTime } from "../iso-time.ts";
 import { systemWorld } from "../world.ts";
 import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -407,8 +408,8 @@ function startOf(
 function positionOf(from: string): Start {
   if (from === "earliest" || from === "latest") return from;
   if (/^\d{1,16}$/.test(from)) return { offset: Number(from) };
-  if (/^\d{4}-\d\d-\d\d/.test(from) && !Number.isNaN(Date.parse(from)))
-    return { timestamp: Date.parse(from) };
+  const timestamp = parseIsoTime(from);
+  if (timestamp !== null) return { timestamp };
   throw new WrongUsage(
     `--from must be earliest, latest, an offset or a time such as 2026-01-31T12:00:00Z, got "${from}"`,
   );

@@ -1,5 +1,6 @@
 // rivulet groups: list, describe, reset, delete.
 
+import { parseIsoTime } from "../iso-time.ts";
 import type { Invocation } from "./commands.ts";
 import { Client, isObject, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
@@ -153,8 +154,7 @@ function targetOf(to: string): unknown {
   if (to === "earliest" || to === "latest") return to;
   if (/^[+-]\d{1,15}$/.test(to)) return { shiftBy: Number(to) };
   if (/^\d{1,15}$/.test(to)) return { offset: Number(to) };
-  if (/^\d{4}-\d\d-\d\d/.test(to) && !Number.isNaN(Date.parse(to)))
-    return { timestamp: new Date(to).toISOString() };
+  if (parseIsoTime(to) !== null) return { timestamp: new Date(to).toISOString() };
   throw new WrongUsage(
     `--to must be earliest, latest, an offset, +N, -N or a time such as 2026-01-31T12:00:00Z, got "${to}"`,
   );

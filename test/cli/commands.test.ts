@@ -387,6 +387,7 @@ describe("groups", () => {
     expect((await run(`${reset} latest`)).code).toBe(0);
     const { out } = await run(`groups describe ${group} --json`);
     expect(JSON.parse(out)).toMatchObject({ lag: 0, members: [] });
+    expect((await run(`${reset} 2026-02-31`)).err).toContain("--to must be earliest");
     expect((await run(`${reset} newest`)).err).toContain("--to must be earliest");
     expect((await run(`${reset} 4 --dry-run`)).err).toContain("its log ends at 3");
     expect((await run(`groups delete ${group} --topic typo`)).err).toContain("nothing was deleted");

@@ -1,5 +1,6 @@
 // RFC 3339 texts, which JSON.stringify makes of a Date, as the numbers of Avro's date and timestamps.
 
+import { parseIsoTime } from "../../iso-time.ts";
 import type { AvroType } from "./schema.ts";
 
 const nanosByUnit = new Map([
@@ -22,10 +23,8 @@ export function timeOf(type: AvroType, value: unknown): bigint | null {
   const unit = timeUnitOf(type);
   const parts = typeof value === "string" ? form.exec(value) : null;
   if (unit === undefined || parts === null) return null;
-  const day = parts[1];
-  const ms = Date.parse(day + (parts.at(2) ?? "") + (parts.at(4) ?? ""));
-  // Date.parse takes the 30th of February.
-  if (Number.isNaN(ms) || !new Date(day).toISOString().startsWith(day)) return null;
+  const ms = parseIsoTime(parts[1] + (parts.at(2) ?? "") + (parts.at(4) ?? ""));
+  if (ms === null) return null;
   const nanos = BigInt(ms) * 1_000_000n + BigInt((parts.at(3) ?? "").padEnd(9, "0"));
   return nanos % unit === 0n ? nanos / unit : null;
 }

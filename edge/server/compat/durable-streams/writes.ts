@@ -12,6 +12,7 @@ import {
 import { invalid, Rejection } from "../../../../src/durable-streams/rejection.ts";
 import type { Outcome } from "../../../../src/durable-streams/stream-log.ts";
 import { granted } from "../../../../src/errors.ts";
+import { parseIsoTime } from "../../../../src/iso-time.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { reachedAt } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
@@ -153,7 +154,7 @@ function expiryOf(http: RouteContext): Pick<Wish, "ttlSeconds" | "expiresAt"> {
     throw invalid("Stream-TTL and Stream-Expires-At cannot both be given");
   if ((ttlSeconds ?? 0) > ttlSecondsMax)
     throw invalid(`Stream-TTL may be ${ttlSecondsMax} at most`);
-  if (expiresAt !== null && (!rfc3339.test(expiresAt) || Number.isNaN(Date.parse(expiresAt))))
+  if (expiresAt !== null && (!rfc3339.test(expiresAt) || parseIsoTime(expiresAt) === null))
     throw invalid(`Stream-Expires-At must be a time as in RFC 3339, got "${expiresAt}"`);
   return { ttlSeconds, expiresAt };
 }
