@@ -54,17 +54,18 @@ export function range(
   const shares = new Map(
     subscribers.map(({ memberId }) => [memberId, new Map<string, number[]>()]),
   );
-  const members = inOrder(subscribers);
+  const members = inOrder(subscribers).map((subscriber, rank) => ({ subscriber, rank }));
+  const wanted = wantedBy(members, sizes);
+  for (const takers of new Set(wanted.values())) takers.sort((a, b) => a.rank - b.rank);
   for (const [topicId, size] of sizes) {
-    const takers = members.filter(({ topics }) => topics.has(topicId));
+    const takers = wanted.get(topicId)?.slice(0, size) ?? [];
     let from = 0;
-    takers.forEach(({ memberId }, place) => {
+    takers.forEach(({ subscriber: { memberId } }, place) => {
       const count = Math.floor(size / takers.length) + (place < size % takers.length ? 1 : 0);
-      if (count > 0)
-        shares.get(memberId)?.set(
-          topicId,
-          Array.from({ length: count }, (_, n) => from + n),
-        );
+      shares.get(memberId)?.set(
+        topicId,
+        Array.from({ length: count }, (_, n) => from + n),
+      );
       from += count;
     });
   }
@@ -105,15 +106,15 @@ export function uniform(
 }
 
 /** Who wants each topic that anybody wants. Topics with the same takers share one list. */
-function wantedBy(
-  loads: readonly Load[],
+function wantedBy<Taker extends Pick<Load, "subscriber">>(
+  loads: readonly Taker[],
   sizes: ReadonlyMap<string, number>,
-): ReadonlyMap<string, readonly Load[]> {
+): ReadonlyMap<string, Taker[]> {
   const kinds = [...Map.groupBy(loads, ({ subscriber }) => subscriber.topics).values()];
   const kindsByTopic = new Map(Array.from(sizes.keys(), (topicId) => [topicId, [] as number[]]));
   for (const [kind, [{ subscriber }]] of kinds.entries())
     for (const topicId of subscriber.topics) kindsByTopic.get(topicId)?.push(kind);
-  const wanted = new Map<string, readonly Load[]>();
+  const wanted = new Map<string, Taker[]>();
   for (const alike of Map.groupBy(kindsByTopic, ([, own]) => own.join()).values()) {
     const [[, own]] = alike;
     const takers = own.flatMap((kind) => kinds[kind]);

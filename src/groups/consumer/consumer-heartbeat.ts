@@ -71,9 +71,7 @@ export function consumerHeartbeat(
   const metadata = updated(before.metadata, request);
   const pattern = metadata.subscribedTopicRegex ?? "";
   const isNewPattern = pattern !== "" && pattern !== before.metadata.subscribedTopicRegex;
-  const fault =
-    (isNewPattern ? patternFault(group, pattern) : null) ??
-    sizeFault(turn, group, { groupId, memberId, metadata });
+  const fault = sizeFault(turn, group, { groupId, memberId, metadata });
   if (fault !== null) return fault;
   const after = advance(turn, { groupId, memberId }, { before, metadata, owned });
   if (isNewPattern) searchSoon(turn, groupId);
@@ -117,12 +115,11 @@ export function followTopics(turn: Turn, groupId: string): void {
 
 /** Why a group of classic members would not take who joins; null: it would. Writes nothing. */
 export function joinFault(turn: Turn, group: ConsumerState, request: Heartbeat): Refusal | null {
-  const { groupId, memberId, instanceId, pattern } = request;
+  const { groupId, memberId, instanceId } = request;
   const hasPlace = instanceId !== null && withInstance(group, instanceId) !== null;
   const metadata = updated(blankMember.metadata, request);
   return (
     (hasPlace ? null : noPlaceForMember(turn, request, group.members.size)) ??
-    (pattern ? patternFault(group, pattern) : null) ??
     sizeFault(turn, group, { groupId, memberId, metadata })
   );
 }
@@ -168,6 +165,7 @@ export function sizeFault(
   const after = { ...present, members: present.members.with([[memberId, member]]) };
   const pattern = metadata.subscribedTopicRegex;
   return (
+    patternFault(group, metadata) ??
     (pattern && !group.patterns.has(pattern) ? noRoomToSearch(turn) : null) ??
     tooMuchWanted(turn, { before: stored ?? blankConsumer, after })
   );

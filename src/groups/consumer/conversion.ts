@@ -40,6 +40,20 @@ const stockAssignors: ReadonlySet<string | null> = new Set([
   "cooperative-sticky",
 ]);
 
+/** Topics and partitions that the members of a group may list for it to be converted: a million took 0.75 s, at each try. */
+const listedMax = 120_000;
+
+/** Reads no further than the bound. */
+function listsTooMuch({ members }: ClassicGroup): boolean {
+  let listed = 0;
+  return members.values().some(({ assignment, protocols }) => {
+    const assigned = readAssignment(assignment)?.assignedPartitions ?? [];
+    const owned = readSubscription(protocols[0].metadata)?.ownedPartitions ?? [];
+    for (const { partitions } of [...assigned, ...owned]) listed += 1 + partitions.length;
+    return listed > listedMax;
+  });
+}
+
 /** The same members with what they have, in records of a consumer group. */
 export function convertToConsumer(
   turn: Turn,
@@ -47,6 +61,10 @@ export function convertToConsumer(
   request: RequestOf<"consumerHeartbeat">,
 ): Refusal | null {
   const { groupId, generation } = classic;
+  if (listsTooMuch(classic)) {
+    const detail = `Group ${groupId} lists over ${listedMax} partitions: stop its classic members before it changes its protocol`;
+    return refuse("group_max_size_reached", detail);
+  }
   const members = new Map<string, MemberState>();
   const pending = pendingRevocations(classic);
   for (const member of classic.members.values()) {

@@ -7,7 +7,7 @@
 import { refuse, type Refusal } from "../../errors.ts";
 import { compilePattern } from "../../name-pattern.ts";
 import { tooMuchWanted } from "../bounds.ts";
-import type { ConsumerState } from "../group-state.ts";
+import type { ConsumerState, MemberState } from "../group-state.ts";
 import type { GroupRecord } from "../record-types.ts";
 import type { Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh } from "./assignment.ts";
@@ -15,7 +15,8 @@ import { assignWhenDue, consumerState, refresh } from "./assignment.ts";
 /** States of a compiled pattern; each may be looked at for each character of a name. 500 take 70 ms for the worst of
  *  names (December 2026). */
 const patternSizeMax = 500;
-/** Different ones in one group: what each finds stands in the log. */
+/** Different ones in one group: what each finds stands in the log. One counts anew for each list of topics that is named
+ *  beside it, because an assignment walks over its finds for each. */
 const patternsMax = 50;
 /** States times characters that one slice looks at: some milliseconds. */
 const sliceSteps = 50_000;
@@ -33,14 +34,26 @@ export interface Search {
 }
 
 /** Why a group's member cannot have this pattern; null: it can. */
-export function patternFault(group: ConsumerState, pattern: string): Refusal | null {
-  const known = patternsOf(group);
-  if (known.has(pattern)) return null;
+export function patternFault(
+  group: ConsumerState,
+  wanted: MemberState["metadata"],
+): Refusal | null {
+  const pattern = wanted.subscribedTopicRegex;
+  if (!pattern) return null;
+  const keyOf = (of: typeof wanted) =>
+    JSON.stringify([of.subscribedTopicRegex, of.subscribedTopicNames]);
+  const known = new Set<string>();
+  for (const { metadata } of group.members.values())
+    if (metadata.subscribedTopicRegex) known.add(keyOf(metadata));
+  if (known.has(keyOf(wanted))) return null;
   const compiled = compilePattern(pattern, patternSizeMax);
   if (typeof compiled === "string")
     return refuse("invalid_regular_expression", `Cannot search for ${pattern}: ${compiled}`);
   if (known.size < patternsMax) return null;
-  return refuse("group_max_size_reached", `A group may have ${patternsMax} different patterns`);
+  return refuse(
+    "group_max_size_reached",
+    `A group may have ${patternsMax} different subscriptions by pattern`,
+  );
 }
 
 /** Looks for the topics of a group's patterns, soon. A search under way ends first: topics may change faster than it runs. */
