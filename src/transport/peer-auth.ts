@@ -140,7 +140,7 @@ export class PeerAuth {
     if (this.#tls === null) return null;
     const chain = trustedLeaf(certificate, this.#tls.ca, this.#now());
     if (typeof chain === "string") return unproven(chain);
-    return verified(message, chain.publicKey, proof.signature)
+    return verified(message, chain, proof.signature)
       ? null
       : unproven("the certificate is not its own: its signature does not verify");
   }
@@ -164,12 +164,15 @@ export class PeerAuth {
 
 /** The leaf of a chain (PEM) that ends at an authority of `ca` and is valid at `now` (ms), or what is wrong. */
 export function trustedLeaf(pem: string, ca: string, now: number): X509Certificate | string {
-  let chain: X509Certificate[];
   try {
-    chain = certificatesIn(pem);
+    return leafOf(certificatesIn(pem), ca, now);
   } catch {
+    // Keys and names are decoded only when they are used, so any step may throw.
     return "it must show a certificate, got something else";
   }
+}
+
+function leafOf(chain: X509Certificate[], ca: string, now: number): X509Certificate | string {
   if (chain.length === 0) return "it must show a certificate, got none";
   const [leaf] = chain;
   const authorities = certificatesIn(ca);
@@ -211,8 +214,9 @@ function keyIn({ label, transcript, proof: { node } }: Shown): string | null {
   return isSignedBy(key, { message: messageOf(label, transcript), signature }) ? key : null;
 }
 
-function verified(message: Uint8Array, key: KeyObject, signature: Uint8Array): boolean {
+function verified(message: Uint8Array, signer: X509Certificate, signature: Uint8Array): boolean {
   try {
+    const key = signer.publicKey;
     return verify(digestOf(key), message, key, signature);
   } catch {
     return false;
