@@ -44,6 +44,9 @@ export interface StreamRecord {
 
 const none: readonly RecordHeader[] = [];
 const stateEvery = 256;
+/** The most that write() makes, with every character escaped. A forged header may have 16 MiB. */
+const rowCharsMax = 6 * streamLimits.textCharsMax + 64;
+const stateCharsMax = rowCharsMax * (streamLimits.producersMax + 1);
 
 /** From here to `end` lies a record with the whole state, unless other doors wrote there. */
 export const newestStateFrom = (end: number): number =>
@@ -123,10 +126,10 @@ export class Head {
     const marks = new Map(
       headers.map(([name, bytes]) => [name, bytes && decodeUtf8Lenient(bytes)]),
     );
-    const producer = producerOf(parsed(marks.get("stream-producer")));
+    const producer = producerOf(parsed(marks.get("stream-producer"), rowCharsMax));
     if (producer !== null) this.#remember(producer);
     this.#seq = marks.get("stream-seq")?.slice(0, streamLimits.textCharsMax) ?? this.#seq;
-    const state = parsed(marks.get("stream-writers"));
+    const state = parsed(marks.get("stream-writers"), stateCharsMax);
     if (Array.isArray(state)) this.#restore(state);
     if (marks.get("stream-closed") === "true")
       this.#closing = { tail: value === null ? offset : offset + 1, by: producer };
@@ -167,9 +170,9 @@ function producerOf(row: unknown): Producer | null {
   return typeof epoch === "number" && typeof seq === "number" ? { id, epoch, seq } : null;
 }
 
-function parsed(text: string | null | undefined): unknown {
+function parsed(text: string | null | undefined, charsMax: number): unknown {
   try {
-    return text ? parseKnownNames(text) : null;
+    return text && text.length <= charsMax ? parseKnownNames(text) : null;
   } catch {
     return null;
   }

@@ -8,6 +8,7 @@ import { contentJson, contentReaders, guidOf, type Version } from "./content.ts"
 import { readMetadata, readRuleSet } from "./data-contract.ts";
 import { RegistryError } from "./errors.ts";
 import { flag, int32, members, objectOf, oneOf, text } from "./json-fields.ts";
+import { registryLimits } from "./limits.ts";
 import { contextOf, qualify } from "./subject-names.ts";
 
 export const readConfig = objectOf({
@@ -126,6 +127,8 @@ type Json = ReturnType<typeof members>;
 function recordOf(key: Json, value: Json | null): RegistryRecord | null {
   const { keytype } = key;
   const subject = qualify(text(key.subject ?? "", "subject"));
+  // The index repeats the context for each of a schema's references.
+  if (contextOf(subject).length > registryLimits.subjectCharsMax) return null;
   switch (keytype) {
     case "SCHEMA": {
       const version = int32(key.version, "version");

@@ -101,3 +101,10 @@ test.each([
 ])("a webhook at %s, allowing %p, is taken: %p", (url, allowed, isTaken) => {
   expect(webhookFault(url, allowed) === null).toBe(isTaken);
 });
+
+test("a state that is longer than any true one is not parsed", () => {
+  const head = Head.from(256);
+  const forged = Buffer.from(`[${"{},".repeat(600_000)}1]`);
+  head.fold(256, { value: null, headers: [["stream-writers", forged]] });
+  expect(head.isWhole).toBe(false);
+});

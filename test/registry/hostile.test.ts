@@ -83,3 +83,13 @@ test("a subject and the registry fill up; what they have is still answered, and 
   for (const permanent of [false, true]) await at(`DELETE /subjects/one?permanent=${permanent}`);
   expect(await register("one", "c")).toBeUndefined();
 });
+
+test("another writer's record with an overlong context is passed over", () => {
+  const state = new RegistryState();
+  for (const subject of [":.eu:a", `:.${"x".repeat(2_000)}:a`])
+    state.apply({
+      key: JSON.stringify({ keytype: "SCHEMA", subject, version: 1 }),
+      value: '{"id":1}',
+    });
+  expect(state.subjects()).toEqual([":.eu:a"]);
+});
