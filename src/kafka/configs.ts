@@ -1,5 +1,6 @@
 // Configs as Kafka's protocol tells and changes them: numbers for types and sources, lists that grow and shrink.
 
+import { setMember } from "../bytes/numeric-names.ts";
 import { theCluster } from "../authorize.ts";
 import type { ConfigEntry, TopicDescription } from "../broker/broker.ts";
 import { itemsOf } from "../cluster/config-values.ts";
@@ -91,7 +92,7 @@ export function changesOf(
     if (configOperation === operation.delete) changes[name] = null;
     else if (value === null)
       return { errorCode: errorCodes.invalidRequest, errorMessage: `${name} needs a value` };
-    else if (configOperation === operation.set) changes[name] = value;
+    else if (configOperation === operation.set) setMember(changes, name, value);
     else {
       if (topicConfigByName.get(name)?.type !== "list")
         return { errorCode: errorCodes.invalidConfig, errorMessage: `${name} is no list` };

@@ -288,7 +288,19 @@ export const fileLinesMax = 600;
 
 /** Every fault of one file, "path: what is wrong". */
 export function faultsOf(file: SourceFile): string[] {
-  const rules = [direction, head, length, name, outward, ownFiles, types, words, seeds, places];
+  const rules = [
+    direction,
+    head,
+    length,
+    name,
+    outward,
+    ownFiles,
+    json,
+    types,
+    words,
+    seeds,
+    places,
+  ];
   return rules.flatMap((rule) => rule(file)).map((fault) => `${file.path}: ${fault}`);
 }
 
@@ -383,6 +395,18 @@ export function ownFiles(file: SourceFile): string[] {
   return [...withoutComments(file.text).matchAll(banned)].map(
     ([, word]) => `uses ${word}: the program's own files come from src/program-files.ts`,
   );
+}
+
+const doors = /^(edge\/(server|http)|src\/(kafka|security|transport|sockets|sql\/server))\//;
+/** These parse a single string, or what the node itself wrote. */
+const parseOwnJson =
+  /^edge\/server\/(json-reader|node-routes|console|ksql\/queries|compat\/kafka-rest\/(json-body|instances))\.ts$/;
+
+export function json({ path, text }: SourceFile): string[] {
+  if (!doors.test(path) || parseOwnJson.test(path)) return [];
+  return withoutComments(text).includes("JSON.parse")
+    ? ["uses JSON.parse: a caller's JSON is read by src/bytes/numeric-names.ts"]
+    : [];
 }
 
 export function types(file: SourceFile): string[] {

@@ -61,6 +61,7 @@ describe("the dependencies", () => {
 
 describe("a planted fault is found:", () => {
   const planted: readonly (SourceFile & { readonly finds: string })[] = [
+    fault("edge/server/x.ts", "JSON.parse(body);", "uses JSON.parse"),
     fault("raft/x.ts", 'import { a } from "../src/assert.ts";', "raft must not import from ."),
     fault("src/bytes/x.ts", 'import "../journal/disk.ts";', "must not import from src/journal"),
     fault("src/journal/x.ts", 'void import("../broker/x.ts");', "must not import from src/broker"),

@@ -1,5 +1,6 @@
 // Replaces all configs of a topic: the older way, in which what is not named goes back to its default.
 
+import { objectFrom } from "../../bytes/numeric-names.ts";
 import type { TopicDescription } from "../../broker/broker.ts";
 import type { Refusal } from "../../errors.ts";
 import { alterTopicConfigs } from "../configs.ts";
@@ -36,10 +37,10 @@ export const alterConfigs = api({
         const replacing = (before: TopicDescription | Refusal) => {
           const own =
             "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
-          const changes = {
-            ...Object.fromEntries(own.map(({ name }) => [name, null])),
-            ...Object.fromEntries(configs.map(({ name, value }) => [name, value])),
-          };
+          const changes = objectFrom([
+            ...own.map(({ name }) => [name, null] as const),
+            ...configs.map(({ name, value }) => [name, value] as const),
+          ]);
           return { changes };
         };
         const resource = { resourceType, resourceName };

@@ -1,5 +1,6 @@
 // Sets and removes quotas (KIP-546).
 
+import { objectFrom } from "../../bytes/numeric-names.ts";
 import { theCluster } from "../../authorize.ts";
 import { refuse } from "../../errors.ts";
 import { alterQuota, refuseQuotaChange } from "../../security/quota-table.ts";
@@ -53,9 +54,7 @@ async function alter(
 ) {
   const refusal = refuseEntityTypes(entity);
   if (refusal !== null) return refusal;
-  const rates = Object.fromEntries(
-    ops.map(({ key, value, remove }) => [key, remove ? null : value]),
-  );
+  const rates = objectFrom(ops.map(({ key, value, remove }) => [key, remove ? null : value]));
   if (Object.keys(rates).length < ops.length)
     return refuse("invalid_request", "A rate is changed twice");
   const parts = entity.map((one) => [entityParts.get(one.entityType)!, one.entityName] as const);

@@ -4,6 +4,7 @@
 // (tables that it looks up are first read again, up to there). One that aggregates, or joins streams, begins again where it first began, and says so.
 
 import { Buffer } from "node:buffer";
+import { parseKnownNames } from "../../bytes/numeric-names.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import type { Positions } from "../../streams/runtime/changelog-format.ts";
 import { runTransient } from "../../streams/runtime/transient.ts";
@@ -124,7 +125,9 @@ function cursorOf({ positions, count }: Place): string {
 
 function readCursor(cursor: string): Place {
   try {
-    const [count, ...topics] = JSON.parse(Buffer.from(cursor, "base64url").toString()) as Cursor;
+    const [count, ...topics] = parseKnownNames(
+      Buffer.from(cursor, "base64url").toString(),
+    ) as Cursor;
     const positions = topics.map(([name, topicId, offsets]) => {
       if (!offsets.every((offset) => isWhole(offset, -1))) throw new RangeError();
       return [name, { topicId, offsets, times: offsets.map(() => -1) }] as const;
