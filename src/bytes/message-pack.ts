@@ -24,11 +24,15 @@ const withMaps = new Unpackr({ useRecords: false, mapsAsObjects: false });
 export const unpackFromPeer = (bytes: Uint8Array): Unpacked => checked(bytes, unpack);
 
 /** The same from anybody who is not a proven member. Slower, but safe from numeric names (numeric-names.ts). */
-export const unpackFromStranger = (bytes: Uint8Array): Unpacked =>
-  checked(bytes, () => withObjects(withMaps.unpack(bytes)));
+export const unpackFromStranger = (bytes: Uint8Array, valuesMax?: number): Unpacked =>
+  checked(bytes, () => withObjects(withMaps.unpack(bytes)), valuesMax);
 
-function checked(bytes: Uint8Array, read: (bytes: Uint8Array) => unknown): Unpacked {
-  if (!lengthsFit(bytes)) return { ok: false };
+function checked(
+  bytes: Uint8Array,
+  read: (bytes: Uint8Array) => unknown,
+  valuesMax?: number,
+): Unpacked {
+  if (!lengthsFit(bytes, valuesMax)) return { ok: false };
   try {
     return { ok: true, value: read(bytes) };
   } catch {
@@ -48,12 +52,12 @@ function withObjects(value: unknown): unknown {
 }
 
 /** One value that ends where the bytes end, with no length beyond them and only plain extensions. Cost: O(values). */
-export function lengthsFit(bytes: Uint8Array): boolean {
+export function lengthsFit(bytes: Uint8Array, valuesMax = Infinity): boolean {
   let at = 0;
   // Values that are announced and have yet to come: each takes a byte at least.
   let awaited = 1;
-  while (awaited > 0) {
-    if (awaited > bytes.length - at) return false;
+  for (let values = 0; awaited > 0; values++) {
+    if (awaited > bytes.length - at || values >= valuesMax) return false;
     const type = bytes[at];
     const [header, follows, items] = extentOf(bytes, at, type);
     if (isExtension(type) && !plainExtensions.includes(bytes[at + header])) return false;

@@ -57,7 +57,9 @@ export function cellOf(type: SqlType): (value: Value) => Cell {
 export function typeOfColumn({ name, type, key, declared }: ViewColumn): SqlType {
   if (declared !== undefined) return checked(declared as SqlType);
   if (type === "integer" || (key && /^window(?:Start|End)$/.test(name))) return BIGINT;
-  return { boolean: BOOLEAN, real: DOUBLE, blob: BYTES, text: STRING, json: STRING }[type];
+  if (type === "boolean") return BOOLEAN;
+  if (type === "real") return DOUBLE;
+  return type === "blob" ? BYTES : STRING;
 }
 
 /** Any writer of the changelog may have declared it, and each value is padded to its scale. Throws SqlError. */

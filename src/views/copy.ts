@@ -40,6 +40,9 @@ interface CopyState {
 /** Deleted keys are remembered for so many offsets. */
 export const goneOffsets = 200_000;
 const viewsMax = 100;
+/** Far above what an app writes. A record may have 16 MiB, and each byte of it can be an object. */
+const rowValuesMax = 50_000;
+const jsonMax = { chars: 4 * 1_048_576, brackets: 100_000 };
 
 export class Copy {
   readonly topicId: string;
@@ -162,9 +165,9 @@ export class Copy {
   }
 
   #define(defined: CopyState["defined"]): void {
+    const definitions = (parseBounded(defined.text) as ViewDefinition[]).slice(0, viewsMax);
     for (const rows of this.#views.values()) rows.drop();
     this.#state.defined = defined;
-    const definitions = (parseAnyNames(defined.text) as ViewDefinition[]).slice(0, viewsMax);
     const prefix = `v${this.topicId.replaceAll("-", "")}_${defined.offset}`;
     this.#views = new Map(
       definitions.map((one, at) => [
@@ -217,9 +220,11 @@ export function readViewRecord({ key, value }: ChangelogRecord): {
     key: key.subarray(end + 1),
   };
   if (value === null) return { ...place, row: null };
-  const read = unpackFromStranger(value);
+  const read = unpackFromStranger(value, rowValuesMax);
   if (!read.ok) throw new TypeError("Cannot read a row of a view: it must be plain MessagePack");
   const [json, cells] = read.value as [string, Cell[] | null];
+  if (typeof json !== "string")
+    throw new TypeError("Cannot read a row of a view: it must begin with its JSON");
   return { ...place, row: cells === null ? { json } : { json, cells } };
 }
 
@@ -227,6 +232,13 @@ const atStart = (): ShardState => ({ offset: 0, isWhole: true, end: null });
 
 function endOf({ value }: ChangelogRecord): ShardState["end"] {
   if (value === null) return null;
-  const { time, inputs } = parseAnyNames(textOf(value)) as EpochEnd;
+  const { time, inputs } = parseBounded(textOf(value)) as EpochEnd;
   return { time, inputs };
+}
+
+function parseBounded(json: string): unknown {
+  const { chars, brackets } = jsonMax;
+  if (json.length > chars || json.split(/[[{]/, brackets + 1).length > brackets)
+    throw new RangeError("Cannot read a record of a changelog: its JSON is too large");
+  return parseAnyNames(json);
 }

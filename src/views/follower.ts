@@ -1,6 +1,6 @@
 // Keeps one copy behind its changelog, and lets readers in between epochs.
 //
-//   page -> slices of at most 1,000 records, cut at an epoch's end where there is one -> one transaction each
+//   page -> slices of at most 1,000 records or about 1 MiB, cut at an epoch's end where there is one -> one transaction each
 //
 // Promise: a reader sees whole epochs only. One that fits a slice is one transaction; a larger one waits for the readers
 // who are in, and new ones wait for its end. The node serves others between two slices. It stops when nobody has asked
@@ -27,9 +27,13 @@ export interface FollowerParts {
 }
 
 const sliceRecords = 1_000;
+/** A page is at least one batch, which may have 64 MiB. */
+const sliceBytes = 1_048_576;
 const unusedMsMax = 600_000;
 const readerWaitMsMax = 10_000;
 const againMs = 250;
+/** A damaged record fails in the same way until compaction takes it, and each try may hold the thread. */
+const damagedAgainMs = 30_000;
 
 export class Follower {
   readonly copy: Copy;
@@ -124,7 +128,8 @@ export class Follower {
         this.#trouble = error;
         // The log is shorter than the copy: records were lost.
         if (error instanceof Fault && error.code === "offset_out_of_range") this.copy.endSeenAt = 0;
-        if (!this.isDeleted) await pause(world, 4 * againMs, closing);
+        const restMs = error instanceof Fault ? 4 * againMs : damagedAgainMs;
+        if (!this.isDeleted) await pause(world, restMs, closing);
       }
     }
     this.#isFollowing = false;
@@ -147,7 +152,8 @@ export class Follower {
   }
 
   /** False: the copy is elsewhere now. */
-  async #apply({ partition, records, nextOffset }: LogPage): Promise<boolean> {
+  async #apply({ partition, records: all, nextOffset }: LogPage): Promise<boolean> {
+    const records = withLastDefinitions(all);
     const { world, closing } = this.#parts;
     for (let at = 0; this.copy.offsets[partition] < nextOffset;) {
       const slice = sliceOf(records, at);
@@ -185,8 +191,20 @@ export class Follower {
   }
 }
 
+/** As compaction would leave them. Each change of the definitions makes all tables anew, and reads the log from its start. */
+function withLastDefinitions(records: readonly LoggedRecord[]): readonly LoggedRecord[] {
+  const last = records.findLast(({ key }) => key[0] === tags.views);
+  return records.filter((record) => record.key[0] !== tags.views || record === last);
+}
+
 function sliceOf(records: readonly LoggedRecord[], start: number): readonly LoggedRecord[] {
-  const most = records.slice(start, start + sliceRecords);
+  const most: LoggedRecord[] = [];
+  let bytes = 0;
+  for (const record of records.slice(start, start + sliceRecords)) {
+    most.push(record);
+    bytes += record.key.length + (record.value?.length ?? 0);
+    if (bytes >= sliceBytes) break;
+  }
   const lastEnd = most.findLastIndex(({ key }) => key[0] === tags.end);
   return lastEnd < 0 ? most : most.slice(0, lastEnd + 1);
 }

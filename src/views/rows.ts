@@ -3,9 +3,9 @@
 //
 // Promise: whatever a changelog holds, nothing but numbers of our own reaches SQL text. The caller has begun a transaction.
 
-import { parseAnyNames } from "../bytes/numeric-names.ts";
 import type { Connection } from "../journal/sqlite.ts";
 import type { Cell, ViewDefinition, StoredRow } from "../streams/runtime/view-row.ts";
+import { membersOf, stringOf } from "./row-members.ts";
 import type { CellType, ViewColumn, ViewTable } from "./table.ts";
 
 /** What is kept of it beside its table. */
@@ -29,6 +29,8 @@ export class TooNarrow extends Error {
 
 /** Further members of inferred rows are in their JSON alone. */
 const columnsMax = 500;
+/** So are those with longer names: each transaction writes the names of all columns. */
+const nameCharsMax = 255;
 const indexesMax = 16;
 const inferredKeys = new Set(["key", "windowStart", "windowEnd"]);
 
@@ -78,7 +80,7 @@ export class ViewRows {
 
   /** The members of an inferred row that are to become columns. */
   lacking({ json }: StoredRow): ViewColumn[] {
-    return this.state.definition.columns === undefined ? this.#lacking(parseExactly(json)) : [];
+    return this.state.definition.columns === undefined ? this.#read(json).lacking : [];
   }
 
   /** SQLite then reads the schema of the whole file anew, which takes a ms for each thousand columns in it. */
@@ -125,18 +127,24 @@ export class ViewRows {
   }
 
   #inferred(json: string): Cell[] {
-    const row = parseExactly(json);
-    if (this.#lacking(row).length > 0) throw new TooNarrow();
-    return this.state.columns.map(({ name }) =>
-      Object.hasOwn(row, name) ? cellOf(row[name]) : null,
-    );
+    const { texts, lacking } = this.#read(json);
+    if (lacking.length > 0) throw new TooNarrow();
+    return this.state.columns.map(({ name }) => cellOf(texts.get(name) ?? "null"));
   }
 
-  #lacking(row: Readonly<Record<string, unknown>>): ViewColumn[] {
-    return Object.keys(row)
-      .filter((name) => !this.#names.has(name) && row[name] !== null)
-      .slice(0, columnsMax - this.state.columns.length)
-      .map((name) => ({ name, type: typeOf(row[name]), key: inferredKeys.has(name) }));
+  /** The members that have a column, or are to get one. */
+  #read(json: string): { texts: Map<string, string>; lacking: ViewColumn[] } {
+    const texts = new Map<string, string>();
+    const lacking: ViewColumn[] = [];
+    const room = columnsMax - this.state.columns.length;
+    for (const [name, text] of membersOf(json)) {
+      if (!this.#names.has(name) && !texts.has(name)) {
+        if (text === "null" || lacking.length >= room || name.length > nameCharsMax) continue;
+        lacking.push({ name, type: typeOf(text), key: inferredKeys.has(name) });
+      }
+      texts.set(name, text);
+    }
+    return { texts, lacking };
   }
 
   /** Makes those indexes whose columns are there. */
@@ -157,28 +165,18 @@ export class ViewRows {
   }
 }
 
-/** Members that are integers of 64 bits keep their digits. */
-function parseExactly(json: string): Readonly<Record<string, unknown>> {
-  return parseAnyNames(json, /\d{16}/.test(json) ? exact : undefined) as Record<string, unknown>;
+function typeOf(text: string): CellType {
+  if (text === "true" || text === "false") return "boolean";
+  if (text.startsWith('"')) return "text";
+  return text.startsWith("{") || text.startsWith("[") ? "json" : "real";
 }
 
-const exact = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown =>
-  typeof value === "number" &&
-  /^-?\d{16,19}$/.test(source) &&
-  BigInt.asIntN(64, BigInt(source)) === BigInt(source)
-    ? BigInt(source)
-    : value;
-
-function typeOf(value: unknown): CellType {
-  if (typeof value === "number" || typeof value === "bigint") return "real";
-  if (typeof value === "boolean") return "boolean";
-  return typeof value === "string" ? "text" : "json";
-}
-
-function cellOf(value: unknown): Cell {
-  if (typeof value === "boolean") return Number(value);
-  if (typeof value !== "object" || value === null) return value as Cell;
-  return JSON.stringify(value, (_, member: unknown) =>
-    typeof member === "bigint" ? Number(member) : member,
-  );
+/** Integers of 64 bits keep their digits. */
+function cellOf(text: string): Cell {
+  if (text === "null") return null;
+  const type = typeOf(text);
+  if (type === "boolean") return Number(text === "true");
+  if (type !== "real") return type === "text" ? stringOf(text) : text;
+  const isLong = /^-?\d{16,19}$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text);
+  return isLong ? BigInt(text) : Number(text);
 }

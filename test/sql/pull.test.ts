@@ -4,6 +4,7 @@ import { SqlError } from "../../src/sql/errors.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
 import { Pulls, rowFilter, type Limits } from "../../src/sql/pull.ts";
 import { isLight } from "../../src/sql/pull/cost.ts";
+import { Scanner, TooMuch } from "../../src/sql/pull/scan.ts";
 import type { Query } from "../../src/sql/syntax.ts";
 import { typeText } from "../../src/sql/types.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -262,3 +263,22 @@ test("an index holds a column once, however often it is named", () => {
   const view = file.add("TWICE", { columns: "A INT, B INT", indexes: [["B", "A", "B"]], rows: [] });
   expect(view.indexes).toEqual([["A"], ["B", "A"]]);
 });
+
+test("a forged column without a type is a STRING, and a glance does not read its large cell", async () => {
+  const columns = [{ name: "A", key: false }] as never;
+  const cells = ["a".repeat(20_000)];
+  const table = file.addStored({ name: "LARGE", columns, indexes: [] }, [{ json: "{}", cells }]);
+  const scanner = new Scanner();
+  const rows = scanner.glance({ table, columns: [0], bounds: [], order: "any", expected: 1 });
+  expect(() => [...rows]).toThrow(TooMuch);
+  scanner.close();
+  expect(await rowsOf("SELECT * FROM large")).toEqual([cells]);
+});
+
+test("members become up to 500 columns, unless their names are long", async () => {
+  const members = Array.from({ length: 501 }, (_, i) => [`C${i}`, { 7: i }] as const);
+  file.addInferred("MEMBERS", [{ ["a".repeat(256)]: 1, ...Object.fromEntries(members) }]);
+  expect(await rowsOf("SELECT * FROM members")).toEqual([
+    members.slice(0, 500).map(([, value]) => JSON.stringify(value)),
+  ]);
+}, 30_000);

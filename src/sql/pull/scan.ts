@@ -50,9 +50,12 @@ export class Scanner {
   *glance(scan: Scan): Generator<SqlRow> {
     const { table } = scan;
     const { bounds, order, isSorted } = accessOf(scan);
-    const isLarge = `octet_length(_row) > ${glanceRowBytesMax}`;
+    // A forged cell may be larger than its row's JSON.
+    const isOver = (at: number): string =>
+      `octet_length(${at < 0 ? "_row" : table.columns[at].column}) > ${glanceRowBytesMax}`;
+    const isLarge = `1 IN (${[-1, ...scan.columns].map(isOver).join()})`;
     const cells = scan.columns
-      .map((at) => `, iif(${isLarge}, NULL, ${cellText(table, at)})`)
+      .map((at) => `, iif(${isOver(-1)} OR ${isOver(at)}, NULL, ${cellText(table, at)})`)
       .join("");
     const rows = `${table.table} ${whereText(table, bounds)}`;
     const text = isSorted

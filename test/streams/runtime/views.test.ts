@@ -10,6 +10,7 @@ import { resetApp } from "../../../src/streams/runtime/reset.ts";
 import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
 import { readViewRecord } from "../../../src/views/copy.ts";
 import { startCluster } from "../../../src/testing/index.ts";
+import { ViewRows } from "../../../src/views/rows.ts";
 import { RowTail } from "../../../src/views/tail.ts";
 import { chromiumPath } from "../../console/browser/visit.ts";
 import { startSecureNode } from "../../security/secure-node.ts";
@@ -205,6 +206,22 @@ test("a forged row with references is not unpacked: they can take the node for e
   const referable = Uint8Array.of(0xd6, 0x69, 0, 0, 0, 1, ...value!);
   expect(() => readViewRecord({ key, value: referable })).toThrow("plain MessagePack");
 });
+
+test("of many definitions in one batch only the last makes tables", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("products", priced({ mug: 5 }));
+  const task = rig.run({ graph: shop().graph });
+  await dealtWith(task, 1);
+  await task.stop();
+  const definitions = ["a", "b", "products"].map((name) => ({
+    key: "d",
+    value: [{ name, indexes: [] }],
+  }));
+  await rig.client.send("bank-changelog", definitions);
+  using create = spyOn(ViewRows, "create");
+  expect(await get(rig.broker.url, "/products")).toMatchObject({ rows: { length: 1 } });
+  expect(create).toHaveBeenCalledTimes(1);
+}, 30_000);
 
 test("a read waits for the end of an epoch of which the copy has a part", async () => {
   await using rig = await Rig.start();

@@ -1,0 +1,36 @@
+import { expect, test } from "bun:test";
+import * as fc from "fast-check";
+import { pack } from "msgpackr";
+import { openSqlite } from "../../../src/journal/sqlite.ts";
+import { Copy, readViewRecord } from "../../../src/views/copy.ts";
+import { membersOf } from "../../../src/views/row-members.ts";
+
+test("a row's members are those that JSON.parse() finds", () => {
+  const key = fc.string({ unit: fc.constantFrom(...'"\\{}[],: 7é\n'.split("")) });
+  const values = fc.anything({ key, values: [key, fc.double(), fc.boolean()], maxDepth: 3 });
+  fc.assert(
+    fc.property(fc.dictionary(key, values), fc.nat(1), (row, indent) => {
+      const json = JSON.stringify(row, null, indent);
+      const found = [...membersOf(json)].map(([name, text]) => [name, JSON.parse(text) as unknown]);
+      expect(found).toEqual(Object.entries(JSON.parse(json) as object));
+    }),
+    { numRuns: 500, seed: 1 },
+  );
+});
+
+test("a forged record of very many values is not built", () => {
+  const many = Array.from({ length: 100_000 }, () => []);
+  expect(() => readViewRecord({ key: Buffer.from("va\0"), value: pack(["{}", many]) })).toThrow(
+    "Cannot read a row",
+  );
+  const db = openSqlite(":memory:", "rw");
+  Copy.prepare(db);
+  const copy = new Copy(db, "a");
+  copy.begin({ shards: 1, now: 0 });
+  const value = Buffer.from(JSON.stringify(many));
+  for (const tag of "de")
+    expect(() => copy.apply(0, [{ key: Buffer.from(tag), value, offset: 0 }], 1)).toThrow(
+      "too large",
+    );
+  db.close();
+});
