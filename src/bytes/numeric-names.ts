@@ -14,7 +14,7 @@ const numericName = /[{,]\s*"(?=(?:\d|\\u003\d){1,10}"\s*:)/g;
 const mark = "\udfff";
 
 /** As `object[name] = value`, but "__proto__" is a name like any other. */
-export function setMember<T>(object: Members<T>, name: string, value: T): void {
+export function setMember<T>(object: Members<T>, name: string, value: NoInfer<T>): void {
   // An object that has had so high an index keeps all of them in a hash table.
   if (name.charCodeAt(0) <= nine && !(indexMax in object)) {
     object[indexMax] = value;
