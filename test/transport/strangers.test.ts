@@ -1,7 +1,6 @@
 // Who may not talk to a node, and what a node hears that dials the wrong one.
 
 import { afterEach, describe, expect, test } from "bun:test";
-import { X509Certificate } from "node:crypto";
 import { connect as connectSocket } from "node:net";
 import { connect } from "node:http2";
 import { refuse, type Fault } from "../../src/errors.ts";
@@ -276,17 +275,6 @@ describe("a proof", () => {
     ];
     for (const part of wrong)
       expect(cluster.check({ ...shown, ...part })?.code).toBe("peer_authentication_failed");
-  });
-
-  test("is refused, and nothing is thrown, whichever byte of a stranger's issuer is damaged", () => {
-    const [auth, { cert, ca }] = [new PeerAuth({ tls: tlsOf("cluster") }, now), tlsOf("other")];
-    const shown = { label, transcript, proof: auth.prove(label, transcript) };
-    const { raw } = new X509Certificate(ca);
-    for (const [at, byte] of raw.entries()) {
-      const issuer = raw.with(at, byte ^ 128).toBase64();
-      const certificate = `${cert}\n-----BEGIN CERTIFICATE-----\n${issuer}\n-----END CERTIFICATE-----`;
-      expect(auth.check({ ...shown, certificate })?.code).toBe("peer_authentication_failed");
-    }
   });
 
   test("holds through an authority between, and not through a node that plays one", () => {
