@@ -5,9 +5,9 @@ import { residentBytes } from "../resident-bytes.ts";
 import type { Timer, World } from "../world.ts";
 
 /** The costliest schemas that are accepted take some 200 MB. */
-export const jobMibMax = 384;
+export const jobMibMax = 256;
 /** Most jobs are over before the first look. */
-const lookMs = 50;
+const lookMs = 10;
 
 /** Calls `end` when the job has had `msMax`, or too much memory. To be cancelled when the job is over. */
 export function watchJob(

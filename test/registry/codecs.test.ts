@@ -187,6 +187,14 @@ describe("Protobuf", () => {
     );
   });
 
+  test("a long name for each byte is refused before it becomes text", () => {
+    const codec = proto(
+      `syntax = "proto3"; message A { repeated E e = 1; } enum E { ${"x".repeat(990)} = 0; }`,
+    );
+    const payload = Uint8Array.fromHex(`000a808002${"00".repeat(32_768)}`);
+    expect(() => codec.decode(payload).length).toThrow("longer than");
+  });
+
   test("empty messages of many fields are refused before they are built", () => {
     const fields = Array.from({ length: 500 }, (_, i) => `repeated A f${i} = ${i + 1};`);
     const codec = proto(`syntax = "proto3"; message A { ${fields.join("")} }`);

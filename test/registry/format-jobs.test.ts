@@ -29,7 +29,7 @@ test("a job whose time is over fails alone, and the next one gets a new Worker",
 }, 60_000);
 
 test("a job is ended when the process has grown too much since it began", async () => {
-  const mib = [5_000, 5_300, 5_400, 5_500];
+  const mib = [5_000, 5_200, 5_300, 5_500];
   const { promise, resolve } = Promise.withResolvers<void>();
   const watch = watchJob(
     systemWorld,

@@ -71,6 +71,8 @@ export function protobufCodec(source: SchemaSource): Codec {
         useProtoFieldName: true,
         alwaysEmitImplicit: true,
       });
+      // One byte can be an enum's name of a thousand characters, and nothing can stop JSON.stringify.
+      checkLength(charsOf(json));
       return JSON.stringify(
         message === messages[0] ? json : { "@type": message.typeName, ...(json as JsonObject) },
       );
@@ -121,6 +123,21 @@ function nestedAt({ proto, nestedMessages }: DescMessage, index: number): DescMe
   return nestedMessages.find((nested) => nested.proto === proto.nestedType[index]);
 }
 
+function checkLength(chars: number): void {
+  if (chars > valueBytesMax)
+    throw new Mismatch(`is longer than ${valueBytesMax} characters as JSON`);
+}
+
+/** Of its strings and names. */
+function charsOf(json: JsonValue): number {
+  if (typeof json === "string") return json.length;
+  let chars = 0;
+  if (Array.isArray(json)) for (const item of json) chars += charsOf(item);
+  else if (typeof json === "object")
+    for (const name in json) chars += name.length + charsOf(json[name]);
+  return chars;
+}
+
 interface Weight {
   readonly types: Registry;
   chars: number;
@@ -130,8 +147,7 @@ interface Weight {
 /** Throws before the library builds too much: two bytes can be a message of a thousand empty fields. */
 function weigh(message: DescMessage, bytes: Uint8Array, weight: Weight): void {
   for (const { name } of message.fields) weight.chars += name.length + 6;
-  if (weight.chars > valueBytesMax)
-    throw new Mismatch(`is longer than ${valueBytesMax} characters as JSON`);
+  checkLength(weight.chars);
   if (++weight.depth > valueDepthMax) throw new Mismatch(`is nested deeper than ${valueDepthMax}`);
   if (message.typeName === AnySchema.typeName) {
     const { typeUrl, value } = fromBinary(AnySchema, bytes);
