@@ -357,8 +357,9 @@ export interface TopicVerbs {
   describePartitions(
     name: string,
   ): readonly PartitionDescription[] | Refusal | Promise<readonly PartitionDescription[] | Refusal>;
-  /** Who leads each partition, by this node's own knowledge: nobody is waited for. Wakes only idle logs that lack a node. */
-  leaders(name: string): readonly PartitionLeadership[] | Refusal;
+  /** Who leads each partition, by this node's own knowledge: nobody is waited for. Wakes only idle logs that lack a node.
+   *  `connection`: of the client that is told; its first answer about a topic that was made anew has no epochs. */
+  leaders(name: string, connection?: object): readonly PartitionLeadership[] | Refusal;
   /** Names in code point order. */
   list(query: TopicListQuery): {
     readonly items: readonly TopicDescription[];

@@ -20,8 +20,9 @@ import type { Topic } from "./topics.ts";
 const pauseMs = 100;
 /** How long a round waits for elections, ms. */
 const electMs = 1_000;
-/** So long a topic with the name of a deleted one has no epochs: twice the time after which clients ask by themselves. librdkafka
- *  ignores a leader whose epoch is below the former topic's, until it has heard of one without an epoch. */
+/** So long a topic with the name of a deleted one has no epochs in its first answer on each connection: twice the time after
+ *  which clients ask by themselves. librdkafka ignores a leader whose epoch is below the former topic's, until it has heard of
+ *  one without an epoch. Later answers have them, for the clients that ignore a leader without. */
 const reusedMs = 600_000;
 /** Beyond it the names that were deleted first are forgotten. */
 const namesMax = 10_000;
@@ -32,10 +33,17 @@ interface KnownLeadersParts {
   readonly logs: PartitionLogs;
 }
 
+interface Successor {
+  /** Monotonic ms. */
+  readonly until: number;
+  /** Connections that have heard of it without epochs. */
+  readonly told: WeakSet<object>;
+}
+
 export class KnownLeaders {
   readonly #parts: KnownLeadersParts;
-  /** By the name of a deleted topic: until when its successor has no epochs, monotonic ms. */
-  readonly #reusedUntil = new Map<string, number>();
+  /** By the name of a deleted topic; null: no topic has taken it. */
+  readonly #successors = new Map<string, Successor | null>();
   /** Log ids for the next round. */
   readonly #wanted = new Set<string>();
   #isAsking = false;
@@ -46,9 +54,9 @@ export class KnownLeaders {
   }
 
   /** In order of partition. */
-  of(topic: Topic): readonly PartitionLeadership[] {
-    const { world, logs, controller } = this.#parts;
-    const isReused = world.monotonic() < (this.#reusedUntil.get(topic.name) ?? 0);
+  of(topic: Topic, connection?: object): readonly PartitionLeadership[] {
+    const { logs, controller } = this.#parts;
+    const hidesEpochs = connection !== undefined && this.#introduce(topic.name, connection);
     return topic.state.assignments.map((replicas, partition) => {
       const logId = topic.logId(partition);
       const leader = logs.leaderOf(logId);
@@ -56,7 +64,7 @@ export class KnownLeaders {
       return {
         partition,
         leader,
-        leaderEpoch: isReused ? -1 : logs.leaderEpochOf(logId),
+        leaderEpoch: hidesEpochs ? -1 : logs.leaderEpochOf(logId),
         replicas: replicas.map(({ nodeId }) => nodeId),
         inDoubt: [...replicas, ...(topic.state.moves.get(partition)?.removing ?? [])]
           .filter((one) => isInDoubt(one, replicas, controller.state.nodes))
@@ -64,6 +72,15 @@ export class KnownLeaders {
         readers: readersOf(topic.state, partition).map(({ nodeId }) => nodeId),
       };
     });
+  }
+
+  /** True once for each connection, if the topic was recently made anew. */
+  #introduce(name: string, connection: object): boolean {
+    const successor = this.#successors.get(name);
+    if (!successor || this.#parts.world.monotonic() >= successor.until) return false;
+    const isFirst = !successor.told.has(connection);
+    successor.told.add(connection);
+    return isFirst;
   }
 
   #askSoon(logId: string): void {
@@ -85,12 +102,14 @@ export class KnownLeaders {
   }
 
   #changed(change: Change): void {
-    const names = this.#reusedUntil;
-    if (change.kind === "topicCreated" && names.has(change.topic.name))
-      names.set(change.topic.name, this.#parts.world.monotonic() + reusedMs);
+    const names = this.#successors;
+    if (change.kind === "topicCreated" && names.has(change.topic.name)) {
+      const until = this.#parts.world.monotonic() + reusedMs;
+      names.set(change.topic.name, { until, told: new WeakSet() });
+    }
     if (change.kind !== "topicDeleted") return;
     names.delete(change.topic.name);
-    names.set(change.topic.name, 0);
+    names.set(change.topic.name, null);
     if (names.size > namesMax) names.delete(names.keys().next().value!);
   }
 }

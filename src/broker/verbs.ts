@@ -35,9 +35,9 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
       return topic === null ? unknownTopic(name) : topics.describe(topic);
     },
     describePartitions: (name) => topics.byName(name)?.describePartitions() ?? unknownTopic(name),
-    leaders(name) {
+    leaders(name, connection) {
       const topic = topics.byName(name);
-      return topic === null ? unknownTopic(name) : leaders.of(topic);
+      return topic === null ? unknownTopic(name) : leaders.of(topic, connection);
     },
     list: (query) => topics.list(query),
     named: (name) => topics.byName(name)?.view ?? null,

@@ -77,8 +77,8 @@ export class Services {
 
   /** As clients are told: a partition that nobody leads yet is elected by its first request, at whichever node. In sync are
    *  those whose node lives, unless they are in doubt. */
-  leaders(topic: string): readonly ShownLeadership[] {
-    const found = this.broker.topics.leaders(topic);
+  leaders(topic: string, connection?: object): readonly ShownLeadership[] {
+    const found = this.broker.topics.leaders(topic, connection);
     if ("ok" in found) return [];
     const { nodeId, isGateway } = this.addresses;
     const all = [nodeId];

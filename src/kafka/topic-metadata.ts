@@ -51,7 +51,7 @@ export async function describeTopic(
   // Deleted meanwhile, it would be shown without an error and without partitions.
   if (services.broker.topics.withId(topic.topicId) === null)
     return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
-  const partitions = services.leaders(name);
+  const partitions = services.leaders(name, call.connection);
   return {
     errorCode: 0,
     name,

@@ -2,11 +2,11 @@ import { expect, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 
-/** As a client that asks the node twice hears it. */
+/** As a client that asks the node twice, on a new connection, hears it. */
 async function toldBy(cluster: BrokerCluster, nodeId: number) {
   cluster.broker(nodeId).topics.leaders("t");
   await cluster.world.run(200);
-  return granted(cluster.broker(nodeId).topics.leaders("t"))[0];
+  return granted(cluster.broker(nodeId).topics.leaders("t", {}))[0];
 }
 
 test("a node without a replica finds the leader behind a handover and a crash, and tells its epoch", async () => {
@@ -55,7 +55,7 @@ test("asking wakes no idle log whose nodes all run", async () => {
   expect((await toldBy(cluster, 2)).leader).toBeNull();
 }, 30_000);
 
-test("a topic with the name of a deleted one has no epoch for ten minutes", async () => {
+test("a topic with the name of a deleted one has no epoch on new connections for ten minutes", async () => {
   const cluster = await BrokerCluster.of(1);
   const { topics } = cluster.broker(1);
   await cluster.until(topics.create({ name: "t" }));

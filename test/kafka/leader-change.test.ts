@@ -141,3 +141,20 @@ test("a Fetch names the leader only in versions that can tell its address", asyn
   await until("the leader's name", async () => Bun.deepMatch(naming, await ask(16)));
   for (const version of [12, 15]) expect(await ask(version)).not.toMatchObject(naming);
 }, 30_000);
+
+test("a connection hears of a topic that was made anew once without an epoch, then with it", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await using first = await WireClient.connect(cluster.kafka);
+  await using second = await WireClient.connect(cluster.kafka);
+  const asked = { name: "Metadata", version: 12, body: { topics: [{ name: "t" }] } };
+  await cluster.createTopic("t");
+  for (const value of ["second topic", "third topic"]) {
+    granted(await cluster.node(1).running!.broker.topics.delete("t"));
+    await cluster.send("t", { value });
+    for (const client of [first, second])
+      for (const leaderEpoch of [-1, 1, 1]) {
+        const topics = [{ partitions: [{ leaderEpoch }] }];
+        expect(await client.ask(asked)).toMatchObject({ topics });
+      }
+  }
+}, 30_000);
