@@ -66,6 +66,8 @@ export interface Http2TransportOptions extends PeerAuthOptions {
 const strangersMax = 256;
 /** How often connections are looked after, ms. */
 const tickMs = 500;
+/** Between log lines about errors that a stranger can repeat at will. */
+const logPauseMs = 1_000;
 
 /** Throws Fault invalid_config where peerBindRefusal() refuses. */
 export function createHttp2Transport(options: Http2TransportOptions): Transport {
@@ -90,6 +92,8 @@ class Http2Transport implements Transport {
   #events: TransportEvents | null = null;
   #server: PeerServer | null = null;
   #port = 0;
+  /** Errors since the last one that was logged, and the monotonic ms until which they are only counted. */
+  #unlogged = { times: 0, until: -Infinity };
   #ticker: Timer | null = null;
   #closing: Promise<void> | null = null;
 
@@ -153,14 +157,29 @@ class Http2Transport implements Transport {
     this.#tick();
   }
 
-  /** A bug of those who take packets ends the process, as it does on a long lane. */
+  /** A throw ends an unproven request alone. After the proof it ends the process, as on a long lane: state may be half changed. */
   #answer(request: PeerRequest): Promise<PeerAnswer> {
-    return this.#door.answer(request).catch((thrown: unknown) => {
-      this.#options.world.defer(() => {
-        throw thrown;
-      });
+    let isProven = false;
+    const trust = (): void => {
+      isProven = true;
+      request.trust();
+    };
+    return this.#door.answer({ ...request, trust }).catch((thrown: unknown) => {
+      if (isProven)
+        this.#options.world.defer(() => {
+          throw thrown;
+        });
+      else this.#logUnexpected(thrown);
       return { status: 500, body: new Uint8Array(0) };
     });
+  }
+
+  #logUnexpected(cause: unknown): void {
+    const { world, log } = this.#options;
+    const times = ++this.#unlogged.times;
+    if (world.monotonic() < this.#unlogged.until) return;
+    this.#unlogged = { times: 0, until: world.monotonic() + logPauseMs };
+    log.write("error", "A request at the peer port met an unexpected error", { cause, times });
   }
 
   setPeers(peers: readonly Peer[]): void {

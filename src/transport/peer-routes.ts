@@ -140,7 +140,7 @@ export class PeerRoutes {
     this.#sessions.clear();
   }
 
-  /** Never rejects but for a bug of those who take packets. */
+  /** Never rejects but for a bug. */
   async answer(request: PeerRequest): Promise<PeerAnswer> {
     const { method, path } = request;
     if (this.#closed) return problem(refuse("shutting_down", "The node is stopping"));
