@@ -238,6 +238,20 @@ function routerOf(table: readonly Route[]): RouteFinder {
 
 function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): Answering {
   const context = openRequest(services, request);
+  return contained(services, context, () => passGate(services, routeOf, context));
+}
+
+/** For the steps before a route: a throw that reached the socket would end the node. */
+function contained(services: Services, context: RequestContext, step: () => Answering): Answering {
+  try {
+    return step();
+  } catch (thrown) {
+    return finish(services, context, atGate, { thrown });
+  }
+}
+
+function passGate(services: Services, routeOf: RouteFinder, context: RequestContext): Answering {
+  const { request } = context;
   const refused = refusedAtGate(services, context, routeOf);
   if (refused !== null) return finish(services, context, atGate, { refused });
   if (request.body?.hasNoRoom === true)
@@ -251,7 +265,7 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
   if (waiting === null) return begin(services, context, route);
   return waiting.then((mayBegin) =>
     mayBegin
-      ? begin(services, context, route)
+      ? contained(services, context, () => begin(services, context, route))
       : finish(services, context, atGate, { refused: crowded }),
   );
 }
@@ -356,7 +370,8 @@ function answerCaller(services: Services, context: RequestContext, route: Route)
       ? answerRouted(services, context, route)
       : finish(services, context, { id: route.id, startedAt: 0 }, { refused });
   const refused = authenticate(services, context, route);
-  return refused instanceof Promise ? refused.then(answer) : answer(refused);
+  if (!(refused instanceof Promise)) return answer(refused);
+  return refused.then(answer, (thrown: unknown) => finish(services, context, atGate, { thrown }));
 }
 
 /** One routed request, from declaration to answer. */
