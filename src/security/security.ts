@@ -70,8 +70,8 @@ export class Security {
   readonly #listeners = new Set<() => void>();
   readonly #granted = new Map<string, Credential>();
   #mode: AuthMode = "off";
-  /** Of this epoch; made at the first question. */
   #quotaRows: ReadonlyMap<string, Quota> = new Map();
+  /** Of this epoch; made at the first question. */
   #matcher: AclMatcher | null = null;
 
   constructor({ world, auth = { mode: "off" }, store = memoryStore(), sink }: SecurityParts) {
