@@ -7,7 +7,7 @@
 //                            the core's timeout, because their first questions found nobody
 //   leader's node gone       as the liveness paces it (node-liveness.ts); when it is used meanwhile, the first does not wait
 //   election of another      not at all for a moment: that one is about to lead
-//   election lost            the core's own timeout
+//   election lost            the core's own timeout, which grows while elections fail (election-backoff.ts)
 //
 // Promise: no campaign of a node that should not lead, nor of one that hears no quorum of nodes; a campaign that is no
 // longer wanted when its time has come is left out. Left to others: elections (raft/election.ts).
@@ -16,6 +16,7 @@ import type { RawNode } from "../../raft/index.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import type { Applier } from "./applier.ts";
 import { campaignSpreadMs, campaignRank } from "./liveness/election-throttle.ts";
+import { ElectionBackoff } from "./election-backoff.ts";
 import { nodeOf } from "./identity.ts";
 import { nearMs } from "./liveness/round-trips.ts";
 import type { RaftDriver } from "./raft-driver.ts";
@@ -63,6 +64,7 @@ export class ElectionTrigger {
   /** When a damaged replica campaigns all the same. */
   readonly standIn: StandIn;
   readonly #parts: ElectionTriggerParts;
+  readonly #backoff = new ElectionBackoff();
   /** As soon as the core has started. */
   #wanted = false;
   #campaignedAt = -Infinity;
@@ -87,6 +89,11 @@ export class ElectionTrigger {
     if (context.recollection?.waits(number) === true) return true;
     const unfit = context.liveness?.unfit ?? null;
     return unfit === "lanes" ? this.#othersCanElect(node) : unfit !== null;
+  }
+
+  /** At each tick: whether the core is to get it. */
+  ticks(node: RawNode<unknown>): boolean {
+    return !this.waits(node) && this.#backoff.passesTick(node);
   }
 
   /** The replica is used: starts the core, and an election where no leader is known. */

@@ -299,7 +299,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const isBusy = this.#standsIn || this.#elections.watchReads(node, this.#log.feed);
     const rests = !isBusy && !needsTicks(node, liveness);
     if (rests && !this.#membership.commitUntold(node)) return false;
-    if (!this.#elections.waits(node)) this.#driver.guarded(() => tickCore(node, liveness));
+    if (this.#elections.ticks(node)) this.#driver.guarded(() => tickCore(node, liveness));
     if (rests) this.#membership.commitTold(node);
     if (this.#role.leader) this.#membership.tick(node, this.lastIndex);
     this.#context.changed(this);
