@@ -29,6 +29,8 @@ export class StandIn {
   /** Since when a replica that lacks entries has asked for votes, and nobody has led; null: nobody does. */
   #askedAt: number | null = null;
   #patienceMs: number = patienceMs.first;
+  /** Nobody else has led since it did. The others wait half as long: with equal patience, one would often lead twice. */
+  #ledLast = false;
   /** While it leads: entries that the members have, all counted, and since when no more, ms. */
   #given = { entries: -1, at: 0 };
 
@@ -43,12 +45,14 @@ export class StandIn {
 
   /** It may campaign. */
   get isDue(): boolean {
-    return this.#askedAt !== null && this.#world.monotonic() - this.#askedAt >= this.#patienceMs;
+    const ms = this.#ledLast ? this.#patienceMs : Math.max(this.#patienceMs / 2, patienceMs.first);
+    return this.#askedAt !== null && this.#world.monotonic() - this.#askedAt >= ms;
   }
 
   /** The core of a damaged replica has heard the message. */
   heard({ core }: RawNode<Payload>, message: Message<Payload>): void {
     const { index, logTerm: term } = message;
+    if (core.lead !== 0) this.#ledLast = core.lead === core.id;
     if (core.lead !== 0) this.#askedAt = null;
     else if (asksForVote(message) && !core.log.isUpToDate({ index, term }))
       this.#askedAt ??= this.#world.monotonic();

@@ -63,6 +63,15 @@ describe("a simulated cluster", () => {
   );
 
   test(
+    "two damaged replicas stand in by turns for one that is far behind",
+    () => {
+      const life = { seed: 461003900, regions: true, copiesTails: true };
+      expect(simulateCluster(life).acknowledged).toBeGreaterThan(0);
+    },
+    patienceMs,
+  );
+
+  test(
     "keeps it where a leader's messages wait for the copy of an unconfirmed tail",
     () => {
       const lines: string[] = [];
