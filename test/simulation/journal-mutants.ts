@@ -578,7 +578,7 @@ export const journalMutants: readonly Mutant[] = [
   },
   {
     id: "a salvage skips no more terms than one election",
-    file: "src/journal/salvage.ts",
+    file: "src/quantities.ts",
     find: "100 * termsToSkipMax",
     replace: "termsToSkipMax",
     test: "test/journal/recovery-table.test.ts",
