@@ -21,8 +21,8 @@ export function app(name: string): App {
 
 let taker: ((app: App, options: RunOptions) => void) | null = null;
 
-/** @internal For who loads a deployed app: the next `run()` only calls back. */
-export function takeNextRun(take: NonNullable<typeof taker>): void {
+/** @internal For who loads a deployed app: the next `run()` only calls back. null: apps run as usual again. */
+export function takeNextRun(take: typeof taker): void {
   taker = take;
 }
 

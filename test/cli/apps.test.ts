@@ -1,10 +1,14 @@
 // rivulet apps against a node that takes an app and never starts it.
 
-import { expect, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { takeNextRun } from "../../src/streams/app.ts";
 import { runLine } from "./memory-terminal.ts";
+
+// A process that has loaded an app runs no other, and later test files share this one.
+afterEach(() => takeNextRun(null));
 
 test("apps deploy fails when the former revision still runs at the end of its wait", async () => {
   const folder = mkdtempSync(join(tmpdir(), "rivulet-apps-"));

@@ -419,8 +419,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a failed batch tells all who wait that nothing happened",
     file: "src/coordinator/coordinator.ts",
-    find: '{ ...refusal, sideEffects: "unknown" }',
-    replace: "refusal",
+    find: 'this.#drop({ ...refusal, sideEffects: "unknown" })',
+    replace: "this.#drop(refusal)",
     test: "test/transactions/attacks.test.ts",
   },
   {
