@@ -5,12 +5,13 @@
 //   address b   ##
 //   address c   #
 //
-// Promise: together they take at most `max`, and nobody who comes with something to do is turned away: room is made at the
-// address that takes most, by the one that did nothing for the longest time there. Whoever takes far less than its neighbours
-// does not suffer for them, for a proxy's callers have one address. So that one upload does not make room for
-// hundreds of addresses that each keep less, a modest address's members do not count while they are new or get on, and all
-// offenders (../node/offenders.ts) count as one address. Those who have logged in and those who have not are two sides, and the
-// one that takes more makes room: no number of addresses without a key takes a user's half. Cost: O(1); O(members) for some of those that make room.
+// Promise: together they take at most `max` (or the newest and a few small holders of bytes are all that is left), and nobody who
+// comes with something to do is turned away: room is made at the address that takes most, by the one that did nothing for the longest
+// time there. Whoever takes far less than its neighbours does not suffer for them, for a proxy's callers have one address. So that one
+// upload does not make room for hundreds of addresses that each keep less, a modest address's members do not count while they are new
+// or get on, and all offenders (../node/offenders.ts) count as one address. Those who have logged in and those who have not are two
+// sides, and the one that takes more makes room: no number of addresses without a key takes a user's half. Cost: O(1); O(members) for
+// some of those that make room.
 
 import { limits } from "../limits.ts";
 import { isOffender, shortageOf, type World } from "../world.ts";
@@ -57,6 +58,8 @@ interface Lead {
 
 /** An address is modest with so many members at most, and this part of the room; or with any number, and a tiny part. */
 const [modestMembersMax, modestPartMax, tinyPartMax] = [8, 1 / 4, 1 / 64];
+/** Addresses that each hold at most the first part of the bytes are spared while they hold at most the second together. */
+const [smallPartMax, allSmallPartMax] = [1 / 16, 1 / 4];
 /** So many addresses and members are looked at for each one that makes room. */
 const cheapLooksMax = 256;
 /** A member is new until this part of the room was taken behind it. */
@@ -262,16 +265,27 @@ export class Crowd {
   #leadOf({ byAddress }: Side, newest: Member, newFrom: number): Lead {
     const all: { readonly group: Group; readonly amount: number }[] = [];
     let looks = 0;
+    const sparedMax = this.#sparedMax(byAddress);
     for (const group of byAddress.values()) {
       looks += this.#isModest(group) ? group.members.size : 1;
       const amount = this.#countedOf(group, newest, newFrom);
-      if (amount > 0) all.push({ group, amount });
+      if (amount > 0 && group.amount > sparedMax) all.push({ group, amount });
     }
     all.sort((a, b) => b.amount - a.amount);
     const amountMin = (all.at(0)?.amount ?? 0) / 2;
     const groups = all.filter(({ amount }) => amount >= amountMin).map(({ group }) => group);
     const staleAt = looks > cheapLooksMax ? this.#flow + this.#max() * tinyPartMax : -Infinity;
     return { groups, amountMin, newFrom, staleAt };
+  }
+
+  /** What an address may hold without having to make room. Else one small upload that waits is the oldest, or the largest
+   *  beside the newest. */
+  #sparedMax(byAddress: Side["byAddress"]): number {
+    if (this.#world === undefined) return 0;
+    const max = this.#max();
+    let sum = 0;
+    for (const { amount } of byAddress.values()) if (amount <= max * smallPartMax) sum += amount;
+    return sum <= max * allSmallPartMax ? max * smallPartMax : 0;
   }
 
   /** Without the newest, and at a modest address without those that were new at `newFrom` or later. */
