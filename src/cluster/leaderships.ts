@@ -16,8 +16,8 @@ import { includes } from "./topic-state.ts";
 
 const steadyMs = 10_000;
 const perTick = 20;
-/** After a hand-over that was refused. */
-const restMs = 60_000;
+/** After a hand-over that failed, twice as long each time: one to a node with a slow disk costs an election. */
+const restMs = { first: 60_000, max: 480_000 } as const;
 
 export interface LeadershipsParts {
   readonly world: World;
@@ -64,10 +64,20 @@ interface Steady {
   readonly since: number;
 }
 
+interface Rest {
+  /** Of the process that has not taken over. */
+  readonly bootId: number | null;
+  readonly ms: number;
+  /** Monotonic ms. */
+  readonly until: number;
+}
+
 export class Leaderships {
   readonly #parts: LeadershipsParts;
   /** Logs led here that another node shall lead. */
   #steady = new Map<string, Steady>();
+  /** They outlast the term, which a failed hand-over may end. */
+  readonly #rests = new WeakMap<Replica, Rest>();
   #moving = false;
   #closed = false;
   moved = 0;
@@ -96,6 +106,7 @@ export class Leaderships {
       const known = this.#steady.get(logId);
       const since = known?.term === role.term ? known.since : now;
       steady.set(logId, { term: role.term, since });
+      if (now < (this.#restOf(replica, toNode)?.until ?? now)) continue;
       if (now - since >= steadyMs && due.length < perTick) due.push([replica, toNode]);
     }
     this.#steady = steady;
@@ -129,17 +140,23 @@ export class Leaderships {
   async #move(due: readonly (readonly [Replica, number])[]): Promise<void> {
     this.#moving = true;
     for (const [replica, toNode] of due) {
-      if (this.#closed || this.#heir(replica) !== toNode) continue;
-      const moved = await replica.transferLeadership(toNode);
-      if (moved.ok) this.moved += 1;
-      else this.#rest(replica);
+      if (!this.#closed && this.#heir(replica) === toNode) await this.#handOver(replica, toNode);
     }
     this.#moving = false;
   }
 
-  #rest({ logId, role }: Replica): void {
-    const since = this.#parts.world.monotonic() + restMs - steadyMs;
-    this.#steady.set(logId, { term: role.term, since });
+  async #handOver(replica: Replica, toNode: number): Promise<void> {
+    const { world, host } = this.#parts;
+    const [bootId, last] = [host.bootIdOf(toNode), this.#restOf(replica, toNode)];
+    const ms = last === null ? restMs.first : Math.min(2 * last.ms, restMs.max);
+    this.#rests.delete(replica);
+    if ((await replica.transferLeadership(toNode)).ok) this.moved += 1;
+    else this.#rests.set(replica, { bootId, ms, until: world.monotonic() + ms });
+  }
+
+  #restOf(replica: Replica, toNode: number): Rest | null {
+    const rest = this.#rests.get(replica);
+    return rest?.bootId === this.#parts.host.bootIdOf(toNode) ? rest : null;
   }
 
   /** Node id of the replica that shall lead and can; null: this one leads on. */

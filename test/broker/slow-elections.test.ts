@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 
@@ -20,3 +20,20 @@ test.each([1_200, 2_000])(
   },
   60_000,
 );
+
+test("a preferred leader that is too slow to win is asked ever more seldom, until it restarts", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { topicId } = granted(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+  await cluster.until(cluster.append(1, "t", ["x"]));
+  const [logId, slow] = [`${topicId}/0`, cluster.leaderOf("t")!];
+  const others = cluster.nodes.filter((node) => node !== slow);
+  await cluster.until(slow.host.replica(logId)!.transferLeadership(others[0].nodeId));
+  slow.diskMs.append = 3_000;
+  const transfers = others.map(({ host }) => spyOn(host.replica(logId)!, "transferLeadership"));
+  await cluster.world.run(180_000);
+  expect(Math.max(...transfers.map(({ mock }) => mock.calls.length))).toBe(2);
+  slow.crash();
+  slow.diskMs.append = 0;
+  await cluster.until(slow.start());
+  await cluster.eventually("the preferred leader", () => cluster.leaderOf("t") === slow, 20_000);
+}, 60_000);
