@@ -13,7 +13,7 @@ import type { Replica } from "../consensus/replica.ts";
 import { refuse, refusalOf, type Code, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { CallResult, Calls, IncomingCall } from "../transport/calls.ts";
-import { sleep, type World } from "../world.ts";
+import { sleep, within, type World } from "../world.ts";
 import type { Applied, Change } from "./cluster-state.ts";
 import { decodeCommand, encodeCommand, isRepeatable, type Command } from "./commands.ts";
 
@@ -59,6 +59,13 @@ const elsewhere: ReadonlySet<Code> = new Set([
   "shutting_down",
   "overloaded",
 ]);
+
+/** Followers whose disks hang still answer heartbeats, so the leader is not deposed. */
+const uncommitted = refuse(
+  "request_timed_out",
+  "No majority has stored the change in time; it may still take effect",
+  { sideEffects: "unknown" },
+);
 
 export class ControllerRoute {
   readonly #access: ClusterAccess;
@@ -123,7 +130,8 @@ export class ControllerRoute {
     const leader = await findLeader(left());
     if (typeof leader !== "number") return isElection(leader) ? leader : { ...leader, final: true };
     if (leader !== nodeId) return await this.#ask({ leader, command, timeoutMs: left(), settle });
-    const { applied } = await this.#target.propose(command);
+    const outcome = await within(world, Math.max(0, left()), this.#target.propose(command));
+    const applied = outcome?.applied ?? uncommitted;
     return applied.ok || isElection(applied) ? applied : { ...applied, final: true };
   }
 

@@ -1,0 +1,11 @@
+import { expect, test } from "bun:test";
+import { submitMsMax } from "../../src/cluster/controller-route.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+
+test("the controller's leader answers in time while its followers' disks hang", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const leader = cluster.leading("controller")!;
+  for (const node of cluster.nodes) if (node !== leader) node.diskMs.append = 100_000;
+  const outcome = await cluster.until(leader.broker.topics.create({ name: "t" }), 2 * submitMsMax);
+  expect(outcome).toMatchObject({ code: "request_timed_out", sideEffects: "unknown" });
+});
