@@ -90,7 +90,7 @@ export class PeerConnection {
   #wire: PeerClient | null = null;
   #state: "idle" | "connecting" | "open" | "stopped" = "idle";
   #failures = 0;
-  /** Why it is not open; null: it is, or was never tried. */
+  /** Why it is not open; null: it is, was never tried, or was ended by this node. */
   #trouble: Fault | null = null;
   /** What end() was told last: no word of the peer's. */
   #ownEnd: Fault | null = null;
@@ -342,11 +342,11 @@ export class PeerConnection {
     this.#wire = null;
     this.#bootId = null;
     const doubled = Math.min(timings.backOffMsMin * 2 ** this.#failures, timings.backOffMsMax);
-    const longest = isLasting(why) ? timings.refusedMs : doubled;
+    this.#trouble = why === this.#ownEnd ? null : why;
+    const longest = isLasting(this.#trouble) ? timings.refusedMs : doubled;
     this.#failures += 1;
     const isRefusal = lasting.has(why.code) && why !== this.#ownEnd;
     if (isRefusal || this.#staysOccupied(why)) this.#self.onRefused(this.#peerId, why);
-    this.#trouble = why;
     const waitMs = longest * (0.5 + world.random() / 2);
     this.#timer = world.setTimer(waitMs, () => this.start());
   }

@@ -72,7 +72,8 @@ describe("lanes through a network that", () => {
   test("keeps the end of a process from its peer are broken when the next process shows itself", async () => {
     const refusals: unknown[] = [];
     const onRefused = (_: number, why: unknown): void => void refusals.push(why);
-    const { a, b, proxy } = await throughProxy({ onRefused }, { back: false });
+    const timings = { ...quick, refusedMs: 600_000 };
+    const { a, b, proxy } = await throughProxy({ onRefused, timings }, { back: false });
     proxy.pause();
     const next = await startNode(2);
     ends.push(() => next.transport.close());
@@ -85,6 +86,11 @@ describe("lanes through a network that", () => {
     expect(a.lines.map(({ fields }) => fields["code"])).toContain("replaced_process");
     // It has ended them itself.
     expect(refusals).toEqual([]);
+    proxy.resume();
+    await until(
+      () => a.told.events.at(-1) === "up 2",
+      "a new connection, with no pause as after a refusal",
+    );
     await b.transport.close();
   });
 
