@@ -260,6 +260,7 @@ export class LargeBatches {
       await sleep(this.#world, refusalMs);
       return noRoom;
     } finally {
+      this.#rest?.cancel();
       // After a death the next one gets another.
       if (this.#worker === worker && worker.dead) this.#worker = null;
       else if (this.#worker === worker && worker.pending === 0)

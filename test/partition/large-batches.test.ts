@@ -8,7 +8,8 @@ import {
   searchesPerPartitionMax,
 } from "../../src/partition/search-lines.ts";
 import { LargeBatches } from "../../src/partition/large-batches.ts";
-import { systemWorld } from "../../src/world.ts";
+import { WorkerPort } from "../../src/journal/worker-port.ts";
+import { systemWorld, type World } from "../../src/world.ts";
 import { openRecords } from "../../src/records/record-iterator.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import {
@@ -20,6 +21,7 @@ import {
 import { BatchInParts } from "../../src/records/plain-batch.ts";
 import { openDoor, type DoorUnderTest } from "../edge/harness.ts";
 import { anyRules, batchOf, record } from "../records/samples.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 
 const decodedBytesMax = 1 << 26;
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -302,6 +304,28 @@ test("a pause follows each batch for which memory is too short", async () => {
   using _ = { [Symbol.dispose]: () => large.close() };
   expect(await large.plain([bomb], 0)).toMatchObject({ code: "overloaded" });
   expect(timers.mock.calls.map(([ms]) => ms)).toContain(200);
+});
+
+test("calls that end together leave no timer that would end the Worker under a later one", async () => {
+  const clock = new VirtualWorld(1);
+  const bothPause = Promise.withResolvers<void>();
+  let timers = 0;
+  const setTimer: World["setTimer"] = (ms, run) => {
+    if (++timers === 2) bothPause.resolve();
+    return clock.setTimer(ms, run);
+  };
+  const large = new LargeBatches({ ...systemWorld, memoryShortage: () => 2, setTimer });
+  using _ = { [Symbol.dispose]: () => large.close() };
+  const check = (bytes: Uint8Array) =>
+    Promise.resolve(large.check({ bytes }, { ...anyRules, decodedBytesMax }));
+  const refused = Promise.all([check(bomb), check(bomb)]);
+  await bothPause.promise;
+  await clock.until(refused);
+  await clock.run(5_000);
+  expect(await check(manyRecords(400_000))).toMatchObject({ ok: true });
+  using ended = spyOn(WorkerPort.prototype, "terminate");
+  await clock.run(9_000);
+  expect(ended).not.toHaveBeenCalled();
 });
 
 test("a batch for which memory is too short fails a read only when that has nothing else", async () => {
