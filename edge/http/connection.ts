@@ -505,6 +505,8 @@ export class Connection implements Member {
     const framing: Framing = exchange.head.takesChunks ? "chunked" : "close";
     this.#isEndless = framing === "close";
     const keep = sent.keep && framing === "chunked";
+    // The stream may read the body, and 100 Continue cannot follow this head.
+    if (exchange.head.expectsContinue) exchange.body?.want();
     this.#outbox.write(headOf(answer, { framing, keep, date: this.#parts.date.text }));
     if (exchange.method === "HEAD") void body.cancel().catch(() => undefined);
     else if (!(await this.#pump(body, framing))) return this.#wire.terminate();

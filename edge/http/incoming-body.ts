@@ -21,7 +21,7 @@ export class BodyBrokenOff extends Error {
 }
 
 interface Sender {
-  /** The first read: a caller that asked whether to go on is told so. */
+  /** Called once: a caller that asked whether to go on is told so. */
   wanted(): void;
   /** `heldBytes` has changed. */
   counted(): void;
@@ -116,9 +116,14 @@ export class IncomingBody implements HttpBody {
     return all;
   }
 
-  async read(): Promise<Uint8Array | null> {
+  /** It is going to be read. Idempotent. */
+  want(): void {
     if (!this.#isRead) this.#sender.wanted();
     this.#isRead = true;
+  }
+
+  async read(): Promise<Uint8Array | null> {
+    this.want();
     for (;;) {
       if (this.#isUnwanted) return null;
       const next = this.#waiting.shift();

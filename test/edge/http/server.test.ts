@@ -298,6 +298,29 @@ describe.each(runtimes)("on %s", (_, bind) => {
       await client.until(() => said(client)[0] === "POST / a;");
     });
 
+    test("says 100 Continue before an answer whose stream reads the body", async () => {
+      listen(({ body }) => {
+        async function pull(controller: ReadableStreamDefaultController<Uint8Array>) {
+          controller.enqueue((await body!.read())!);
+          controller.close();
+        }
+        return {
+          status: 200,
+          headers: {},
+          body: new ReadableStream({ pull }, { highWaterMark: 0 }),
+        };
+      });
+      const client = line();
+      client.send(
+        "POST / HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n",
+      );
+      await client.until(() => client.text.includes("100 Continue"));
+      client.send("a");
+      await client.until(() => client.text.endsWith("0\r\n\r\n"));
+      expect(client.text.match(/HTTP\/1.1 \d+/g)).toEqual(["HTTP/1.1 100", "HTTP/1.1 200"]);
+      expect(client.text).toEndWith("\r\n\r\n1\r\na\r\n0\r\n\r\n");
+    });
+
     test("ends when it refuses who was not told to go on: no one could tell a body that follows from a request", async () => {
       listen(() => ({ status: 415, headers: {}, body: null }));
       const client = line();
