@@ -290,10 +290,12 @@ export class Connection implements Member {
   #finish(): void {
     if (this.#state === "closed") return;
     this.counted();
-    this.dueAt = this.#parts.now() + waits.lingerMs;
     const maySend = (this.#body?.left ?? 0) > 0 || this.#live?.receive !== undefined;
-    if (this.#isHalfClosed || !maySend) this.#wire.end();
-    else this.#wire.shutdown();
+    const lingers = maySend && !this.#isHalfClosed;
+    // Under TLS and on Deno the runtime may still hold the end of the answer. It closes the socket when that is sent.
+    this.dueAt = this.#parts.now() + (lingers ? waits.lingerMs : waits.unreadMs);
+    if (lingers) this.#wire.shutdown();
+    else this.#wire.end();
   }
 
   /** Parses as much of the input as one turn of the event loop allows: a part of a body, and at most one request. */

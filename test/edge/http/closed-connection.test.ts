@@ -2,7 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
-import { Connection, type ConnectionParts } from "../../../edge/http/connection.ts";
+import { Connection, waits, type ConnectionParts } from "../../../edge/http/connection.ts";
 import type { HttpRequest } from "../../../edge/http/message.ts";
 import { SlowedSenders } from "../../../edge/http/slowed-senders.ts";
 import { UploadQueue } from "../../../edge/http/upload-queue.ts";
@@ -232,4 +232,13 @@ test.each(["\n", "\r\n", "\r"])("a few %j before a request are ignored, a flood 
   expect(seen.written).toBe("");
   connection.data(Buffer.from(end.repeat(10_000)));
   expect(seen.written).toStartWith("HTTP/1.1 400");
+});
+
+test.each([
+  ["has sent all has time to read the last answer", "Connection: close", waits.unreadMs],
+  ["still sends is cut off soon", "Content-Length: 9000000", waits.lingerMs],
+])("a caller that %s", (_, header, dueAt) => {
+  const { connection } = flooded();
+  connection.data(Buffer.from(`POST / HTTP/1.1\r\nHost: h\r\n${header}\r\n\r\n`));
+  expect(connection.dueAt).toBe(dueAt);
 });
