@@ -108,6 +108,8 @@ const bytesPerStep = 2_048;
 const stepsPerCompressed = 56;
 /** Of one request: what shares a flush is applied and answered in one turn. */
 const portionsUnderWayMax = 8;
+/** request.timeout.ms of most clients. */
+const usualTimeoutMs = 30_000;
 
 /** One for each batch, in the order of the request. */
 async function judgeAll({ transactionalId, acks, topicData }: Request, call: Call) {
@@ -136,8 +138,9 @@ async function write(
 ): Promise<readonly Outcome[]> {
   const version = call.version >= 12 ? 2 : 1;
   const { world, batchOrder } = call.services;
-  const dueAt = world.monotonic() + timeoutMs;
-  let leftMs = timeoutMs;
+  // Kafka heeds the timeout only while it waits for replicas. With acks=0 it would end the connection, and lose what follows.
+  let leftMs = acks === 0 || timeoutMs <= 0 ? Math.max(timeoutMs, usualTimeoutMs) : timeoutMs;
+  const dueAt = world.monotonic() + leftMs;
   const written = [];
   for (const { appends, steps } of portionsOf(judged)) {
     if (written.length >= portionsUnderWayMax) {
