@@ -163,11 +163,10 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   async #split(thrown: unknown): Promise<void> {
     const width = thrown instanceof RivuletError ? thrown.problem?.partitionsMax : undefined;
     if (width === undefined || this.#followed !== null) throw thrown;
-    const { partitions, from } = this.#options;
     const [{ follower }] = this.#tails;
-    const start = follower.cursor === null ? from : { cursor: follower.cursor };
+    const start = follower.cursor === null ? follower.from : { cursor: follower.cursor };
     follower.close();
-    const named = partitions ?? upTo(await this.#askPartitions());
+    const named = this.#options.partitions ?? upTo(await this.#askPartitions());
     this.#width = width;
     this.#tails = [];
     this.#follows(named.length);

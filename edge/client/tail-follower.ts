@@ -71,6 +71,11 @@ export class TailFollower {
     return this.#ended === "topic_deleted";
   }
 
+  /** Where it begins while it has no cursor. */
+  get from(): Start {
+    return this.#isAwaited ? "earliest" : (this.#options.from ?? "latest");
+  }
+
   /** Connects. Resolves when the position is known. Rejects as next() does. */
   async open(): Promise<void> {
     while (this.#ended === "no" && this.cursor === null) {
@@ -149,9 +154,8 @@ export class TailFollower {
   }
 
   #connect(): Promise<TailConnection> {
-    const from = this.#isAwaited ? "earliest" : (this.#options.from ?? "latest");
     const last = this.#events.findLast(({ id }) => id !== "")?.id ?? this.cursor;
-    const start = last === null ? from : { cursor: last };
+    const start = last === null ? this.from : { cursor: last };
     const query = startQuery(start, this.#options);
     return TailConnection.open(this.#transport, {
       ...get(`${topicPath(this.#topic)}/tail`, this.#life.signal, query),

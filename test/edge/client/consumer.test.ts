@@ -304,6 +304,24 @@ describe("a topic of more partitions than one tail follows", () => {
     );
   });
 
+  test("is read from its first record if it was waited for", async () => {
+    await using broker = await startBroker();
+    const writer = connect(broker.url);
+    async function createOnceMissed(url: string, init: RequestInit): Promise<Response> {
+      const answer = await fetch(url, init);
+      if (answer.status !== 404) return answer;
+      await writer.admin.createTopic("wide", { partitions: 201 });
+      await writer.send("wide", { value: "first", partition: 0 });
+      return answer;
+    }
+    const consumer = connect(broker.url, { fetch: createOnceMissed }).consume("wide");
+    await consumer.open();
+    await writer.send("wide", { value: "second", partition: 0 });
+    const texts = await take(consumer, 1);
+    await consumer.return();
+    expect(texts).toEqual(["first"]);
+  });
+
   test("a consumer that runs while its topic outgrows one tail goes on", async () => {
     await using broker = await startBroker();
     const client = connect(broker.url);
