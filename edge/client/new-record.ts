@@ -49,8 +49,8 @@ export function recordText(record: NewRecord): string {
   if (headers !== undefined) fields.push(`"headers":${JSON.stringify(headerList(headers))}`);
   // -1: it was read, and had none.
   if (timestamp !== undefined && timestamp !== -1) fields.push(timestampField(timestamp));
-  if (partition !== undefined) fields.push(`"partition":${JSON.stringify(partition)}`);
-  if (schema !== undefined) fields.push(`"valueSchemaId":${JSON.stringify(schema)}`);
+  if (partition !== undefined) fields.push(`"partition":${numberText("partition", partition)}`);
+  if (schema !== undefined) fields.push(`"valueSchemaId":${numberText("schema", schema)}`);
   return `{${fields.join(",")}}`;
 }
 
@@ -83,6 +83,12 @@ function timestampField(timestamp: number | Date): string {
   const ms = isDate(timestamp) ? timestamp.getTime() : timestamp;
   if (Number.isSafeInteger(ms)) return `"timestamp":${ms}`;
   return refuse(`its timestamp must be whole ms or a valid Date, got ${String(timestamp)}`);
+}
+
+/** JSON has null for NaN, which leaves the choice to the node. */
+function numberText(name: string, number: number): string {
+  if (Number.isInteger(number ?? 0)) return String(number);
+  return refuse(`its ${name} must be a whole number, got ${number}`);
 }
 
 function refuse(why: string): never {

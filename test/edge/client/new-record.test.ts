@@ -141,3 +141,10 @@ test("a token that no header can hold fails at once, and is named", async () => 
   expect(String(thrown)).toContain("token");
   expect(told).toEqual([]);
 });
+
+test.each(["partition", "schema"])("a %s that JSON would make null is refused", (name) => {
+  for (const number of [Number.NaN, Infinity])
+    expect(refusalOf(() => recordText({ value: "a", [name]: number }))).toBe(
+      `its ${name} must be a whole number, got ${number}`,
+    );
+});
