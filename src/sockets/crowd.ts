@@ -262,11 +262,11 @@ export class Crowd {
     return null;
   }
 
-  #leadOf({ byAddress }: Side, newest: Member, newFrom: number): Lead {
+  #leadOf(side: Side, newest: Member, newFrom: number): Lead {
     const all: { readonly group: Group; readonly amount: number }[] = [];
     let looks = 0;
-    const sparedMax = this.#sparedMax(byAddress);
-    for (const group of byAddress.values()) {
+    const sparedMax = this.#sparedMax(side);
+    for (const group of side.byAddress.values()) {
       looks += this.#isModest(group) ? group.members.size : 1;
       const amount = this.#countedOf(group, newest, newFrom);
       if (amount > 0 && group.amount > sparedMax) all.push({ group, amount });
@@ -279,12 +279,13 @@ export class Crowd {
   }
 
   /** What an address may hold without having to make room. Else one small upload that waits is the oldest, or the largest
-   *  beside the newest. */
-  #sparedMax(byAddress: Side["byAddress"]): number {
-    if (this.#world === undefined) return 0;
+   *  beside the newest. Strangers are not spared where a user would make room for them. */
+  #sparedMax(side: Side): number {
+    if (this.#world === undefined || (side === this.#strangers && this.#users.amount > 0)) return 0;
     const max = this.#max();
     let sum = 0;
-    for (const { amount } of byAddress.values()) if (amount <= max * smallPartMax) sum += amount;
+    for (const { amount } of side.byAddress.values())
+      if (amount <= max * smallPartMax) sum += amount;
     return sum <= max * allSmallPartMax ? max * smallPartMax : 0;
   }
 

@@ -38,3 +38,11 @@ test("many small holders make room", () => {
   for (let n = 0; n < 100; n += 1) come(`small ${n}`, 500);
   expect(crowd.taken).toBe(18_000);
 });
+
+test("small strangers are not spared at the cost of a user's half", () => {
+  const { crowd, dropped, come } = crowdOf(18_000);
+  crowd.take({ address: "user", isLoggedIn: true, drop: () => void dropped.push("user") }, 8_000);
+  for (const address of "abcd") come(address, 1_000);
+  come("large", 7_000);
+  expect(dropped).toEqual(["a"]);
+});
