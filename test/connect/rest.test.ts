@@ -3,6 +3,8 @@
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { appendFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { revived } from "../../src/connect/runtime/dead-letters.ts";
+import { recodeBatch } from "../../src/records/recode.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { batchOf } from "../partition/batches.ts";
@@ -241,6 +243,28 @@ test.concurrent(
     expect(letters.map(({ value }) => value)).toEqual(["{1", "{2", "{3"]);
   },
 );
+
+test("compressed records become dead letters, and those too large for that leave a note", async () => {
+  await broker.createTopic("packed");
+  for (const value of ["x".repeat(2e6), "x".repeat(2 ** 24 - 100), "\0".repeat(8e6), "{"]) {
+    const codecs = { from: "none", to: "gzip", decodedBytesMax: Infinity } as const;
+    const sent = await fetch(`${broker.url}/v1/topics/packed/partitions/0/records`, {
+      method: "POST",
+      headers: { "content-type": "application/vnd.rivulet.record-batch" },
+      body: recodeBatch(
+        batchOf({ values: [value], timestamp: Date.now() }).bytes,
+        codecs,
+      ) as Uint8Array<ArrayBuffer>,
+    });
+    expect(sent.status, await sent.text()).toBe(200);
+  }
+  const tolerant = { "errors.tolerance": "all", "errors.deadletterqueue.topic.name": "unpacked" };
+  await put("packed", picky("packed", tolerant));
+  const [whole, note, , last] = await broker.waitFor("unpacked", 4, { timeoutMs: 45_000 });
+  expect([whole.value?.length, note.value, last.value]).toEqual([2e6, null, "{"]);
+  expect(note.headers).toContainEqual(["__connect.errors.offset", "1"]);
+  expect(revived(note as never, "packed")).toBeNull();
+});
 
 const committedBy = async (name: string) =>
   (await ask(`GET /v1/groups/connect-${name}/offsets`)).json["items"];

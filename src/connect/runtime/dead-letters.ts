@@ -11,8 +11,8 @@ import type { Stage } from "./pipeline.ts";
 
 const prefix = "__connect.errors.";
 
-/** Room for the headers beside the largest usual record, or any producer could stop a tolerant sink. */
-export const deadLetterBytesMax = limits.messageBytesMax + 32 * 1024;
+/** The most that a topic takes: a letter is not compressed, though its record may have been. */
+export const deadLetterBytesMax = limits.requestBodyBytesMax;
 
 /** A record as it lies in the log. */
 export interface Letter {
@@ -61,6 +61,13 @@ export function deadLetterOf(
   // Only a batch can bring a time before 1970.
   const dated = timestamp >= 0 && { timestamp };
   return { topic, key, value, ...dated, headers: letterHeaders(headers, told) };
+}
+
+/** In place of a letter that is too large: where its record lies. It lacks `connector.name`, so it is never revived as a tombstone. */
+export function noteOf(topic: string, first: Origin, connector: string): AtomicRecord {
+  const facts = Object.entries({ ...first, "omitted.by": connector });
+  const headers = facts.map(([name, one]) => [prefix + name, String(one)] as const);
+  return { topic, key: `${first.topic}-${first.partition}@${first.offset}`, value: null, headers };
 }
 
 /** A dead letter as the record that it was; null: it is not this connector's. */

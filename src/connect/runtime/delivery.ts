@@ -2,16 +2,17 @@
 // away; halved until the one that it refuses is found.
 //
 // Promise: a dead letter is in the log before anything behind it is written, for a target that keeps the positions would
-// else pass over it after a crash. So it may be there twice, and is never lost.
+// else pass over it after a crash. So it may be there twice, and is never lost. One that is too large leaves a note.
 
-import type { AtomicRecord } from "../../../edge/client/client.ts";
+import { RivuletError, type AtomicRecord } from "../../../edge/client/client.ts";
 import type { Origin, SinkRecord } from "../data.ts";
 import { pause, type SinkWriter } from "../plugin.ts";
 import { placeOf, type SinkSettings } from "./assignment.ts";
-import { deadLetterOf, type Letter } from "./dead-letters.ts";
+import { deadLetterOf, noteOf, type Letter } from "./dead-letters.ts";
 import type { Instance } from "./instance.ts";
 import { isDataError, type Stage } from "./pipeline.ts";
 import type { Progress } from "./progress.ts";
+import { tooLargeAmong } from "./too-large.ts";
 
 export interface DeliveryParts {
   readonly instance: Instance;
@@ -28,6 +29,7 @@ export interface Obstacle {
 }
 
 type Pair = readonly [record: SinkRecord, letter: Letter];
+type Dead = readonly [letter: AtomicRecord, first: Origin];
 
 const retryMs = { first: 100, max: 30_000 } as const;
 /** A call that takes longer is told of in the status, ms. */
@@ -35,7 +37,7 @@ const slowMs = 30_000;
 
 export class Delivery {
   readonly #parts: DeliveryParts;
-  readonly #dead: AtomicRecord[] = [];
+  readonly #dead: Dead[] = [];
 
   constructor(parts: DeliveryParts) {
     this.#parts = parts;
@@ -97,13 +99,36 @@ export class Delivery {
       return { origin: letter.origin, error };
     }
     const dead = deadLetterOf(letter, { stage, error: thrown }, this.#parts);
-    if (dead !== null) this.#dead.push(dead);
+    if (dead !== null) this.#dead.push([dead, letter.first]);
     return null;
   }
 
   /** Some at a time: their headers make them much larger than the page was. */
   async #bury(): Promise<void> {
-    while (this.#dead.length > 0) await this.#parts.bury(this.#dead.splice(0, 500));
+    while (this.#dead.length > 0) await this.#buryInHalves(this.#dead.splice(0, 500));
+  }
+
+  async #buryInHalves(dead: readonly Dead[]): Promise<void> {
+    try {
+      await this.#parts.bury(dead.map(([letter]) => letter));
+    } catch (thrown) {
+      if (!(thrown instanceof RivuletError && thrown.status === 413)) throw thrown;
+      if (dead.length === 1) return await this.#leaveNote(dead[0]);
+      await this.#buryInHalves(dead.slice(0, dead.length >> 1));
+      await this.#buryInHalves(dead.slice(dead.length >> 1));
+    }
+  }
+
+  async #leaveNote([{ topic }, first]: Dead): Promise<void> {
+    const { context } = this.#parts.instance;
+    const note = noteOf(topic, first, context.name);
+    await this.#parts.bury([note]).catch((thrown: unknown) => {
+      throw tooLargeAmong([note], thrown).error;
+    });
+    context.log(
+      "warn",
+      `Record ${placeOf(first)} at offset ${first.offset} is too large for ${topic}, which got only its position`,
+    );
   }
 
   /** Until it is done, or the task ends. */

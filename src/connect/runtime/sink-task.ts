@@ -21,7 +21,6 @@ import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
 import type { Progress } from "./progress.ts";
 import { nextBefore, SinkReader, type Arrival } from "./sink-reader.ts";
-import { tooLargeAmong } from "./too-large.ts";
 
 const flushMs = 1_000;
 /** How often it looks whether its topics have changed, ms: while one is missing, and else. */
@@ -86,10 +85,7 @@ export class SinkSession {
   async #deliverAll(writer: SinkWriter, places: readonly Place[], fence: Fence): Promise<void> {
     const { client, world, signal } = this.#task;
     const [instance, settings, progress] = [this.#instance, this.#settings, this.#progress];
-    const bury = (letters: readonly AtomicRecord[]) =>
-      client.atomically(letters, { fence }).catch((thrown: unknown) => {
-        throw tooLargeAmong(letters, thrown).error;
-      });
+    const bury = (letters: readonly AtomicRecord[]) => client.atomically(letters, { fence });
     const delivery = new Delivery({ instance, settings, progress, writer, bury });
     const spans = Map.groupBy(places, ({ topic }) => topic).values();
     const reader = new SinkReader(client, spans, settings["consumer.override.max.poll.records"]);
