@@ -105,6 +105,8 @@ export async function processNetwork(
         nodeId,
         clusterId,
         ...self,
+        // Only with --secure. Given certificates outlive a disk, so with them an older cluster's members can prove themselves.
+        onDistrusted: invitations && self.onDistrusted,
         invitations: invitations && { ...invitations, check },
       }),
     discover: () => discover({ world, log, urls, fetch }, advertisePeer?.port ?? port),

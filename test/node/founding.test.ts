@@ -1,8 +1,10 @@
 // The first node of a cluster: sure that it is the first, or told that it is not.
 
 import { describe, expect, test } from "bun:test";
-import { cpSync, rmSync } from "node:fs";
+import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { connect } from "node:http2";
 import { Founding } from "../../src/node/founding.ts";
+import { tlsOf } from "../transport/certificates.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { ClusterProcesses, json, threeNodes, until } from "./cluster-processes.ts";
 
@@ -164,3 +166,16 @@ test("a first node whose folder knows only a member that is down stops when a la
   const told = await cluster.restart(first).then(() => "it serves", String);
   expect(told).toContain("this folder does not know it");
 }, 90_000);
+
+test("a first node with given certificates outlives a stranger's failed handshake", async () => {
+  await using cluster = new ClusterProcesses();
+  const flags = (["cert", "key", "ca"] as const).flatMap((name) => {
+    writeFileSync(cluster.folder(name), tlsOf("ours")[name], { mode: 0o600 });
+    return [`--peer-tls-${name}`, cluster.folder(name)];
+  });
+  const { url, peer } = await cluster.add(...flags);
+  await new Promise(
+    (resolve) => void connect(`https://${peer}`, { ca: tlsOf("theirs").ca }).on("error", resolve),
+  );
+  expect((await post(url, "first")).status).toBe(200);
+}, 30_000);
