@@ -25,6 +25,9 @@ export class RegistryState {
   /** By context: the highest id that was ever given. */
   readonly maxIds = new Map<string, number>();
   readonly #bySubject = new VersionIndex<string>();
+  /** By subject, and the soft-deleted ones by their context too: a record that deletes visits only what it changes. */
+  readonly #live = new VersionIndex<string>();
+  readonly #deleted = new VersionIndex<string>();
   readonly #byId = new VersionIndex<number>();
   readonly #byGuid = new VersionIndex<string>();
   /** By the version that they refer to. */
@@ -58,11 +61,11 @@ export class RegistryState {
 
   /** Those that are not deleted, oldest first. Owned. */
   live(subject: string): Version[] {
-    return this.versions(subject).filter(({ deleted }) => !deleted);
+    return [...this.#live.get(subject)];
   }
 
   latest(subject: string): Version | undefined {
-    return this.versions(subject).findLast(({ deleted }) => !deleted);
+    return this.#live.get(subject).at(-1);
   }
 
   version(subject: string, version: number): Version | undefined {
@@ -125,12 +128,13 @@ export class RegistryState {
       case "MODE":
         return put(this.modes, subject, value?.mode ?? null);
       case "DELETE_SUBJECT":
-        for (const one of this.live(subject))
-          if (one.version <= (value?.version ?? 0)) this.#replace(one, { ...one, deleted: true });
+        for (const one of this.#live.takeUpTo(subject, { subject, version: value?.version ?? 0 }))
+          this.#softDelete(one);
         return;
       case "CLEAR_SUBJECT":
-        for (const one of this.within(subject))
-          if (value !== null && one.deleted) this.#replace(one, null);
+        if (value === null) return;
+        // A list is cheapest to change at its end.
+        for (const one of this.#deleted.get(subject).toReversed()) this.#replace(one, null);
         return;
       case "CONTEXT":
         if (value === null) this.contexts.delete(contextOf(subject));
@@ -150,10 +154,24 @@ export class RegistryState {
     this.#raiseMaxId(after.subject, after.id);
   }
 
+  /** One that was taken from `#live`. */
+  #softDelete(one: Version): void {
+    const deleted = { ...one, deleted: true };
+    for (const scope of scopesOf(one)) this.#deleted.add(scope, deleted);
+    this.#list(deleted, "update");
+  }
+
   #index(one: Version, verb: "add" | "remove"): void {
     const grown = verb === "add" ? versionBytes(one) : -versionBytes(one);
     this.#bytes += grown;
     put(this.#subjectBytes, one.subject, this.bytesOf(one.subject) + grown || null);
+    if (!one.deleted) this.#live[verb](one.subject, one);
+    else for (const scope of scopesOf(one)) this.#deleted[verb](scope, one);
+    this.#list(one, verb);
+  }
+
+  /** In the indexes that hold live and deleted versions alike. */
+  #list(one: Version, verb: "add" | "update" | "remove"): void {
     this.#bySubject[verb](one.subject, one);
     this.#byId[verb](one.id, one);
     this.#byGuid[verb](one.guid, one);
@@ -181,6 +199,8 @@ export function versionBytes({ subject, schema, references, metadata, ruleSet }:
 
 type Place = Pick<Version, "subject" | "version">;
 
+const scopesOf = ({ subject }: Place) => new Set([subject, qualify("", contextOf(subject))]);
+
 /** Lists of versions, each sorted by subject and version. */
 class VersionIndex<Key> {
   readonly #lists = new Map<Key, Version[]>();
@@ -197,6 +217,23 @@ class VersionIndex<Key> {
     const list = this.get(key);
     const found = list.at(lowerBound(list, place));
     return found?.subject === place.subject && found.version === place.version ? found : undefined;
+  }
+
+  /** Removes them, that place included. */
+  takeUpTo(key: Key, { subject, version }: Place): Version[] {
+    const list = this.#lists.get(key) ?? [];
+    const taken = list.splice(0, lowerBound(list, { subject, version: version + 1 }));
+    if (list.length === 0) this.#lists.delete(key);
+    return taken;
+  }
+
+  /** Puts it where its predecessor is, which may be listed several times. */
+  update(key: Key, one: Version): void {
+    const list = this.#lists.get(key)!;
+    let at = lowerBound(list, one);
+    const before = list[at];
+    if (before === one) return;
+    while (list[at] === before) list[at++] = one;
   }
 
   add(key: Key, one: Version): void {

@@ -93,3 +93,26 @@ test("another writer's record with an overlong context is passed over", () => {
     });
   expect(state.subjects()).toEqual([":.eu:a"]);
 });
+
+test("deleting and clearing look only at the versions that they change", () => {
+  const state = new RegistryState();
+  const apply = (key: object, value: object) =>
+    state.apply({ key: JSON.stringify(key), value: JSON.stringify(value) });
+  for (const subject of ["a", "b", ":.eu:a"]) {
+    for (let version = 1; version <= 100; version++)
+      apply({ keytype: "SCHEMA", subject, version }, { id: version });
+    apply({ keytype: "DELETE_SUBJECT", subject }, { version: 10 });
+  }
+  let looks = 0;
+  Object.defineProperty(state.version("a", 99), "deleted", { get: () => ++looks < 0 });
+  apply({ keytype: "DELETE_SUBJECT", subject: "a" }, { version: 20 });
+  const left = ["a", "", ":.eu:"].map((subject) => {
+    apply({ keytype: "CLEAR_SUBJECT", subject }, {});
+    return state
+      .subjects()
+      .map((one) => state.versions(one).length)
+      .join();
+  });
+  expect(left).toEqual(["100,80,100", "100,80,90", "90,80,90"]);
+  expect(looks).toBe(0);
+});
