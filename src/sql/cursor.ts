@@ -25,6 +25,7 @@ export class Cursor {
   #index = 0;
   #nesting = 0;
   #questionMarks = 0;
+  #listOpenings: ReadonlySet<Token | undefined> | undefined;
 
   /** The last token is `;` or the end of the text, and is never passed. */
   constructor(tokens: readonly Token[]) {
@@ -47,10 +48,18 @@ export class Cursor {
 
   /** Whether these keywords or symbols, in any case and with spaces between them, come next. */
   sees(phrase: string, ahead = 0): boolean {
+    // Most phrases differ in their first character. Bit 5 is a letter's case.
+    if ((phrase.charCodeAt(0) | 0x20) !== (this.peek(ahead).text.charCodeAt(0) | 0x20))
+      return false;
     return wordsOf(phrase).every((text, i) => {
       const token = this.peek(ahead + i);
       return token.text === text && (token.kind === "word" || token.kind === "symbol");
     });
+  }
+
+  /** Whether a bracket comes next that has a comma directly in it: `(a, b)`, not `(a + b) * c`. */
+  seesList(): boolean {
+    return this.sees("(") && (this.#listOpenings ??= listOpenings(this.#tokens)).has(this.peek());
   }
 
   /** Passes the phrase if it comes next. */
@@ -144,4 +153,16 @@ export class Cursor {
   refuse(message: string): never {
     return failAt(this.peek(), message);
   }
+}
+
+/** In one pass: by looking ahead, each level of subqueries would pass all tokens within it. */
+function listOpenings(tokens: readonly Token[]): Set<Token | undefined> {
+  const open: Token[] = [];
+  const found = new Set<Token | undefined>();
+  for (const token of tokens) {
+    if (token.raw === "(" || token.raw === "[") open.push(token);
+    else if (token.raw === ")" || token.raw === "]") open.pop();
+    else if (token.raw === ",") found.add(open.at(-1));
+  }
+  return found;
 }

@@ -51,7 +51,8 @@ export function tokenize(text: string): Token[] {
     const [kind, raw] = scan(text, offset, at);
     if ((kind === "word" || kind === "quoted") && raw.length > nameLengthMax)
       failAt(at, `a name may have ${nameLengthMax} characters`);
-    if (kind !== "space") tokens.push({ kind, text: meaningOf(kind, raw), raw, offset, ...at });
+    if (kind !== "space")
+      tokens.push({ kind, text: meaningOf(kind, raw), raw, offset, line, column: at.column });
     if (kind === "end") return tokens;
     for (let i = raw.indexOf("\n"); i >= 0; i = raw.indexOf("\n", i + 1)) {
       line++;
@@ -82,8 +83,7 @@ function scan(text: string, offset: number, at: Position): [Token["kind"] | "spa
   }
   for (const [kind, pattern] of patterns) {
     pattern.lastIndex = offset;
-    const found = pattern.exec(text);
-    if (found !== null) return [kind, found[0]];
+    if (pattern.test(text)) return [kind, text.slice(offset, pattern.lastIndex)];
   }
   return failAt(
     at,

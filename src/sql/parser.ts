@@ -70,18 +70,14 @@ function whole<T extends object>(tokens: readonly Token[], rule: (cursor: Cursor
 }
 
 /** Throws SqlError (limit_exceeded) for a tree that is too high to be walked by recursion. */
-export function checkHeight(tree: object): void {
-  let level: object[] = [tree];
-  for (let height = 0; level.length > 0; height++) {
-    if (height > heightMax)
-      fail(
-        "limit_exceeded",
-        `An expression may be ${heightMax} operators deep: write a long OR as IN (...)`,
-      );
-    level = level.flatMap((node) =>
-      Object.values(node).filter((part) => typeof part === "object" && part !== null),
+export function checkHeight(tree: object, height = 0): void {
+  if (height > heightMax)
+    fail(
+      "limit_exceeded",
+      `An expression may be ${heightMax} operators deep: write a long OR as IN (...)`,
     );
-  }
+  for (const part of Object.values(tree) as unknown[])
+    if (typeof part === "object" && part !== null) checkHeight(part, height + 1);
 }
 
 /** Works on tokens, so that a variable's value can never end a string or add a clause. */

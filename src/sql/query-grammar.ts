@@ -164,21 +164,7 @@ function unitAhead(c: Cursor): TimeUnit | undefined {
 
 /** `a, b` or `(a, b)`. */
 function keyExpressions(c: Cursor): Expression[] {
-  return opensList(c) ? c.bracketed(() => expression(c)) : c.list(() => expression(c));
-}
-
-/** Whether a bracket comes next that has a comma directly in it: `(a, b)`, not `(a + b) * c`. */
-function opensList(c: Cursor): boolean {
-  if (!c.sees("(")) return false;
-  for (let ahead = 1, depth = 1; depth > 0; ahead++) {
-    // Not by sees(): each level of subqueries passes all tokens within it.
-    const { raw } = c.peek(ahead);
-    if (raw === "(" || raw === "[") depth++;
-    else if (raw === ")" || raw === "]") depth--;
-    else if (depth === 1 && raw === ",") return true;
-    else if (c.peek(ahead) === c.peek(ahead + 1)) break;
-  }
-  return false;
+  return c.seesList() ? c.bracketed(() => expression(c)) : c.list(() => expression(c));
 }
 
 function ordering(c: Cursor): Ordering {

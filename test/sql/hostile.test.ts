@@ -3,6 +3,9 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { pack } from "msgpackr";
 import { IncomingBody } from "../../edge/http/incoming-body.ts";
+import { parseStatement } from "../../src/sql/parser.ts";
+import { planPull } from "../../src/sql/plan/transient.ts";
+import type { Query } from "../../src/sql/syntax.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { orders, revenue, sqlAt } from "./node-sql.ts";
 
@@ -83,3 +86,14 @@ test("trees, parameters and gathered answers count as held for the caller", asyn
   ];
   expect(kept.map((bytes) => bytes > 900_000)).toEqual([true, true, true]);
 }, 60_000);
+
+test("the names of a WITH hold within it alone, and are not copied for each subquery", () => {
+  const named = times(100, (at) => `a${at} AS (SELECT * FROM v)`).join();
+  const inner = "WITH a0 AS (SELECT * FROM a1), b AS (SELECT * FROM a0) SELECT * FROM b";
+  const { query } = parseStatement(`WITH ${named} SELECT * FROM (${inner}) x, a0, b`) as {
+    query: Query;
+  };
+  using add = spyOn(Set.prototype, "add");
+  expect(planPull(query, { sources: new Map() } as never)?.views).toEqual(["V", "B"]);
+  expect(add.mock.calls.length).toBeLessThan(500);
+});

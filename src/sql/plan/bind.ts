@@ -45,12 +45,9 @@ export function bind<T extends object>(
     }
     if (node.kind === "named" && types.has(node.name))
       return parseType(spend(typeText(types.get(node.name)!)));
-    return Object.fromEntries(
-      Object.entries(part).map(([name, value]) => [
-        name,
-        name === "properties" ? value : visit(value),
-      ]),
-    );
+    const copy: Record<string, unknown> = { ...part };
+    for (const name in copy) if (name !== "properties") copy[name] = visit(copy[name]);
+    return copy;
   };
   const bound = visit(tree) as T;
   checkHeight(bound);

@@ -15,7 +15,7 @@ export const planSelect = (query: Query, context: Planning): PushPlan | PullPlan
 /** null: it is not over views. Compiles nothing, so a node's own thread may call it. */
 export function planPull(query: Query, catalogue: Planning["catalogue"]): PullPlan | null {
   if (query.emit !== undefined) return null;
-  const views = [...new Set(namesRead(query, new Set()))];
+  const views = [...namesRead(query)];
   if (views.length > relationsMax)
     fail("limit_exceeded", `A query may read ${relationsMax} sources, found ${views.length}`);
   const sources = views.flatMap((name) => catalogue.sources.get(name) ?? []);
@@ -32,20 +32,24 @@ export function planPull(query: Query, catalogue: Planning["catalogue"]): PullPl
 }
 
 /** The names in FROM and JOIN, at any depth, that no WITH has given. */
-function namesRead(part: unknown, given: ReadonlySet<string>): string[] {
-  if (typeof part !== "object" || part === null) return [];
-  const relation = part as Relation;
-  if (relation.kind === "source") return given.has(relation.name) ? [] : [relation.name];
-  if (!Object.hasOwn(part, "with"))
-    return Object.values(part).flatMap((each) => namesRead(each, given));
-  const { with: named, ...rest } = part as Query;
-  const known = new Set(given);
-  const inside = named.flatMap(({ name, query }) => {
-    const found = namesRead(query, known);
-    known.add(name);
-    return found;
-  });
-  return [...inside, ...namesRead(rest, known)];
+function namesRead(tree: Query): Set<string> {
+  const [found, given] = [new Set<string>(), new Set<string>()];
+  const visit = (part: unknown): void => {
+    if (typeof part !== "object" || part === null) return;
+    const relation = part as Relation;
+    if (relation.kind === "source" && !given.has(relation.name)) found.add(relation.name);
+    if (!Object.hasOwn(part, "with")) return Object.values(part).forEach(visit);
+    const { with: named, ...rest } = part as Query;
+    const own = named.filter(({ name }) => !given.has(name));
+    for (const { name, query } of named) {
+      visit(query);
+      given.add(name);
+    }
+    visit(rest);
+    for (const { name } of own) given.delete(name);
+  };
+  visit(tree);
+  return found;
 }
 
 function pushPlan(query: Query, { catalogue, environment, settings }: Planning): PushPlan {

@@ -53,14 +53,14 @@ function entriesOf(
   if (statement.kind === "explainQuery") return [known.queries.get(statement.id) ?? []].flat();
   const writers = statement.kind === "createAs" ? known.writers.get(statement.name) : undefined;
   return [
-    ...[...namesIn(statement)].flatMap((name) => known.sources.get(name) ?? []),
+    ...namesIn(statement).flatMap((name) => known.sources.get(name) ?? []),
     ...(writers ?? []).filter(({ role }) => role !== "insert"),
   ];
 }
 
 function typesOf(statement: Statement): string[] {
   if (statement.kind === "explain") return typesOf(statement.statement);
-  return statement.kind === "dropType" ? [statement.name] : [...typeNamesIn(statement)];
+  return statement.kind === "dropType" ? [statement.name] : typeNamesIn(statement);
 }
 
 /** Enough to see that a name, a view's name or a topic is taken. */

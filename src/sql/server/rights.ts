@@ -67,18 +67,30 @@ export function demandToChange(
 const namingKinds = ["source", "createSource", "createAs", "dropSource", "alterSource", "describe"];
 
 /** Of sources, at any depth. */
-export function* namesIn(part: unknown): Generator<string> {
-  if (typeof part !== "object" || part === null) return;
-  const { kind = "", name, target } = part as { kind?: string; name?: unknown; target?: unknown };
-  if (typeof target === "string") yield target;
-  if (typeof name === "string" && namingKinds.includes(kind)) yield name;
-  for (const each of Object.values(part)) yield* namesIn(each);
+export function namesIn(tree: unknown): string[] {
+  const names: string[] = [];
+  visitNodes(tree, ({ kind = "", name, target }) => {
+    if (typeof target === "string") names.push(target);
+    if (typeof name === "string" && namingKinds.includes(kind)) names.push(name);
+  });
+  return names;
 }
 
 /** Of types, at any depth: those of the language too. */
-export function* typeNamesIn(part: unknown): Generator<string> {
+export function typeNamesIn(tree: unknown): string[] {
+  const names: string[] = [];
+  visitNodes(tree, ({ kind, name }) => {
+    if (typeof name === "string" && (kind === "named" || kind === "createType")) names.push(name);
+  });
+  return names;
+}
+
+/** No generator, which would hand each name up through every level. */
+function visitNodes(
+  part: unknown,
+  visit: (node: { kind?: string; name?: unknown; target?: unknown }) => void,
+): void {
   if (typeof part !== "object" || part === null) return;
-  const { kind, name } = part as { kind?: string; name?: unknown };
-  if (typeof name === "string" && (kind === "named" || kind === "createType")) yield name;
-  for (const each of Object.values(part)) yield* typeNamesIn(each);
+  visit(part);
+  for (const each of Object.values(part)) visitNodes(each, visit);
 }

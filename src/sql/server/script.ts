@@ -45,10 +45,12 @@ export interface ScriptParts {
   readonly signal: AbortSignal;
 }
 
-/** Parsing this much holds the thread for about 20 ms. */
+/** Parsing this much holds the thread for about 20 ms, or 100 ms if each character is a token. */
 export const scriptCharsMax = 64 * 1024;
 /** What parameters and types may add to a pull query: they are put in on this thread. */
 const boundCharsMax = 128 * 1024;
+/** After parsing more than this, other requests get a turn. */
+const longChars = 8 * 1024;
 const conflictsMax = 20;
 const sourceKinds = { streams: "stream", tables: "table", views: "view" } as const;
 
@@ -87,7 +89,7 @@ export class Script {
   async *run(): AsyncGenerator<SqlEvent> {
     const { jobs, rights, step, signal } = this.#parts;
     while (this.#at < this.statements.length && !signal.aborted) {
-      if (this.#at > 0) await step();
+      if (this.#at > 0 || this.#request.sql.length > longChars) await step();
       this.#stored = await StoredCatalogue.read(jobs);
       const { statement, text } = this.statements[this.#at];
       demandToName(rights, statement, this.#stored.catalogue);
