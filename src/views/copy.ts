@@ -13,7 +13,7 @@ import {
   type EpochEnd,
 } from "../streams/runtime/changelog-format.ts";
 import type { Cell, StoredRow, ViewDefinition } from "../streams/runtime/view-row.ts";
-import { ViewRows, type RowsState } from "./rows.ts";
+import { columnsMax, indexesMax, ViewRows, type RowsState } from "./rows.ts";
 import type { AsOf } from "./table.ts";
 
 export interface LoggedRecord extends ChangelogRecord {
@@ -39,7 +39,8 @@ interface CopyState {
 
 /** Deleted keys are remembered for so many offsets. */
 export const goneOffsets = 200_000;
-const viewsMax = 100;
+/** Of one app, whose tables are made in one turn. Only SQL declares columns, and for one view. */
+const appMax = { views: 100, indexes: 200, declaredColumns: 2 * columnsMax };
 /** Far above what an app writes. A record may have 16 MiB, and each byte of it can be an object. */
 const rowValuesMax = 50_000;
 const jsonMax = { chars: 4 * 1_048_576, brackets: 100_000 };
@@ -165,7 +166,7 @@ export class Copy {
   }
 
   #define(defined: CopyState["defined"]): void {
-    const definitions = (parseBounded(defined.text) as ViewDefinition[]).slice(0, viewsMax);
+    const definitions = definitionsIn(defined.text);
     for (const rows of this.#views.values()) rows.drop();
     this.#state.defined = defined;
     const prefix = `v${this.topicId.replaceAll("-", "")}_${defined.offset}`;
@@ -234,6 +235,21 @@ function endOf({ value }: ChangelogRecord): ShardState["end"] {
   if (value === null) return null;
   const { time, inputs } = parseBounded(textOf(value)) as EpochEnd;
   return { time, inputs };
+}
+
+/** Without the views and indexes beyond `appMax`. Throws for what no app writes. */
+function definitionsIn(json: string): ViewDefinition[] {
+  const room = { ...appMax };
+  return (parseBounded(json) as ViewDefinition[]).slice(0, appMax.views).map((one) => {
+    room.declaredColumns -= Math.min(one.columns?.length ?? 0, columnsMax);
+    if (room.declaredColumns < 0)
+      throw new RangeError(
+        `Cannot define views: they may declare ${appMax.declaredColumns} columns`,
+      );
+    const indexes = one.indexes.slice(0, Math.min(indexesMax, room.indexes));
+    room.indexes -= indexes.length;
+    return { ...one, indexes: indexes.map((names) => names.slice(0, indexesMax)) };
+  });
 }
 
 function parseBounded(json: string): unknown {

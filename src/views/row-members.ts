@@ -5,20 +5,31 @@
 
 const [quote, backslash, comma, colon] = [0x22, 0x5c, 0x2c, 0x3a];
 
-/** Throws SyntaxError for a damaged name. */
+/** A record has room for three million. */
+const membersMax = 50_000;
+
+/** The first `membersMax`. Throws SyntaxError for a damaged name. */
 export function* membersOf(json: string): Generator<[name: string, text: string]> {
-  let [depth, nameAt, colonAt] = [0, 0, 0];
-  for (let at = 0; at < json.length; at++) {
+  let at = json.indexOf("{");
+  for (let count = 0; count < membersMax; count++) {
+    const colonAt = partEnd(json, at + 1);
+    if (json.charCodeAt(colonAt) !== colon) return;
+    const name = stringOf(json.slice(at + 1, colonAt).trim());
+    at = partEnd(json, colonAt + 1);
+    yield [name, json.slice(colonAt + 1, at).trim()];
+  }
+}
+
+/** Of a name or a value. */
+function partEnd(json: string, start: number): number {
+  for (let at = start, depth = 0; at < json.length; at++) {
     const code = json.charCodeAt(at);
     if (code === quote) at = stringEnd(json, at);
-    else if (opens(code) && ++depth === 1) nameAt = at + 1;
-    else if (code === colon && depth === 1) colonAt = at;
-    else if (closes(code) ? --depth === 0 : code === comma && depth === 1) {
-      if (colonAt > nameAt)
-        yield [stringOf(json.slice(nameAt, colonAt).trim()), json.slice(colonAt + 1, at).trim()];
-      nameAt = at + 1;
-    }
+    else if (opens(code)) depth++;
+    else if (closes(code) ? --depth < 0 : depth === 0 && (code === comma || code === colon))
+      return at;
   }
+  return json.length;
 }
 
 /** Of a JSON string with its quotes. Throws SyntaxError. */

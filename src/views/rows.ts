@@ -28,10 +28,11 @@ export class TooNarrow extends Error {
 }
 
 /** Further members of inferred rows are in their JSON alone. */
-const columnsMax = 500;
+export const columnsMax = 500;
 /** So are those with longer names: each transaction writes the names of all columns. */
 const nameCharsMax = 255;
-const indexesMax = 16;
+/** Of one view, and the columns of each. */
+export const indexesMax = 16;
 const inferredKeys = new Set(["key", "windowStart", "windowEnd"]);
 
 const affinities: Readonly<Record<CellType, string>> = {

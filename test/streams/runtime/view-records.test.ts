@@ -34,3 +34,30 @@ test("a forged record of very many values is not built", () => {
     );
   db.close();
 });
+
+test("definitions make a bounded number of indexes and columns", () => {
+  const db = openSqlite(":memory:", "rw");
+  Copy.prepare(db);
+  const copy = new Copy(db, "a");
+  copy.begin({ shards: 1, now: 0 });
+  const names = Array.from({ length: 40 }, (_, at) => `c${at}`);
+  const view = {
+    columns: names.map((name) => ({ name })),
+    indexes: names.map((_, at) => names.slice(at)),
+  };
+  const define = (count: number) => {
+    const value = Buffer.from(
+      JSON.stringify(names.slice(0, count).map((name) => ({ name, ...view }))),
+    );
+    copy.apply(0, [{ key: Buffer.from("d"), value, offset: count }], count + 1);
+  };
+  define(20);
+  const indexes = [...copy.views.values()].flatMap(({ shape }) => shape.indexes.slice(1));
+  expect([indexes.length, indexes[0].length]).toEqual([200, 16]);
+  expect(() => define(40)).toThrow("1000 columns");
+  db.close();
+});
+
+test("a row's members are read up to a bound", () => {
+  expect([...membersOf(`{${'"a":1,'.repeat(60_000)}"b":1}`)].length).toBe(50_000);
+});
