@@ -5,7 +5,8 @@
 
 import { Buffer } from "node:buffer";
 import type { JWK, JWTPayload, JWTVerifyGetKey } from "jose";
-import { hasNumericNames, parseKnownNames } from "../bytes/numeric-names.ts";
+import { hasNumericNames, parseAnyNames, parseKnownNames } from "../bytes/numeric-names.ts";
+import { decodeUtf8 } from "../bytes/unicode.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { tokenTimes } from "../token-times.ts";
 
@@ -59,20 +60,23 @@ export async function verifyJwt(
   text: string,
   { key, issuer, audience, ttlMsMax, now }: Wanted,
 ): Promise<Verified | Refusal> {
-  const { jwtVerify, errors } = await import("jose");
+  const { compactVerify, UnsecuredJWT, errors } = await import("jose");
   try {
-    const { payload: claims } = await jwtVerify(
+    const { payload, protectedHeader } = await compactVerify(
       text,
       typeof key === "string" ? () => jwkOf(key) : key,
-      {
-        algorithms: typeof key === "string" ? edwards : asymmetric,
-        issuer,
-        audience,
-        requiredClaims: ["iat", "exp"],
-        clockTolerance: tokenTimes.skewMs / 1_000,
-        currentDate: new Date(now),
-      },
+      { algorithms: typeof key === "string" ? edwards : asymmetric },
     );
+    const json = decodeUtf8(payload);
+    if (json === null || protectedHeader.b64 === false) return wrongToken;
+    UnsecuredJWT.decode(withoutNumericNames(json), {
+      issuer,
+      audience,
+      requiredClaims: ["iat", "exp"],
+      clockTolerance: tokenTimes.skewMs / 1_000,
+      currentDate: new Date(now),
+    });
+    const claims = parseAnyNames(json) as JWTPayload;
     const [issuedAt, expiresAt] = [claims.iat! * 1_000, claims.exp! * 1_000];
     if (expiresAt <= now) return expired;
     if (issuedAt > now + tokenTimes.skewMs) return badToken("its iat is in the future");
@@ -84,6 +88,13 @@ export async function verifyJwt(
     if (!(thrown instanceof errors.JWTClaimValidationFailed)) return wrongToken;
     return badToken(thrown.claim === "aud" ? `its aud must be ${audience}` : thrown.message);
   }
+}
+
+/** Claims whose signature is verified, as an unsigned token for jose to check. jwtVerify() would give them to JSON.parse() as
+ *  they are, where 16 KB can take 100 MB (numeric-names.ts). */
+function withoutNumericNames(claims: string): string {
+  const parts = ['{"alg":"none"}', JSON.stringify(parseKnownNames(claims)), ""];
+  return parts.map((part) => Buffer.from(part).toString("base64url")).join(".");
 }
 
 const expired = badToken("it has expired");

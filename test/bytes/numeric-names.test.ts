@@ -1,14 +1,15 @@
 import { heapSize } from "bun:jsc";
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import * as fc from "fast-check";
+import { CompactSign, generateKeyPair } from "jose";
 import { pack } from "msgpackr/pack";
 import { parseHead } from "../../edge/http/request-head.ts";
 import { parseStrictJson } from "../../edge/server/json-reader.ts";
 import { valuesAtOnce } from "../../edge/server/json-values.ts";
 import { unpackFromStranger } from "../../src/bytes/message-pack.ts";
-import { parseAnyNames, parseKnownNames } from "../../src/bytes/numeric-names.ts";
+import { hasNumericNames, parseAnyNames, parseKnownNames } from "../../src/bytes/numeric-names.ts";
 import { parseExact } from "../../src/registry/exact-json.ts";
-import { peekJwt } from "../../src/security/jwt.ts";
+import { peekJwt, verifyJwt } from "../../src/security/jwt.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
 
 /** Each lies just behind the array that those before it have made. */
@@ -59,4 +60,17 @@ test("a token may have numeric names among its claims, but not in its header", (
   const claims = btoa(`{"iss":"shop","a":${json}}`);
   expect(peekJwt(`${btoa('{"kid":"k"}')}.${claims}.x`)).toEqual({ issuer: "shop", keyId: "k" });
   expect(peekJwt(`${btoa(json)}.${claims}.x`)).toEqual({});
+});
+
+test("numeric names among signed claims never reach JSON.parse()", async () => {
+  const { publicKey, privateKey } = await generateKeyPair("EdDSA");
+  const claims = `{"iss":"shop","aud":"c","iat":1,"exp":2,"a":${json}}`;
+  const token = await new CompactSign(Buffer.from(claims))
+    .setProtectedHeader({ alg: "EdDSA" })
+    .sign(privateKey);
+  const wanted = { key: () => publicKey, issuer: "shop", audience: "c", ttlMsMax: 1e3, now: 1e3 };
+  using parse = spyOn(JSON, "parse");
+  const verified = await verifyJwt(token, wanted);
+  expect(verified.ok && JSON.stringify(verified.claims)).toBe(claims);
+  expect(parse.mock.calls.filter(([text]) => hasNumericNames(text))).toEqual([]);
 });
