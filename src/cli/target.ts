@@ -17,13 +17,14 @@ import { credentialOf, holdsFolder, urlOfFolder } from "./credential.ts";
 import { Failure } from "./failure.ts";
 
 /** The options, with what a command needs to be let in. Throws Failure or Fault for a file that cannot be read, and
- *  Failure when no node runs on --data. */
+ *  Failure when no node runs on --data, or a killed one has left its URL in the folder that a variable or file names. */
 export async function withTarget({ options, origins, terminal }: Invocation): Promise<Options> {
   const found = urlOfFolder(options.data);
   const isFlag = (name: "data" | "url") => origins.get(name)?.at(-1)?.origin === `--${name}`;
   const isChosen = isFlag("data") && !isFlag("url");
+  const isFollowed = origins.has("data") && !origins.has("url") && found !== "";
   // Any other node may belong to another cluster.
-  if (isChosen && (found === "" || !(await isHeld(options.data))))
+  if ((isChosen || isFollowed) && (found === "" || !(await isHeld(options.data))))
     throw new Failure(
       `No node runs on ${options.data}, or you may not read that folder. With --nodes, name one node's folder, such as DIR/1. Or give --url URL`,
     );

@@ -1,7 +1,7 @@
 // The folder in which a command happens to run does not choose whom it asks.
 
 import { expect, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { withTarget } from "../../src/cli/target.ts";
@@ -18,7 +18,9 @@ test.each([
 ])("a data folder that names %s, with the options %j: %s", async (url, given, wanted) => {
   const data = mkdtempSync(join(tmpdir(), "rivulet-target-"));
   using _ = { [Symbol.dispose]: () => rmSync(data, { recursive: true }) };
-  writeFileSync(join(data, "lock.json"), JSON.stringify({ url }));
+  const { lock } = lockFolder(data) as { lock: FolderLock };
+  using _held = { [Symbol.dispose]: () => lock.release() };
+  lock.announce({ url, pid: process.pid, startedAt: 0 });
   const call = {
     options: { data, url: "default", ca: null, tokenFile: null },
     origins: new Map(given.map((name) => [name, []])),
@@ -44,6 +46,9 @@ test("--data never sends a command to another cluster, unless --url does", async
   // What a killed node leaves behind. Another one has its port now.
   lock.announce({ url: other.url, pid: process.pid, startedAt: 0 });
   expect((await run("topics delete orders")).err).toContain(`No node runs on ${data}`);
+  const env = { RIVULET_DATA: data };
+  expect((await runLine("topics delete orders", { env })).err).toContain(`No node runs on ${data}`);
+  expect((await runLine("topics list", { env: { ...env, RIVULET_URL: meant.url } })).code).toBe(0);
   expect((await run(`topics list --url ${meant.url}`)).out).toBe("");
   expect((await run(`topics list --url ${other.url}`)).out).toContain("orders");
 });
