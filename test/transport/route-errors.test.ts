@@ -1,6 +1,11 @@
 import { expect, test } from "bun:test";
 import { Levels } from "../../src/levels.ts";
-import { decodeHelloAnswer, encodeHello, nonceBytes } from "../../src/transport/handshake.ts";
+import {
+  decodeHello,
+  decodeHelloAnswer,
+  encodeHello,
+  nonceBytes,
+} from "../../src/transport/handshake.ts";
 import { sessionHeader } from "../../src/transport/peer-routes.ts";
 import { systemWorld } from "../../src/world.ts";
 import { type LoggedMember, startNode } from "./http2-nodes.ts";
@@ -61,4 +66,19 @@ test("a throw after the proof ends the process", async () => {
   node.isBroken = true;
   await post(node, "batches/call", { [sessionHeader]: answer.session.toHex() });
   expect(node.fatal).toEqual([bug]);
+});
+
+test("refused peers fill twenty lines a minute, whatever they call themselves", async () => {
+  await using node = await brokenNode();
+  const greet = (from: number) =>
+    fetch(`http://127.0.0.1:${node.transport.address.port}/peer/v1/hello`, {
+      method: "POST",
+      body: Buffer.from(encodeHello({ ...decodeHello(hello)!, from, clusterId: "other" })),
+      keepalive: false,
+    });
+  for (let from = 1; from <= 25; from++) await greet(from);
+  expect(node.lines).toHaveLength(20);
+  node.now = 60_000;
+  await greet(25);
+  expect(node.lines[20].fields).toMatchObject({ node: 25, unlogged: 5 });
 });
