@@ -35,7 +35,7 @@ import type { ReplicaContext } from "./replica-context.ts";
 import type { EntryDraft, Proposed, Replica, Role, StateMachine, NewLogStart } from "./replica.ts";
 import type { InitialMembers, MemberProgress, Members, MembersTarget } from "./replica.ts";
 import type { StateStore } from "./state-store.ts";
-import { deposed, notLeader, otherLeader, type FoundDamage } from "./replica-faults.ts";
+import { deposed, failover, notLeader, otherLeader, type FoundDamage } from "./replica-faults.ts";
 import type { LivenessListener } from "./liveness/node-liveness.ts";
 import type { StateMark } from "./wire/state-packets.ts";
 import type { InitialConfiguration } from "./wire/initial-configuration.ts";
@@ -176,7 +176,8 @@ export class HostedReplica implements Replica, LivenessListener {
 
   admit(bytes: number): Refusal | null {
     const full = this.#context.liveness?.fullDisks.refusal(this.#log.configurations.state);
-    return full ?? this.#context.quota.admit(bytes);
+    const refusal = full ?? this.#context.quota.admit(bytes);
+    return refusal && failover(refusal, this.#log);
   }
 
   leave(bytes: number): void {

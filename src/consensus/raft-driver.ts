@@ -18,7 +18,7 @@ import type {
   ReadState,
   Snapshot,
 } from "../../raft/types.ts";
-import { Fault } from "../errors.ts";
+import { Fault, faultOf, refusalOf } from "../errors.ts";
 import { entryKinds, type Journal, type ReplicaWrite } from "../journal/journal.ts";
 import { batchBytesOf } from "../journal/own-batches.ts";
 import { limits } from "../limits.ts";
@@ -35,6 +35,7 @@ import { decodeChange, leaveJoint } from "./membership-change.ts";
 import { changePayload, draftBytes, noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import { RelayRoutes } from "./relay-routes.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+import { failover } from "./replica-faults.ts";
 import { ReplicaStorage } from "./replica-storage.ts";
 import type { Replica } from "./replica.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
@@ -406,7 +407,9 @@ export class RaftDriver {
         for (const message of node.ready().messages)
           if (message.type === "MsgStorageApply") this.#apply(node, message);
     });
-    if (this.node === node) this.#parts.onFailed(fault);
+    if (this.node !== node) return;
+    const { log, onFailed } = this.#parts;
+    onFailed(faultOf(failover(refusalOf(fault), log)));
   }
 
   #apply(node: RawNode<Payload>, { entries, responses }: Message<Payload>): void {

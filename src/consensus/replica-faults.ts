@@ -26,6 +26,12 @@ export function deposed(logId: string): Refusal {
   return refuse("not_leader_or_follower", detail, { sideEffects: "unknown" });
 }
 
+/** A failed disk is final only at a sole voter. Otherwise another replica is about to lead, and callers must try there. */
+export function failover(refusal: Refusal, log: { readonly isSoleVoter: boolean }): Refusal {
+  if (refusal.code !== "storage_failed" || log.isSoleVoter) return refusal;
+  return { ...refusal, code: "not_leader_or_follower" };
+}
+
 export function ledElsewhere(logId: string, nodeId: number): Fault {
   const detail = `Cannot lead ${logId}: node ${nodeId} leads it`;
   return new Fault("not_leader_or_follower", detail, { members: { leader: nodeId } });
