@@ -162,18 +162,28 @@ export class ClusterView {
   }
 
   isInMinority(): boolean {
-    return !this.#reachesMost(idsOf(this.#parts.controller.replica.members.voters));
+    return !this.#reachesMost(this.#controllerVoters);
   }
 
   likelyLeader(voters: readonly number[]): number {
     const { controller, logs, nodeId, reachable, health } = this.#parts;
     const { map } = logs.regions;
-    const isBeyondCut = !this.#reachesMost(voters) && this.isInMinority();
     // Not one of another region: the readers of a region that is cut off stay at home.
     const isNear = (one: number) => controller.state.nodes.has(one) && map.of(one) === map.own;
-    const beyond = voters.find((one) => isBeyondCut && !reachable(one) && isNear(one));
+    const beyond = this.beyondCut(voters).find(isNear);
     const fit = voters.find((one) => reachable(one) && !health.isUnfit(one));
     return beyond ?? fit ?? voters.find(reachable) ?? nodeId;
+  }
+
+  /** The voters of a log (left out: of the controller) that may have a leader among them of which this node cannot hear.
+   *  Empty unless it is in a minority, both of them and of the cluster. */
+  beyondCut(voters: readonly number[] = this.#controllerVoters): readonly number[] {
+    if (this.#reachesMost(voters) || !this.isInMinority()) return [];
+    return voters.filter((one) => !this.reaches(one));
+  }
+
+  get #controllerVoters(): readonly number[] {
+    return idsOf(this.#parts.controller.replica.members.voters);
   }
 
   #reachesMost(nodeIds: readonly number[]): boolean {

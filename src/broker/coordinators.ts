@@ -7,8 +7,9 @@
 
 import type { SlabPool } from "../bytes/slab.ts";
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
+import { idsOf } from "../cluster/layout.ts";
 import { Coordinator, type CoordinatorParts } from "../coordinator/coordinator.ts";
-import { refuse, type Refusal } from "../errors.ts";
+import { codes, refuse, type Refusal } from "../errors.ts";
 import type { NodeRoom } from "../coordinator/node-room.ts";
 import { askInPortions } from "../groups/portions.ts";
 import type { AnswerOf, GroupRequest, RequestKind, RequestOf } from "../groups/requests.ts";
@@ -17,9 +18,10 @@ import type { RecordMachine } from "../partition/record-machine.ts";
 import type { StateAnswer, StateRequest } from "../shares/state-machine.ts";
 import type { Transactions } from "../transactions/machine.ts";
 import type { TransactionMetrics } from "../transactions/metrics.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 import type { Where } from "./broker.ts";
 import type { CleanupDefaults } from "./cleanup-defaults.ts";
+import type { ClusterView } from "./cluster-view.ts";
 import type { GroupQuery, GroupVerbs } from "./groups.ts";
 import type { KnownTopics } from "./known-topics.ts";
 import type { PartitionLog } from "./partition-log.ts";
@@ -43,6 +45,10 @@ const questions: ReadonlySet<RequestKind> = new Set([
 ]);
 /** How long a coordinator is waited for where a client only asks who it is, or for its offsets, ms. */
 const findMs = 3_000;
+/** The same at a node that is cut off, before it guesses, ms. It paces a client that was sent to the wrong node. */
+const guessMs = 500;
+
+type Named = { readonly ok: true; readonly nodeId: number } | Refusal;
 
 /** What reads the records of an internal topic's partitions, one for each; undefined: nothing does. It is loaded at its
  *  first use: a start does not pay for it. */
@@ -117,6 +123,8 @@ async function shareCoordinator(
 }
 
 export interface CoordinatorsParts {
+  readonly world: World;
+  readonly cluster: Pick<ClusterView, "beyondCut">;
   readonly topics: Topics;
   readonly admin: TopicAdmin;
   readonly shutdown: Shutdown;
@@ -135,11 +143,40 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
   };
 }
 
+/** A node that is cut off guesses: after a refusal clients ask the same node again, for as long as the cut lasts. A wrong guess
+ *  costs one NOT_COORDINATOR. It is random, for in a rotation two clients could each get the same wrong node every time. */
 export async function coordinatorOf(
   parts: CoordinatorsParts,
   name: string,
   key: string,
-): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal> {
+): Promise<Named> {
+  const { world } = parts;
+  const finding = findCoordinator(parts, name, key);
+  const isCutOff = votersBeyondCut(parts, name, key).length > 0;
+  const found = await (isCutOff ? within(world, guessMs, finding) : finding);
+  if (found !== undefined && (found.ok || !codes[found.code].retryable)) return found;
+  const voters = votersBeyondCut(parts, name, key);
+  if (voters.length === 0) return await finding;
+  return { ok: true, nodeId: voters[Math.floor(world.random() * voters.length)] };
+}
+
+/** Who may coordinate the key if this node is cut off; else empty. If the topic is unknown here, the controller's voters:
+ *  the other side may have made it since. */
+export function votersBeyondCut(
+  { topics, cluster }: CoordinatorsParts,
+  name: string,
+  key: string,
+): readonly number[] {
+  const topic = topics.byName(name);
+  if (topic === null) return cluster.beyondCut();
+  return cluster.beyondCut(idsOf(topic.state.assignments[partitionOfKey(topic, key)]));
+}
+
+async function findCoordinator(
+  parts: CoordinatorsParts,
+  name: string,
+  key: string,
+): Promise<Named> {
   const log = await logOf(parts, name, key);
   if ("ok" in log) return log;
   const nodeId = await log.finder.findAnew(findMs);

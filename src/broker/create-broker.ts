@@ -353,7 +353,7 @@ async function build(needs: BuildNeeds): Promise<{
   const stats = new Stats({ ...seen, world, calls, partitions: needs.partitions });
   const shutdown = new Shutdown();
   const schemas: Schemas = () => broker.schemas();
-  const services = servicesOf(needs, { topics, schemas, shutdown, reachable });
+  const services = servicesOf(needs, { topics, schemas, shutdown, reachable, cluster });
   const markers = { world, topics, sessions: services.sessions };
   const isHeld = options.holdsCleanup?.(controller) === true;
   const sessions = unlessHeld({ ...needs, ...markers, calls, isHeld });
@@ -431,6 +431,7 @@ function servicesOf(
     readonly topics: Topics;
     readonly shutdown: Shutdown;
     readonly schemas: Schemas;
+    readonly cluster: ClusterView;
     readonly reachable: (nodeId: number) => boolean;
   },
 ) {
@@ -441,7 +442,7 @@ function servicesOf(
   const isRecovering = () => needs.access?.survivor?.isRecovering === true;
   const hasTier = options.tier !== undefined;
   const admin = new TopicAdmin({ ...needs, ...of, sessions, hasTier, isRecovering });
-  const transactions = transactionVerbs({ world, topics, admin, shutdown, levels: host.levels });
+  const transactions = transactionVerbs({ ...of, world, admin, levels: host.levels });
   const calls = needs.access?.calls ?? alone;
   const reads = new ReadSurvey({ world, controller, calls, nodeId: options.nodeId });
   const room = new WaitRoom(options.waitersMax ?? limits.waitersMax);

@@ -37,6 +37,6 @@ export interface GroupVerbs {
   }): Promise<readonly ListedGroup[] | Refusal>;
   /** Names with configs of their own, where `list` would find the groups. */
   configured(how: { readonly where: Where }): Promise<readonly string[] | Refusal>;
-  /** The node that coordinates the group; its partition's leader is elected when there is none. */
+  /** The node that coordinates the group; its partition's leader is elected when there is none. A node that is cut off guesses. */
   coordinatorOf(groupId: string): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal>;
 }

@@ -10,7 +10,6 @@ import type { Ruling } from "../partition/aborted-transactions.ts";
 import { noSerial } from "../partition/transaction-rules.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../transactions/requests.ts";
 import type { TopicPartitions } from "../transactions/transaction-record.ts";
-import type { World } from "../world.ts";
 import type { Where } from "./broker.ts";
 import {
   askCoordinator,
@@ -21,12 +20,14 @@ import {
   offsetsTopic,
   partitionOfKey,
   transactionsTopic,
+  votersBeyondCut,
   type CoordinatorsParts,
 } from "./coordinators.ts";
 import { verbs } from "./partition-verbs.ts";
 import type {
   AddedPartitions,
   ListedTransaction,
+  Route,
   TopicPartition,
   TransactionVerbs,
 } from "./transactions.ts";
@@ -34,11 +35,14 @@ import { unknownPartition } from "./unknown-names.ts";
 
 interface TransactionParts extends CoordinatorsParts {
   readonly levels: Levels;
-  readonly world: World;
 }
 
 /** Producers whose transactional ids a node remembers; about others it asks their coordinators again. */
 const ownersMax = 10_000;
+/** How long a coordinator is sought on the route "promptly", ms: enough for a failover. */
+const promptMs = 2_000;
+/** A coordinator that was found promptly still has the usual time to answer: its disk may be slow. */
+const coordinateOnceFound = { ...verbs.coordinate, answerMs: () => 10_000 };
 
 export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
   const groups = groupVerbs(parts);
@@ -53,8 +57,8 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       const topics = await topicsOf(parts, { partitions, groupId });
       return "ok" in topics ? topics : await ask(parts, { kind: "begin", ...request, topics });
     },
-    async addPartitions(request, where) {
-      const added = await addPartitions(parts, request, where);
+    async addPartitions(request, route) {
+      const added = await addPartitions(parts, request, route);
       if (added.ok) owners.set(request.producerId, request.transactionalId);
       if (owners.size > ownersMax) owners.delete(owners.keys().next().value!);
       return added;
@@ -63,7 +67,8 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
     async commitOffsets(of, commit, where = "anywhere") {
       const { producerId, producerEpoch, version } = of;
       const { groupId } = commit;
-      const added = await addPartitions(parts, { ...of, groupId, verifyOnly: version === 1 });
+      const asked = { ...of, groupId, verifyOnly: version === 1 };
+      const added = await addPartitions(parts, asked, where === "here" ? "promptly" : where);
       if (!added.ok) return added;
       const transaction = { producerId, producerEpoch, version, serial: added.serial };
       return await groups.ask({ kind: "commitOffsets", ...commit, transaction }, { where });
@@ -132,13 +137,13 @@ async function list(
 async function addPartitions(
   parts: TransactionParts,
   request: AddedPartitions,
-  where?: Where,
+  route?: Route,
 ): Promise<AnswerOf<"addPartitions">> {
   const { transactionalId, producerId, producerEpoch, version, verifyOnly = false } = request;
   const topics = await topicsOf(parts, request);
   if ("ok" in topics) return topics;
   const who = { transactionalId, producerId, producerEpoch, version };
-  return await ask(parts, { kind: "addPartitions", ...who, topics, verifyOnly }, where);
+  return await ask(parts, { kind: "addPartitions", ...who, topics, verifyOnly }, route);
 }
 
 async function topicsOf(
@@ -163,12 +168,16 @@ async function topicsOf(
 async function ask<K extends RequestKind>(
   parts: TransactionParts,
   request: RequestOf<K>,
-  where: Where = "anywhere",
+  route: Route = "anywhere",
 ): Promise<AnswerOf<K>> {
   const log =
     refuseLevel(parts) ?? (await logOf(parts, transactionsTopic, request.transactionalId));
   if ("ok" in log) return log;
-  return await askCoordinator(log, { request, changesNothing: isRepeatable(request) }, where);
+  const question = { request, changesNothing: isRepeatable(request) };
+  if (route !== "promptly") return await askCoordinator(log, question, route);
+  // librdkafka's retries queue up on the connection, one for each partition, and each would wait anew.
+  const isCutOff = votersBeyondCut(parts, transactionsTopic, request.transactionalId).length > 0;
+  return await log.atLeader(coordinateOnceFound, question, isCutOff ? 0 : promptMs);
 }
 
 /** A second `init` fences the first, and a second `end` of version 1 may meet the next transaction. An atomic commit

@@ -23,7 +23,7 @@ export interface Verified {
 /** null: no batch of the request needs it. Never rejects. */
 export function verifyProduce(
   { topics, transactions }: { readonly topics: Topics; readonly transactions: TransactionVerbs },
-  { appends, transaction }: ProduceRequest,
+  { appends, transaction, where }: ProduceRequest,
 ): Promise<Verified | Refusal> | null {
   if (transaction === undefined) return null;
   const { transactionalId, version, serial } = transaction;
@@ -47,10 +47,13 @@ export function verifyProduce(
   const logs = new Set(unverified.keys());
   if (serial !== undefined)
     return Promise.resolve({ ok: true, verification: { serial, version }, logs });
-  return transactions.addPartitions({ ...transaction, ...producer, ...asked }).then((added) => {
-    if (added.ok) return { ok: true, verification: { serial: added.serial, version }, logs };
-    return codes[added.code].retryable ? { ok: true, verification: unconfirmed, logs } : added;
-  });
+  const route = where === "here" ? "promptly" : where;
+  return transactions
+    .addPartitions({ ...transaction, ...producer, ...asked }, route)
+    .then((added) => {
+      if (added.ok) return { ok: true, verification: { serial: added.serial, version }, logs };
+      return codes[added.code].retryable ? { ok: true, verification: unconfirmed, logs } : added;
+    });
 }
 
 const twoProducers = refuse(

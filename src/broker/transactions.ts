@@ -39,6 +39,9 @@ export interface AddedPartitions extends InTransaction, Producer {
   readonly verifyOnly?: boolean;
 }
 
+/** "promptly": anywhere, on behalf of a client that retries by itself. A long search would keep it at a node that is cut off. */
+export type Route = Where | "promptly";
+
 /** `where` is about the coordinator that decides, "anywhere" when left out. Requests, answers and their refusals are
  *  described in transactions/requests.ts; all are refused with unsupported_version unless `isEnabled`. Nothing rejects. */
 export interface TransactionVerbs {
@@ -52,7 +55,7 @@ export interface TransactionVerbs {
       Pick<AddedPartitions, "partitions" | "groupId">,
   ): Promise<AnswerOf<"begin">>;
   /** All of them or none, in one record. Refuses also unknown_topic_or_partition. */
-  addPartitions(request: AddedPartitions, where?: Where): Promise<AnswerOf<"addPartitions">>;
+  addPartitions(request: AddedPartitions, route?: Route): Promise<AnswerOf<"addPartitions">>;
   /** addPartitions at this node has lately shown that the producer id belongs to the transactional id. */
   isKnownOwner(transactionalId: string, producerId: number): boolean;
   /** A group's offsets, which count when the transaction commits; `where` is about the group's coordinator. */
@@ -67,7 +70,7 @@ export interface TransactionVerbs {
   describe(transactionalId: string, where?: Where): Promise<AnswerOf<"describe">>;
   /** "here": those that this node coordinates. */
   list(where?: Where): Promise<readonly ListedTransaction[] | Refusal>;
-  /** The node that coordinates the id; its partition's leader is elected when there is none. */
+  /** The node that coordinates the id; its partition's leader is elected when there is none. A node that is cut off guesses. */
   coordinatorOf(
     transactionalId: string,
   ): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal>;
