@@ -3,8 +3,8 @@
 //   crowding    its bytes do not fit into what is held for callers, or a large body of it was refused within the last second
 //   offender    src/node/offenders.ts
 //
-// Promise: nobody who is merely crowding waits behind offenders, and no new connection of an offender waits behind uploads: its
-// address may be a proxy's.
+// Promise: nobody who is merely crowding waits behind offenders, and no new connection waits behind uploads: its address may be
+// a proxy's.
 
 import type { Crowd } from "../../src/sockets/crowd.ts";
 import { isCollecting } from "../../src/sockets/duty-cycle.ts";
@@ -16,12 +16,15 @@ const refusedMs = 1_000;
 const bodyBytesMin = 1_048_576;
 const addressesMax = 1_024;
 
+/** A socket's first read, or a large one. */
+type Read = "first" | "large";
+
 export class SlowedSenders {
   readonly #world: World;
   readonly #held: Crowd;
   readonly #refusedUntil = new Map<string, number>();
-  readonly #ofCrowding: TurnBudget;
-  readonly #ofOffenders: Readonly<Record<"first" | "large", TurnBudget>>;
+  readonly #ofCrowding: Readonly<Record<Read, TurnBudget>>;
+  readonly #ofOffenders: Readonly<Record<Read, TurnBudget>>;
 
   /** `held`: bytes that wait for callers. */
   constructor(world: World, held: Crowd) {
@@ -34,7 +37,7 @@ export class SlowedSenders {
       };
       return new TurnBudget(later, costsMax.crowding);
     };
-    this.#ofCrowding = byClock(2);
+    this.#ofCrowding = { first: byClock(2), large: byClock(2) };
     this.#ofOffenders = { first: byClock(2), large: byClock(8) };
   }
 
@@ -45,10 +48,10 @@ export class SlowedSenders {
     this.#refusedUntil.set(address, this.#world.monotonic() + refusedMs);
   }
 
-  /** What pays for a socket's first read, or for a large one behind it; null: the address is not slowed. */
-  budgetOf(address: string, read: "first" | "large"): TurnBudget | null {
+  /** What pays for the read; null: the address is not slowed. */
+  budgetOf(address: string, read: Read): TurnBudget | null {
     if (isOffender(this.#world, address)) return this.#ofOffenders[read];
     const wasRefused = (this.#refusedUntil.get(address) ?? -Infinity) > this.#world.monotonic();
-    return wasRefused || this.#held.isCrowding(address) ? this.#ofCrowding : null;
+    return wasRefused || this.#held.isCrowding(address) ? this.#ofCrowding[read] : null;
   }
 }

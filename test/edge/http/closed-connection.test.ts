@@ -242,3 +242,13 @@ test.each([
   connection.data(Buffer.from(`POST / HTTP/1.1\r\nHost: h\r\n${header}\r\n\r\n`));
   expect(connection.dueAt).toBe(dueAt);
 });
+
+test.each(["offender", "crowding"])("a new connection waits behind no upload: %s", (address) => {
+  const slowed = slowedSenders();
+  slowed.refused(address, 16e6);
+  slowed.budgetOf(address, "large")!.spend(Infinity);
+  const wire = { remoteAddress: address, pause: ignore } as unknown as Wire;
+  using pause = spyOn(wire, "pause");
+  expect(new Connection(partsWith({ slowed }), wire).isIdle).toBe(true);
+  expect(pause).not.toHaveBeenCalled();
+});
