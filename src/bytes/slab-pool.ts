@@ -8,6 +8,7 @@
 //   current   |a|b|c|....free....|      the slab that is cut, one for each use
 //   in use    |d|e|f|g|h|               full, at least one slice is held
 //   free      |..................|      at most `freeBytesMax` of them are kept, the others are let go
+//   let go    |..................|      the collector may take them; until it has, they are used before fresh memory
 
 import { assert } from "../assert.ts";
 import type { Slice, SlabPool, SliceUse } from "./slab.ts";
@@ -46,10 +47,10 @@ class Slab {
   /** Slices that are held. */
   live = 0;
 
-  constructor(pool: Pool, number: number, bytes: number) {
+  constructor(pool: Pool, number: number, buffer: SharedArrayBuffer) {
     this.pool = pool;
     this.number = number;
-    this.buffer = new SharedArrayBuffer(bytes);
+    this.buffer = buffer;
   }
 
   get room(): number {
@@ -88,6 +89,8 @@ class Pool implements SlabPool {
   readonly #freeBytesMax: () => number;
   readonly #slabs = new Map<number, Slab>();
   readonly #free: Slab[] = [];
+  /** Shared memory cannot be freed by hand: it stays until each thread that saw it has had a full collection. */
+  readonly #uncollected: WeakRef<SharedArrayBuffer>[] = [];
   readonly #current: Record<SliceUse, Slab | null> = { request: null, cache: null };
   #nextNumber = 1;
   #bytesInUse = 0;
@@ -150,7 +153,10 @@ class Pool implements SlabPool {
   }
 
   #create(bytes: number): Slab {
-    const slab = new Slab(this, this.#nextNumber++, bytes);
+    let buffer: SharedArrayBuffer | undefined;
+    while (bytes === this.#slabBytes && buffer === undefined && this.#uncollected.length > 0)
+      buffer = this.#uncollected.pop()!.deref();
+    const slab = new Slab(this, this.#nextNumber++, buffer ?? new SharedArrayBuffer(bytes));
     this.#slabs.set(slab.number, slab);
     this.#bytesAllocated += bytes;
     return slab;
@@ -165,6 +171,8 @@ class Pool implements SlabPool {
 
   #letGo(slab: Slab): void {
     this.#slabs.delete(slab.number);
+    if (slab.buffer.byteLength === this.#slabBytes)
+      this.#uncollected.push(new WeakRef(slab.buffer));
     this.#bytesAllocated -= slab.buffer.byteLength;
   }
 }

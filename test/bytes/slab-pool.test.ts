@@ -21,6 +21,16 @@ describe("createSlabPool()", () => {
     expect(new Uint8Array(slabs.buffer(1), b.start, 1)[0]).toBe(2);
   });
 
+  test("memory that was let go but not collected is used again, under a new number", () => {
+    const slabs = pool(64, 0);
+    const [first, second] = [slabs.allocate(60), slabs.allocate(60)];
+    first.release();
+    const [third, fourth] = [slabs.allocate(60), slabs.allocate(60)];
+    expect(third.bytes.buffer).toBe(first.bytes.buffer);
+    expect(new Set([second, third, fourth].map(({ bytes }) => bytes.buffer)).size).toBe(3);
+    expect([slabs.has(first.slab), third.slab]).toEqual([false, 3]);
+  });
+
   test("a slab is used again when its last slice is released", () => {
     const slabs = pool();
     const first = slabs.allocate(60);
