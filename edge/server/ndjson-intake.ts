@@ -18,6 +18,7 @@ import type { Deadline } from "./deadlines.ts";
 import { isRawDeflate, unpaddedLength, zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin, type StepKind } from "./steps.ts";
+import { largeBytesMin } from "./turns.ts";
 import { ZstdPieces } from "./zstd-pieces.ts";
 
 /** What zlib and the stream around it take beside the window. */
@@ -94,8 +95,9 @@ export class LineIntake {
   /** Whole lines, as many as are here; waits for one. Many come in a step of their own. */
   async next(): Promise<Lines> {
     for (;;) {
-      const isMuch = this.#aheadBytes + this.#restBytes > stepBytesMin;
-      if (isMuch && this.#ahead.some(hasLineEnd)) await this.#nextStep();
+      const bytes = this.#aheadBytes + this.#restBytes;
+      if (bytes > stepBytesMin && (this.#over === "end" || this.#ahead.some(hasLineEnd)))
+        await this.#nextStep(bytes < largeBytesMin ? undefined : "large");
       const block = this.#take();
       if (block !== null) return block;
       if (this.#restBytes > limits.requestBodyBytesMax) return this.#dropRest(lineTooLong());
@@ -247,7 +249,7 @@ export class LineIntake {
   /** The last line may lack its end. */
   #last(): Uint8Array | null {
     const rest = this.#rest;
-    this.#rest = [];
+    [this.#rest, this.#restBytes] = [[], 0];
     return rest.length === 0 ? null : joined(rest);
   }
 }
