@@ -20,6 +20,8 @@ test("a write without a timeout has 30 s, and so has one with acks=0 and a short
     [0, 0, 30_000],
     [0, 100, 30_000],
     [0, 60_000, 60_000],
+    [1, 1, 2_000],
+    [-1, 1_500, 1_500],
     [1, 5_000, 5_000],
   ]) {
     const write = { name: "Produce", version: 8, body: { acks, timeoutMs, topicData } };

@@ -110,6 +110,8 @@ const stepsPerCompressed = 56;
 const portionsUnderWayMax = 8;
 /** request.timeout.ms of most clients. */
 const usualTimeoutMs = 30_000;
+/** A second for an election, and one for the flush. */
+const leaderTimeoutMsMin = 2_000;
 
 /** One for each batch, in the order of the request. */
 async function judgeAll({ transactionalId, acks, topicData }: Request, call: Call) {
@@ -138,8 +140,7 @@ async function write(
 ): Promise<readonly Outcome[]> {
   const version = call.version >= 12 ? 2 : 1;
   const { world, batchOrder } = call.services;
-  // Kafka heeds the timeout only while it waits for replicas. With acks=0 it would end the connection, and lose what follows.
-  let leftMs = acks === 0 || timeoutMs <= 0 ? Math.max(timeoutMs, usualTimeoutMs) : timeoutMs;
+  let leftMs = timeoutMsOf({ acks, timeoutMs });
   const dueAt = world.monotonic() + leftMs;
   const written = [];
   for (const { appends, steps } of portionsOf(judged)) {
@@ -170,6 +171,13 @@ async function write(
   });
   if (outcomes.every((outcome) => outcome !== null)) return outcomes;
   throw new ConnectionEnd("The node has lost track of this connection's unwritten batches");
+}
+
+/** Kafka heeds the timeout only while it waits for replicas, so a client may send any. Here it also bounds the election of an
+ *  idle partition and the flush; with acks=0 it would end the connection, and lose what follows. */
+function timeoutMsOf({ acks, timeoutMs }: Pick<Request, "acks" | "timeoutMs">): number {
+  if (acks === 0 || timeoutMs <= 0) return Math.max(timeoutMs, usualTimeoutMs);
+  return acks === 1 ? Math.max(timeoutMs, leaderTimeoutMsMin) : timeoutMs;
 }
 
 function portionsOf(judged: readonly (Append | Denied)[]) {
