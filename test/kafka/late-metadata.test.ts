@@ -1,6 +1,10 @@
 // Administration at a node that hears of a topic only after the request has come, in virtual time.
 
 import { expect, test } from "bun:test";
+// Loading these takes real time, in which virtual time would run on.
+import "../../src/broker/shares/share-service.ts";
+import "../../src/groups/machine.ts";
+import "../../src/shares/state-machine.ts";
 import type { Call } from "../../src/kafka/api.ts";
 import { Addresses } from "../../src/kafka/addresses.ts";
 import { Budget } from "../../src/kafka/budget.ts";
@@ -17,6 +21,13 @@ test.each<[string, (topicId: string) => object]>([
     () => ({ topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset: -1 }] }] }),
   ],
   ["DescribeConfigs", () => ({ resources: [{ resourceType: 2, resourceName: "t" }] })],
+  [
+    "AlterShareGroupOffsets",
+    () => ({
+      groupId: "g",
+      topics: [{ topicName: "t", partitions: [{ partitionIndex: 0, startOffset: 0 }] }],
+    }),
+  ],
 ])(
   "%s finds a topic that was made through another node",
   async (name, requestOf) => {
@@ -42,6 +53,7 @@ test.each<[string, (topicId: string) => object]>([
       Promise.resolve(apiNamed(name).handle(requestOf(topicId) as never, call)),
     );
     expect(JSON.stringify(answer)).toContain('"errorCode":0');
+    expect(JSON.stringify(answer)).not.toMatch(/"errorCode":[^0]/);
   },
   30_000,
 );

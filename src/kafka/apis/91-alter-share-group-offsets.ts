@@ -1,5 +1,6 @@
 // Sets where a share group without members starts: from there on everything is delivered anew.
 
+import { catchUpWith } from "../../broker/late-metadata.ts";
 import { codes } from "../../errors.ts";
 import { array, int16, int32, int64, noUuid, string, uuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
@@ -41,6 +42,8 @@ export const alterShareGroupOffsets = api({
     const offsets = new Map<string, { topicId: string; partition: number; startOffset: number }>();
     const responses = await call.budget.each(topics, async ({ topicName, partitions: wanted }) => {
       const may = call.may("read", { type: "topic", name: topicName });
+      const last = wanted.reduce((most, one) => Math.max(most, one.partitionIndex), 0);
+      if (may) await catchUpWith(broker, [{ topic: topicName, partition: last }]);
       const { topicId = noUuid, partitions: count = 0 } =
         (may ? broker.topics.named(topicName) : null) ?? {};
       const partitions = await call.budget.map(

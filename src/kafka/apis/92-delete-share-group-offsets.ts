@@ -1,5 +1,6 @@
 // Makes a share group without members forget topics: it begins them anew, as share.auto.offset.reset says.
 
+import { catchUpWith } from "../../broker/late-metadata.ts";
 import { codes } from "../../errors.ts";
 import { array, int16, int32, noUuid, string, uuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
@@ -27,9 +28,10 @@ export const deleteShareGroupOffsets = api({
     if (!call.may("delete", { type: "group", name: groupId }))
       return { errorCode: errorCodes.groupAuthorizationFailed, responses: [] };
     const { broker } = call.services;
-    const responses = await call.budget.map(topics, ({ topicName }) => {
+    const responses = await call.budget.each(topics, async ({ topicName }) => {
       if (!call.may("read", { type: "topic", name: topicName }))
         return { topicName, topicId: noUuid, errorCode: errorCodes.topicAuthorizationFailed };
+      await catchUpWith(broker, [{ topic: topicName }]);
       const { topicId = noUuid } = broker.topics.named(topicName) ?? {};
       const errorCode = topicId === noUuid ? codes.unknown_topic_or_partition.kafka : 0;
       return { topicName, topicId, errorCode };
