@@ -203,14 +203,16 @@ function spread(takers: readonly Load[], free: Iterable<[string, readonly number
 function even(loads: readonly Load[], wanted: ReadonlyMap<string, readonly Load[]>): void {
   for (let moved = true; moved;) {
     moved = false;
-    // The least that any of these takers had, which saves most searches. Exact in the last round, where nothing moves.
-    const least = new Map<readonly Load[], number>();
+    // Exact in the last round, where nothing moves.
+    const known = new Map<readonly Load[], Least>();
     for (const from of loads.toSorted((a, b) => b.count - a.count))
       for (const [topicId, share] of from.shares) {
         const takers = wanted.get(topicId)!;
-        if (share.length === 0 || (least.get(takers) ?? 0) > from.count - 2) continue;
-        const to = takers.reduce((a, b) => (b.count < a.count ? b : a), from);
-        least.set(takers, to.count);
+        const before = known.get(takers) ?? { count: 0, place: 0 };
+        if (share.length === 0 || before.count > from.count - 2) continue;
+        const least = leastOf(takers, before);
+        known.set(takers, least);
+        const to = takers[least.place];
         while (share.length > 0 && to.count <= from.count - 2) {
           give(to, topicId, share.pop() ?? 0);
           from.count -= 1;
@@ -218,6 +220,21 @@ function even(loads: readonly Load[], wanted: ReadonlyMap<string, readonly Load[
         }
       }
   }
+}
+
+/** A taker that had least, and how much that was. */
+interface Least {
+  readonly count: number;
+  readonly place: number;
+}
+
+/** Goes on from the last find to the next taker that has as little; only if there is none are all compared. */
+function leastOf(takers: readonly Load[], before: Least): Least {
+  let place = before.place;
+  while (place < takers.length && takers[place].count > before.count) place += 1;
+  if (place === takers.length)
+    place = takers.reduce((best, { count }, at) => (count < takers[best].count ? at : best), 0);
+  return { count: takers[place].count, place };
 }
 
 function sorted(shares: ReadonlyMap<string, number[]>): Shares {
