@@ -146,7 +146,11 @@ export function watchMemory(world: World, memory = ownMemory(world)): MemoryWatc
   look();
   return {
     shortage: () => shortage.level,
-    isOffender: (address) => shortage.level > 0 && offenders.has(address, world.monotonic()),
+    // When an offence ends, thousands of waiting connections go on at once. They may, until memory is critical.
+    isOffender: (address) =>
+      shortage.level > 3
+        ? offenders.hadLately(address, world.monotonic())
+        : shortage.level > 0 && offenders.has(address, world.monotonic()),
     [Symbol.dispose]: () => timer?.cancel(),
   };
 }

@@ -49,7 +49,7 @@ export class Offenders {
     history.callers += callers;
     const isAgain = holders > 1 || now < history.cutOffAt + firstMs;
     if (holders > 0) history.cutOffAt = now;
-    const isRepeated = now < history.offendsUntil + firstMs;
+    const isRepeated = this.hadLately(address, now);
     const areMany = history.callers >= (isRepeated ? repeatedCallersMin : callersMin);
     if ((holders > 0 && this.#isSpread(address, now) && isAgain) || areMany) {
       history.offenceMs = isRepeated ? Math.min(2 * history.offenceMs, longestMs) : firstMs;
@@ -63,6 +63,11 @@ export class Offenders {
 
   has(address: string, now: number): boolean {
     return now < (this.#byAddress.get(address)?.offendsUntil ?? -Infinity);
+  }
+
+  /** It is one, or was within the last minute. */
+  hadLately(address: string, now: number): boolean {
+    return this.has(address, now - firstMs);
   }
 
   #isSpread(address: string, now: number): boolean {

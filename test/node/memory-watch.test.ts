@@ -235,3 +235,22 @@ test("an address is an offender for a minute after many of its callers were cut 
   world.advance(60_000);
   expect(after(1_000, 100)).toBe(false);
 });
+
+test("in the minute after its offence an address is slowed again while memory is critical", () => {
+  const world = new StillWorld();
+  let [bytes, count] = [350e6, 0];
+  using watch = watchMemory(world, {
+    bytes: () => bytes,
+    connections: () => [],
+    dropped: dropsOf(() => count),
+    collect() {},
+  });
+  const after = (ms: number, megabytes: number, more = 0): boolean => {
+    [bytes, count] = [megabytes * 1e6, count + more];
+    world.advance(ms);
+    return watch.isOffender("a");
+  };
+  expect([after(1_000, 350, 20), after(60_000, 350)]).toEqual([true, false]);
+  expect([after(1_000, 410), after(1_000, 350)]).toEqual([true, false]);
+  expect([after(60_000, 410, 1), watch.shortage() > 3]).toEqual([false, true]);
+});
