@@ -4,7 +4,6 @@ import type { Served } from "../../edge/serve.ts";
 import type { Door } from "../../edge/server/door.ts";
 import type { DoorTls } from "../../edge/server/joining.ts";
 import { registryPath } from "../../edge/server/registry/path.ts";
-import type { DoorLogLine } from "../../edge/server/services.ts";
 import { addressText } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Jobs } from "../jobs/job.ts";
@@ -15,7 +14,8 @@ import { NodeJobs } from "./jobs.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
 import { lazyParts } from "./lazy-parts.ts";
-import { silentLog, type Log } from "./logs.ts";
+import { answerLog } from "./answer-log.ts";
+import { silentLog } from "./logs.ts";
 import { NodeMonitoring } from "./monitoring.ts";
 import type { Parts } from "./node.ts";
 
@@ -90,7 +90,7 @@ async function openDoor(
       secrets,
       tls: told,
       peer: peer && addressText(peer),
-      log: log === silentLog ? null : (line) => logAnswer(log, line),
+      log: log === silentLog ? null : answerLog(log, world),
       logsAll: log.level === "debug",
     },
   });
@@ -180,8 +180,4 @@ async function openKafka(
 /** Of a URL; "" for what is none. */
 function hostnameOf(url: string): string {
   return URL.canParse(url) ? new URL(url).hostname : "";
-}
-
-function logAnswer(log: Log, { level, message, cause, ...line }: DoorLogLine): void {
-  log.write(level, message, { ...line, traceparent: line.traceparent ?? undefined, cause });
 }

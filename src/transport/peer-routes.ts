@@ -7,6 +7,7 @@
 import { codes, type Refusal, refuse, refusalOf } from "../errors.ts";
 import { type Levels, misfitBetween } from "../levels.ts";
 import { limits } from "../limits.ts";
+import { LogQuota } from "../log-quota.ts";
 import type { World } from "../world.ts";
 import { encodeFault, encodeHead } from "./call-message.ts";
 import { unpackFromStranger } from "../bytes/message-pack.ts";
@@ -88,7 +89,7 @@ export const silenceMsMax = 10_000;
 /** Processes of one node whose end is remembered. */
 const replacedMax = 16;
 /** A stranger chooses the node id and the cluster's name in a refusal. */
-const refusalLog = { linesMax: 20, periodMs: 60_000, detailCharsMax: 1_000 };
+const refusalLog = { linesMax: 20, detailCharsMax: 1_000 };
 
 export class PeerRoutes {
   readonly #options: PeerRoutesOptions;
@@ -99,14 +100,12 @@ export class PeerRoutes {
   readonly #replaced = new Map<number, Set<string>>();
   /** Codes of refusals that were logged, by who called itself so. */
   readonly #told = new Map<number, Set<string>>();
-  /** Lines of refusals in the period that ends at `until`, monotonic ms. */
-  #logged = { lines: 0, until: -Infinity };
-  /** Refusals that found no room since the last line. */
-  #unlogged = 0;
+  readonly #refusalQuota: LogQuota;
   #closed = false;
 
   constructor(options: PeerRoutesOptions) {
     this.#options = options;
+    this.#refusalQuota = new LogQuota(options.world, refusalLog.linesMax);
   }
 
   /** Lanes of a node that are open here. */
@@ -388,18 +387,16 @@ export class PeerRoutes {
   #logRefused(from: number, { code, detail }: Refusal): void {
     const codes = this.#told.get(from) ?? new Set();
     if (codes.has(code)) return;
-    const now = this.#options.world.monotonic();
-    if (now >= this.#logged.until) this.#logged = { lines: 0, until: now + refusalLog.periodMs };
-    if (++this.#logged.lines > refusalLog.linesMax) return void this.#unlogged++;
+    const counted = this.#refusalQuota.take();
+    if (counted === null) return;
     if (this.#told.size >= limits.hellosWaitingMax) this.#told.clear();
     this.#told.set(from, codes.add(code));
     this.#options.log.write("warn", "A peer was refused", {
       node: from,
       code,
       detail: detail.slice(0, refusalLog.detailCharsMax),
-      ...(this.#unlogged > 0 && { unlogged: this.#unlogged }),
+      ...counted,
     });
-    this.#unlogged = 0;
   }
 
   /** A process that proved to be a node: the one before it is over. */

@@ -1,6 +1,7 @@
 // Log lines for people and for programs.
 
 import { expect, test } from "bun:test";
+import { answerLog } from "../../src/node/answer-log.ts";
 import { createLog, type LogLevel } from "../../src/node/logs.ts";
 import { systemWorld } from "../../src/world.ts";
 
@@ -48,4 +49,20 @@ test("an error is told with its causes", () => {
   const { lines, log } = logged("json");
   log.write("error", "Failed", { cause: new Error("outer", { cause: new Error("inner") }) });
   expect(JSON.parse(lines[0])).toMatchObject({ cause: "outer; cause: inner" });
+});
+
+test.each([
+  ["info", 100, 50],
+  ["debug", 150, undefined],
+] as const)("at %s, 150 refusals make %d lines and hide no error", (level, count, unlogged) => {
+  const { lines, log } = logged("json", level);
+  let now = 0;
+  const write = answerLog(log, { ...world, monotonic: () => now });
+  const line = { message: "", requestId: "", traceparent: null, method: "", path: "", status: 503 };
+  for (let i = 0; i < 150; i++) write({ ...line, level: "warn" });
+  write({ ...line, level: "error" });
+  expect(lines).toHaveLength(count + 1);
+  now = 60_000;
+  write({ ...line, level: "warn" });
+  expect(JSON.parse(lines[count + 1]).unlogged).toBe(unlogged);
 });
