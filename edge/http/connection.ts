@@ -34,6 +34,7 @@ import { Pacing, smallBytesMax, type PacingParts } from "./pacing.ts";
 import {
   faultOfLineEnds,
   headEndOf,
+  isKafka,
   parseHead,
   type HeadFault,
   type RequestHead,
@@ -482,7 +483,10 @@ export class Connection implements Member {
     this.#outbox.write(headOf(answer, { framing, keep: false, date: this.#parts.date.text }));
     if (isHead) return this.#answered(false);
     this.#isEndless = true;
-    this.#drained = () => this.#live?.drained();
+    this.#drained = () =>
+      this.#pacing.afterDrain(() => {
+        if (this.#state === "open" && this.#outbox.unsentBytes === 0) this.#live?.drained();
+      });
     this.#live = body({
       write: (bytes) => {
         if (isChunked) this.#outbox.writeSharedChunk(bytes);
@@ -574,11 +578,6 @@ export class Connection implements Member {
 }
 
 const onlyHttp11 = "This port speaks HTTP/1.1";
-
-/** A Kafka client begins with a length below 64 KiB and an API key below 256. */
-function isKafka(input: Buffer): boolean {
-  return input[0] === 0 && input[1] === 0 && (input[4] ?? 0) === 0;
-}
 
 function problemText({ status, detail }: HeadFault): string {
   return `${JSON.stringify({ status, detail, code: "invalid_request" })}\n`;

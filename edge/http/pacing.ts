@@ -14,7 +14,7 @@ export interface Budgets {
   readonly budget: TurnBudget;
   /** For all else, so that the first kind never waits behind it ... */
   readonly dearBudget: TurnBudget;
-  /** ... but for large reads behind a socket's first. Else an upload waits a round of all who connect for each of its reads. */
+  /** ... but for large reads behind a socket's first, and tails that catch up. Else each piece waits a round of all who connect. */
   readonly uploadBudget: TurnBudget;
 }
 
@@ -105,6 +105,14 @@ export class Pacing {
     const budget = this.budgets.uploadBudget;
     budget.spend(bytes * costs.byte);
     if (budget.isSpent) this.#holdBack(budget, bytes * costs.byte);
+  }
+
+  /** Calls `send` now or in a later turn: the sockets of a thousand tails can drain in the same one. */
+  afterDrain(send: () => void): void {
+    const budget = this.budgets.uploadBudget;
+    if (budget.isSpent) return this.later(budget, () => this.afterDrain(send));
+    budget.spend(costs.drained);
+    send();
   }
 
   /** As TurnBudget.later(), unless the connection is closed before. */

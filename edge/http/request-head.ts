@@ -162,3 +162,8 @@ function keepsAlive(connection: string | undefined, minor: string): boolean {
     .map((wish) => wish.trim());
   return minor === "0" ? wishes.includes("keep-alive") : !wishes.includes("close");
 }
+
+/** A Kafka client begins with a length below 64 KiB and an API key below 256. */
+export function isKafka(input: Uint8Array): boolean {
+  return input[0] === 0 && input[1] === 0 && (input[4] ?? 0) === 0;
+}

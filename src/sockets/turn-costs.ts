@@ -24,6 +24,8 @@ export const costs = {
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
   end: 4,
+  /** A tail whose socket has room again may be sent megabytes. */
+  drained: costsMax.dear / 4,
   /** A Kafka request that has waited behind another one of its connection and is no write, or the next few frames of a read. */
   sentAhead: 2,
   /** Of the records that a short page is made of, as they are stored. */

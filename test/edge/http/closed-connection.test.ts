@@ -9,6 +9,7 @@ import { UploadQueue } from "../../../edge/http/upload-queue.ts";
 import { Rounds } from "../../../src/rounds.ts";
 import { Crowd } from "../../../src/sockets/crowd.ts";
 import type { Wire } from "../../../src/sockets/listen.ts";
+import { costsMax } from "../../../src/sockets/turn-costs.ts";
 import { UserAddresses } from "../../../src/sockets/user-addresses.ts";
 import { TurnBudget } from "../../../src/turn-budget.ts";
 import { nextTurn, systemWorld, type World } from "../../../src/world.ts";
@@ -251,4 +252,27 @@ test.each(["offender", "crowding"])("a new connection waits behind no upload: %s
   using pause = spyOn(wire, "pause");
   expect(new Connection(partsWith({ slowed }), wire).isIdle).toBe(true);
   expect(pause).not.toHaveBeenCalled();
+});
+
+test("of many tails whose sockets drain at once, a few go on in each turn", () => {
+  const turns: (() => void)[] = [];
+  const budget = new TurnBudget(ignore, Infinity);
+  let resumed = 0;
+  const body = () => ({ drained: () => void (resumed += 1), left: ignore });
+  const parts = partsWith({
+    answer: () => ({ status: 200, headers: {}, body }),
+    budget,
+    dearBudget: budget,
+    uploadBudget: new TurnBudget((work) => void turns.push(work), costsMax.dear),
+    date: { text: "" },
+    isStopping: () => false,
+  });
+  const wire = { remoteAddress: "a", write: (text: string) => text.length } as unknown as Wire;
+  const connections = Array.from({ length: 100 }, () => new Connection(parts, wire));
+  for (const one of connections) one.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  for (const one of connections) one.drain();
+  expect(resumed).toBe(4);
+  connections[50].closed();
+  for (const turn of turns) turn();
+  expect(resumed).toBe(99);
 });
