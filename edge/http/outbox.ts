@@ -11,6 +11,8 @@ const joinedMax = { chunk: 16_384, text: 262_144 } as const;
 const crlf = Buffer.from("\r\n");
 /** Shared bytes with their frame, for as long as somebody has the bytes. Never freed by hand: many outboxes may hold them. */
 const sharedChunks = new WeakMap<Uint8Array, Uint8Array>();
+/** Memory that an outbox has allocated itself, and frees: thousands of slow tails outrun the collector. */
+const copies = new WeakSet<ArrayBufferLike>();
 
 interface Owner {
   /** `unsentBytes` has grown. */
@@ -37,7 +39,8 @@ export class Outbox {
     const all = typeof data === "string" ? Buffer.from(data) : data;
     // A copy of little is better than all that it was part of.
     const view = all.subarray(taken);
-    const left = taken > all.length / 2 ? Buffer.from(view) : view;
+    const left = taken > all.length / 2 ? new Uint8Array(view) : view;
+    if (left !== view) copies.add(left.buffer);
     this.#unsent.push(left);
     this.unsentBytes += left.length;
     this.#owner.stalled();
@@ -82,12 +85,19 @@ export class Outbox {
     const unsent = this.#unsent;
     [this.#unsent, this.unsentBytes] = [[], 0];
     for (const piece of unsent) this.write(piece);
+    this.#freeCopies(unsent);
   }
 
   /** What is unsent, and all that follows, is dropped. */
   close(): void {
     this.#isClosed = true;
-    this.#unsent = [];
+    this.#freeCopies(this.#unsent.splice(0));
+  }
+
+  #freeCopies(pieces: readonly Uint8Array[]): void {
+    for (const { buffer } of pieces)
+      if (copies.has(buffer) && buffer.byteLength > 0)
+        this.freeUnlessUnsent(new Uint8Array(buffer));
   }
 }
 

@@ -14,3 +14,20 @@ test.each([10, 100_000])("a shared chunk of %d bytes is framed once, and is one 
   }
   expect([written.length, new Set(written).size]).toEqual([6, 2]);
 });
+
+test.each(["drain", "close"] as const)(
+  "%s() frees the copy of a rest, but nothing borrowed",
+  (end) => {
+    const written: Uint8Array[] = [];
+    const room = [300_000, 10_000, Infinity];
+    const wire = {
+      write: (bytes: Uint8Array) => (written.push(bytes), Math.min(bytes.length, room.shift()!)),
+    } as Wire;
+    const outbox = new Outbox(wire, { stalled: () => undefined });
+    outbox.write(new Uint8Array(400_000));
+    outbox.drain();
+    expect(written.map(({ length }) => length)).toEqual([400_000, 100_000]);
+    outbox[end]();
+    expect([written[0].length, written[1].length]).toEqual([400_000, 0]);
+  },
+);
