@@ -65,25 +65,30 @@ const serves = (ran: number, other: number): boolean =>
     ? stages[ran].part !== "workers"
     : stages[other].part === stages[ran].part && other <= ran;
 
-/** Within `sinceMs` after a caller was cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and
- *  emptied again and again is garbage too.
+/** Within `sinceMs` after a caller was cut off for want of room, and while that is remembered, the worst that applies counts.
+ *  `forMs`: a cache that is filled and emptied again and again is garbage too.
  *
  *  At 3 less is held for callers, and whoever is cut off by that does not count (../sockets/crowd.ts). So after half a minute or a whole one it
  *  falls to 2, which shows whether the crowd is still there; long work rests meanwhile. A fall to 0 at 430 MB was followed by 552. */
 const shortages = [
   { shortage: 1, aboveBytes: 300e6, sinceMs: 30_000, forMs: 30_000 },
-  { shortage: 2, aboveBytes: 345e6, sinceMs: 120_000, forMs: 3_000 },
+  { shortage: 2, aboveBytes: 345e6, sinceMs: Infinity, forMs: 3_000 },
   { shortage: 3, aboveBytes: 345e6, sinceMs: 30_000, forMs: 3_000 },
   { shortage: 3, aboveBytes: 400e6, sinceMs: 60_000, forMs: 3_000 },
-  { shortage: 4, aboveBytes: criticalBytes, sinceMs: 120_000, forMs: 50 },
+  { shortage: 4, aboveBytes: criticalBytes, sinceMs: Infinity, forMs: 50 },
 ] as const;
+
+/** How long a cut-off is remembered; `again`: if they have gone on for `againAfterMs`. A crowd that is slowed fills no room for
+ *  minutes, and one that was forgotten meanwhile took the node to 662 MB. */
+const rememberedMs = { first: 120_000, again: 600_000 } as const;
+const againAfterMs = 30_000;
 
 /** A collection beside the work takes so long. While memory is critical long work stands still meanwhile (a shortage of 5): else it
  *  outruns the collector, and then everybody waits. */
 const besideMs = 350;
 
-/** A process that took more before anybody was cut off needs it for itself: to let requests wait would not bring it down. */
-const promisedBytes = 500e6;
+/** A process that took more for so long before anybody was cut off needs it for itself: to let requests wait would not bring it down. */
+const [promisedBytes, ownNeedMs] = [500e6, 60_000];
 
 /** How often it is looked, from how many bytes on: a crowd of callers brings a gigabyte a second. */
 const lookMs = (bytes: number): number =>
@@ -160,17 +165,26 @@ class Shortage {
   /** Monotonic ms. */
   collectsUntil = -Infinity;
   #droppedAt = -Infinity;
-  /** When memory was last not short. */
-  #calmBytes = 0;
+  /** Of the first cut-off after a long calm. */
+  #beganAt = -Infinity;
+  /** When it last took no more than `promisedBytes`. */
+  #smallAt = -Infinity;
+  #isLargeByItself = false;
   readonly #until = shortages.map(() => -Infinity);
 
   note({ bytes, isRoomFull, now }: { bytes: number; isRoomFull: boolean; now: number }): void {
-    if (isRoomFull) this.#droppedAt = now;
+    if (isRoomFull) {
+      if (now > this.#droppedAt + rememberedMs.again) this.#beganAt = now;
+      this.#droppedAt = now;
+    }
+    const msMax = rememberedMs[this.#droppedAt > this.#beganAt + againAfterMs ? "again" : "first"];
     for (const [i, { aboveBytes, sinceMs, forMs }] of shortages.entries())
-      if (bytes > aboveBytes && now < this.#droppedAt + sinceMs) this.#until[i] = now + forMs;
+      if (bytes > aboveBytes && now < this.#droppedAt + Math.min(sinceMs, msMax))
+        this.#until[i] = now + forMs;
     const level = shortages.findLast((_, i) => now <= this.#until[i])?.shortage ?? 0;
-    if (level === 0) this.#calmBytes = bytes;
-    this.level = this.#calmBytes > promisedBytes ? Math.min(level, 3) : level;
+    if (bytes <= promisedBytes) this.#smallAt = now;
+    if (level === 0) this.#isLargeByItself = now > this.#smallAt + ownNeedMs;
+    this.level = this.#isLargeByItself ? Math.min(level, 3) : level;
     if (this.level === 4 && now < this.collectsUntil) this.level = 5;
   }
 }

@@ -237,20 +237,48 @@ test("an address is an offender for a minute after many of its callers were cut 
 });
 
 test("in the minute after its offence an address is slowed again while memory is critical", () => {
-  const world = new StillWorld();
-  let [bytes, count] = [350e6, 0];
-  using watch = watchMemory(world, {
-    bytes: () => bytes,
-    connections: () => [],
-    dropped: dropsOf(() => count),
-    collect() {},
-  });
+  using watch = shortageWatch(350);
   const after = (ms: number, megabytes: number, more = 0): boolean => {
-    [bytes, count] = [megabytes * 1e6, count + more];
-    world.advance(ms);
+    watch.after(ms, megabytes, more);
     return watch.isOffender("a");
   };
   expect([after(1_000, 350, 20), after(60_000, 350)]).toEqual([true, false]);
   expect([after(1_000, 410), after(1_000, 350)]).toEqual([true, false]);
   expect([after(60_000, 410, 1), watch.shortage() > 3]).toEqual([false, true]);
+});
+
+/** `after` gives the shortage; `more` callers are cut off first. */
+function shortageWatch(firstMb: number) {
+  const world = new StillWorld();
+  let [bytes, count] = [firstMb * 1e6, 0];
+  const dropped = dropsOf(() => count);
+  const watch = watchMemory(world, {
+    bytes: () => bytes,
+    connections: () => [],
+    dropped,
+    collect() {},
+  });
+  const after = (ms: number, megabytes: number, more = 0): number => {
+    [bytes, count] = [megabytes * 1e6, count + more];
+    world.advance(ms);
+    return watch.shortage();
+  };
+  return { ...watch, after };
+}
+
+test("a crowd that comes again is remembered for ten minutes, a first one for two", () => {
+  using watch = shortageWatch(380);
+  const { after } = watch;
+  expect([after(20_000, 380, 1), after(110_000, 380, 1), after(20_000, 380)]).toEqual([3, 2, 0]);
+  expect([after(590_000, 380, 1), after(1_000, 410) > 3, after(20_000, 380)]).toEqual([2, true, 0]);
+  expect([after(110_000, 380, 1), after(20_000, 380)]).toEqual([2, 0]);
+});
+
+test("what a crowd took just before it was first cut off is not the process's own need", () => {
+  const areCritical = [20_000, 70_000].map((ms) => {
+    using watch = shortageWatch(300);
+    watch.after(ms, 560);
+    return watch.after(1_000, 560, 1) > 3;
+  });
+  expect(areCritical).toEqual([true, false]);
 });
