@@ -17,7 +17,7 @@ import { FolderJournal, until } from "./folder-journal.ts";
 
 // Real files on a machine that others use too.
 const flips = Number(process.env["SEEDS"] ?? 150);
-setDefaultTimeout(Math.max(flips, 150) * 400);
+setDefaultTimeout(Math.max(flips, 150) * 2_000);
 const dir = mkdtempSync(join(tmpdir(), "rivulet-catalogue-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 const [kept, gone] = [

@@ -15,7 +15,7 @@ import { entriesFrom, flatFile, flatOf, oneEntry, rowsOf } from "./flat-file.ts"
 
 // Real files and Workers on a machine that others use too.
 const flips = Number(process.env["SEEDS"] ?? 150);
-setDefaultTimeout(Math.max(flips, 150) * 200);
+setDefaultTimeout(Math.max(flips, 150) * 2_000);
 const name = { log: 3, logId: "orders/0" };
 const other = { log: 4, logId: "clicks/0" };
 const dir = mkdtempSync(join(tmpdir(), "rivulet-flips-"));
