@@ -53,9 +53,8 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
     this.#transport = transport;
     this.#topic = topic;
     this.#options = options;
-    const { from } = options;
-    const [followed, ...cursors] =
-      typeof from === "object" && "cursor" in from ? from.cursor.split("~") : [];
+    const from = options.from as { readonly cursor?: string } | undefined;
+    const [followed, ...cursors] = from?.cursor?.split("~") ?? [];
     if (cursors.length === 0) {
       this.#tails = [this.#follow(options, followed)];
       return;

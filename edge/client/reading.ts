@@ -83,21 +83,23 @@ export interface BackwardPage extends Page {
 
 type Place = Start | { readonly before: string | number };
 
-/** The query of a start, shared by read and tail. Throws RivuletError `invalid_option` for an empty list of partitions,
- *  which the node would take for all. */
-export function startQuery(
-  from: Place,
-  options: Pick<ReadOptions, "schema" | "fields" | "partitions" | "where" | "isolation">,
-): URLSearchParams {
-  const { partitions, where, isolation } = options;
+/** The query of a start, shared by read and tail. Throws RivuletError `invalid_option` for an empty start or list of
+ *  partitions, which the node would take for its default. */
+export function startQuery(from: Place, options: Omit<ReadOptions, "from">): URLSearchParams {
+  const { partitions, where, isolation, maxRecords, maxBytes } = options;
+  // The node refuses a bare number or Date; spread, it would vanish.
+  const start = typeof from !== "object" || isDate(from) ? { from } : from;
+  if (!Object.values(start).some((value) => value !== undefined && value !== null))
+    refuseOption("from is empty", from);
   if (partitions?.length === 0) refuseOption("partitions is an empty list; leave it out for all");
   return queryOf({
-    // The node refuses a bare number or Date; spread, it would vanish.
-    ...(typeof from !== "object" || isDate(from) ? { from } : from),
+    ...start,
     partition: partitions,
     where,
     isolation,
     ...decoding(options),
+    maxRecords,
+    maxBytes,
   });
 }
 
@@ -109,7 +111,7 @@ export function readAsk(
   topic: string,
   options: Omit<ReadOptions, "from"> & { readonly from?: Place },
 ): Ask {
-  const { from = "earliest", signal, maxRecords, maxBytes, consistency, waitMs = 0 } = options;
+  const { from, signal, consistency, waitMs = 0 } = options;
   refuseUnknown(options, [
     ...readerOptions,
     "partitions",
@@ -124,9 +126,7 @@ export function readAsk(
       "consistency must be one of local, bounded=5s (whole s, m or h), leader, linearizable",
       consistency,
     );
-  const query = startQuery(from, options);
-  if (maxRecords !== undefined) query.set("maxRecords", String(maxRecords));
-  if (maxBytes !== undefined) query.set("maxBytes", String(maxBytes));
+  const query = startQuery(from ?? "earliest", options);
   if (waitMs > 0) query.set("waitMs", String(waitMs));
   return {
     ...get(`${topicPath(topic)}/records`, signal, query),
