@@ -12,6 +12,8 @@ const indexMax = 2 ** 32 - 2;
 const numericName = /[{,]\s*"(?=(?:\d|\\u003\d){1,10}"\s*:)/g;
 /** No well-formed name begins with half of a surrogate pair. */
 const mark = "\udfff";
+/** A caller can write the mark too. Taken from any name, it would let that member replace one that was checked. */
+const markedName = /^\udfff\d{1,10}$/;
 
 /** As `object[name] = value`, but "__proto__" is a name like any other. */
 export function setMember<T>(object: Members<T>, name: string, value: NoInfer<T>): void {
@@ -55,6 +57,6 @@ const marked = (json: string): string => json.replaceAll(numericName, `$&${mark}
 function unmarked(value: unknown): unknown {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   return objectFrom(
-    Object.entries(value).map(([name, one]) => [name.startsWith(mark) ? name.slice(1) : name, one]),
+    Object.entries(value).map(([name, one]) => [markedName.test(name) ? name.slice(1) : name, one]),
   );
 }

@@ -62,15 +62,26 @@ test("a token may have numeric names among its claims, but not in its header", (
   expect(peekJwt(`${btoa(json)}.${claims}.x`)).toEqual({});
 });
 
-test("numeric names among signed claims never reach JSON.parse()", async () => {
+async function verifySigned(claims: string) {
   const { publicKey, privateKey } = await generateKeyPair("EdDSA");
-  const claims = `{"iss":"shop","aud":"c","iat":1,"exp":2,"a":${json}}`;
   const token = await new CompactSign(Buffer.from(claims))
     .setProtectedHeader({ alg: "EdDSA" })
     .sign(privateKey);
   const wanted = { key: () => publicKey, issuer: "shop", audience: "c", ttlMsMax: 1e3, now: 1e3 };
+  return await verifyJwt(token, wanted);
+}
+
+test("numeric names among signed claims never reach JSON.parse()", async () => {
+  const claims = `{"iss":"shop","aud":"c","iat":1,"exp":2,"a":${json}}`;
   using parse = spyOn(JSON, "parse");
-  const verified = await verifyJwt(token, wanted);
+  const verified = await verifySigned(claims);
   expect(verified.ok && JSON.stringify(verified.claims)).toBe(claims);
   expect(parse.mock.calls.filter(([text]) => hasNumericNames(text))).toEqual([]);
+});
+
+test("a claim whose name begins with a lone surrogate does not replace another", async () => {
+  const registered = { iss: "shop", aud: "c", iat: 1, exp: 2, sub: "guest" };
+  const custom = { 0: 0, "\udfffsub": "admin", "\udfffexp": "never" };
+  const verified = await verifySigned(JSON.stringify({ ...registered, ...custom }));
+  expect(verified).toMatchObject({ claims: registered, expiresAt: 2_000 });
 });
