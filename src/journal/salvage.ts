@@ -15,7 +15,7 @@ import type { World } from "../world.ts";
 import { entriesOf, seedOf } from "./block.ts";
 import { catalogueOf, type Catalogue, type PlacedSpan } from "./catalogue.ts";
 import { checkpointRows, followCheckpoint } from "./checkpoint.ts";
-import { entryKindOf, isMoved, rowKinds, unpackIdentity } from "./control-rows.ts";
+import { entryKindOf, isMoved, rowKinds, unpackCopy, unpackIdentity } from "./control-rows.ts";
 import type { Disk } from "./disk.ts";
 import { eachHead, flatSources, fullFilesOf } from "./flat-source.ts";
 import type { FlatFile } from "./flat-file.ts";
@@ -160,6 +160,8 @@ class FlatRemains {
   readonly #ranges = new Map<number, Omit<SealRange, "log" | "logId">>();
   /** The span of each log that reaches furthest. */
   readonly #ends: ReadonlyMap<number, Span>;
+  /** By log id: the highest number that segments have. tableOf() goes on with that one. */
+  readonly #newest: ReadonlyMap<string | undefined, number>;
   readonly #lastSealed: number;
 
   /** `lastSealedFile`: the number of the latest flat file of which segments were made. */
@@ -167,6 +169,8 @@ class FlatRemains {
     const spans = heads.flatMap((head) => head.spans).sort((a, b) => a.lastIndex - b.lastIndex);
     this.#logIds = new Map(heads.flatMap((head) => head.spans.map((one) => [one.log, one.logId])));
     this.#ends = new Map(spans.map((span) => [span.log, span]));
+    const named = [...this.#logIds].sort(([a], [b]) => a - b);
+    this.#newest = new Map(named.map(([log, logId]) => [logId, log]));
     this.#lastSealed = lastSealedFile;
   }
 
@@ -178,20 +182,30 @@ class FlatRemains {
       eachHead(file, endNumber, (head) => this.#take(head, walNumber(name)!));
       file.close();
     }
-    const logs = [...this.#ranges].flatMap(([log, range]) => {
-      const logId = this.#logIds.get(log);
-      return logId === undefined ? [] : { log, logId, ...range };
-    });
-    const sources = flatSources({ files: full, logs }, openFlat);
+    // Of two replicas that would continue the same segments, the later one does.
+    const logs = new Map<number, SealRange>();
+    for (const [rowsOf, range] of [...this.#ranges].sort(([a], [b]) => a - b)) {
+      const logId = this.#logIds.get(rowsOf);
+      const goesOn = range.firstIndex <= range.lastIndex && !this.dropped.has(rowsOf);
+      const log = goesOn ? this.#sealedAs(rowsOf) : rowsOf;
+      if (logId !== undefined) logs.set(log, { ...range, log, logId, rowsOf });
+    }
+    const sources = flatSources({ files: full, logs: [...logs.values()] }, openFlat);
     writeNow(files, sources.logs);
     sources.close();
   }
 
+  /** A replica that got a copy of a compacted log writes rows under its own number, and seals them under the copy's (log-copies.ts).
+   *  The checkpoint that says so may be what is lost. */
+  #sealedAs(log: number): number {
+    return Math.max(log, this.#newest.get(this.#logIds.get(log)) ?? log);
+  }
+
   /** What is sealed here takes the place of the segments' entries. A file that was sealed before may be from an older copy: it would
-   *  bring back what was overwritten, compacted or deleted since. */
+   *  bring back what was overwritten, compacted or deleted since. So would rows from before a copy. */
   #isNews({ log, index, term: itsTerm }: RowHead, file: number): boolean {
-    const end = this.#ends.get(log);
-    if (file > this.#lastSealed || end === undefined) return true;
+    const end = this.#ends.get(this.#sealedAs(log));
+    if (end === undefined || (file > this.#lastSealed && end.log === log)) return true;
     return index > end.lastIndex && itsTerm >= end.lastTerm;
   }
 
@@ -207,10 +221,18 @@ class FlatRemains {
       this.#ranges.set(log, { ...range, states: [index] });
     if (kind === rowKinds.drop) this.dropped.add(log);
     if (kind === rowKinds.log) this.#logIds.set(log, unpackIdentity(head).logId);
+    if (kind === rowKinds.copied) this.#nameBy(head, unpackCopy(head)[0]);
+    if (kind === rowKinds.cleaned) this.#nameBy(head, index);
     if (kind !== rowKinds.checkpoint) return;
     const table = new LogTable();
     followCheckpoint(table, head);
     for (const { replica, logId } of table.logs.values()) this.#logIds.set(replica, logId);
+  }
+
+  /** Of a replica with a copy, segments may have nothing under its own number. */
+  #nameBy({ log }: RowHead, sealedAs: number): void {
+    const logId = this.#logIds.get(sealedAs);
+    if (logId !== undefined) this.#logIds.set(log, logId);
   }
 }
 

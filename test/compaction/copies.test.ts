@@ -7,9 +7,12 @@ import type { ReplicaContext } from "../../src/consensus/replica-context.ts";
 import { encodeBlocks } from "../../src/consensus/wire/block-pages.ts";
 import { decodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
 import { packCopy } from "../../src/journal/control-rows.ts";
+import { flatFile } from "../../src/journal/memory-store.ts";
+import { salvage } from "../../src/journal/salvage.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import type { OutPacket } from "../../src/transport/transport.ts";
 import { committed, KeyedLog } from "./keyed-log.ts";
+import { recordsOf } from "./model.ts";
 
 setDefaultTimeout(120_000);
 
@@ -84,6 +87,48 @@ test("a copy that was cut off goes on where it was, and the log goes on behind i
     follower.put([`k${start}`, "newer"]);
     expect(follower.clean()).toEqual(follower.model.compacted(0));
   }
+});
+
+/** Keys of the records that are left when the file's checkpoint is lost, and that is accepted. */
+function salvagedKeys(log: KeyedLog) {
+  log.crash((store) => {
+    const { disk, segments } = store;
+    store.flushes()[0].garble();
+    const only = { incarnations: new Map([[logId, 1]]), configurationAt: () => Uint8Array.of(1) };
+    const readers = { files: segments.files, openFlat: (name: string) => flatFile(disk, name) };
+    return salvage({ world: log.world, disk, ...readers, metadataLogId: "", logIds: [], only });
+  });
+  const [{ replica, lastIndex: endIndex, damage }] = log.journal.replicas();
+  expect(damage).toEqual([]);
+  const bounds = { replica, endIndex, maxBytes: 0, dataOnly: true };
+  const keys = [];
+  for (let index = 1; index < endIndex;) {
+    const [entry] = log.wait(
+      log.journal.read({ ...bounds, from: { index: logIndex(index) } }),
+    ).entries;
+    keys.push(...recordsOf(entry.batch!.bytes).map(({ key }) => key));
+    index = entry.index + 1;
+  }
+  return keys;
+}
+
+test.each([0, 1])("a salvage keeps what was appended to a copy, after %d passes", (passes) => {
+  const pair = new Pair();
+  const { follower } = pair;
+  pair.send();
+  follower.wait(pair.install());
+  follower.put(["a", "1"]);
+  if (passes > 0) follower.clean();
+  follower.put(["b", "1"]);
+  follower.put(["c", "1"]);
+  const copied = Array.from({ length: 10 }, (_, i) => `k${i}`);
+  expect(salvagedKeys(follower)).toEqual([...copied, "a", "b", "c"]);
+});
+
+test("a salvage keeps what was appended to a compacted log", () => {
+  const { leader } = new Pair();
+  leader.put(["a", "1"]);
+  expect(salvagedKeys(leader).slice(9)).toEqual(["k9", "a"]);
 });
 
 test("a copy begins anew when the log was cleaned meanwhile: else a deleted key would be back", () => {

@@ -93,9 +93,14 @@ export class KeyedLog {
     return this.journal.state(this.replica);
   }
 
-  crash(): void {
+  /** `meanwhile` has the store before the journal is opened again. */
+  crash(meanwhile?: (store: SimulatedStore) => Promise<unknown>): void {
     this.world.kill();
     this.store = this.store.crash("power");
+    if (meanwhile !== undefined) {
+      this.world = new ProcessWorld(this.time, this.#random);
+      this.wait(meanwhile(this.store));
+    }
     this.#open();
   }
 
