@@ -2,14 +2,18 @@
 //
 // Promise: gently, and without flapping: only after steadyMs in which this node led and the other one was up and caught
 // up without a break; one hand-over at a time, at most perTick a tick; after a refusal that log rests. A node in
-// maintenance gets none, and gives all of its own away without these waits. Left to others: which replica is the first (placement.ts).
+// maintenance gets none, and gives all of its own away without these waits. Beside a broken link all leaderships, the
+// controller's too, go to voters that have been better connected for steadyMs, and none returns to a worse connected one.
+// Left to others: which replica is the first (placement.ts).
 
 import type { MemberProgress, Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { World } from "../world.ts";
 import { placeOf, type LogPlace } from "./initial-members.ts";
 import type { ClusterState } from "./cluster-state.ts";
+import { Connectivity } from "./connectivity.ts";
 import type { Controller } from "./controller.ts";
-import { least } from "./layout.ts";
+import { idsOf, least } from "./layout.ts";
+import { rulesOf } from "./placement-rules.ts";
 import { canTakeOver, isCaughtUp, progressOf } from "./reconfiguration-step.ts";
 import { distance } from "./regions.ts";
 import { includes } from "./topic-state.ts";
@@ -78,6 +82,7 @@ export class Leaderships {
   #steady = new Map<string, Steady>();
   /** They outlast the term, which a failed hand-over may end. */
   readonly #rests = new WeakMap<Replica, Rest>();
+  readonly #connectivity = new Connectivity(steadyMs);
   #moving = false;
   #closed = false;
   moved = 0;
@@ -92,11 +97,12 @@ export class Leaderships {
 
   /** Cost: a few look-ups a log that is led here. */
   tick(): void {
+    const now = this.#parts.world.monotonic();
+    this.#connectivity.observe(this.#parts.host.peers(), now);
     if (this.#isInMaintenance) {
       if (!this.#moving) void this.#giveAllAway();
       return;
     }
-    const now = this.#parts.world.monotonic();
     const steady = new Map<string, Steady>();
     const due: (readonly [Replica, number])[] = [];
     for (const replica of this.#parts.host.led()) {
@@ -107,7 +113,9 @@ export class Leaderships {
       const since = known?.term === role.term ? known.since : now;
       steady.set(logId, { term: role.term, since });
       if (now < (this.#restOf(replica, toNode)?.until ?? now)) continue;
-      if (now - since >= steadyMs && due.length < perTick) due.push([replica, toNode]);
+      const isUrgent = this.#connectivity.better.has(toNode);
+      if (isUrgent || (now - since >= steadyMs && due.length < perTick))
+        due.push([replica, toNode]);
     }
     this.#steady = steady;
     if (due.length > 0 && !this.#moving) void this.#move(due);
@@ -120,7 +128,6 @@ export class Leaderships {
   /** Within the region where it can, and to each node in turn. Assignments stay, so the leaderships come back afterwards. */
   async #giveAllAway(): Promise<void> {
     const { controller, host, nodeId } = this.#parts;
-    const labelOf = (id: number) => controller.state.nodes.get(id)?.region ?? null;
     const given = new Map<number, number>();
     this.#moving = true;
     for (const replica of Array.from(host.led())) {
@@ -129,7 +136,7 @@ export class Leaderships {
       if (able.length === 0) continue;
       const to = least(
         able.map(({ identity }) => identity.nodeId),
-        (id) => [distance(labelOf(nodeId), labelOf(id)), given.get(id) ?? 0],
+        (id) => [this.#distance(nodeId, id), given.get(id) ?? 0],
       );
       given.set(to, (given.get(to) ?? 0) + 1);
       if ((await replica.transferLeadership(to)).ok) this.moved += 1;
@@ -161,14 +168,48 @@ export class Leaderships {
 
   /** Node id of the replica that shall lead and can; null: this one leads on. */
   #heir(replica: Replica): number | null {
+    return this.#betterConnected(replica) ?? this.#preferred(replica);
+  }
+
+  /** The nearest to the preferred leader. Of equals the first in the assignment, which spreads the logs. */
+  #betterConnected(replica: Replica): number | null {
+    const { better } = this.#connectivity;
+    if (better.size === 0 || !replica.ready || replica.members.joint) return null;
+    const deputies = deputiesOf(replica, this.#parts.controller.state)
+      .filter((one) => one.follows && isCaughtUp(one))
+      .map(({ identity }) => identity.nodeId);
+    const allowed = this.#allowedLeaders(replica);
+    const able = allowed.filter((id) => better.has(id) && deputies.includes(id));
+    return able.length === 0 ? null : least(able, (id) => [this.#distance(allowed[0], id)]);
+  }
+
+  #preferred(replica: Replica): number | null {
     const { controller, nodeId } = this.#parts;
     const place = placeOf(replica.logId);
     const topic = place === null ? null : controller.state.topicById(place.topicId);
     const first = topic?.assignments[place?.partition ?? 0]?.[0];
     if (first === undefined || first.nodeId === nodeId || !replica.ready) return null;
     if (isInMaintenance(controller.state, first.nodeId)) return null;
+    const isWorse = this.#connectivity.worse.has(first.nodeId);
+    if (isWorse && this.#allowedLeaders(replica).includes(nodeId)) return null;
     const { members } = replica;
     if (members.joint || !includes(members.voters, first)) return null;
     return canTakeOver(progressOf(replica.progress(), first)) ? first.nodeId : null;
+  }
+
+  /** Node ids, the preferred leader first; of the controller, this node. placement.leader keeps a partition in that one's region. */
+  #allowedLeaders({ logId, members }: Replica): readonly number[] {
+    const { controller, nodeId } = this.#parts;
+    const place = placeOf(logId);
+    if (place === null) return [nodeId, ...idsOf(members.voters)];
+    const topic = controller.state.topicById(place.topicId);
+    const assigned = idsOf(topic?.assignments[place.partition] ?? []);
+    const isPinned = topic !== null && rulesOf(controller.state, topic.configs).leader.length > 0;
+    return isPinned ? assigned.filter((id) => this.#distance(assigned[0], id) < 2) : assigned;
+  }
+
+  #distance(from: number, to: number): number {
+    const { nodes } = this.#parts.controller.state;
+    return distance(nodes.get(from)?.region ?? null, nodes.get(to)?.region ?? null);
   }
 }

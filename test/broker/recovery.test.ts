@@ -4,6 +4,7 @@
 import { expect, test } from "bun:test";
 
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { keepLeaders } from "../cluster/kept-leaders.ts";
 import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -113,6 +114,7 @@ test("a node that is cut off from the leader alone names it, and neither advises
   const cluster = await BrokerCluster.of(3);
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
   must(await cluster.until(cluster.append(1, "t", ["a"])));
+  using _ = keepLeaders();
   cluster.network.cut(1, 3);
   await cluster.world.run(10_000);
   expect(await cluster.until(cluster.append(3, "t", ["b"], { timeoutMs: 5_000 }))).toMatchObject({

@@ -3,6 +3,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
 import { keyedBatch } from "../mirror/sites.ts";
+import { keepLeaders } from "../cluster/kept-leaders.ts";
 import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { produce } from "./requests.ts";
@@ -27,6 +28,7 @@ async function threeRoles(configs: Record<string, string>) {
   await cluster.world.run(2_000);
   /** Changes the configs behind that node's back, writes, and lets it go on so for a while. */
   const changeWithout = async (nodeId: number, changes: Record<string, string>) => {
+    using _ = keepLeaders();
     cluster.network.cut(controller, nodeId);
     granted(await cluster.until(topics.alterConfigs("t", changes)));
     await write("a1", "a2");

@@ -12,6 +12,7 @@ import "../../src/shares/state-machine.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { at, fetchOf } from "../broker/requests.ts";
+import { keepLeaders } from "../cluster/kept-leaders.ts";
 import { EventReader } from "./events.ts";
 import type { Json } from "./harness.ts";
 
@@ -122,6 +123,7 @@ describe.each(["/v1/topics/t/tail", "/v1/topics/t/tail?key=k", "/v1/tail?topic=t
 test("a follower that has lost its leader sends readers away, but no EventSource that returns", async () => {
   const { cluster, send, cursor } = await withTopic([3, 2, 1]);
   const place = await cursor();
+  using _ = keepLeaders();
   cluster.network.cut(3, 2);
   await cluster.world.run(15_000);
   const asked = ["records?waitMs=30000&cursor=", "tail?cursor=", "tail?lastEventId="];

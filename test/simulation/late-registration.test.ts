@@ -5,6 +5,7 @@ import { expect, spyOn, test } from "bun:test";
 import type { Command } from "../../src/cluster/commands.ts";
 import { Controller } from "../../src/cluster/controller.ts";
 import * as replacedMachine from "../../src/node/replaced-machine.ts";
+import { keepLeaders } from "../cluster/kept-leaders.ts";
 import { formed, topicId } from "./controller/formed.ts";
 import type { Machine } from "./controller/machine.ts";
 import { Site } from "./controller/site.ts";
@@ -82,6 +83,7 @@ test.each([
     site.run(5_000);
     // Without a leader it asks the others. Nodes have no keys here: a signed answer would stop it for good.
     using verdicts = spyOn(replacedMachine, "signReplacement");
+    using _ = keepLeaders();
     site.network.cut(1, 3);
     site.run(15_000);
     expect(verdicts).not.toHaveBeenCalled();

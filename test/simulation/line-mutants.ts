@@ -1,4 +1,4 @@
-// Mutants that show on a line which is slow, or loses large packets: each names the test that must fail with it.
+// Mutants that show on a line which is slow, broken, or loses large packets: each names the test that must fail with it.
 
 import type { Mutant } from "./mutant-list.ts";
 
@@ -72,5 +72,12 @@ export const lineMutants: readonly Mutant[] = [
     find: "if (isLost && ",
     replace: "if (false && ",
     test: "test/broker/bad-lines.test.ts",
+  },
+  {
+    id: "a leadership returns to the end of a broken link",
+    file: "src/cluster/leaderships.ts",
+    find: "this.#connectivity.worse.has(first.nodeId)",
+    replace: "false",
+    test: "test/transactions/broken-link.test.ts",
   },
 ];

@@ -51,6 +51,8 @@ export interface PeerView {
   readonly healthy: boolean;
   /** It says that its disk takes no records. */
   readonly isFull: boolean;
+  /** How many peers it reaches, as it said last; undefined: it does not tell. */
+  readonly reachedCount: number | undefined;
   /** Waking time since its last heartbeat, ms; Infinity before the first. */
   readonly silentMs: number;
   readonly oldestFlushMs: number;
@@ -96,6 +98,8 @@ export class FailureDetector {
   #awake = 0;
   #countedAt: number;
   #sequence = 0;
+  /** Peers that were active at the last tick. */
+  #reachedCount = 0;
   /** Waking time at which heartbeat n was sent, at n % sentKept. */
   readonly #sentAt: number[] = Array.from({ length: sentKept }, () => -Infinity);
   /** The same moments, monotonic. */
@@ -136,6 +140,7 @@ export class FailureDetector {
     this.#sequence += 1;
     this.#sentAt[this.#sequence % sentKept] = this.#awake;
     this.#sentAtMs[this.#sequence % sentKept] = nowMs;
+    this.#reachedCount = [...this.#peers.keys()].filter((node) => this.active(node, nowMs)).length;
     return this.expire(nowMs);
   }
 
@@ -167,6 +172,7 @@ export class FailureDetector {
     const heard = this.#peers.get(node)?.heartbeat ?? null;
     return {
       ...own,
+      reachedCount: this.#reachedCount,
       bootId: this.#bootId,
       sequence: this.#sequence,
       echoBootId: heard?.bootId ?? 0,
@@ -248,6 +254,7 @@ export class FailureDetector {
         hearsUs: this.active(nodeId, nowMs),
         healthy: live && heartbeat!.healthy,
         isFull: live && heartbeat!.isFull === true,
+        reachedCount: heartbeat?.reachedCount,
         silentMs: awake - heardAt,
         oldestFlushMs: heartbeat?.oldestFlushMs ?? 0,
         unheardMs: nowMs - hearsUsSinceMs,

@@ -1,8 +1,9 @@
 // A heartbeat: what one node tells another every 150 ms, whatever else happens, on the control lane.
 //
 //   head   | packet kind | flags | boot | sequence | echo's boot | echo's sequence | led: count, sum a, sum b | flush age | stall |
-//   body   | time | held, us | count | node, trip in us | ... | full | count | node with room | ... |
+//   body   | time | held, us | count | node, trip in us | ... | state | count | node with room | ... |
 //          may end early; what follows is passed over
+//   state  0: nothing told; 1: full; 2 + n: not full, and reaches n peers. Older builds read all but 1 as 0.
 //
 // It stands for the heartbeats of all replicas that the sender leads and the receiver hosts (leader-table.ts: the sums),
 // echoes the receiver's own last heartbeat, so that each side knows whether it is heard, and tells the time
@@ -49,11 +50,14 @@ export interface Heartbeat {
   readonly trips?: readonly Trip[];
   /** The sender's disk takes no records; only with `heldMs`. */
   readonly isFull?: boolean;
+  /** How many peers the sender hears and is heard by; only with `heldMs`, and not told by a full node. */
+  readonly reachedCount?: number;
   /** The other nodes that the sender counts on to take records; told to a full node, and only with `heldMs`. */
   readonly withRoom?: readonly number[];
 }
 
 const healthyFlag = 1;
+const states = { untold: 0, full: 1, reachesNone: 2 } as const;
 const beatBytesMax = 2 + 9 * 10;
 
 /** Owned by the caller. */
@@ -61,15 +65,22 @@ export function encodeHeartbeat(heartbeat: Heartbeat): Pick<InPacket, "head" | "
   return { head: encodeHead(heartbeat), body: encodeBody(heartbeat) };
 }
 
-function encodeBody({ time, heldMs, trips = [], isFull, withRoom }: Heartbeat): Uint8Array {
+function encodeBody(heartbeat: Heartbeat): Uint8Array {
+  const { time, heldMs, trips = [], withRoom } = heartbeat;
   if (time === null) return new Uint8Array(0);
   const told = trips.flatMap(([nodeId, ms]) => [nodeId, ms * 1_000]);
-  if (withRoom !== undefined) told.push(isFull === true ? 1 : 0, withRoom.length, ...withRoom);
-  else if (isFull === true) told.push(1);
+  const state = stateOf(heartbeat);
+  if (withRoom !== undefined) told.push(state, withRoom.length, ...withRoom);
+  else if (state !== states.untold) told.push(state);
   const values = heldMs === undefined ? [time] : [time, heldMs * 1_000, trips.length, ...told];
   const bytes = new Uint8Array(10 * values.length);
   const end = values.reduce((at, value) => writeVarlong(bytes, at, Math.round(value)), 0);
   return bytes.slice(0, end);
+}
+
+function stateOf({ isFull, reachedCount }: Heartbeat): number {
+  if (isFull === true) return states.full;
+  return reachedCount === undefined ? states.untold : states.reachesNone + reachedCount;
 }
 
 function encodeHead(heartbeat: Heartbeat): Uint8Array {
@@ -124,7 +135,7 @@ export function decodeHeartbeat({
 /** A later version may tell more behind it. */
 function decodeBody(
   body: Uint8Array,
-): Pick<Heartbeat, "time" | "heldMs" | "trips" | "isFull" | "withRoom"> {
+): Pick<Heartbeat, "time" | "heldMs" | "trips" | "isFull" | "reachedCount" | "withRoom"> {
   const reader = new VarintReader(body, 0);
   const time = reader.varlong();
   if (time <= 0) return { time: null };
@@ -133,8 +144,14 @@ function decodeBody(
   for (let left = reader.varlong(); left > 0 && !reader.failed; left -= 1)
     trips.push([reader.varlong(), Math.max(0, reader.varlong() / 1_000)]);
   if (reader.failed || heldMs < 0) return { time };
-  const isFull = reader.at < body.length && reader.varlong() === 1;
-  const told = { time, heldMs, trips, ...(isFull && { isFull }) };
+  const state = reader.at < body.length ? reader.varlong() : states.untold;
+  const told = {
+    time,
+    heldMs,
+    trips,
+    ...(state === states.full && { isFull: true }),
+    ...(state >= states.reachesNone && { reachedCount: state - states.reachesNone }),
+  };
   if (reader.at >= body.length) return told;
   const withRoom: number[] = [];
   for (let left = reader.varlong(); left > 0 && !reader.failed; left -= 1)

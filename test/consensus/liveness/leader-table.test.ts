@@ -259,10 +259,12 @@ describe("a heartbeat", () => {
 
   test.each([
     { isFull: true },
+    { reachedCount: 0 },
+    { reachedCount: 70, withRoom: [2] },
     { withRoom: [] },
     { withRoom: [2, 300] },
     { isFull: true, withRoom: [2] },
-  ])("tells of room: %j", (room) => {
+  ])("tells of room and reach: %j", (room) => {
     const [base] = fc.sample(heartbeats, { numRuns: 1, seed: 1 });
     const heartbeat = { ...base, time: 1, heldMs: 2, trips: [[3, 4] as const], ...room };
     expect(decodeHeartbeat(encodeHeartbeat(heartbeat))).toEqual({ ok: true, ...heartbeat });

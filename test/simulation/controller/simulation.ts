@@ -36,6 +36,7 @@ const named = {
   ensure,
   breakRecovery,
   fillDisk,
+  breakLinks,
   cancelMove: (scene: Scene, random: Stream) => {
     const fault = random.pick([null, null, restore, restore, loseDisk, kill]);
     cancelMove(scene, random, fault && (() => fault(scene, random)));
@@ -154,6 +155,19 @@ function cutLeader(scene: Scene, random: Stream): void {
   clients.pauseMs = 60;
   site.run(2_000 + 2 * someMs(random));
   clients.pauseMs = 200;
+  if (random.chance(0.5)) kill(scene, random);
+}
+
+/** One link or two, for so long that leaderships move away from their ends. */
+function breakLinks(scene: Scene, random: Stream): void {
+  const { site } = scene;
+  for (let links = random.between(1, 2); links > 0; links -= 1) {
+    const [from, to] = random.some(site.machines, 2).map(({ nodeId }) => nodeId);
+    const cut = random.pick(["cut", "cutOneWay"] as const);
+    site.trace(`${cut} from ${from} to ${to}`);
+    site.network[cut](from, to);
+    site.run(random.between(12_000, 20_000));
+  }
   if (random.chance(0.5)) kill(scene, random);
 }
 
