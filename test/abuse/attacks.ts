@@ -243,12 +243,13 @@ const kafkaAttacks = crowdedKafkaRequests.map(({ name, count, sent }): Attack =>
     standing(name, { count }, sent).round({ ...target, port: target.kafkaPort }, ...rest),
 }));
 
+const smallTail = () => head("GET /v1/topics/small/tail", "");
+
 /** Their sockets fill up, and all drain in the moment when they are closed. */
 const fedTails: Attack = {
   name: "tails that get large records, and leave at once",
   async round(target, ...rest) {
-    const tail = () => head("GET /v1/topics/small/tail", "");
-    await standing("", { count: 3_000, holdMs: 1_000 }, tail).round(target, ...rest);
+    await standing("", { count: 3_000, holdMs: 1_000 }, smallTail).round(target, ...rest);
     const large = dearBodies.find(({ name }) => name === "lines of numbers")!;
     await ask(target.url, large, large.body!());
     await pause(300);

@@ -42,7 +42,8 @@ export const alterShareGroupOffsets = api({
     const offsets = new Map<string, { topicId: string; partition: number; startOffset: number }>();
     const responses = await call.budget.each(topics, async ({ topicName, partitions: wanted }) => {
       const may = call.may("read", { type: "topic", name: topicName });
-      const last = wanted.reduce((most, one) => Math.max(most, one.partitionIndex), 0);
+      let last = 0;
+      await call.budget.map(wanted, (one) => (last = Math.max(last, one.partitionIndex)));
       if (may) await catchUpWith(broker, [{ topic: topicName, partition: last }]);
       const { topicId = noUuid, partitions: count = 0 } =
         (may ? broker.topics.named(topicName) : null) ?? {};
