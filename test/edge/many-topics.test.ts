@@ -157,6 +157,14 @@ test.each([
   expect((await door.ask(`GET /v1/tail?${query}`)).json.code).toBe(code);
 });
 
+test("a cursor of some partitions is refused: others would share its feed", async () => {
+  await door.ask("POST /v1/topics", { name: "a", partitions: 2 });
+  const { cursor } = (await door.ask("GET /v1/topics/a/records?partition=1")).json;
+  const answer = await fetch(`${served.url}/v1/tail?topic=a&cursor=1.${cursor}`);
+  await answer.body?.cancel();
+  expect(answer.status).toBe(400);
+});
+
 /** A socket behind its handshake; `until` gives all that came, as hex, once that holds the text. */
 async function rawSocket() {
   const socket = connect(served.port, "127.0.0.1").on("error", () => undefined);

@@ -99,7 +99,12 @@ export class TopicChoice {
       const otherwise = cursors === null ? "latest" : "earliest";
       const { filter, isolation } = subject;
       const request = { view, query, partitions: [], filter, consistency, isolation };
-      const { positions } = granted(await resolveStart(call.services, { ...request, otherwise }));
+      const { all, positions } = granted(
+        await resolveStart(call.services, { ...request, otherwise }),
+      );
+      // Other callers share the feed and the key watch that begin at these positions.
+      if (!all)
+        throw new Fault("invalid_request", `The cursor has only some partitions of ${view.name}`);
       return { subject, positions };
     });
     const seen = new Set(this.#names === null ? names : views.map(({ name }) => name));
