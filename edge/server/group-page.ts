@@ -8,7 +8,7 @@ import type { Refusal } from "../../src/errors.ts";
 import { rotate } from "../../src/rotation.ts";
 import { storedBytes } from "./filter-ahead.ts";
 import type { Held } from "./group-member.ts";
-import { fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
+import { costOf, fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
 import { RecordReader } from "./record-reader.ts";
 import { recordText } from "./record-text.ts";
 import { endTurn } from "./request-context.ts";
@@ -75,6 +75,8 @@ export async function readGroupPage(
         })
       : fetched.partitions;
     if ("ok" in partitions) return partitions;
+    if (context.turn === null)
+      await services.pageBudget.take(context.request.address, costOf(fetched, request));
     const page = pageOf(partitions, held, request);
     const bytes = typeof request.as === "string" ? page.bytes : storedBytes(fetched);
     services.security.quotas.charge(context.caller, "consumer_byte_rate", bytes);

@@ -154,7 +154,10 @@ export async function readPage(services: Services, request: PageRequest): Promis
 }
 
 /** In the units of turn-costs.ts. A filter may look at every record. */
-function costOf({ partitions }: FetchResponse, { maxRecords, filter }: PageRoom): number {
+export function costOf(
+  { partitions }: FetchResponse,
+  { maxRecords, filter }: Pick<PageRoom, "maxRecords" | "filter">,
+): number {
   let [bytes, records] = [0, 0];
   for (const part of partitions)
     for (const batch of part.ok ? part.batches : []) {
@@ -274,12 +277,18 @@ export async function readInTurn<T>(
   { services, context }: { readonly services: Services; readonly context: PageRequest["context"] },
   read: (records: Pick<RecordVerbs, "fetch">) => Promise<T>,
 ): Promise<T> {
-  const fetch: RecordVerbs["fetch"] = (request) =>
-    fetchInTurn(services, context, {
+  const fetch: RecordVerbs["fetch"] = async (request) => {
+    const fetched = await fetchInTurn(services, context, {
       fetch: (again) =>
         services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request),
       minBytes: request.minBytes,
     });
+    if ("ok" in fetched || context.turn !== null) return fetched;
+    // One small append may wake thousands.
+    const cost = costOf(fetched, { maxRecords: Infinity, filter: null });
+    await services.pageBudget.take(context.request.address, cost);
+    return fetched;
+  };
   try {
     const made = await read({ fetch });
     // To show it is most of the work, and the step of its last large fetch may be long over.

@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import type { HttpRequest } from "../../edge/http/message.ts";
+import { readGroupPage } from "../../edge/server/group-page.ts";
 import { LargeReads } from "../../edge/server/large-reads.ts";
-import { fetchInTurn } from "../../edge/server/page.ts";
+import { fetchInTurn, readInTurn } from "../../edge/server/page.ts";
 import { endTurn } from "../../edge/server/request-context.ts";
 import type { Services } from "../../edge/server/services.ts";
 import { leaseInTurn } from "../../edge/server/lease-turn.ts";
@@ -11,6 +12,7 @@ import { Turns } from "../../edge/server/turns.ts";
 import { anonymous } from "../../src/authorize.ts";
 import type { FetchResponse } from "../../src/broker/broker.ts";
 import type { LeaseRequest } from "../../src/broker/shares.ts";
+import { TurnBudget } from "../../src/turn-budget.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
@@ -156,3 +158,28 @@ test.each(["wait", "have left"])(
     expect(returns).toBe(leases);
   },
 );
+
+test.each<[string, (call: RouteContext) => Promise<unknown>]>([
+  ["stream", (call) => readInTurn(call, (records) => records.fetch({ minBytes: 1 } as never))],
+  [
+    "group",
+    (call) => readGroupPage(call, { held: [], as: "auto", maxRecords: 1, filter: null } as never),
+  ],
+])("of small reads that end together, a few go on in each turn: %s", async (_, read) => {
+  const turns: (() => void)[] = [];
+  const services = {
+    ...servicesOf(0),
+    pageBudget: new TurnBudget((work) => void turns.push(work), 4),
+    broker: { records: { fetch: async () => ({ partitions: [], release() {} }) } },
+    security: { quotas: { charge: () => 0 } },
+  };
+  let done = 0;
+  const reads = Array.from({ length: 20 }, async () => {
+    await read({ services, context: contextOf("/a") } as unknown as RouteContext);
+    done += 1;
+  });
+  await nextTurn(systemWorld);
+  expect(done).toBe(4);
+  for (const turn of turns) turn();
+  await Promise.all(reads);
+});
