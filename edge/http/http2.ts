@@ -166,7 +166,8 @@ class Exchange implements HttpRequest, HttpBody, Member {
   }
 
   drop(): void {
-    this.#stream.destroy();
+    // Without an error the reset says NO_ERROR, and the caller takes the answer for whole.
+    this.#stream.destroy(new Error("The answer broke off"));
     this.#leave();
   }
 

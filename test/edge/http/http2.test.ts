@@ -2,7 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { connect } from "node:http2";
+import { connect, constants } from "node:http2";
 import { speakHttp2 } from "../../../edge/http/http2.ts";
 import { HttpServer } from "../../../edge/http/server.ts";
 import { onNode } from "../../../src/sockets/listen.ts";
@@ -47,5 +47,41 @@ test.each(["turns", "clock"] as const)(
     await server.stop(1_000);
     expect(all).toEqual([true, true, true]);
     expect(waits[pace]).toBeGreaterThan({ turns: 20, clock: 8 }[pace]);
+  },
+);
+
+test.each(["its source fails", "others need the room"])(
+  "an answer breaks off with an error when %s",
+  async (why) => {
+    const begun = Promise.withResolvers<void>();
+    const body = (): ReadableStream<Uint8Array> =>
+      new ReadableStream({
+        start: (controller) => controller.enqueue(new Uint8Array(1)),
+        async pull(controller) {
+          await begun.promise;
+          if (why === "its source fails") throw new Error(why);
+          controller.enqueue(new Uint8Array(1e6));
+        },
+      });
+    const server = new HttpServer({
+      listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
+      world: systemWorld,
+      connectionsMax: 10,
+      heldBytesMax: 1.5e6,
+      speakHttp2,
+      answer: () => ({ status: 200, headers: {}, body: body() }),
+    });
+    const session = connect(`http://127.0.0.1:${server.port}`);
+    const streams = [1, 2].map(() =>
+      session.request({ ":path": "/" }).on("error", () => undefined),
+    );
+    const codesAt = (event: string) =>
+      streams.map((one) => new Promise((resolve) => one.on(event, () => resolve(one.rstCode))));
+    await Promise.all(codesAt("data"));
+    begun.resolve();
+    const code = await Promise.race(codesAt("close"));
+    session.destroy();
+    await server.stop(0);
+    expect(code).toBe(constants.NGHTTP2_INTERNAL_ERROR);
   },
 );
