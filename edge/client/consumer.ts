@@ -20,6 +20,9 @@ const over: Result = { done: true, value: undefined };
 /** How often a topic of several tails is asked whether it has grown, ms. */
 const growthMs = 10_000;
 
+/** Stands in a cursor for the count of named partitions, so that whoever goes on there adds no others. */
+const neverOutgrown = 1e6;
+
 interface Tail {
   readonly follower: TailFollower;
   /** Behind its last record that was handed out. */
@@ -53,8 +56,8 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
     this.#transport = transport;
     this.#topic = topic;
     this.#options = options;
-    const from = options.from as { readonly cursor?: string } | undefined;
-    const [followed, ...cursors] = from?.cursor?.split("~") ?? [];
+    const from = options.from as { readonly cursor?: string | number } | undefined;
+    const [followed, ...cursors] = from?.cursor?.toString().split("~") ?? [];
     if (cursors.length === 0) {
       this.#tails = [this.#follow(options, followed)];
       return;
@@ -168,7 +171,7 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
     const named = this.#options.partitions ?? upTo(await this.#askPartitions());
     this.#width = width;
     this.#tails = [];
-    this.#follows(named.length);
+    this.#follows(this.#options.partitions ? neverOutgrown : named.length);
     await this.#add(named, start);
   }
 

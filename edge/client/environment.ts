@@ -66,10 +66,7 @@ export function pause(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (signal?.aborted === true) {
-      reject(signal.reason as Error);
-      return;
-    }
+    if (signal?.aborted) throw signal.reason;
     const aborted = (): void => {
       cancel();
       reject(signal?.reason as Error);

@@ -31,6 +31,8 @@ export interface Problem {
   readonly instance?: string;
   /** Of a tail that was to follow too many partitions: how many one follows. */
   readonly partitionsMax?: number;
+  /** Of an unknown partition: how many its topic has. */
+  readonly partitions?: number;
   /** Which records are wrong, when the code is of the input. */
   readonly errors?: readonly {
     readonly index?: number;

@@ -50,7 +50,7 @@ export class EventParser {
 
   #take(): ServerEvent {
     const event = {
-      type: this.#type === "" ? "message" : this.#type,
+      type: this.#type || "message",
       data: this.#data.join("\n"),
       id: this.#id,
     };

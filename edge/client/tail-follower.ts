@@ -45,6 +45,10 @@ type Next = ReadRecord | null;
 export class TailFollower {
   /** Behind the last record that was handed out. null until the position is known. */
   cursor: string | null = null;
+  /** Where it begins while it has no cursor. */
+  from: Start;
+  /** The iteration ended because the topic was deleted. */
+  topicDeleted = false;
   readonly #transport: Transport;
   readonly #topic: string;
   readonly #options: ConsumeOptions;
@@ -53,32 +57,21 @@ export class TailFollower {
   #connection: TailConnection | null = null;
   /** Read and not yet handed out: what one piece from the connection held. */
   #events: ServerEvent[] = [];
-  /** The topic was not there yet when this began. */
-  #isAwaited = false;
   /** Failures since a connection held. */
   #failures = 0;
-  #ended: "no" | "left" | "topic_deleted" = "no";
+  #isOver = false;
 
   constructor(transport: Transport, topic: string, options: ConsumeOptions) {
     this.#transport = transport;
     this.#topic = topic;
     this.#options = options;
+    this.from = options.from ?? "latest";
     this.#life = transport.linked(options.signal);
-  }
-
-  /** The iteration ended because the topic was deleted. */
-  get topicDeleted(): boolean {
-    return this.#ended === "topic_deleted";
-  }
-
-  /** Where it begins while it has no cursor. */
-  get from(): Start {
-    return this.#isAwaited ? "earliest" : (this.#options.from ?? "latest");
   }
 
   /** Connects. Resolves when the position is known. Rejects as next() does. */
   async open(): Promise<void> {
-    while (this.#ended === "no" && this.cursor === null) {
+    while (!this.#isOver && this.cursor === null) {
       await this.#readOn();
       if (this.#events[0]?.type === "checkpoint") this.cursor = this.#events[0].id;
     }
@@ -86,7 +79,7 @@ export class TailFollower {
 
   /** The next record. Rejects with RivuletError, or with the reason of an abort. */
   async next(): Promise<Next> {
-    while (this.#ended === "no") {
+    while (!this.#isOver) {
       this.#life.signal.throwIfAborted();
       const event = this.#events.shift();
       if (event === undefined) {
@@ -101,16 +94,16 @@ export class TailFollower {
 
   /** Ends it and its connection. Idempotent. */
   close(): void {
-    this.#end("left");
-  }
-
-  #end(why: "left" | "topic_deleted"): void {
-    if (this.#ended !== "no") return;
-    this.#ended = why;
+    this.#isOver = true;
     this.#events = [];
     this.#disconnect();
     this.#life.release();
     this.#life.abort();
+  }
+
+  #endAsDeleted(): void {
+    this.topicDeleted = true;
+    this.close();
   }
 
   #disconnect(): void {
@@ -123,7 +116,7 @@ export class TailFollower {
     if (id !== "") this.cursor = id;
     if (type === "message") return new ReadRecord(JSON.parse(data) as RecordJson);
     if (type === "gap") this.#gap(JSON.parse(data) as Gap);
-    if (type === "end") this.#end("topic_deleted");
+    if (type === "end") this.#endAsDeleted();
     if (type === "problem") throw problemError(JSON.parse(data));
     return null;
   }
@@ -165,15 +158,19 @@ export class TailFollower {
 
   async #recover(thrown: unknown): Promise<void> {
     this.#disconnect();
-    if (this.#ended !== "no") return;
-    if (this.#life.signal.aborted) throw this.#life.signal.reason;
+    if (this.#isOver) return;
+    this.#life.signal.throwIfAborted();
     if (!(thrown instanceof RivuletError)) throw thrown;
     if (thrown.code === "unknown_topic_or_partition") {
-      if (this.cursor !== null) return this.#end("topic_deleted");
-      // It may be made any moment, and all that it will hold is new.
-      this.#isAwaited = true;
+      const count = thrown.problem?.partitions ?? 0;
+      if (this.cursor !== null && count === 0) return this.#endAsDeleted();
+      if (this.from === "latest" || (this.from as { last?: number }).last !== undefined) {
+        // All that the missing partitions will hold is new. A tail has one start, which would repeat the others.
+        if (this.#options.partitions?.some((partition) => partition < count)) throw thrown;
+        this.from = "earliest";
+      }
     }
-    const error = this.#isAwaited ? awaited(thrown) : thrown;
+    const error = awaited(thrown);
     const before = this.#failures++;
     const delayMs = this.#transport.delayAfter(error, { before, repeatable: true });
     if (delayMs === null) throw error;
@@ -181,7 +178,7 @@ export class TailFollower {
       await pause(this.#transport.environment, delayMs, this.#life.signal);
     } catch (reason) {
       // close() while it waited is no failure.
-      if (this.#ended === "no") throw reason;
+      if (!this.#isOver) throw reason;
     }
   }
 }

@@ -85,7 +85,7 @@ export function placeRecords(
 
 export function unknownPartition(topic: string, partition: number, view: TopicView): Refusal {
   const detail = `Topic ${topic} has partitions 0 to ${view.partitions - 1}, got ${partition}`;
-  return refuse("unknown_topic_or_partition", detail);
+  return refuse("unknown_topic_or_partition", detail, { members: { partitions: view.partitions } });
 }
 
 /** With an Idempotency-Key its hash decides, so that a retry lands where the first attempt did. */

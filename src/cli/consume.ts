@@ -111,7 +111,7 @@ class Interruptions {
 }
 
 function interruptionText({ code, problem }: RivuletError, topic: string): string {
-  if (code === "unknown_topic_or_partition")
+  if (code === "unknown_topic_or_partition" && problem?.partitions === undefined)
     return `There is no topic ${topic} yet; waiting for it`;
   if (problem === null) return "The tail broke off; going on as soon as the node answers";
   return `${problem.detail} (${code}); trying again`;

@@ -136,6 +136,55 @@ describe("coming back", () => {
   });
 });
 
+describe("waiting", () => {
+  const unknown = {
+    ...overloaded,
+    status: 404,
+    code: "unknown_topic_or_partition",
+    retryable: false,
+  };
+
+  test.each([{ timestamp: 7 }, { offset: 7 }])("for a topic keeps the start %j", async (from) => {
+    const { client, asked } = scripted([problem(unknown), events(recordEvent(7))]);
+    await client.consume("t", { from }).next();
+    expect(asked[1].url).toBe(asked[0].url);
+  });
+
+  test.each([
+    ["cursor", [0, 1], "new"],
+    ["latest", [1], "new"],
+    ["latest", [0, 1], "unknown_topic_or_partition"],
+  ])("for a partition neither ends nor repeats: %s of %j", async (start, partitions, wanted) => {
+    await using broker = await startBroker();
+    const writer = connect(broker.url);
+    await writer.send("t", { value: "old" });
+    const { cursor } = await writer.read("t");
+    async function growOnceMissed(url: string, init: RequestInit): Promise<Response> {
+      const answer = await fetch(url, init);
+      if (answer.status !== 404) return answer;
+      await writer.admin.addPartitions("t", 2);
+      await writer.send("t", { value: "new", partition: 1 });
+      return answer;
+    }
+    const from = start === "cursor" ? { cursor } : "latest";
+    const consumer = connect(broker.url, { fetch: growOnceMissed }).consume("t", {
+      from,
+      partitions,
+    });
+    const texts = await take(consumer, 1).catch((error: RivuletError) => [error.code]);
+    await consumer.return();
+    expect(texts).toEqual([wanted]);
+  });
+});
+
+test("a cursor that is no text is refused like any damaged one", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("t");
+  const consumer = connect(broker.url).consume("t", { from: { cursor: 5 as never } });
+  const thrown = await consumer.next().catch((error: unknown) => error);
+  expect(thrown).toMatchObject({ code: "invalid_request" });
+});
+
 describe("gaps", () => {
   const gap = 'event: gap\nid: at-9\ndata: {"partition":0,"wanted":3,"logStartOffset":9}\n\n';
 
@@ -336,6 +385,18 @@ describe("a topic of more partitions than one tail follows", () => {
     const later = client.consume("grows", { from: { cursor: consumer.cursor! } });
     expect(await take(later, 1)).toEqual(["later"]);
     await later.return();
+  });
+
+  test("a cursor of named partitions gains no others", async () => {
+    await using broker = await startBroker();
+    const client = connect(broker.url);
+    await client.admin.createTopic("wide", { partitions: 202 });
+    const partitions = Array.from({ length: 201 }, (_, at) => at + 1);
+    const consumer = client.consume("wide", { partitions });
+    await consumer.open();
+    await consumer.return();
+    const page = await client.read("wide", { from: { cursor: consumer.cursor! } });
+    expect(page.partitions.length).toBe(201);
   });
 
   test("has a cursor though one tail is silent, and goes on there with partitions named", async () => {
