@@ -9,6 +9,7 @@ import { constants, createServer, type IncomingHttpHeaders } from "node:http2";
 import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
+import { freeBytes } from "../../src/bytes/free.ts";
 import { objectFrom } from "../../src/bytes/numeric-names.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { waits, type Connection, type ConnectionParts } from "./connection.ts";
@@ -208,8 +209,11 @@ class Exchange implements HttpRequest, HttpBody, Member {
     this.#stream.respond({ ...own, ":status": status }, { endStream });
     if (endStream) return;
     if (!(sent instanceof ReadableStream)) await this.#write(Buffer.from(sent));
-    for (let piece = await reader?.read(); piece?.value; piece = await reader?.read())
+    for (let piece = await reader?.read(); piece?.value; piece = await reader?.read()) {
       await this.#write(piece.value);
+      // A live body's bytes are shared, and a write that was broken off may still be with the runtime.
+      if (body === sent && !this.signal.aborted) freeBytes(piece.value);
+    }
     // A caller that still sends is told to stop (RFC 9113 section 8.1), or its stream would stay open for good.
     const isSending = this.body !== null && !this.#stream.readableEnded;
     this.#stream.end(() => isSending && this.#stream.close());

@@ -18,7 +18,8 @@ export interface ReadRequest {
 }
 
 export interface ReadBatch {
-  readonly records: readonly SequencedRecord[];
+  /** Owned by the caller. */
+  readonly records: SequencedRecord[];
   /** Only where the records reach it. */
   readonly tail?: Position | undefined;
 }

@@ -1,9 +1,10 @@
 // What S2's own suite does not ask: several nodes, rights, trims, sweeps, broken frames.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { connect } from "node:http2";
 import { operations } from "../../edge/server/compat/s2/api.ts";
 import { frameOf, inputOfProto } from "../../edge/server/compat/s2/wire.ts";
+import { Reading, type ReadBatch } from "../../src/s2/reading.ts";
 import { S2 } from "../../src/s2/s2.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { systemWorld, withWallClock } from "../../src/world.ts";
@@ -54,6 +55,25 @@ const anotherS2 = (aheadMs = 0) =>
     withWallClock(systemWorld, () => Date.now() + aheadMs),
     node.node.broker,
   );
+
+test.each(["s2s/proto", "text/event-stream"])(
+  "a session keeps no records that it has sent: %s",
+  async (type) => {
+    await ask("POST /streams/sent/records", { records: [{ body: "hello" }] });
+    using next = spyOn(Reading.prototype, "next");
+    const headers = {
+      "s2-basin": basin,
+      authorization: `Bearer ${node.admin}`,
+      accept: type,
+      "content-type": type,
+    };
+    const answer = await fetch(`${node.url}/compat/s2/v1/streams/sent/records?seq_num=0&count=1`, {
+      headers,
+    });
+    expect(await answer.text()).toContain("hello");
+    expect((await (next.mock.results[0].value as Promise<ReadBatch>)).records).toEqual([]);
+  },
+);
 
 test("writers at three nodes: one wins each sequence number, a fence holds at all, timestamps rise", async () => {
   await using cluster = await startCluster({ nodes: 3 });

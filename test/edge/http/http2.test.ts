@@ -85,3 +85,30 @@ test.each(["its source fails", "others need the room"])(
     expect(code).toBe(constants.NGHTTP2_INTERNAL_ERROR);
   },
 );
+
+test("the pieces of an answer arrive whole, and are freed", async () => {
+  const pieces = Array.from(
+    { length: 30 },
+    (_, i) => new Uint8Array(randomBytes(40_000 * (i + 1))),
+  );
+  const sent = Buffer.concat(pieces);
+  const body = new ReadableStream<Uint8Array>({
+    start(controller) {
+      for (const piece of pieces) controller.enqueue(piece);
+      controller.close();
+    },
+  });
+  const server = new HttpServer({
+    listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
+    world: systemWorld,
+    connectionsMax: 10,
+    heldBytesMax: 1e9,
+    speakHttp2,
+    answer: () => ({ status: 200, headers: {}, body }),
+  });
+  const session = connect(`http://127.0.0.1:${server.port}`);
+  const got = Buffer.concat(await Array.fromAsync<Buffer>(session.request({ ":path": "/" })));
+  session.close();
+  await server.stop(1_000);
+  expect([got.equals(sent), pieces.some(({ length }) => length > 0)]).toEqual([true, false]);
+});

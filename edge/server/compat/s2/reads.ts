@@ -128,16 +128,16 @@ async function* batchesOf({
     const batch = await lingering.during(() =>
       readInTurn(http, (records) => reading.next({ wait, records })),
     );
-    const { records, tail } = batch;
-    metrics.recordsRead += records.length;
+    const [count, { tail }] = [batch.records.length, batch];
+    metrics.recordsRead += count;
     http.charge("consumer_byte_rate", reading.bytes - bytesBefore);
-    if (records.length > 0) yield batch;
+    if (count > 0) yield batch;
     if (reading.isOver) return;
     lingering.check();
     const isFirstAtTail: boolean = until === null && tail !== undefined;
-    if (isFirstAtTail || (until !== null && records.length > 0)) until = world.monotonic() + waitMs;
+    if (isFirstAtTail || (until !== null && count > 0)) until = world.monotonic() + waitMs;
     if (tail !== undefined && world.monotonic() >= until!) return;
-    if (isFirstAtTail || records.length === 0) yield { records: [], tail };
+    if (isFirstAtTail || count === 0) yield { records: [], tail };
     await payDebt(http, "consumer_byte_rate");
     // One append may wake thousands, and batches may come out of memory without end.
     await http.step();
@@ -145,7 +145,14 @@ async function* batchesOf({
 }
 
 async function* framesOf(batches: AsyncIterable<ReadBatch>): AsyncGenerator<Uint8Array, void> {
-  for await (const batch of batches) yield frameOf(batchAsProto(batch));
+  for await (const batch of batches) yield emptying(batch, () => frameOf(batchAsProto(batch)));
+}
+
+/** What `encode` gives. A generator keeps its last batch while it waits, and nobody counts that. */
+function emptying({ records }: ReadBatch, encode: () => Uint8Array): Uint8Array {
+  const bytes = encode();
+  records.length = 0;
+  return bytes;
 }
 
 async function* eventsOf(
@@ -158,18 +165,16 @@ async function* eventsOf(
   }: Pick<Read, "call" | "reading"> & { format: Format; resumed: Resumed | null },
 ): AsyncGenerator<Uint8Array, void> {
   for await (const batch of batches) {
-    const last = batch.records.at(-1);
+    const last = batch.records.at(-1)?.seq_num;
     if (last === undefined) {
       const ping = { timestamp: call.http.services.world.now(), tail: batch.tail };
       yield Buffer.from(`event: ping\ndata: ${JSON.stringify(ping)}\n\n`);
       continue;
     }
-    const id = [
-      last.seq_num,
-      reading.count + (resumed?.count ?? 0),
-      reading.bytes + (resumed?.bytes ?? 0),
-    ];
-    yield Buffer.from(`event: batch\nid: ${id.join()}\ndata: ${batchAsJson(batch, format)}\n\n`);
+    const id = [last, reading.count + (resumed?.count ?? 0), reading.bytes + (resumed?.bytes ?? 0)];
+    yield emptying(batch, () =>
+      Buffer.from(`event: batch\nid: ${id.join()}\ndata: ${batchAsJson(batch, format)}\n\n`),
+    );
   }
   yield Buffer.from("data: [DONE]\n\n");
 }
