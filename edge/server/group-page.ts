@@ -58,7 +58,15 @@ export async function readGroupPage(
   const positions = held.map(({ topic, topicId, partition, next }) => {
     return { topic, topicId, partition, offset: next, maxBytes };
   });
-  const room = { positions, maxBytes, minBytes, plain: true, isolation, consistency };
+  const room = {
+    positions,
+    maxBytes,
+    minBytes,
+    plain: true,
+    skipsOffline: true,
+    isolation,
+    consistency,
+  };
   const fetched = await fetchInTurn(services, context, {
     minBytes,
     fetch: (again) =>

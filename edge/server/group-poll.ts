@@ -180,9 +180,10 @@ class GroupPolling {
     if (other === undefined) return "placed";
     if (this.#records.length > 0) return null;
     const { refusal, held } = other;
-    const isOver = this.#left === 0 || !codes[refusal.code].retryable;
-    if (isOver) return { ...refusal, members: { topic: held.topic, partition: held.partition } };
-    await pause(this.#call.services.world, againMs, this.wait.signal);
-    return null;
+    const { retryable } = codes[refusal.code];
+    if (retryable && this.#left > 0)
+      await pause(this.#call.services.world, againMs, this.wait.signal);
+    if (retryable && this.#left > 0) return null;
+    return { ...refusal, members: { topic: held.topic, partition: held.partition } };
   }
 }

@@ -59,7 +59,10 @@ async function beginnings(
   { topic, topicId, partitions }: OfTopic<number>,
   from: From,
 ): Promise<readonly Held[]> {
-  const bounds = await services.broker.records.currentBounds(topic, partitions);
+  const { records } = services.broker;
+  const online = partitions.filter((partition) => !records.isOffline(topic, partition));
+  if (online.length === 0) return [];
+  const bounds = await records.currentBounds(topic, online);
   if ("ok" in bounds) return [];
   // What lies before it counts as done.
   return bounds.map((one) => {

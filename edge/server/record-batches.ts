@@ -17,7 +17,7 @@ import type {
   ProduceRequest,
   TopicView,
 } from "../../src/broker/broker.ts";
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";

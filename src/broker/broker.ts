@@ -416,6 +416,8 @@ export interface RecordVerbs extends FollowingVerbs {
   ): ReadConsistency | undefined | Refusal | Promise<ReadConsistency | undefined | Refusal>;
   /** Of the oldest replica that a local read of the partitions (none named: all) uses. */
   age(topic: string, partitions: readonly number[]): Promise<ReplicaAge>;
+  /** It has no leader that this node can reach, and none is to be expected soon; no wait. */
+  isOffline(topic: string, partition: number): boolean;
   /** Log start, high watermark and log end of the partitions, in order of partition (none named: of every one; those
    *  that are not there are left out); no wait. Of a partition that another node leads: what this node knows, which may
    *  lag behind. Cost: one object for each of them. */

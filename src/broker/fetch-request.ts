@@ -39,6 +39,8 @@ export interface FetchRequest {
   readonly seen?: SeenOffsets;
   /** "anywhere" when left out. */
   readonly where?: Where;
+  /** A partition that is known to be offline is refused at once. Else each waits for a leader, one after the other. */
+  readonly skipsOffline?: boolean;
   /** Of one topic or of many, in the order in which they are filled; the first non-empty one returns a whole batch at least. */
   readonly positions: readonly FetchPosition[];
   readonly maxBytes: number;

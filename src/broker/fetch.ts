@@ -14,13 +14,10 @@
 import { Durations } from "../durations.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { AbortedTransactions } from "../partition/aborted-transactions.ts";
 import { emptyBounds, readEnd, type Freshness, type PartitionBounds } from "../partition/append.ts";
 import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
-import { isControlAt } from "../records/control-batch.ts";
-import { plainBatch } from "../records/plain-batch.ts";
 import type { ReadSurvey } from "../cluster/read-survey.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import { nextTurn, type World } from "../world.ts";
@@ -33,6 +30,7 @@ import { lags, type Regions } from "./regions/regions.ts";
 import { deletedTopic, unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { TopicTraffic } from "./topic-traffic.ts";
 import type { Topic, Topics } from "./topics.ts";
+import { emptied, visibleBatches } from "./visible-batches.ts";
 import type { WaitRoom } from "./wait-room.ts";
 
 const largeReadBytes = 256 * 1024;
@@ -388,6 +386,12 @@ class Position {
     return { consistency: this.consistency, endMin: this.homeEndMin ?? this.seen };
   }
 
+  #offline(consistency = this.consistency): Refusal | null {
+    const log = this.log!;
+    if (this.#request.skipsOffline !== true) return null;
+    return consistency === "local" && log.isAtHome ? null : log.finder.offline();
+  }
+
   get #bounds(): PartitionBounds {
     return latest(this.log!.bounds(this.consistency), this.#told);
   }
@@ -429,7 +433,8 @@ class Position {
     const log = this.log!;
     const { consistency } = this.#request;
     const { offset } = this.#asked;
-    const bounds = await log.currentBounds({ consistency, endMin: this.seen });
+    const bounds =
+      this.#offline("leader") ?? (await log.currentBounds({ consistency, endMin: this.seen }));
     if ("ok" in bounds) this.refusal ??= bounds;
     else if (offset < bounds.logStartOffset) this.refusal = outOfRange(offset, bounds);
     else {
@@ -444,6 +449,7 @@ class Position {
     const log = this.log!;
     const bounds =
       this.refusal ??
+      this.#offline() ??
       (await log.admits(this.#request.where)) ??
       (await log.currentBounds(this.#freshness, this.#request.isolation));
     if ("ok" in bounds) this.refusal = bounds;
@@ -452,7 +458,7 @@ class Position {
 
   /** Positions are read one after another, and each read in another region is a trip. */
   async skipIfAtEnd(): Promise<void> {
-    const bounds = await this.log!.currentBounds(this.#freshness);
+    const bounds = this.#offline() ?? (await this.log!.currentBounds(this.#freshness));
     if ("ok" in bounds) this.refusal = bounds;
     else this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
   }
@@ -512,6 +518,8 @@ class Position {
   }
 
   #read(log: PartitionLog, room: number): Read | Promise<Read> {
+    const offline = this.#offline();
+    if (offline !== null) return offline;
     const { leaderEpoch = -1 } = this.#asked;
     const refusal = leaderEpoch < 0 ? null : refuseEpoch(leaderEpoch, log.bounds().leaderEpoch);
     // A later epoch means that this leader is out of date, or that the topic was made anew: librdkafka keeps the former
@@ -567,24 +575,6 @@ class Position {
 function hasPacked({ partitions }: FetchResponse): boolean {
   for (const one of partitions) if (one.ok && !one.batches.every(isPlain)) return true;
   return false;
-}
-
-type Batches = Pick<FetchedPartition, "batches" | "aborted">;
-
-/** Those that are neither markers nor aborted. */
-export function visibleBatches({ batches, aborted }: Batches): readonly Uint8Array[] {
-  const known = new AbortedTransactions(aborted);
-  return batches.filter((batch) => !isControlAt(batch, 0) && known.of(batch) === null);
-}
-
-/** Aborted ones keep their offsets, so that reading goes on behind them. */
-export function emptied({ batches, aborted }: Batches): readonly Uint8Array[] {
-  const known = new AbortedTransactions(aborted);
-  return batches.map((batch) => {
-    if (known.of(batch) === null) return batch;
-    const lastOffsetDelta = nextOffsetAt(batch, 0) - baseOffsetAt(batch, 0) - 1;
-    return plainBatch(batch, [], { lastOffsetDelta, recordCount: 0 });
-  });
 }
 
 function refuseEpoch(wanted: number, found: number): Refusal | null {

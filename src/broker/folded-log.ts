@@ -12,7 +12,7 @@ import { openRecords } from "../records/record-iterator.ts";
 import type { World } from "../world.ts";
 import type { Broker } from "./broker.ts";
 import { appendIfEndsAt } from "./conditional-append.ts";
-import { emptied } from "./fetch.ts";
+import { emptied } from "./visible-batches.ts";
 import { verbs } from "./partition-verbs.ts";
 import type { Topics } from "./topics.ts";
 import { unknownTopic } from "./unknown-names.ts";

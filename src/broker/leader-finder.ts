@@ -112,13 +112,29 @@ export class LeaderFinder {
       const cutOff = this.#parts.cutOff?.();
       if (cutOff) return cutOff;
       const left = until - world.monotonic();
-      if (left <= 0) return this.#nobody(timeoutMs);
-      this.#searching ??= this.#search().finally(() => {
-        this.#searching = null;
-      });
-      const refusal = await this.#atMost(left, this.#searching);
+      if (left <= 0) {
+        this.#isMissed = true;
+        return this.#nobody(`could be reached within ${Math.round(timeoutMs)} ms`);
+      }
+      const refusal = await this.#atMost(left, this.#sharedSearch());
       if (refusal !== null) return refusal;
     }
+  }
+
+  /** Why a leader is not worth waiting for: a search has failed, or no majority of the replicas can be reached. A search then
+   *  goes on in the background. null: there is one, or an election may bring one. */
+  offline(): Refusal | null {
+    const { assignments, reachable, cutOff } = this.#parts;
+    const isReached = (nodeId: number): boolean => nodeId === this.#nodeId || reachable(nodeId);
+    const { leaderless } = this;
+    const leader = this.now();
+    if (leader !== null && isReached(leader)) return null;
+    const nodes = assignments.nodesToAsk(this.logId);
+    const hasMajority = 2 * nodes.filter(isReached).length > nodes.length;
+    if (nodes.length === 0 || (hasMajority && !leaderless)) return null;
+    if (leader !== null) this.moved(leader, null);
+    void this.#sharedSearch();
+    return cutOff?.() ?? this.#nobody("can be reached");
   }
 
   /** find(), for who only names the leader to a client: no refusal would ever correct what an answer said last. */
@@ -188,6 +204,12 @@ export class LeaderFinder {
     return this.#told !== null && this.#parts.hasStorageFailed?.() ? this.#told.leader : null;
   }
 
+  #sharedSearch(): Promise<Refusal | null> {
+    return (this.#searching ??= this.#search().finally(() => {
+      this.#searching = null;
+    }));
+  }
+
   /** One round. Ends early only when now() has an answer, or with why nobody can lead. */
   async #search(): Promise<Refusal | null> {
     this.searches += 1;
@@ -253,8 +275,7 @@ export class LeaderFinder {
     return first;
   }
 
-  #nobody(timeoutMs: number): Refusal {
-    this.#isMissed = true;
+  #nobody(reached: string): Refusal {
     const { assignments, reachable } = this.#parts;
     const nodes = assignments.nodesToAsk(this.logId);
     const wanted = assignments.of(this.logId).map(({ nodeId }) => nodeId);
@@ -273,7 +294,7 @@ export class LeaderFinder {
       leaving.length > 0
         ? ` and leaving node ${leaving.join(", ")}, and a majority of those that vote`
         : ", and a majority of them";
-    const detail = `Partition ${assignments.nameOf(this.logId)} has no leader that could be reached within ${Math.round(timeoutMs)} ms; its replicas are on node ${wanted.join(", ")}${majority} must run. ${reach}${advice}`;
+    const detail = `Partition ${assignments.nameOf(this.logId)} has no leader that ${reached}; its replicas are on node ${wanted.join(", ")}${majority} must run. ${reach}${advice}`;
     return refuse("not_leader_or_follower", detail, { retryAfterMs: 1_000 });
   }
 }

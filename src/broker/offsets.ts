@@ -95,6 +95,10 @@ export class Offsets {
     return wanted.map((one) => boundsOf(one, told.get(topic.logId(one))!.bounds));
   }
 
+  isOffline(name: string, partition: number): boolean {
+    return Boolean(this.#parts.topics.byName(name)?.log(partition)?.finder.offline());
+  }
+
   async age(name: string, partitions: readonly number[]): Promise<ReplicaAge> {
     const topic = this.#parts.topics.byName(name);
     const logs = topic ? wantedOf(topic, partitions).flatMap((one) => topic.log(one) ?? []) : [];

@@ -69,6 +69,7 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     listOffsets: (wanted, options) => offsets.list(wanted, options),
     reach: (topic, seen, asked) =>
       shutdown.isOver ? stopping() : sessions.reach(topic, seen, asked),
+    isOffline: (topic, partition) => offsets.isOffline(topic, partition),
     age: (topic, partitions) => offsets.age(topic, partitions),
     bounds: (topic, partitions) => offsets.bounds(topic, partitions),
     currentBounds: (topic, partitions, consistency, seen) =>

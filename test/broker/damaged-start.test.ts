@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "bun:test";
 
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { granted } from "../../src/errors.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { valuesIn } from "./batches.ts";

@@ -2,7 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { Fault, granted } from "../../src/errors.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import { Mending } from "../../src/consensus/mending.ts";

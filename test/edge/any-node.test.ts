@@ -290,3 +290,31 @@ describe("a node whose metadata is late", () => {
 function json(method: string, body: object, type = "application/json"): RequestInit {
   return { method, headers: { "content-type": type }, body: JSON.stringify(body) };
 }
+
+test.each([
+  ["a new group", false],
+  ["a group with offsets", true],
+])("%s polls on beside offline partitions, and reads them when they return", async (_, isOld) => {
+  const { cluster, topics, send, write } = await withTopic([4]);
+  must(await cluster.until(topics.addPartitions("t", 4, { replicas: [[4], [4], [2]] })));
+  for (const partition of [0, 1, 2, 3]) await write(`p${partition}`, partition);
+  const moved = json("PATCH", { topic: "t", to: "earliest" });
+  await cluster.until(send(1, `/v1/groups/${isOld ? "g" : "other"}/offsets`, moved));
+  let token: unknown;
+  const poll = async (): Promise<unknown> => {
+    const began = cluster.world.monotonic();
+    const init = json("POST", { topics: ["t"], token, waitMs: 2_000 });
+    const page = (await (await cluster.until(send(1, "/v1/groups/g/poll", init))).json()) as Json;
+    expect(cluster.world.monotonic() - began).toBeLessThan(3_000);
+    token = page["token"] ?? token;
+    return page.code ?? page.records.map(({ value }) => value);
+  };
+  cluster.node(4).crash();
+  await cluster.world.run(5_000);
+  expect(await poll()).toEqual(["p3"]);
+  expect(await poll()).toEqual(isOld ? "not_leader_or_follower" : []);
+  await cluster.until(cluster.node(4).start());
+  await cluster.world.run(5_000);
+  const rest = [await poll(), await poll(), await poll()].flat();
+  expect(rest.map(String).sort()).toEqual(["p0", "p1", "p2"]);
+});

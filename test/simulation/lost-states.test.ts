@@ -2,7 +2,7 @@
 
 import { describe, expect, spyOn, test } from "bun:test";
 
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { granted } from "../../src/errors.ts";
 import { rowKinds } from "../../src/journal/control-rows.ts";

@@ -1,7 +1,7 @@
 // A single node's disk loses the entry that named an object, when it has let go of that object's records already.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { granted } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { Levels } from "../../src/levels.ts";

@@ -5,7 +5,7 @@ import { metricRows } from "../../edge/contract/metric-rows.ts";
 import { Machine } from "../simulation/controller/machine.ts";
 import { simulateTier } from "./simulation.ts";
 import { place, tiered, TieredSite } from "./tiered-site.ts";
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { granted } from "../../src/errors.ts";
 import { LargeBatches } from "../../src/partition/large-batches.ts";
 import { Reader } from "../../src/partition/reader.ts";

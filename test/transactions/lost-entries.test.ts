@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 
 import { PartitionCopy, type CopyParts } from "../../src/backup/partition-copy.ts";
 import type { CutTopic } from "../../src/backup/protocol.ts";
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { granted, refusalOf, refuse } from "../../src/errors.ts";

@@ -1,7 +1,7 @@
 // What one partition takes of transactions, and what its committed readers get.
 
 import { expect, test } from "bun:test";
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { limits } from "../../src/limits.ts";
 import { decodeDataMeta } from "../../src/partition/entry-meta.ts";

@@ -5,7 +5,7 @@ import { expect, spyOn, test } from "bun:test";
 
 import { int64At } from "../../src/bytes/big-endian.ts";
 import type { FetchedPartition } from "../../src/broker/broker.ts";
-import { visibleBatches } from "../../src/broker/fetch.ts";
+import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { granted } from "../../src/errors.ts";
 import { lostMarkers, markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";

@@ -3,7 +3,7 @@
 // Promise: a record may be missing only if its entry was destroyed, and in doubt only if its transaction's marker was. A reader
 // goes on where a refusal tells it to. Left to others: ending all transactions before a committed read is judged.
 
-import { visibleBatches } from "../../../src/broker/fetch.ts";
+import { visibleBatches } from "../../../src/broker/visible-batches.ts";
 import { baseOffsetAt, nextOffsetAt } from "../../../src/records/batch-layout.ts";
 import { valuesIn } from "../../broker/batches.ts";
 import type { BrokerNode } from "../../broker/broker-cluster.ts";

@@ -5,7 +5,7 @@
 // final. Left to others: what must hold (ledger.ts), faults (simulation.ts).
 
 import type { Broker, FetchedPartition, ReadConsistency } from "../../../src/broker/broker.ts";
-import { visibleBatches } from "../../../src/broker/fetch.ts";
+import { visibleBatches } from "../../../src/broker/visible-batches.ts";
 import type { InTransaction } from "../../../src/broker/transactions.ts";
 import { codes, refuse, type Code } from "../../../src/errors.ts";
 import { inspectBatch, nextOffsetAt } from "../../../src/records/batch-layout.ts";

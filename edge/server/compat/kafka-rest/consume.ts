@@ -232,7 +232,7 @@ class Polling {
         const offset = start ?? (await offsetsAt(http, [{ ...held, at: from }]))[0];
         offsets.push({ ...held, offset });
       } else if (records.length === 0) {
-        if (this.#leftMs === 0 || !codes[refusal.code].retryable) throw faultOf(refusal);
+        if (this.#leftMs <= againMs || !codes[refusal.code].retryable) throw faultOf(refusal);
         mustPause = true;
       }
     }
