@@ -179,7 +179,11 @@ export const groupShapes = {
   MoveOffsets: request(
     {
       topic: { type: "string" },
-      partitions: { ...listOf(partitionSchema), description: "All of them when left out" },
+      partitions: {
+        ...listOf(partitionSchema),
+        minItems: 1,
+        description: "All of them when left out",
+      },
       to: {
         type: ["string", "object"],
         pattern: "^(earliest|latest)$",

@@ -95,10 +95,12 @@ function textFaults(schema: Schema, value: string, place: string): string[] {
 }
 
 function listFaults(
-  { items, maxItems = Infinity }: Schema,
+  { items, minItems = 0, maxItems = Infinity }: Schema,
   list: readonly unknown[],
   place: string,
 ): string[] {
+  if (list.length < minItems)
+    return [`${place} must have at least ${minItems}, got ${list.length}`];
   if (list.length > maxItems) return [`${place} must have up to ${maxItems}, got ${list.length}`];
   if (items === undefined) return [];
   return list.flatMap((value, i) => faultsOf(items, value, `${place}[${i}]`));

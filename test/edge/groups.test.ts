@@ -480,6 +480,7 @@ describe("offsets without membership", () => {
   test("stay where they are while the group has members, and with a place that is none", async () => {
     expect((await move({ offset: 9 }, { partitions: [0] })).code).toBe("offset_out_of_range");
     expect((await move({ offset: 0, shiftBy: 1 })).code).toBe("invalid_request");
+    expect((await move("latest", { partitions: [] })).code).toBe("invalid_request");
     expect((await move("newest")).code).toBe("invalid_request");
     await join();
     expect((await move("earliest")).code).toBe("unknown_member_id");
