@@ -531,6 +531,7 @@ class Position {
     return log.fetch({
       offset: this.#next,
       compacted: this.compacted,
+      skipsOffline: this.#request.skipsOffline,
       maxBytes: Math.max(room, 1),
       consistency,
       endMin: this.homeEndMin ?? this.seen,

@@ -100,8 +100,8 @@ export class LeaderFinder {
   }
 
   /** A leader's node id as soon as one is known; not_leader_or_follower when time is over, unknown_topic_or_partition
-   *  when the metadata has no such log, shutting_down. */
-  async find(timeoutMs: number): Promise<number | Refusal> {
+   *  when the metadata has no such log, shutting_down. `skipsOffline`: it also ends with what offline() says. */
+  async find(timeoutMs: number, { skipsOffline = false } = {}): Promise<number | Refusal> {
     const { world, assignments, shutdown } = this.#parts;
     const until = world.monotonic() + timeoutMs;
     for (;;) {
@@ -109,8 +109,8 @@ export class LeaderFinder {
       if (known !== null) return known;
       if (shutdown.isOver) return stopping();
       if (assignments.of(this.logId).length === 0) return unknownLog(this.logId);
-      const cutOff = this.#parts.cutOff?.();
-      if (cutOff) return cutOff;
+      const hopeless = this.#parts.cutOff?.() ?? (skipsOffline ? this.offline() : null);
+      if (hopeless) return hopeless;
       const left = until - world.monotonic();
       if (left <= 0) {
         this.#isMissed = true;

@@ -255,7 +255,7 @@ export class PartitionLog {
     question: Question,
     timeoutMs = requestMs,
   ): Promise<Answer | Refusal> {
-    const ask = () => this.#atLeader(verb, question, timeoutMs);
+    const ask = () => this.#atLeader(verb, question, { timeoutMs });
     return this.#unlessCutOff(ask, reads.has(verb) ? "none" : "unknown");
   }
 
@@ -297,7 +297,7 @@ export class PartitionLog {
   async #atLeader<Question extends object, Answer extends { readonly ok: true }>(
     verb: Verb<Question, Answer>,
     question: Question,
-    timeoutMs: number,
+    { timeoutMs, skipsOffline }: { readonly timeoutMs: number } & Pick<LogFetch, "skipsOffline">,
   ): Promise<Answer | Refusal> {
     const { world } = this.#parts;
     const { finder } = this;
@@ -308,7 +308,7 @@ export class PartitionLog {
       isInDoubt ? { ...refusal, sideEffects: "unknown" } : refusal;
     for (;;) {
       const left = Math.max(1, until - world.monotonic());
-      const leader = finder.now() ?? (await finder.find(left));
+      const leader = finder.now() ?? (await finder.find(left, { skipsOffline }));
       if (typeof leader !== "number") return refused(leader);
       const answerMs = left + (verb.answerMs?.(question) ?? 0);
       const outcome = await this.#askAt(leader, verb, question, answerMs);
@@ -447,9 +447,12 @@ export class PartitionLog {
   }
 
   #fetchLed(from: LogFetch): Promise<Read> {
-    const { offset, maxBytes, isolation } = from;
+    const { offset, maxBytes, isolation, skipsOffline } = from;
     return askLeader(from, async (consistency) => {
-      const read = await this.atLeader(verbs.fetch, { offset, maxBytes, isolation, consistency });
+      const question = { offset, maxBytes, isolation, consistency };
+      const ask = () =>
+        this.#atLeader(verbs.fetch, question, { timeoutMs: requestMs, skipsOffline });
+      const read = await this.#unlessCutOff(ask, "none");
       if (read.ok && !this.isLedHere) this.#heard(read.bounds);
       return read;
     });

@@ -111,7 +111,7 @@ export const verbs = {
   }),
   fetch: row<LogFetch, FetchedBatches & { readonly bounds: PartitionBounds }>({
     name: "fetch",
-    question: shape<Omit<LogFetch, "compacted" | "endMin">>({
+    question: shape<Omit<LogFetch, "skipsOffline" | "compacted" | "endMin">>({
       offset,
       maxBytes: upTo(limits.responseBytesMax),
       consistency: oneOf("leader", "linearizable", "local"),

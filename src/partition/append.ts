@@ -153,6 +153,8 @@ export function readEnd(
 export interface LogFetch extends Freshness {
   /** The records of a replica that lags must not be continued at the leader, whose tombstones for them may be gone. */
   readonly compacted?: boolean;
+  /** No leader is waited for once the partition turns out to be offline. */
+  readonly skipsOffline?: boolean;
   /** "committed" when left out. */
   readonly isolation?: Isolation;
   readonly offset: number;

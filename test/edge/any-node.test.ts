@@ -318,3 +318,20 @@ test.each([
   const rest = [await poll(), await poll(), await poll()].flat();
   expect(rest.map(String).sort()).toEqual(["p0", "p1", "p2"]);
 });
+
+test("a poll does not wait for partitions whose known leader has lost its majority", async () => {
+  const { cluster, topics, send, write } = await withTopic([2, 4]);
+  must(await cluster.until(topics.addPartitions("t", 2, { replicas: [[2, 3]] })));
+  await write("lost");
+  const poll = async (token?: unknown) => {
+    const init = json("POST", { topics: ["t"], token, waitMs: 2_000 });
+    return (await (await cluster.until(send(1, "/v1/groups/g/poll", init))).json()) as Json;
+  };
+  const first = await poll();
+  cluster.node(4).crash();
+  await cluster.world.run(15_000);
+  await write("kept", 1);
+  const began = cluster.world.monotonic();
+  expect(await poll(first["token"])).toMatchObject({ records: [{ value: "kept" }] });
+  expect(cluster.world.monotonic() - began).toBeLessThan(3_000);
+});
