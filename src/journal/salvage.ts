@@ -3,7 +3,7 @@
 //   flat files that are left --seal--> segments --read--> each log's start, terms, end and newest whole state
 //                                                         --> one frame in a new flat file: checkpoint, a jump of offsets
 //
-// Promise: no record that can still be read is lost, unless it had been deleted, and offsets and terms go on far behind those that are left. Until that one frame is
+// Promise: no record that can still be read is lost, unless it had been deleted or the caller is told, and offsets and terms go on far behind those that are left. Until that one frame is
 // whole the journal refuses to open as before, so a crash means no more than doing it again. Votes and configurations are
 // gone. Left to others: whether it is wanted (node/accept-loss.ts), keeping such a log from its former peers (node/salvaged-member.ts).
 
@@ -12,15 +12,16 @@ import { localReplicaId, logIndex, offset, term, termsBehindLoss } from "../quan
 import type { LogIndex } from "../quantities.ts";
 import type { Outcomes } from "../records/loss-batch.ts";
 import type { World } from "../world.ts";
+import { isIoError } from "./bad-sectors.ts";
 import { entriesOf, seedOf } from "./block.ts";
-import { catalogueOf, type Catalogue, type PlacedSpan } from "./catalogue.ts";
-import { checkpointRows, followCheckpoint } from "./checkpoint.ts";
-import { entryKindOf, isMoved, rowKinds, unpackCopy, unpackIdentity } from "./control-rows.ts";
+import { catalogueOf, type Catalogue, type PlacedSpan, type PlacedState } from "./catalogue.ts";
+import { checkpointRows } from "./checkpoint.ts";
 import type { Disk } from "./disk.ts";
-import { eachHead, flatSources, fullFilesOf } from "./flat-source.ts";
+import { FlatRemains } from "./flat-remains.ts";
+import { flatSources } from "./flat-source.ts";
 import type { FlatFile } from "./flat-file.ts";
 import { hardStateRow } from "./flush.ts";
-import type { LogRow, RowHead } from "./frame.ts";
+import type { LogRow } from "./frame.ts";
 import {
   firstWholeIndex,
   isCleaned,
@@ -34,11 +35,10 @@ import { allInDoubt, emptyEntry } from "./lost-entries.ts";
 import { ReplicaLog, type StoredState } from "./replica-log.ts";
 import { lastSealed } from "./seal-mark.ts";
 import { partSum, wholeHead } from "./segment-file.ts";
-import type { SegmentFiles, SegmentHead, Span } from "./segment-file.ts";
+import type { SegmentFiles, SegmentHead } from "./segment-file.ts";
 import { jobOf, writeSegments, type LogSource } from "./segment-job.ts";
-import type { SealRange } from "./segments.ts";
 import { openSqlite } from "./sqlite.ts";
-import { StateFiles } from "./state-copies.ts";
+import { copyOfName, StateFiles } from "./state-copies.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { Wal, walNumber } from "./wal.ts";
 
@@ -102,6 +102,10 @@ export interface SalvageParts {
   readonly onRead?: (logs: () => Iterable<readonly [string, Iterable<LogEntry>]>) => void;
   /** Told of each log that lacks entries between its newest whole state and its end. */
   readonly onHole?: (logId: string) => void;
+  /** Told of each compacted log that goes on with what may be the first part of a copy. */
+  readonly onBareCopy?: (logId: string) => void;
+  /** Told how many records of a replica are given up, because nothing tells which log it is of. */
+  readonly onUnnamed?: (replica: number, records: number) => void;
 }
 
 /** The journal is not open. Answers the offset behind the last record that is left, by log id. Rejects with
@@ -110,14 +114,22 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   const { world, disk, files, metadataLogId } = parts;
   const names = (await disk.list()).map(({ name }) => name);
   const flat = names.filter((name) => walNumber(name) !== null);
-  const left = new FlatRemains(headsOf(files), lastSealed(names));
-  left.seal(flat, parts);
-  const table = await tableOf(parts, left.dropped);
+  const left = new FlatRemains({
+    ...parts,
+    flat,
+    heads: headsOf(files),
+    lastSealed: lastSealed(names),
+  });
+  const sources = flatSources(left.job(), parts.openFlat);
+  writeNow(files, sources.logs);
+  sources.close();
+  const table = await tableOf(parts, left);
   if (!isUsable(table, parts)) {
     const detail =
       "Cannot go on with what is left: the list of topics is lost too. Restore the folder from a copy, or move it aside and start with an empty one";
     throw new Fault("storage_damaged", detail);
   }
+  for (const [replica, records] of left.unnamed) parts.onUnnamed?.(replica, records);
   const ends = new Map<string, number>();
   const jumps = new Map<ReplicaLog, readonly LogRow[]>();
   for (const found of Array.from(table.logs.values())) {
@@ -153,93 +165,24 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   return ends;
 }
 
-/** What the frames of flat files hold, with or without a checkpoint before them. What a follower had not committed counts too. */
-class FlatRemains {
-  readonly dropped = new Set<number>();
-  readonly #logIds: Map<number, string>;
-  readonly #ranges = new Map<number, Omit<SealRange, "log" | "logId">>();
-  /** The span of each log that reaches furthest. */
-  readonly #ends: ReadonlyMap<number, Span>;
-  /** By log id: the highest number that segments have. tableOf() goes on with that one. */
-  readonly #newest: ReadonlyMap<string | undefined, number>;
-  readonly #lastSealed: number;
-
-  /** `lastSealedFile`: the number of the latest flat file of which segments were made. */
-  constructor(heads: readonly SegmentHead[], lastSealedFile: number) {
-    const spans = heads.flatMap((head) => head.spans).sort((a, b) => a.lastIndex - b.lastIndex);
-    this.#logIds = new Map(heads.flatMap((head) => head.spans.map((one) => [one.log, one.logId])));
-    this.#ends = new Map(spans.map((span) => [span.log, span]));
-    const named = [...this.#logIds].sort(([a], [b]) => a - b);
-    this.#newest = new Map(named.map(([log, logId]) => [logId, log]));
-    this.#lastSealed = lastSealedFile;
-  }
-
-  /** `names`: oldest first. */
-  seal(names: readonly string[], { files, openFlat }: SalvageParts): void {
-    const full = fullFilesOf(names, openFlat);
-    for (const { name, endNumber } of full) {
-      const file = openFlat(name);
-      eachHead(file, endNumber, (head) => this.#take(head, walNumber(name)!));
-      file.close();
-    }
-    // Of two replicas that would continue the same segments, the later one does.
-    const logs = new Map<number, SealRange>();
-    for (const [rowsOf, range] of [...this.#ranges].sort(([a], [b]) => a - b)) {
-      const logId = this.#logIds.get(rowsOf);
-      const goesOn = range.firstIndex <= range.lastIndex && !this.dropped.has(rowsOf);
-      const log = goesOn ? this.#sealedAs(rowsOf) : rowsOf;
-      if (logId !== undefined) logs.set(log, { ...range, log, logId, rowsOf });
-    }
-    const sources = flatSources({ files: full, logs: [...logs.values()] }, openFlat);
-    writeNow(files, sources.logs);
-    sources.close();
-  }
-
-  /** A replica that got a copy of a compacted log writes rows under its own number, and seals them under the copy's (log-copies.ts).
-   *  The checkpoint that says so may be what is lost. */
-  #sealedAs(log: number): number {
-    return Math.max(log, this.#newest.get(this.#logIds.get(log)) ?? log);
-  }
-
-  /** What is sealed here takes the place of the segments' entries. A file that was sealed before may be from an older copy: it would
-   *  bring back what was overwritten, compacted or deleted since. So would rows from before a copy. */
-  #isNews({ log, index, term: itsTerm }: RowHead, file: number): boolean {
-    const end = this.#ends.get(this.#sealedAs(log));
-    if (end === undefined || (file > this.#lastSealed && end.log === log)) return true;
-    return index > end.lastIndex && itsTerm >= end.lastTerm;
-  }
-
-  #take(head: RowHead, file: number): void {
-    const { log, kind, index } = head;
-    const range = this.#ranges.get(log) ?? { firstIndex: Infinity, lastIndex: 0, states: [] };
-    if (entryKindOf(kind) !== null) {
-      const lastIndex = isMoved(kind) ? Math.max(index, range.lastIndex) : index;
-      const firstIndex = Math.min(this.#isNews(head, file) ? index : Infinity, range.firstIndex);
-      this.#ranges.set(log, { ...range, firstIndex, lastIndex });
-    }
-    if (kind === rowKinds.part && head.offsetCount === 1)
-      this.#ranges.set(log, { ...range, states: [index] });
-    if (kind === rowKinds.drop) this.dropped.add(log);
-    if (kind === rowKinds.log) this.#logIds.set(log, unpackIdentity(head).logId);
-    if (kind === rowKinds.copied) this.#nameBy(head, unpackCopy(head)[0]);
-    if (kind === rowKinds.cleaned) this.#nameBy(head, index);
-    if (kind !== rowKinds.checkpoint) return;
-    const table = new LogTable();
-    followCheckpoint(table, head);
-    for (const { replica, logId } of table.logs.values()) this.#logIds.set(replica, logId);
-  }
-
-  /** Of a replica with a copy, segments may have nothing under its own number. */
-  #nameBy({ log }: RowHead, sealedAs: number): void {
-    const logId = this.#logIds.get(sealedAs);
-    if (logId !== undefined) this.#logIds.set(log, logId);
+function writeNow(files: SegmentFiles, logs: readonly LogSource[]): SegmentHead[] {
+  const number = 1 + jobOf(files.list().at(-1) ?? "0");
+  const steps = writeSegments(files, { number, merges: 0, logs });
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
   }
 }
 
-function writeNow(files: SegmentFiles, logs: readonly LogSource[]): void {
-  const number = 1 + jobOf(files.list().at(-1) ?? "0");
-  const steps = writeSegments(files, { number, merges: 0, logs });
-  while (steps.next().done !== true);
+/** Into a segment. It is the log's state then. */
+function writeState(
+  log: ReplicaLog,
+  { index, parts }: Omit<StateCopy, "start">,
+  files: SegmentFiles,
+): SegmentHead[] {
+  const stored = parts.map(({ number, last, bytes }) => ({ index, part: number, last, bytes }));
+  log.state = { index, parts: parts.map(() => null) };
+  return writeNow(files, [{ ...log.sealedName, bytes: 0, blocks: () => [], parts: () => stored }]);
 }
 
 /** Writes the state into a segment. The log then has its start. */
@@ -248,32 +191,37 @@ function restoreState(
   { index, start, parts }: StateCopy,
   files: SegmentFiles,
 ): void {
-  const stored = parts.map(({ number, last, bytes }) => ({ index, part: number, last, bytes }));
-  writeNow(files, [{ ...log.sealedName, bytes: 0, blocks: () => [], parts: () => stored }]);
   if (start.index > log.lastIndex) log.reset(start);
   else log.advanceLogStart(start);
   log.durableStart = start;
-  log.state = { index, parts: parts.map(() => null) };
+  writeState(log, { index, parts }, files);
 }
 
 const headsOf = (files: SegmentFiles): SegmentHead[] =>
   files.list().flatMap((name) => wholeHead(files, name) ?? []);
 
 /** All logs that segments hold. What is missing between their entries is named as damage when the journal opens. */
-async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promise<LogTable> {
+async function tableOf(parts: SalvageParts, left: FlatRemains): Promise<LogTable> {
   const { files, metadataLogId, metadataCopy = null, lastCatalogue, onRead, onHole } = parts;
   const holdsRecords = (logId: string) =>
     logId !== metadataLogId && parts.holdsRecords?.(logId) === true;
   const catalogue = catalogueOf(openSqlite(":memory:", "rw"));
   catalogue.enter(headsOf(files));
+  const sealed = { files, catalogue };
   const all = catalogue.files().flatMap(({ name }) => catalogue.contents(name).states);
   const states = Map.groupBy(
     all.toSorted((a, b) => b.index - a.index),
-    ({ log }) => log,
+    ({ log }) => catalogue.logId(log),
   );
   const table = new LogTable();
+  const copies = (await parts.disk.list()).flatMap(({ name }) => copyOfName(name) ?? []);
+  // Their numbers stay used: the segments have them.
+  for (const number of left.unfinished) table.nextLog = Math.max(table.nextLog, number + 1);
   // Shared segments keep the entries of a replica that was replaced.
-  const numbers = [...catalogue.logs()].sort((a, b) => a - b);
+  const numbers = catalogue
+    .logs()
+    .filter((one) => !left.unfinished.has(one))
+    .sort((a, b) => a - b);
   for (const number of new Map(numbers.map((one) => [catalogue.logId(one), one])).values()) {
     const log = addLog(table, number, catalogue.logId(number));
     if (parts.only?.incarnations.has(log.logId) === false) {
@@ -281,24 +229,26 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
       table.logs.delete(number);
       continue;
     }
-    let lastMissingIndex = 0;
     const firstIndex =
       lastCatalogue !== undefined && holdsRecords(log.logId)
         ? indexBehindDeleted(catalogue.spans(number, 0), lastCatalogue)
         : 0;
-    for (const entry of wholeEntries(log, { files, catalogue }, firstIndex)) {
-      const before = (entry.firstIndex ?? entry.index) - 1;
-      if (before > log.lastIndex) lastMissingIndex = before;
-      if (log.logId !== metadataLogId) noteUnknownTerms(log, entry);
-      extend(log, entry);
+    const lastMissingIndex = fill(log, wholeEntries(log, sealed, firstIndex), metadataLogId);
+    const saved = states.get(log.logId) ?? [];
+    for (const { index } of saved.filter((state) => state.log === number))
+      log.state ??= wholeState(log, index, sealed);
+    if (log.state === null && firstWholeIndex(log) > 1 && log.logId !== metadataLogId) {
+      const others = copies.filter(({ replica }) => left.mayBeOf(replica, log.logId));
+      const stateFiles = new StateFiles({ disk: parts.disk, table });
+      const state = await receiversState(log, { ...sealed, saved, copies: others, stateFiles });
+      if (state !== null) catalogue.enter(writeState(log, state, files));
+      else if (left.bareCopies.has(number) && log.lastIndex === log.cleaned.index)
+        parts.onBareCopy?.(log.logId);
     }
-    log.seal(log.lastIndex, 0);
-    for (const { index } of states.get(number) ?? [])
-      log.state ??= wholeState(log, index, { files, catalogue });
     if (log.logId === metadataLogId && metadataCopy !== null && isNewer(metadataCopy, log))
       restoreState(log, metadataCopy, files);
     if (lastMissingIndex > log.snapshotIndex) onHole?.(log.logId);
-    if (dropped.has(number)) table.logs.delete(number);
+    if (left.dropped.has(number)) table.logs.delete(number);
   }
   const logs = [...table.logs.values()];
   const known = new Set(logs.map(({ logId }) => logId));
@@ -307,19 +257,31 @@ async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promi
   for (const logId of parts.logIds) if (!known.has(logId)) addLog(table, table.nextLog, logId);
   try {
     if (!isUsable(table, parts)) return table;
-    nameReplicas(table, parts, { files, catalogue });
+    nameReplicas(table, parts, sealed);
     for (const log of table.logs.values().filter(({ logId }) => holdsRecords(logId))) {
-      const found =
-        (await parts.findState?.(remainsOf(log, { files, catalogue }, lastCatalogue))) ?? null;
+      const found = (await parts.findState?.(remainsOf(log, sealed, lastCatalogue))) ?? null;
       if (found !== null) restoreState(log, found, files);
     }
-    onRead?.(() => logs.map((log) => [log.logId, wholeEntries(log, { files, catalogue })]));
+    onRead?.(() => logs.map((log) => [log.logId, wholeEntries(log, sealed)]));
     return table;
   } finally {
     catalogue.close();
     lastCatalogue?.close();
     files.forget(files.list());
   }
+}
+
+/** Returns the last index that is missing among the entries; 0: none is. */
+function fill(log: ReplicaLog, entries: Iterable<LogEntry>, metadataLogId: string): number {
+  let lastMissingIndex = 0;
+  for (const entry of entries) {
+    const before = (entry.firstIndex ?? entry.index) - 1;
+    if (before > log.lastIndex) lastMissingIndex = before;
+    if (log.logId !== metadataLogId) noteUnknownTerms(log, entry);
+    extend(log, entry);
+  }
+  log.seal(log.lastIndex, 0);
+  return lastMissingIndex;
 }
 
 function nameReplicas(table: LogTable, parts: SalvageParts, sealed: SealedRemains): void {
@@ -436,14 +398,52 @@ function extend(log: ReplicaLog, entry: LogEntry): void {
 
 /** Null: a part is lost, or the log does not reach from there to its end. */
 function wholeState(log: ReplicaLog, index: number, sealed: SealedRemains): StoredState | null {
-  if (index < firstWholeIndex(log) - 1 || index > log.lastIndex) return null;
+  if (!goesOnFrom(log, index)) return null;
   const parts = wholeParts(log, index, sealed);
   return parts && { index, parts: parts.map(() => null) };
 }
 
+const goesOnFrom = (log: ReplicaLog, index: number): boolean =>
+  index >= firstWholeIndex(log) - 1 && index <= log.lastIndex;
+
+interface StatesLeft extends SealedRemains {
+  /** Of all numbers that the log has had, the newest first. */
+  readonly saved: readonly PlacedState[];
+  readonly copies: readonly { readonly replica: number; readonly index: LogIndex }[];
+  readonly stateFiles: StateFiles;
+}
+
+/** A replica that got a copy of a compacted log keeps its states, and their second copies, under its own number. Null: none fits. */
+async function receiversState(
+  log: ReplicaLog,
+  left: StatesLeft,
+): Promise<Omit<StateCopy, "start"> | null> {
+  // One that has the entry itself was replaced, and may be of another history.
+  const fits = (replica: number, index: number): boolean =>
+    replica < log.replica &&
+    goesOnFrom(log, index) &&
+    left.catalogue.spanAt(replica, index) === null;
+  for (const { log: replica, index } of left.saved.filter((one) => fits(one.log, one.index))) {
+    const parts = wholeParts({ replica, logId: log.logId }, index, left)?.map(
+      (bytes, number, all) => ({ number, last: number === all.length - 1, bytes }),
+    );
+    if (parts !== undefined) return { index, parts };
+  }
+  for (const { replica, index } of left.copies.filter((one) => fits(one.replica, one.index))) {
+    try {
+      const parts = await Array.fromAsync(left.stateFiles.read(log, index, replica));
+      if (parts[0].bytes.length > 0) return { index, parts };
+    } catch (error) {
+      const isDamaged = error instanceof Fault && error.code === "storage_damaged";
+      if (!isDamaged && !isIoError(error)) throw error;
+    }
+  }
+  return null;
+}
+
 /** Each from the newest file that has it, as readers take it. Null: one is lost. */
 function wholeParts(
-  { replica, logId }: ReplicaLog,
+  { replica, logId }: { readonly replica: number; readonly logId: string },
   index: number,
   { files, catalogue }: SealedRemains,
 ): Uint8Array[] | null {

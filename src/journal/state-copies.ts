@@ -120,9 +120,13 @@ export class StateFiles {
     return null;
   }
 
-  /** Rejects with storage_damaged, and as the disk does. */
-  async *read(log: ReplicaLog, index: LogIndex): AsyncGenerator<StatePart> {
-    const name = copyName(log.replica, index);
+  /** `replica`: the number that the log had then. Rejects with storage_damaged, and as the disk does. */
+  async *read(
+    log: ReplicaLog,
+    index: LogIndex,
+    replica: number = log.replica,
+  ): AsyncGenerator<StatePart> {
+    const name = copyName(replica, index);
     for (let number = 0, at = 0, last = false; !last; number += 1) {
       const head = Buffer.from(await this.#disk.read(name, at, headBytes));
       const bytes = await this.#disk.read(name, at + headBytes, lengthIn(head));

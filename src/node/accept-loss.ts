@@ -81,6 +81,10 @@ const objectsTaken =
   "Tiered records were found again. If the folder was ever put back to an older copy, they may be from before that";
 const objectsMissing =
   "No bucket lists the oldest tiered records, and reads of them may fail. Check --tier, or put them back. If they had been deleted, delete them again";
+const copyInDoubt =
+  "What is left of this compacted partition may be an unfinished copy. Keys that were written again behind its end are missing altogether";
+const recordsUnnamed =
+  "Records are given up: nothing that is left tells which partition they are of";
 const outcomeUnknown = "How a transaction ended cannot be known: check its records";
 const stepRefused =
   "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";
@@ -246,6 +250,7 @@ async function salvageLogs(
     tier === undefined || clusterId === null ? null : manifestFinder(tier, world, clusterId);
   const folder = journalFolder(dir);
   const isKept = (logId: string): boolean => parts.only?.emptied?.has(logId) !== true;
+  const partitionOf = (logId: string) => (places.has(logId) ? nameOf(places.get(logId)!) : logId);
   const ends = await salvage({
     world,
     disk,
@@ -262,12 +267,13 @@ async function salvageLogs(
       tellOf(found, places.get(remains.logId)!, log);
       return found.copy;
     },
+    onBareCopy: (logId) => log.write("error", copyInDoubt, { partition: partitionOf(logId) }),
+    onUnnamed: (replica, records) => log.write("error", recordsUnnamed, { replica, records }),
     ...parts,
   });
   for (const [logId, end] of ends) {
-    const place = places.get(logId);
     const facts = {
-      partition: place === undefined ? logId : nameOf(place),
+      partition: partitionOf(logId),
       fromOffset: isKept(logId) ? end : 0,
       nextOffset: end + skipped,
     };

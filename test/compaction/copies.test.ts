@@ -1,14 +1,16 @@
 // A copy of a compacted log from one journal into another, packet by packet.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, mock, setDefaultTimeout, spyOn, test } from "bun:test";
 import { CopyStore } from "../../src/consensus/copy-store.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import type { ReplicaContext } from "../../src/consensus/replica-context.ts";
 import { encodeBlocks } from "../../src/consensus/wire/block-pages.ts";
 import { decodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
+import { catalogueOf } from "../../src/journal/catalogue.ts";
 import { packCopy } from "../../src/journal/control-rows.ts";
 import { flatFile } from "../../src/journal/memory-store.ts";
-import { salvage } from "../../src/journal/salvage.ts";
+import { salvage, type SalvageParts } from "../../src/journal/salvage.ts";
+import { openSqlite } from "../../src/journal/sqlite.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import type { OutPacket } from "../../src/transport/transport.ts";
 import { committed, KeyedLog } from "./keyed-log.ts";
@@ -90,12 +92,19 @@ test("a copy that was cut off goes on where it was, and the log goes on behind i
 });
 
 /** Keys of the records that are left when the file's checkpoint is lost, and that is accepted. */
-function salvagedKeys(log: KeyedLog) {
+function salvagedKeys(
+  log: KeyedLog,
+  { lostFlushes = 1, ...parts }: Partial<SalvageParts> & { lostFlushes?: number } = {},
+) {
   log.crash((store) => {
     const { disk, segments } = store;
-    store.flushes()[0].garble();
+    for (const flush of store.flushes().slice(0, lostFlushes)) flush.garble();
     const only = { incarnations: new Map([[logId, 1]]), configurationAt: () => Uint8Array.of(1) };
-    const readers = { files: segments.files, openFlat: (name: string) => flatFile(disk, name) };
+    const readers = {
+      ...parts,
+      files: segments.files,
+      openFlat: (name: string) => flatFile(disk, name),
+    };
     return salvage({ world: log.world, disk, ...readers, metadataLogId: "", logIds: [], only });
   });
   const [{ replica, lastIndex: endIndex, damage }] = log.journal.replicas();
@@ -129,6 +138,88 @@ test("a salvage keeps what was appended to a compacted log", () => {
   const { leader } = new Pair();
   leader.put(["a", "1"]);
   expect(salvagedKeys(leader).slice(9)).toEqual(["k9", "a"]);
+});
+
+const keysUpTo = (length: number) => Array.from({ length }, (_, i) => `k${i}`);
+
+/** A start seals the last run's file. */
+function seal(log: KeyedLog): void {
+  log.crash();
+  log.time.runUntil(() => false, 3_000);
+}
+
+function installed(): KeyedLog {
+  const pair = new Pair();
+  pair.send();
+  pair.follower.wait(pair.install());
+  return pair.follower;
+}
+
+test.each(["segment", "second copy"])("a salvage finds the state of a copy in a %s", (place) => {
+  const log = installed();
+  const state = { index: logIndex(10), number: 0, last: true, bytes: Uint8Array.of(7) };
+  log.wait(log.journal.enqueue({ replica: log.replica, state }));
+  // A start carries the last flush to its own file.
+  log.wait(log.journal.enqueue({ replica: log.replica, hardState: { ...committed(10), vote: 1 } }));
+  if (place === "segment") seal(log);
+  else log.wait(log.journal.stateCopies.keep(log.replica, state.index));
+  expect(salvagedKeys(log, { lostFlushes: Infinity })).toEqual(keysUpTo(10));
+  seal(log);
+  const [{ replica, snapshotIndex }] = log.journal.replicas();
+  expect(snapshotIndex).toBe(state.index);
+  expect([...log.wait(log.journal.readState(replica, state))!.bytes]).toEqual([7]);
+});
+
+/** The follower has the leader's first entries. Later ones have made the leader drop k0. */
+function behind(entries: number): Pair {
+  const pair = new Pair();
+  for (const key of keysUpTo(entries)) pair.follower.put([key, "x"]);
+  pair.leader.put(["k0", "newer"]);
+  pair.leader.clean();
+  return pair;
+}
+
+test.each([8, 2])(
+  "a salvage prefers a log with %d sealed entries of 8 to a shorter copy",
+  (sealed) => {
+    const pair = behind(sealed);
+    const { follower } = pair;
+    follower.clean();
+    for (const key of keysUpTo(8).slice(sealed)) follower.put([key, "x"]);
+    pair.send(4);
+    expect(salvagedKeys(follower)).toEqual(keysUpTo(8));
+    expect<number>(follower.journal.createReplica({ logId: "other/0", incarnation: 1 })).toBe(2);
+  },
+);
+
+test("a salvage keeps an installed copy that reaches further than the log before it", () => {
+  const pair = behind(8);
+  pair.follower.clean();
+  pair.send();
+  pair.follower.wait(pair.install());
+  const keys = salvagedKeys(pair.follower, { lostFlushes: Infinity });
+  expect(keys).toEqual([...keysUpTo(10).slice(1), "k0"]);
+});
+
+test("a salvage tells of a copy that reaches further, and may be unfinished", () => {
+  const pair = behind(2);
+  pair.follower.clean();
+  pair.send(4);
+  const onBareCopy = mock();
+  expect(salvagedKeys(pair.follower, { onBareCopy })).toEqual(keysUpTo(5).slice(1));
+  expect(onBareCopy.mock.calls).toEqual([[logId]]);
+});
+
+test.each([logId, ""])("rows that the catalogue alone names as %j are kept, or told of", (name) => {
+  const log = installed();
+  seal(log);
+  log.put(["a", "1"]);
+  log.put(["b", "1"]);
+  const lastCatalogue = catalogueOf(openSqlite(":memory:", "rw"));
+  spyOn(lastCatalogue, "logId").mockImplementation((number) => (number === 0 ? name : ""));
+  const onUnnamed = mock();
+  const kept = salvagedKeys(log, { lastCatalogue, onUnnamed }).slice(10);
+  expect([kept, onUnnamed.mock.calls]).toEqual(name === "" ? [[], [[0, 2]]] : [["a", "b"], []]);
 });
 
 test("a copy begins anew when the log was cleaned meanwhile: else a deleted key would be back", () => {

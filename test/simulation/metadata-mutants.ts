@@ -40,7 +40,7 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   },
   {
     id: "a salvage puts entries of an older copy over the segments",
-    file: "src/journal/salvage.ts",
+    file: "src/journal/flat-remains.ts",
     find: "this.#isNews(head, file)",
     replace: "true",
     test: "test/node/accept-loss-freed.test.ts",
