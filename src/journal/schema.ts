@@ -48,10 +48,10 @@ const versionMax = 1_000;
 /** The file's version, 0 for an empty one. Throws Fault storage_failed when it is newer than this program,
  *  storage_damaged when no program wrote it. */
 export function checkVersion(
-  connection: Pick<Connection, "path" | "scalar">,
+  connection: Pick<Connection, "path" | "schema" | "scalar">,
   name: SchemaName,
 ): number {
-  const found = Number(connection.scalar("PRAGMA user_version"));
+  const found = Number(connection.scalar(`PRAGMA ${connection.schema}.user_version`));
   const known = schemaVersion(name);
   if (found >= 0 && found <= known) return found;
   const newer = found > known && found <= versionMax;

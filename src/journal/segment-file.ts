@@ -203,7 +203,7 @@ export function sqlWriter(db: Connection, medium: Medium): SegmentWriter {
   };
 }
 
-export type Queries = Pick<Connection, "path" | "get" | "all" | "scalar">;
+export type Queries = Pick<Connection, "path" | "schema" | "get" | "all" | "scalar">;
 
 /** Reads the segment of that name by SQL. */
 export function sqlReader(db: Queries, name: string): SegmentReader {

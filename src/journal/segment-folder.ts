@@ -161,6 +161,7 @@ function openSegment(
   const db = judged(() => opening(path, () => openSqlite(path, "immutable")));
   const queries: Queries = {
     path,
+    schema: db.schema,
     get: (sql, values) => judged(() => db.get(sql, values)),
     all: (sql, values) => judged(() => db.all(sql, values)),
     scalar: (sql) => judged(() => db.scalar(sql)),
@@ -171,7 +172,9 @@ function openSegment(
     ...bySql,
     block(id) {
       if (pages === null) {
-        const root = queries.scalar("SELECT rootpage FROM sqlite_schema WHERE name = 'block'");
+        const root = queries.scalar(
+          "SELECT rootpage FROM attached.sqlite_schema WHERE name = 'block'",
+        );
         pages = opening(path, () => new PageReader(path, Number(root ?? 1)));
       }
       const row = judged(() => pages!.block(id));

@@ -8,7 +8,8 @@
 //   "rw"          reads and writes; creates the file
 //   "ro"          reads a file that another connection of this process writes. Closing it never checkpoints (it cannot
 //                 take the exclusive lock), and while one is open no other close does: files keep their WAL
-//   "immutable"   reads a file that nobody will ever write: no locks, no -shm, opens in under 2 ms
+//   "immutable"   reads a file that nobody will ever write: no locks, no -shm, opens in under 2 ms. It is attached to an
+//                 empty database, so that close() frees its descriptor and its pages at once: a loop may read any number of files
 //
 // While a file is open here, nothing of this process may open it, its -wal or its -shm by other means: that close()
 // would drop every POSIX lock of the process on it.
@@ -38,14 +39,22 @@ const busyMs = 5_000;
 
 export class Connection {
   readonly path: string;
+  /** The file's name in SQL. Only PRAGMAs and sqlite_schema need it. */
+  readonly schema: "main" | "attached";
   readonly #db: Database.Database;
   /** Prepared once, by text. One never serves both get() and all(): libsql 0.5.29 would answer get() for the values of all(). */
   readonly #statements = new Map<string, Partial<Record<Method, Database.Statement>>>();
 
   constructor(path: string, mode: OpenMode) {
     this.path = path;
-    this.#db = guarded(`open ${path}`, () => new Database(target(path, mode)));
+    this.schema = mode === "immutable" ? "attached" : "main";
+    const file = target(path, mode);
+    this.#db = guarded(
+      `open ${path}`,
+      () => new Database(mode === "immutable" ? ":memory:" : file),
+    );
     if (mode !== "immutable") this.exec(`PRAGMA busy_timeout=${busyMs}`);
+    else guarded(`open ${path}`, () => this.#db.prepare("ATTACH ? AS attached").run([file]));
   }
 
   /** Runs statements that return nothing. For schema, PRAGMA and transactions; no values. */
@@ -101,10 +110,15 @@ export class Connection {
     return this.get(sql, values)?.[0] ?? null;
   }
 
-  /** Lets the file go. It really closes once its statements were collected; a deleted file is never checkpointed by
-   *  that late close, because SQLite sees that its path is no longer the same file. */
+  /** Lets the file go. Unless it is immutable, it really closes in a turn after its statements were collected; a deleted file
+   *  is never checkpointed by that late close, because SQLite sees that its path is no longer the same file. */
   close(): void {
     this.#statements.clear();
+    try {
+      if (this.schema === "attached") this.#db.exec("DETACH attached");
+    } catch {
+      // A statement that has failed may still hold the file, which then closes late.
+    }
     guarded(`close ${this.path}`, () => this.#db.close());
   }
 

@@ -11,7 +11,7 @@ import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { pageOf, SegmentReading } from "../../src/journal/segment-reading.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
-import { systemWorld } from "../../src/world.ts";
+import { nextTurn, systemWorld } from "../../src/world.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
 
@@ -251,7 +251,7 @@ test.each([
   catalogue.close();
 });
 
-test(`${flips} flipped bits delete nothing that lives`, () => {
+test(`${flips} flipped bits delete nothing that lives`, async () => {
   const bits = Array.from({ length: flips }, (_, i) =>
     Math.floor(whole.length * 8 * ((i * 0.618_033_988_7) % 1)),
   );
@@ -261,7 +261,12 @@ test(`${flips} flipped bits delete nothing that lives`, () => {
   const runsPage = Number(db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = 'segment'"));
   const runsEnd = runsPage * Number(db.scalar("PRAGMA page_size"));
   for (let at = runsEnd - 160; at < runsEnd; at++) bits.push(at * 8 + 6);
-  for (const bit of new Set(bits)) {
+  for (const [i, bit] of [...new Set(bits)].entries()) {
+    // A catalogue's descriptors are closed in the turn after a collection.
+    if (i % 100 === 0) {
+      Bun.gc(true);
+      await nextTurn(systemWorld);
+    }
     const bytes = Buffer.from(whole);
     bytes[bit >> 3] ^= 1 << (bit & 7);
     // Each has a name of its own: SQLite's handles of one process share what they know of a file.

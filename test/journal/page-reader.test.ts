@@ -31,7 +31,7 @@ test("a block from the pages equals the row of SQL", () => {
   const db = openSqlite(path, "immutable");
   const pages = new PageReader(
     path,
-    Number(db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = 'block'")),
+    Number(db.scalar("SELECT rootpage FROM attached.sqlite_schema WHERE name = 'block'")),
   );
   const columns =
     "span, first_idx, last_idx, first_offset, next_offset, max_timestamp, sum, entries, batches";

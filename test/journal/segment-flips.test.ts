@@ -1,7 +1,7 @@
 // One flipped bit anywhere in a segment: what is read is what was written, or is named as damage. SEEDS=n flips n bits.
 
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LogEntry } from "../../src/journal/journal.ts";
@@ -40,8 +40,9 @@ function sealed(folder: string, all: readonly LogEntry[]) {
   const path = join(folder, "segments", "0000000001-0.db");
   const whole = readFileSync(path);
   const flipped = (at: number, bit: number): SegmentReading => {
+    files.forget(files.list());
     writeFileSync(path, Uint8Array.from(whole).fill(whole[at] ^ (1 << bit), at, at + 1));
-    return new SegmentReading(new LibsqlFiles(join(folder, "segments")), catalogue);
+    return new SegmentReading(files, catalogue);
   };
   return { path, whole, flipped };
 }
@@ -61,8 +62,8 @@ test(`${flips} flipped bits are found or harmless`, () => {
 /** The last bytes of the first page of a table or an index: there its rows stand. */
 function rowBytesOf(path: string, table: string, count: number): number[] {
   const db = openSqlite(path, "immutable");
-  const page = db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = ?", [table]);
-  const end = Number(page) * Number(db.scalar("PRAGMA page_size"));
+  const page = db.scalar("SELECT rootpage FROM attached.sqlite_schema WHERE name = ?", [table]);
+  const end = Number(page) * Number(db.scalar("PRAGMA attached.page_size"));
   db.close();
   return Array.from({ length: count }, (_, i) => end - count + i);
 }
@@ -122,6 +123,15 @@ test("a part of a state whose type has flipped to text is read", () => {
   expect(bytes[type]++).toBe(12 + 2 * part.bytes.length);
   writeFileSync(join(folder, "one.db"), bytes);
   expect(new LibsqlFiles(folder).open("one")!.part(1, 7, 0)).toEqual({ ...part, sum: 5 });
+});
+
+test("a segment's descriptors are closed at once: verify reads all files in one turn", () => {
+  const all = entriesFrom(1, 300);
+  const { flipped } = sealed(join(dir, "descriptors"), all);
+  readAround(flipped(99, 0), all, 99);
+  const before = readdirSync("/dev/fd").length;
+  for (let i = 0; i < 20; i++) readAround(flipped(99, 0), all, 99);
+  expect(readdirSync("/dev/fd").length).toBeLessThanOrEqual(before);
 });
 
 /** Reads all; returns how many entries were named as damage. */
