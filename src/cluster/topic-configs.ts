@@ -40,7 +40,7 @@ const timed = (ms: string, minutes: string | null, hours: string): readonly Syno
 ];
 
 const uploads = "records are tiered as soon as they fill an object";
-const throttling = "replication has no throttle yet";
+const throttling = "the node's setting cluster.move.bytes.per.second throttles moves";
 const segments = "partitions have no segment files of their own: all share the journal's files";
 const indexes = "the journal has no per-partition index files";
 const fsync = "every acknowledged record is already on the disk";

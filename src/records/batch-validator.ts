@@ -6,7 +6,7 @@
 // (batch-layout).
 //
 // Stricter than Kafka 4.3 in what no client sends and readers trip over: attribute bits without a meaning, lengths below
-// -1, offset deltas that are not 0 to n - 1 (Kafka writes such a batch anew), trailing bytes, timestamps beyond 2^53,
+// -1, offset deltas that are not 0 to n - 1 (Kafka serves the wrong offsets), trailing bytes, timestamps beyond 2^53,
 // more headers on a record than either door shows (limits.headersPerRecordMax).
 // Source: Kafka 4.3, LogValidator, UnifiedLog.analyzeAndValidateRecords, ProduceRequest.validateRecords.
 
