@@ -78,7 +78,7 @@ const shortages = [
   { shortage: 4, aboveBytes: criticalBytes, sinceMs: Infinity, forMs: 50 },
 ] as const;
 
-/** How long a cut-off is remembered; `again`: if they have gone on for `againAfterMs`. A crowd that is slowed fills no room for
+/** How long a cut-off is remembered; `again`: an offender's, if they have gone on for `againAfterMs`. A crowd that is slowed fills no room for
  *  minutes, and one that was forgotten meanwhile took the node to 662 MB. */
 const rememberedMs = { first: 120_000, again: 600_000 } as const;
 const againAfterMs = 30_000;
@@ -129,8 +129,10 @@ export function watchMemory(world: World, memory = ownMemory(world)): MemoryWatc
   const look = (): void => {
     let bytes = memory.bytes();
     const [{ isRoomFull, byAddress }, now] = [memory.dropped(), world.monotonic()];
-    shortage.note({ bytes, isRoomFull, now });
     for (const [address, cutOff] of byAddress) offenders.note(address, cutOff, now);
+    const isCrowd = byAddress.keys().some((address) => offenders.has(address, now));
+    if (isRoomFull) shortage.noteCutOff({ isCrowd, now });
+    shortage.note({ bytes, now });
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
     const due = stages.findLastIndex(
       ({ aboveBytes, growthBytes, restMs, leastShortage = 0, mostShortage = Infinity }, i) =>
@@ -165,6 +167,7 @@ class Shortage {
   /** Monotonic ms. */
   collectsUntil = -Infinity;
   #droppedAt = -Infinity;
+  #forgetsAt = -Infinity;
   /** Of the first cut-off after a long calm. */
   #beganAt = -Infinity;
   /** When it last took no more than `promisedBytes`. */
@@ -172,14 +175,16 @@ class Shortage {
   #isLargeByItself = false;
   readonly #until = shortages.map(() => -Infinity);
 
-  note({ bytes, isRoomFull, now }: { bytes: number; isRoomFull: boolean; now: number }): void {
-    if (isRoomFull) {
-      if (now > this.#droppedAt + rememberedMs.again) this.#beganAt = now;
-      this.#droppedAt = now;
-    }
-    const msMax = rememberedMs[this.#droppedAt > this.#beganAt + againAfterMs ? "again" : "first"];
+  noteCutOff({ isCrowd, now }: { isCrowd: boolean; now: number }): void {
+    if (now > this.#droppedAt + rememberedMs.again) this.#beganAt = now;
+    this.#droppedAt = now;
+    const isAgain = isCrowd && now > this.#beganAt + againAfterMs;
+    this.#forgetsAt = Math.max(this.#forgetsAt, now + rememberedMs[isAgain ? "again" : "first"]);
+  }
+
+  note({ bytes, now }: { bytes: number; now: number }): void {
     for (const [i, { aboveBytes, sinceMs, forMs }] of shortages.entries())
-      if (bytes > aboveBytes && now < this.#droppedAt + Math.min(sinceMs, msMax))
+      if (bytes > aboveBytes && now < Math.min(this.#droppedAt + sinceMs, this.#forgetsAt))
         this.#until[i] = now + forMs;
     const level = shortages.findLast((_, i) => now <= this.#until[i])?.shortage ?? 0;
     if (bytes <= promisedBytes) this.#smallAt = now;

@@ -54,6 +54,7 @@ const head = (line: string, headers: string): string =>
 const json = "Content-Type: application/json\r\n";
 const lines = "Content-Type: application/x-ndjson\r\n";
 const write = "POST /v1/topics/small/records";
+const smallTail = () => head("GET /v1/topics/small/tail", "");
 
 let callersSoFar = 0;
 
@@ -169,7 +170,7 @@ export const memoryAttacks: readonly Attack[] = [
     { count: 2 },
     () => head(write, `${json}Transfer-Encoding: chunked\r\n`) + "1\r\n \r\n".repeat(500_000),
   ),
-  standing("idle tails", { count: 3_000 }, () => head("GET /v1/topics/small/tail", "")),
+  standing("idle tails", { count: 3_000 }, smallTail),
 ];
 
 export const crowdAttacks: readonly Attack[] = [
@@ -242,8 +243,6 @@ const kafkaAttacks = crowdedKafkaRequests.map(({ name, count, sent }): Attack =>
   round: (target, ...rest) =>
     standing(name, { count }, sent).round({ ...target, port: target.kafkaPort }, ...rest),
 }));
-
-const smallTail = () => head("GET /v1/topics/small/tail", "");
 
 /** Their sockets fill up, and all drain in the moment when they are closed. */
 const fedTails: Attack = {

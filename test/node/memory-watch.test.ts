@@ -269,9 +269,14 @@ function shortageWatch(firstMb: number) {
 test("a crowd that comes again is remembered for ten minutes, a first one for two", () => {
   using watch = shortageWatch(380);
   const { after } = watch;
-  expect([after(20_000, 380, 1), after(110_000, 380, 1), after(20_000, 380)]).toEqual([3, 2, 0]);
-  expect([after(590_000, 380, 1), after(1_000, 410) > 3, after(20_000, 380)]).toEqual([2, true, 0]);
-  expect([after(110_000, 380, 1), after(20_000, 380)]).toEqual([2, 0]);
+  expect([after(20_000, 380, 20), after(110_000, 380, 20), after(20_000, 380)]).toEqual([3, 2, 0]);
+  expect([after(590_000, 380, 20), after(1_000, 410) > 3, after(20_000, 380)]).toEqual([2, true, 0]);
+  expect([after(110_000, 380, 20), after(20_000, 380)]).toEqual([2, 0]);
+});
+
+test("a caller that is cut off now and then is no crowd", () => {
+  using watch = shortageWatch(420);
+  expect([1, 1, 1].map((callers) => watch.after(540_000, 420, callers))).toEqual([0, 0, 0]);
 });
 
 test("what a crowd took just before it was first cut off is not the process's own need", () => {
