@@ -28,6 +28,8 @@ const nothing: ReadResult = heldResult([]);
 const coldReadsMax = 8;
 /** While memory is short, the place of a read stays empty for a while: each is garbage, and together they made 1 GB a second. */
 const restBytesPerMs = 65_536;
+/** By shortage. While memory was critical, 130 MB a second made the thread wait for eight collections in a row. */
+const restFactors = [0, 1, 2, 3, 16, 16];
 
 type From = SegmentRead["from"];
 type Bounds = Pick<SegmentRead, "endIndex" | "maxBytes" | "dataOnly">;
@@ -75,10 +77,10 @@ export class Reading {
 
   #restAfter({ entries }: ReadResult): Promise<void> | undefined {
     const { world } = this.#parts;
-    const shortage = shortageOf(world);
-    if (shortage === 0) return undefined;
+    const factor = restFactors[shortageOf(world)];
+    if (factor === 0) return undefined;
     const bytes = batchBytesOf(entries);
-    return bytes < restBytesPerMs ? undefined : sleep(world, (shortage * bytes) / restBytesPerMs);
+    return bytes < restBytesPerMs ? undefined : sleep(world, (factor * bytes) / restBytesPerMs);
   }
 
   async #cold(log: ReplicaLog, request: ReadRequest): Promise<ReadResult> {

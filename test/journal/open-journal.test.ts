@@ -178,5 +178,9 @@ test("while memory is short the cache shrinks, and reads from the disk rest by t
   await bytesOf(bench.journal, replica, 1);
   await nextTurn(systemWorld);
   expect(rests).toContain(9);
+  shortage = 4;
+  await bytesOf(bench.journal, replica, 1);
+  await nextTurn(systemWorld);
+  expect(rests).toContain(49);
   await bench.journal.close();
 });
