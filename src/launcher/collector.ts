@@ -8,6 +8,8 @@
 //                                before, every second one was full, and their last pauses were everybody's p99
 //   minimumMutatorUtilization    the thread keeps half of its time during a collection. By default it stands still until the
 //                                end once callers have made it allocate enough
+//   codeBlockAgingLease...       compiled code that has not run of late is dropped three times as soon: a node with many kinds
+//                                of requests had 40 MB of it
 //
 // Bun does not start with a setting that it does not know: see to them when its version changes.
 

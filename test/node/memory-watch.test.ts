@@ -270,7 +270,11 @@ test("a crowd that comes again is remembered for ten minutes, a first one for tw
   using watch = shortageWatch(380);
   const { after } = watch;
   expect([after(20_000, 380, 20), after(110_000, 380, 20), after(20_000, 380)]).toEqual([3, 2, 0]);
-  expect([after(590_000, 380, 20), after(1_000, 410) > 3, after(20_000, 380)]).toEqual([2, true, 0]);
+  expect([after(590_000, 380, 20), after(1_000, 410) > 3, after(20_000, 380)]).toEqual([
+    2,
+    true,
+    0,
+  ]);
   expect([after(110_000, 380, 20), after(20_000, 380)]).toEqual([2, 0]);
 });
 
