@@ -57,14 +57,14 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
     this.#topic = topic;
     this.#options = options;
     const from = options.from as { readonly cursor?: string | number } | undefined;
-    const [followed, ...cursors] = from?.cursor?.toString().split("~") ?? [];
-    if (cursors.length === 0) {
-      this.#tails = [this.#follow(options, followed)];
+    const whole = from?.cursor?.toString();
+    const [followed, ...cursors] = whole?.split("~") ?? [];
+    // Only the node can tell which part has a named partition.
+    if (cursors.length === 0 || options.partitions) {
+      this.#tails = [this.#follow(options, whole)];
       return;
     }
-    this.#tails = cursors.map((cursor) =>
-      this.#follow({ ...options, partitions: undefined }, cursor),
-    );
+    this.#tails = cursors.map((cursor) => this.#follow(options, cursor));
     this.#follows(Number(followed));
   }
 
@@ -163,7 +163,9 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
 
   /** The topic has more partitions than a tail follows: there are several from now on. Throws what says something else. */
   async #split(thrown: unknown): Promise<void> {
-    const width = thrown instanceof RivuletError ? thrown.problem?.partitionsMax : undefined;
+    if (!(thrown instanceof RivuletError)) throw thrown;
+    // 414: the names and the cursor together are too long for one URL.
+    const width = thrown.status === 414 ? this.#width : thrown.problem?.partitionsMax;
     if (width === undefined || this.#followed !== null) throw thrown;
     const [{ follower }] = this.#tails;
     const start = follower.cursor === null ? follower.from : { cursor: follower.cursor };

@@ -399,6 +399,36 @@ describe("a topic of more partitions than one tail follows", () => {
     expect(page.partitions.length).toBe(201);
   });
 
+  test.each([
+    ["one", 1, Infinity],
+    ["more than a tail follows", 201, Infinity],
+    ["more than a URL holds", 400, 5_000],
+  ])(
+    "goes on at its cursor with only the named partitions: %s",
+    async (_, length, urlMax) => {
+      await using broker = await startBroker();
+      const client = connect(broker.url, {
+        fetch: async (url, init) =>
+          url.length > urlMax ? new Response(null, { status: 414 }) : await fetch(url, init),
+      });
+      await client.admin.createTopic("wide", { partitions: 401 });
+      await client.send("wide", { value: "old", partition: length });
+      const all = client.consume("wide");
+      await all.open();
+      await all.return();
+      await client.send("wide", { value: "unwanted", partition: 0 });
+      await client.send("wide", { value: "wanted", partition: length });
+      const partitions = Array.from({ length }, (_none, at) => at + 1);
+      const some = client.consume("wide", { from: { cursor: all.cursor! }, partitions });
+      const texts = await take(some, 1);
+      await some.return();
+      expect(texts).toEqual(["wanted"]);
+      const page = await client.read("wide", { from: { cursor: some.cursor! } });
+      expect([page.partitions.length, page.records.length]).toEqual([length, 0]);
+    },
+    30_000,
+  );
+
   test("has a cursor though one tail is silent, and goes on there with partitions named", async () => {
     await using broker = await startBroker();
     const client = connect(broker.url);
