@@ -122,6 +122,38 @@ test("a commit names the last record that is done, or nothing for all that was r
   expect(summary.body).toMatchObject({ total_lag: 0, max_lag_topic_name: "commits" });
 }, 30_000);
 
+test.each([
+  ["empty", { offsets: [] }, 200],
+  ["misnamed", { partitions: [{ topic: "misnamed", partition: 0, offset: 0 }] }, 422],
+])("a commit whose list is %s commits nothing", async (topic, body, status) => {
+  await produce(topic, 1, 2, 3);
+  const own = await reader(topic, { "auto.commit.enable": false });
+  await own.values();
+  const told = await own.ask("POST /offsets", body);
+  expect((await own.ask("GET /offsets")).body).toEqual({ offsets: [] });
+  expect(told.status).toBe(status);
+  await own.ask("POST /offsets", {});
+  expect((await own.ask("GET /offsets")).body).toMatchObject({ offsets: [{ offset: 3 }] });
+});
+
+test("auto commit is also turned off by Kafka's name for it", async () => {
+  await produce("manual", 1);
+  const own = await reader("manual", { "enable.auto.commit": "false" });
+  expect(await own.values()).toEqual([1]);
+  expect((await own.ask("GET /offsets")).body).toEqual({ offsets: [] });
+});
+
+test.each(["positions/end", "positions", "assignments", "subscription"])(
+  "POST /%s with an unknown field changes nothing",
+  async (path) => {
+    const topic = path.replace("/", "-");
+    await produce(topic, 1);
+    const own = await reader(topic);
+    expect(await codeOf(own.ask(`POST /${path}`, { topic, partition: 0 }))).toBe(422);
+    expect(await own.values()).toEqual([1]);
+  },
+);
+
 test("what cannot be done has Confluent's code", async () => {
   await broker.createTopic("codes");
   const own = await instance("codes", { name: "one" });

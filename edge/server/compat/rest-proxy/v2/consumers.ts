@@ -32,6 +32,7 @@ import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
 import { committedAt, keyOf, known, offsetsAt } from "../../kafka-rest/places.ts";
 import { fail } from "../errors.ts";
 import { linkTo } from "../links.ts";
+import { exactObjectOf } from "../record-fields.ts";
 import { formats, recordsType, reply, type Format } from "./media-types.ts";
 import { recordForm } from "./record-form.ts";
 
@@ -64,14 +65,16 @@ const consumerOf = ({ http, params }: RestCall): Consumer =>
 const bodyOf = async <T>(http: RouteContext, read: Reader<T>): Promise<T> =>
   read((await smallBody(http)) ?? {}, "The body");
 
-const readPartitions = objectOf({ partitions: listUpTo(placesMax, place) });
+const readPartitions = exactObjectOf({ partitions: listUpTo(placesMax, place) });
 
+/** Other settings are ignored: Karapace's clients send some. */
 const readConfig = objectOf({
   id: text,
   name: text,
   format: oneOf(formats, "unprocessable"),
   "auto.offset.reset": oneOf(["earliest", "latest", "none"], "unprocessable"),
   "auto.commit.enable": flag,
+  "enable.auto.commit": flag,
   "fetch.min.bytes": (value, at) => (int32(value, at) === -1 ? 1 : natural(value, at)),
   "consumer.request.timeout.ms": natural,
 });
@@ -91,7 +94,7 @@ async function createInstance({ http }: RestCall) {
     idleMsMax,
     format: config.format ?? "binary",
     from: config["auto.offset.reset"] ?? "latest",
-    autoCommit: config["auto.commit.enable"] ?? true,
+    autoCommit: config["auto.commit.enable"] ?? config["enable.auto.commit"] ?? true,
     minBytes: config["fetch.min.bytes"],
     waitMs: config["consumer.request.timeout.ms"],
   };
@@ -106,7 +109,7 @@ async function deleteInstance(call: RestCall) {
   return reply(call.http);
 }
 
-const readSubscription = objectOf({ topics: listUpTo(placesMax, text), topic_pattern: text });
+const readSubscription = exactObjectOf({ topics: listUpTo(placesMax, text), topic_pattern: text });
 
 async function subscribe(call: RestCall) {
   const { http } = call;
@@ -185,7 +188,7 @@ const placedTime: Reader<Place & { readonly timestamp: number }> = (value, at) =
   return { ...place(value, at), timestamp };
 };
 
-const readSeek = objectOf({
+const readSeek = exactObjectOf({
   offsets: listUpTo(placesMax, placedOffset),
   timestamps: listUpTo(placesMax, placedTime),
 });
@@ -263,19 +266,20 @@ async function getRecords(call: RestCall) {
   });
 }
 
-const readCommit = objectOf({
+const readCommit = exactObjectOf({
   offsets: listUpTo(placesMax, (value, at) => {
     return { ...placedOffset(value, at), ...objectOf({ metadata: text })(value, at) };
   }),
 });
 
-/** An offset is that of the last record that is done. Without any: all that it has read. */
+/** An offset is that of the last record that is done. Without a list: all that it has read; an empty list is nothing. */
 async function commit(call: RestCall) {
   const { http } = call;
-  const { offsets } = await bodyOf(http, readCommit);
+  const body = await bodyOf(http, members);
+  const { offsets = [] } = readCommit(body, "The body");
   const consumer = consumerOf(call);
   const standing = await consumer.standingOf(await consumer.get());
-  if (offsets === undefined) await consumer.commitPositions(standing);
+  if (!Array.isArray(body["offsets"])) await consumer.commitPositions(standing);
   else {
     const next = offsets.map((one) => ({ ...one, offset: one.offset + 1 }));
     await consumer.commit(standing, await known(http, "read", next));
