@@ -40,6 +40,18 @@ test("a topic config that does not exist may be deleted, and the items of a list
   });
 }, 30_000);
 
+test("an election of all partitions leaves out those that need none", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders");
+  await using client = await WireClient.connect(broker.kafka);
+  const elect = (topicPartitions: object[] | null) =>
+    client.ask({ name: "ElectLeaders", version: 2, body: { electionType: 0, topicPartitions } });
+  expect(await elect(null)).toMatchObject({ replicaElectionResults: [{ partitionResult: [] }] });
+  expect(await elect([{ topic: "orders", partitions: [0] }])).toMatchObject({
+    replicaElectionResults: [{ partitionResult: [{ errorCode: 84 }] }],
+  });
+}, 30_000);
+
 test("an empty config of a node is told as the empty text", async () => {
   await using broker = await startBroker();
   await using client = await WireClient.connect(broker.kafka);

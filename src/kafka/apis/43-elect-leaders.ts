@@ -44,10 +44,14 @@ export const electLeaders = api({
       async ({ topic, partitions }) => {
         const known = services.leaders(topic);
         const wanted = partitions ?? known.map(({ partition }) => partition);
-        const partitionResult = await call.budget.each(wanted, async (partitionId) => ({
+        const results = await call.budget.each(wanted, async (partitionId) => ({
           partitionId,
           ...(await elect({ topic, known: known[partitionId] }, electionType, services)),
         }));
+        // As in Kafka: Java's all() fails at any error, also at this one.
+        const partitionResult = results.filter(
+          (one) => partitions !== null || one.errorCode !== errorCodes.electionNotNeeded,
+        );
         return { topic, partitionResult };
       },
     );
