@@ -128,6 +128,16 @@ function acksOf(batches: Batches, holder: string): PartitionAcks["acks"] | Refus
   return acks;
 }
 
+/** For how long the request has renewed leases; 0: it renews none. */
+export async function leaseMsOf(
+  { groupId }: ShareSession,
+  { isRenewAck }: ShareRequest,
+  { services }: Call,
+) {
+  const configs = isRenewAck ? await (await services.broker.shares()).configs(groupId) : null;
+  return configs === null || "ok" in configs ? 0 : configs.leaseMs;
+}
+
 export function leaderOf(refusal: Refusal | null) {
   return currentLeader(refusal ?? {}).currentLeader ?? { leaderId: -1, leaderEpoch: -1 };
 }

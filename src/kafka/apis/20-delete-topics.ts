@@ -1,7 +1,7 @@
 // Deletes topics, by name or by id.
 
 import { catchUpWith } from "../../broker/late-metadata.ts";
-import { controllerErrorCode, errorCodes, errorFields } from "../errors.ts";
+import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, int16, int32, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
@@ -59,13 +59,7 @@ export const deleteTopics = api({
         const gone =
           refuseMutation(known?.partitions ?? 0, call) ??
           (await call.services.broker.topics.delete(name, given === null ? { topicId } : {}));
-        if (gone.ok) return { name, topicId: id, errorCode: 0 };
-        return {
-          name,
-          topicId: id,
-          errorCode: controllerErrorCode(gone),
-          errorMessage: gone.detail,
-        };
+        return { name, topicId: id, ...errorFields(gone) };
       }),
     };
   },

@@ -1,8 +1,7 @@
 // Moves replicas to other nodes, or calls a move off.
 
 import { theCluster } from "../../authorize.ts";
-import type { Refusal } from "../../errors.ts";
-import { controllerErrorCode, errorCodes } from "../errors.ts";
+import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
 import { portions, shortList } from "../request-lists.ts";
 import { stepsPerCall, stepsPerTurn } from "../budget.ts";
@@ -64,7 +63,7 @@ export const alterPartitionReassignments = api({
         for (const one of some)
           outcomes.push({
             partitionIndex: one.partition,
-            ...(isResized(one) ? resized : toldOf(moved[next++])),
+            ...(isResized(one) ? resized : errorFields(moved[next++])),
           });
       }
       responses.push({ name: topic, partitions: outcomes });
@@ -77,9 +76,3 @@ const resized = {
   errorCode: errorCodes.invalidReplicationFactor,
   errorMessage: "The number of replicas would change, which was not asked for",
 };
-
-function toldOf(moved: { readonly ok: true } | Refusal) {
-  return moved.ok
-    ? { errorCode: 0 }
-    : { errorCode: controllerErrorCode(moved), errorMessage: moved.detail };
-}

@@ -27,6 +27,7 @@ import {
   endpointsField,
   leaderField,
   leaderOf,
+  leaseMsOf,
   partitionFields,
   partitionsOf,
   refusePlace,
@@ -130,11 +131,6 @@ export const shareFetch = api({
 function refused(refusal: Refusal | null) {
   const code = refusal === null ? errorCodes.invalidRequest : errorCode(refusal);
   return { errorCode: code, errorMessage: refusal?.detail, responses: [], nodeEndpoints: [] };
-}
-
-async function leaseMsOf({ groupId }: ShareSession, { isRenewAck }: Request, { services }: Call) {
-  const configs = isRenewAck ? await (await services.broker.shares()).configs(groupId) : null;
-  return configs === null || "ok" in configs ? 0 : configs.leaseMs;
 }
 
 /** Trouble that passes is an empty answer: at most errors Java's client ends its application. */

@@ -10,6 +10,7 @@ import {
   endpointsField,
   leaderField,
   leaderOf,
+  leaseMsOf,
   partitionFields,
   partitionsOf,
   sessionFields,
@@ -57,13 +58,10 @@ export const shareAcknowledge = api({
     const named = await partitionsOf(request, call);
     const refusals = await acknowledge(named, { session, isRenewAck, call });
     if (shareSessionEpoch === finalEpoch) await services.shareSessions.end(session);
-    const configs = isRenewAck
-      ? await (await services.broker.shares()).configs(session.groupId)
-      : null;
     const outcomes = named.map((place, at) => ({ ...place, refusal: refusals[at] }));
     return {
       errorCode: 0,
-      acquisitionLockTimeoutMs: configs === null || "ok" in configs ? 0 : configs.leaseMs,
+      acquisitionLockTimeoutMs: await leaseMsOf(session, request, call),
       responses: byTopic(outcomes, ({ partition, refusal }) => ({
         partitionIndex: partition,
         errorCode: refusal === null ? 0 : errorCode(refusal),
