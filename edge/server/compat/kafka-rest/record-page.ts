@@ -1,6 +1,7 @@
 // One page of records from given positions, each in the form of the API that asks.
 //
-// Promise: a record that cannot be shown holds up its own partition, behind the records before it, and no other.
+// Promise: a record that cannot be shown holds up its own partition, behind the records before it. Others go on, unless what
+// lies behind it fills the fetch: then the caller is told of the record.
 
 import { granted, refuse, type Refusal } from "../../../../src/errors.ts";
 import type { RecordView } from "../../../../src/records/record-iterator.ts";
