@@ -132,7 +132,8 @@ const insert = {
   head: insertInto("head", "merges, spans, blocks, parts, sum"),
 } as const;
 
-/** One flipped bit makes text of any column, and text that is no UTF-8 ends the process in libSQL: so none is selected. */
+/** One flipped bit makes text of any column, and text that is no UTF-8 ends the process in libSQL: so none is selected. Nor is
+ *  a bare column, whose declared type libSQL reads as text. */
 export const asNumbers = (columns: string): string =>
   columns.replace(/\w+/g, "CAST($& AS NUMERIC)");
 export const asBytes = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS BLOB)");
@@ -208,7 +209,7 @@ export type Queries = Pick<Connection, "path" | "schema" | "get" | "all" | "scal
 /** Reads the segment of that name by SQL. */
 export function sqlReader(db: Queries, name: string): SegmentReader {
   const firstId = (from: string, values: readonly number[]): number | null => {
-    const row = db.get(`SELECT id FROM block ${from}`, values);
+    const row = db.get(`SELECT ${asNumbers("id")} FROM block ${from}`, values);
     return row === undefined ? null : Number(row[0]);
   };
   return {

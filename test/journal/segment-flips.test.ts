@@ -111,6 +111,20 @@ test("a bit that makes text of no UTF-8 is damage, and does not end the process"
   expect(wholeHead(new LibsqlFiles(join(folder, "segments")), "0000000001-0")).toBeNull();
 });
 
+test("a declared type that is no UTF-8 does not end the process", () => {
+  const all = entriesFrom(1, 300);
+  const folder = join(dir, "types");
+  const { whole, flipped } = sealed(folder, all);
+  const files = new LibsqlFiles(join(folder, "segments"));
+  const types = [...whole.toString("latin1").matchAll(/(?<=` )(?:integer|text|blob)/g)];
+  expect(types.length).toBeGreaterThan(20);
+  for (const { index } of types) {
+    readAround(flipped(index, 7), all, index);
+    wholeHead(files, "0000000001-0");
+    files.forget(files.list());
+  }
+});
+
 test("a part of a state whose type has flipped to text is read", () => {
   const folder = join(dir, "part");
   const part = { span: 1, index: 7, part: 0, last: true, bytes: new Uint8Array(20).fill(0xff) };
