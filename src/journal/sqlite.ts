@@ -53,8 +53,15 @@ export class Connection {
       `open ${path}`,
       () => new Database(mode === "immutable" ? ":memory:" : file),
     );
-    if (mode !== "immutable") this.exec(`PRAGMA busy_timeout=${busyMs}`);
-    else guarded(`open ${path}`, () => this.#db.prepare("ATTACH ? AS attached").run([file]));
+    // Not prepared: a statement would keep the connection of each failed try, 75 KB, until it is collected.
+    const sql =
+      mode === "immutable" ? `ATTACH '${file}' AS attached` : `PRAGMA busy_timeout=${busyMs}`;
+    try {
+      this.#db.exec(sql);
+    } catch (error) {
+      this.#db.close();
+      throw faultOf(error, `open ${path}`);
+    }
   }
 
   /** Runs statements that return nothing. For schema, PRAGMA and transactions; no values. */
@@ -156,7 +163,7 @@ function assertValues(values: readonly SqlValue[]): void {
 
 function target(path: string, mode: OpenMode): string {
   if (mode === "rw") return path;
-  const escaped = path.replace(/[%?#]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
+  const escaped = path.replace(/[%?#']/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
   return `file:${escaped}?${mode === "ro" ? "mode=ro" : "mode=ro&immutable=1"}`;
 }
 

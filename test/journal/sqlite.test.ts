@@ -137,3 +137,23 @@ test("a read that failed leaves neither its page nor its values behind", () => {
   writeFileSync(path, whole);
   expect(find(2)).toEqual([2]);
 });
+
+test("an immutable file that is no database keeps no memory, however often it is tried", () => {
+  const path = join(root, "it's 100% bäd; why?#.db");
+  expect(code(() => openSqlite(path, "immutable"))).toBe("storage_failed");
+  writeFileSync(path, "no database".repeat(100));
+  const before = process.memoryUsage.rss();
+  for (let i = 0; i < 2_000; i++)
+    expect(code(() => openSqlite(path, "immutable"))).toBe("storage_damaged");
+  expect(process.memoryUsage.rss() - before).toBeLessThan(60e6);
+});
+
+test("an immutable file may have any name", () => {
+  const path = join(root, "it's 100% göod; why?#.db");
+  const writer = openSqlite(path, "rw");
+  writer.exec("CREATE TABLE t AS SELECT 7 AS n");
+  writer.close();
+  const reader = openSqlite(path, "immutable");
+  expect(reader.scalar("SELECT n FROM t")).toBe(7);
+  reader.close();
+});
