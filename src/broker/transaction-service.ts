@@ -10,6 +10,7 @@ import type { Ruling } from "../partition/aborted-transactions.ts";
 import { noSerial } from "../partition/transaction-rules.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../transactions/requests.ts";
 import type { TopicPartitions } from "../transactions/transaction-record.ts";
+import { nextTurn } from "../world.ts";
 import type { Where } from "./broker.ts";
 import {
   askCoordinator,
@@ -126,7 +127,7 @@ async function list(
   const pages = [...told];
   for (const { next } of pages) {
     if (next === null) continue;
-    await new Promise<void>((resolve) => parts.world.defer(resolve));
+    await nextTurn(parts.world);
     const page = await ask(parts, { kind: "list", transactionalId: next }, where);
     if (!page.ok) return page;
     pages.push(page);

@@ -6,6 +6,7 @@
 // anywhere, and holds one state's records at a time. A tombstone has length -1.
 
 import { int32At, putInt32 } from "../bytes/big-endian.ts";
+import { joinBytes } from "../bytes/join.ts";
 import { partsOf } from "../consensus/state-parts.ts";
 import type { StateSink } from "../consensus/replica.ts";
 import { limits } from "../limits.ts";
@@ -23,7 +24,7 @@ export function* savedStates(
   for (const records of states) {
     const state = bytesOf(records);
     if (bytes > 0 && bytes + state.length > partBytes) {
-      yield joined(waiting, bytes);
+      yield joined(waiting);
       waiting = [];
       bytes = 0;
     }
@@ -33,7 +34,7 @@ export function* savedStates(
       bytes += state.length;
     }
   }
-  if (bytes > 0) yield joined(waiting, bytes);
+  if (bytes > 0) yield joined(waiting);
 }
 
 /** `take` hears of one state's records after the other. */
@@ -50,7 +51,7 @@ export function sinkOfStates(
       pieces.push(part);
       held += part.length;
       if (held < wanted) return;
-      const bytes = joined(pieces, held);
+      const bytes = joined(pieces);
       let at = 0;
       for (wanted = 4; at + wanted <= held; wanted = 4) {
         wanted += int32At(bytes, at);
@@ -96,13 +97,5 @@ function recordsIn(bytes: Uint8Array): readonly LogRecord[] {
   return records;
 }
 
-function joined(pieces: readonly Uint8Array[], length: number): Uint8Array {
-  if (pieces.length === 1) return pieces[0];
-  const bytes = new Uint8Array(length);
-  let at = 0;
-  for (const piece of pieces) {
-    bytes.set(piece, at);
-    at += piece.length;
-  }
-  return bytes;
-}
+const joined = (pieces: readonly Uint8Array[]): Uint8Array =>
+  pieces.length === 1 ? pieces[0] : joinBytes(pieces);

@@ -311,7 +311,6 @@ interface Exchanges {
     answer: object;
   };
   deleteGroup: { request: object; answer: { readonly wasShareGroup?: true } };
-  /** Of one partition of the log: all that it coordinates. */
   commitHistory: {
     request: {
       readonly partitions: readonly { readonly topic: string; readonly partition: number }[];
@@ -326,6 +325,7 @@ interface Exchanges {
       }[];
     };
   };
+  /** Of one partition of the log: all that it coordinates. */
   listGroups: {
     /** Without a query: all groups, and `configured`. */
     request: { readonly query?: GroupQuery };

@@ -9,7 +9,7 @@
 // (full-files.ts).
 
 import { Fault } from "../errors.ts";
-import type { World } from "../world.ts";
+import { nextTurn, type World } from "../world.ts";
 import type { Wal } from "./wal.ts";
 import type { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
@@ -138,7 +138,7 @@ export class Compactor {
   /** Runs a long job between merges. It awaits `turn` between its steps, which gives way to sealing and to flushes. */
   inBackground(job: (turn: () => Promise<void>) => Promise<void>): Promise<void> {
     const turn = async (): Promise<void> => {
-      await new Promise<void>((resolve) => this.#parts.world.defer(resolve));
+      await nextTurn(this.#parts.world);
       await this.#backgroundTurn();
       await this.#ready();
     };
