@@ -130,7 +130,9 @@ export class LeaderFinder {
     const leader = this.now();
     if (leader !== null && isReached(leader)) return null;
     const nodes = assignments.nodesToAsk(this.logId);
-    const hasMajority = 2 * nodes.filter(isReached).length > nodes.length;
+    // A replica that is to take another's place does not vote yet, and must not make up for that one.
+    const away = nodes.filter((nodeId) => !isReached(nodeId));
+    const hasMajority = 2 * away.length < assignments.of(this.logId).length;
     if (nodes.length === 0 || (hasMajority && !leaderless)) return null;
     if (leader !== null) this.moved(leader, null);
     void this.#sharedSearch();

@@ -335,3 +335,18 @@ test("a poll does not wait for partitions whose known leader has lost its majori
   expect(await poll(first["token"])).toMatchObject({ records: [{ value: "kept" }] });
   expect(cluster.world.monotonic() - began).toBeLessThan(3_000);
 });
+
+test("a poll does not wait for offline partitions that are being moved off their dead node", async () => {
+  const { cluster, topics, send, write } = await withTopic([4, 2]);
+  must(await cluster.until(topics.addPartitions("t", 2, { replicas: [[2, 1]] })));
+  await write("p1", 1);
+  cluster.node(4).crash();
+  await cluster.world.run(5_000);
+  const removal = await cluster.until(send(1, "/v1/cluster/nodes/4", { method: "DELETE" }));
+  expect(removal.status).toBe(200);
+  const init = json("POST", { topics: ["t"], waitMs: 2_000 });
+  const began = cluster.world.monotonic();
+  const page = (await (await cluster.until(send(1, "/v1/groups/g/poll", init))).json()) as Json;
+  expect(cluster.world.monotonic() - began).toBeLessThan(3_000);
+  expect(page.records.map(({ value }) => value)).toEqual(["p1"]);
+});
