@@ -15,11 +15,6 @@ import type { HttpBody } from "./message.ts";
 /** Bytes that may wait for the handler before the sender is held back. */
 const aheadBytesMax = 262_144;
 
-/** The caller left, or sent what is no body, before it was whole. */
-export class BodyBrokenOff extends Error {
-  override readonly name = "BodyBrokenOff";
-}
-
 interface Sender {
   /** Called once: a caller that asked whether to go on is told so. */
   wanted(): void;
@@ -133,7 +128,7 @@ export class IncomingBody implements HttpBody {
         return next;
       }
       if (this.#state === "whole") return null;
-      if (this.#state === "broken") throw new BodyBrokenOff("The body broke off");
+      if (this.#state === "broken") throw new Error("The body broke off");
       await new Promise<void>((resolve) => {
         this.#arrived = resolve;
       });

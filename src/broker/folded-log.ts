@@ -9,6 +9,7 @@ import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
+import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
 import type { Broker } from "./broker.ts";
 import { appendIfEndsAt } from "./conditional-append.ts";
@@ -52,8 +53,7 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
   readonly #topic: string;
   readonly #newState: () => State;
   #fold: Fold<State>;
-  #underWay: Promise<unknown> = Promise.resolve();
-  #following: Promise<Fold<State>> | null = null;
+  readonly #caughtUp = sharedRun(() => this.#catchUp());
 
   constructor(parts: FoldParts, topic: string, newState: () => State) {
     this.#parts = parts;
@@ -64,13 +64,7 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
 
   /** However many ask, one question to the leader is under way, and one follows for all who came meanwhile. */
   current(): Promise<Fold<State>> {
-    this.#following ??= this.#underWay.then(() => {
-      this.#following = null;
-      const caughtUp = this.#catchUp();
-      this.#underWay = caughtUp.catch(() => undefined);
-      return caughtUp;
-    });
-    return this.#following;
+    return this.#caughtUp();
   }
 
   /** What is in memory, however old. */

@@ -10,10 +10,10 @@ import type { Fold } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
 import { faultOf, granted } from "../errors.ts";
+import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
 import { rows, type CatalogTable, type Stream } from "./catalog-table.ts";
 import type { Catalog } from "./catalog.ts";
-import { sharedRun } from "./shared-run.ts";
 
 /** A stream may outlive its TTL by a tenth, and so its deadline is written at most ten times in each. */
 const slackShare = 0.1;

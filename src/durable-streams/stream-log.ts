@@ -11,10 +11,10 @@ import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { batchBytes, type NewRecord } from "../records/batch-builder.ts";
 import { openRecords, type RecordCursor } from "../records/record-iterator.ts";
+import { sharedRun } from "../shared-run.ts";
 import { nextTurn, sleep, type World } from "../world.ts";
 import { Head, newestStateFrom, type Append, type Verdict } from "./head.ts";
 import { streamLimits } from "./limits.ts";
-import { sharedRun } from "./shared-run.ts";
 
 export type Outcome = Verdict & { readonly tail: number; readonly isClosed: boolean };
 

@@ -94,7 +94,6 @@ async function* pagesOf(read: Read, extent: Extent, page: Page) {
     await payDebt(http, "consumer_byte_rate");
     await http.step();
     page = await pageOf(read, extent, page.next);
-    granted(http.lapsed() ?? {});
     demand(http, "read", path);
     yield take(page);
   }
