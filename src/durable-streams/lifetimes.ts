@@ -59,8 +59,9 @@ export class Lifetimes {
     }
   }
 
+  /** Only in the state that the caller saw: while a creation failed, others may have made the stream live and written to it. */
   async delete(stream: Stream): Promise<void> {
-    await this.#mark(stream, () => true);
+    await this.#mark(stream, ({ state }) => state === stream.state);
     await this.settled(stream.path);
   }
 

@@ -116,12 +116,15 @@ export class Streams {
   async #create(name: StreamName, how: Provision): Promise<Provisioned<Stream> | Stream> {
     const { catalog, world } = this.#parts;
     const config = streamConfigOf(catalog.known().activeBasin(name.basin).config, how.config);
+    const olderId = catalog.known().stream(name)?.topicId;
     const topicId = await this.#topicFor(name, config);
     const row = { ...name, topicId, config, requestHash: how.requestHash, createdAt: world.now() };
     let other = undefined as Stream | undefined;
     await catalog.change((table) => {
       table.activeBasin(name.basin);
-      other = rowOf(table, row);
+      // Only a row from before our topic is surely dead. Any other may be of a stream that was made after ours was deleted.
+      const found = table.stream(name);
+      other = found?.topicId === olderId ? rowOf(table, row) : found;
       return other === undefined ? streamRecord(row, row) : null;
     });
     if (other !== undefined) return other;

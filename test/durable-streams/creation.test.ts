@@ -1,0 +1,45 @@
+// A PUT at a node that stalls, while the client repeats it at another.
+
+import { expect, spyOn, test } from "bun:test";
+import { Catalog } from "../../src/durable-streams/catalog.ts";
+import { create } from "../../src/durable-streams/creation.ts";
+import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
+import { Streams } from "../../src/durable-streams/streams.ts";
+import { Fault } from "../../src/errors.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+
+const values = [new Uint8Array(1)];
+const settings = { ttlSeconds: null, expiresAt: null, contentType: null, fork: null };
+const wish = { ...settings, path: "s", closes: false, valuesFor: async () => values };
+const timedOut = new Fault("request_timed_out", "No answer");
+
+async function twoDoors() {
+  const cluster = await BrokerCluster.of(1);
+  const [slow, other] = [0, 1].map(() => {
+    const [{ world }, { broker }] = [cluster, cluster.node(1)];
+    const catalog = new Catalog(world, broker);
+    const parts = { world, broker, catalog, lifetimes: new Lifetimes({ world, broker, catalog }) };
+    return { ...parts, streams: new Streams(parts) };
+  });
+  return { cluster, slow, other };
+}
+
+test("a creation that fails late leaves the stream alone if others have written to it", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  spyOn(slow.streams, "append").mockImplementationOnce(async (...given) => {
+    await other.streams.append(...given);
+    const { stream } = await create(other, wish);
+    await other.streams.append(stream, { values, producer: null, seq: null, closes: false });
+    throw timedOut;
+  });
+  expect(await cluster.until(create(slow, wish).catch((fault: unknown) => fault))).toBe(timedOut);
+  const stream = await cluster.until(other.streams.find("s"));
+  expect((await cluster.until(other.streams.extentOf(stream))).tail).toBe(2);
+}, 60_000);
+
+test("a creation that fails frees its path at once", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  spyOn(slow.streams, "append").mockImplementationOnce(() => Promise.reject(timedOut));
+  expect(await cluster.until(create(slow, wish).catch((fault: unknown) => fault))).toBe(timedOut);
+  expect(await cluster.until(other.lifetimes.settled("s"))).toBeUndefined();
+}, 60_000);

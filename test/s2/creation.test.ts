@@ -1,0 +1,36 @@
+// A stream's topic is made before its row, and much may happen between the two.
+
+import { expect, spyOn, test } from "bun:test";
+import { granted } from "../../src/errors.ts";
+import { S2 } from "../../src/s2/s2.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+
+const how = { mode: "keep", config: {}, requestHash: null } as const;
+const name = { basin: "my-basin", name: "s" };
+
+async function twoDoors() {
+  const cluster = await BrokerCluster.of(1);
+  const [slow, other] = [0, 1].map(() => new S2(cluster.world, cluster.node(1).broker));
+  await cluster.until(other.basins.provision({ name: name.basin, location: null }, how));
+  return { cluster, slow, other };
+}
+
+test("a creation that stalled does not replace the row of a later stream of its name", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  const change = slow.catalog.change.bind(slow.catalog);
+  let later = "";
+  spyOn(slow.catalog, "change").mockImplementationOnce(async (decide) => {
+    await other.streams.delete((await other.streams.provision(name, how)).row);
+    later = (await other.streams.provision(name, how)).row.topicId;
+    await change(decide);
+  });
+  await cluster.until(slow.streams.provision(name, how).catch(() => undefined));
+  expect((await cluster.until(other.streams.current(name)))?.topicId).toBe(later);
+}, 60_000);
+
+test("a row whose topic another door has deleted is replaced", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  await cluster.until(other.streams.provision(name, how));
+  granted(await cluster.until(cluster.broker(1).topics.delete("s2.my-basin.s")));
+  expect((await cluster.until(slow.streams.provision(name, how))).result).toBe("created");
+}, 60_000);
