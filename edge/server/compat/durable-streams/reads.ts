@@ -182,7 +182,9 @@ function events(read: Read, extent: Extent, page: Page): HttpAnswer {
     const send = async (): Promise<void> => {
       for await (const event of eventsOf(read, poll, { extent, page })) {
         if (poll.signal.aborted) return;
-        if (!line.write(take(event))) await new Promise<void>((resolve) => (goOn = resolve));
+        // Before the write, which may itself have the reader cut off.
+        const drained = new Promise<void>((resolve) => (goOn = resolve));
+        if (!line.write(take(event))) await drained;
       }
     };
     const end = (): void => (isThere ? line.end() : undefined);
