@@ -154,6 +154,13 @@ test.each(["positions/end", "positions", "assignments", "subscription"])(
   },
 );
 
+test("validate_only adds no partitions", async () => {
+  await broker.createTopic("tried");
+  const told = await ask(`PATCH ${v3}/topics/tried`, { partitions_count: 2, validate_only: true });
+  expect(told.status).toBe(200);
+  expect((await ask(`GET ${v3}/topics/tried`)).body).toMatchObject({ partitions_count: 1 });
+});
+
 test("what cannot be done has Confluent's code", async () => {
   await broker.createTopic("codes");
   const own = await instance("codes", { name: "one" });

@@ -118,14 +118,13 @@ async function createTopic(call: RestCall) {
 
 async function addPartitions(call: RestCall) {
   const { http } = call;
-  const total = required(
-    readTopic(await smallBody(http), "The body").partitions_count,
-    "partitions_count",
-  );
+  const body = readTopic(await smallBody(http), "The body");
+  const total = required(body.partitions_count, "partitions_count");
+  const how = { validateOnly: body.validate_only ?? false };
   const { name, partitions } = await topicNamed(http, http.topic);
   await mayMutate(http);
-  const topic = granted(await http.services.broker.topics.addPartitions(name, total));
-  http.charge("controller_mutation_rate", total - partitions);
+  const topic = granted(await http.services.broker.topics.addPartitions(name, total, how));
+  if (!how.validateOnly) http.charge("controller_mutation_rate", total - partitions);
   return http.json(200, topicJson(call, new Resources(http), topic));
 }
 
