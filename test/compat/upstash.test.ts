@@ -82,6 +82,7 @@ test("without auto commit, what was not committed goes to the next instance", as
   await consumer.commit({ consumerGroupId: "m", instanceId: "one" });
   await producer.produce("g", "2");
   expect(await read("one")).toEqual(["2"]);
+  await consumer.commit({ consumerGroupId: "m", instanceId: "one", offset: [] });
   await kafka.admin().removeConsumerInstance("m", "one");
   expect(await read("two")).toEqual(["2"]);
 }, 30_000);

@@ -85,13 +85,14 @@ function settingsOf({ context: { headers } }: RouteContext, before: Settings): S
   };
 }
 
-/** An offset is committed as it is given: it is that of the next message. */
+/** An offset is committed as it is given: it is that of the next message. Without a body: all that it has read. */
 async function commit(call: RestCall) {
   const consumer = consumerOf(call);
-  const offsets = await known(call.http, "read", await placesOf(call, placedOffset));
-  if (offsets.length === 0)
+  const given = await placesOf(call, placedOffset);
+  if (given === null)
     await consumer.commitPositions(await consumer.standingOf(await consumer.get()));
   else {
+    const offsets = await known(call.http, "read", given);
     const found = await consumer.find();
     await consumer.commit(found ? await consumer.standingOf(found) : nowhere, offsets);
   }
@@ -100,7 +101,7 @@ async function commit(call: RestCall) {
 
 async function listCommitted(call: RestCall) {
   const { http } = call;
-  const places = await known(http, "describe", await placesOf(call, place));
+  const places = await known(http, "describe", (await placesOf(call, place)) ?? []);
   // Behind the commit that follows its last answer.
   await consumerOf(call).find();
   const offsets = await committedAt(http, places);

@@ -28,8 +28,8 @@ export function timeoutOf({ query }: RestCall, ofBody: number | undefined): numb
   return ofBody ?? natural(query.get("timeout") ?? 1_000, "timeout");
 }
 
-/** The one that the path names, or those of the body: an object, a list, or nothing. */
+/** The one that the path names, or those of the body: an object or a list. null: there is no body. */
 export async function placesOf<T>({ http, params }: RestCall, item: Reader<T>) {
-  const given = "topic" in params ? params : ((await smallBody(http)) ?? []);
-  return listUpTo(placesMax, item)([given].flat(), "the partitions");
+  const given = "topic" in params ? params : ((await smallBody(http)) ?? null);
+  return given === null ? null : listUpTo(placesMax, item)([given].flat(), "the partitions");
 }

@@ -38,7 +38,7 @@ async function listOffsets(call: RestCall) {
   const { time } = params;
   const at =
     time === "earliest" || time === "latest" ? time : { timestamp: natural(time, "The time") };
-  const places = await known(http, "describe", await placesOf(call, place));
+  const places = await known(http, "describe", (await placesOf(call, place)) ?? []);
   granted((await takeHeavyTurn(http, { bytes: weightOfPartitions(places.length) })) ?? {});
   const offsets = await offsetsAt(
     http,
