@@ -69,8 +69,9 @@ export async function append(
   });
   try {
     const how = { acks: "all", timeoutMs: options.requestTimeoutMs, trusted: true } as const;
+    // One sender for all steps: a partition's batches may lie in two of them.
     const appended = await steps.overPartitions(http.context.request.address, appends, (some) =>
-      broker.records.produce({ ...how, appends: some }),
+      broker.records.produce({ ...how, appends: some, sender: appends }),
     );
     for (const [at, { partition, places }] of batches.entries()) {
       const one = appended[at];

@@ -142,7 +142,10 @@ class Polling {
 
   async #note(instance: StoredInstance, standing: Standing): Promise<StoredInstance | undefined> {
     const token = this.#consumer.tokenOf(standing);
-    return token === instance.token ? instance : await this.#consumer.replace(instance, { token });
+    if (token === instance.token) return instance;
+    const noted = await this.#consumer.replace(instance, { token });
+    if (noted === undefined) await this.#consumer.leaveIfUnsubscribed(standing);
+    return noted;
   }
 
   /** With the partitions that it has now. */
@@ -198,10 +201,7 @@ class Polling {
       const detail = `Group ${http.group} has committed no offset for ${keyOf(unset[0])}, and auto.offset.reset is none`;
       throw new Fault("no_committed_offset", detail);
     }
-    const edges = await offsetsAt(
-      http,
-      unset.map((one) => ({ ...one, at: from })),
-    );
+    const edges = await offsetsAt(http, unset, () => from);
     return moved(held, [...stable, ...unset.map((one, i) => ({ ...one, offset: edges[i] }))]);
   }
 
@@ -229,7 +229,7 @@ class Polling {
       if (refusal.code === "offset_out_of_range" && from !== "none") {
         // Behind retention it goes on with the oldest record that is left, as a group's poll does.
         const start = logStartBehind(refusal, held.next);
-        const offset = start ?? (await offsetsAt(http, [{ ...held, at: from }]))[0];
+        const offset = start ?? (await offsetsAt(http, [held], () => from))[0];
         offsets.push({ ...held, offset });
       } else if (records.length === 0) {
         if (this.#leftMs <= againMs || !codes[refusal.code].retryable) throw faultOf(refusal);

@@ -142,14 +142,23 @@ export class Consumer {
   /** Its partitions go to the others at once. */
   async unsubscribe(): Promise<void> {
     await this.change(async (instance) => {
-      await this.#leave(instance);
+      await this.#close(instance);
       return { reads: { kind: "nothing" }, token: this.tokenOf(nowhere) };
     });
   }
 
   async delete(): Promise<void> {
-    await this.#leave(await this.get());
-    await (await instancesOf(this.http)).remove(this.#name);
+    const instance = await this.get();
+    await this.#close(instance);
+    const last = await (await instancesOf(this.http)).remove(this.#name);
+    // A request for records may have joined the group meanwhile.
+    if (last && last.revision !== instance.revision) await this.#leave(await this.standingOf(last));
+  }
+
+  /** For a membership that could not be stored: whoever deleted or unsubscribed the instance meanwhile did not know of it. */
+  async leaveIfUnsubscribed(standing: Standing): Promise<void> {
+    const kind = (await this.find())?.reads.kind;
+    if (kind !== "topics" && kind !== "pattern") await this.#leave(standing);
   }
 
   /** Without topics that are gone, or that the caller may not read any more. */
@@ -178,12 +187,16 @@ export class Consumer {
     return `${this.#name.name.toWellFormed()}-${digest}`;
   }
 
-  async #leave(instance: Instance): Promise<void> {
+  async #close(instance: Instance): Promise<void> {
     const standing = await this.standingOf(instance);
     // As Kafka's consumer does when it closes: what cannot be committed is read again by the next one.
     if (instance.settings.autoCommit) await this.commitPositions(standing).catch(passFault);
-    if (standing.epoch === 0) return;
-    const token = this.tokenOf({ ...standing, held: [] });
+    await this.#leave(standing);
+  }
+
+  async #leave({ epoch }: Standing): Promise<void> {
+    if (epoch === 0) return;
+    const token = this.tokenOf({ epoch, held: [] });
     const member = granted(await GroupMember.of(this.http, { token }));
     granted((await member.leave()) ?? {});
   }

@@ -142,8 +142,14 @@ export class Instances {
     await this.#change(instance, (now) => now && { ...now, expiresAt: this.#endOf(now) });
   }
 
-  async remove(name: InstanceName): Promise<void> {
-    await this.#change(name, (current) => current && null);
+  /** Returns it as it was last. */
+  async remove(name: InstanceName): Promise<StoredInstance | undefined> {
+    let last: StoredInstance | undefined;
+    await this.#change(name, (current) => {
+      last = current;
+      return current && null;
+    });
+    return last;
   }
 
   #endOf({ settings }: Instance): number {

@@ -52,11 +52,12 @@ export async function known<T extends Place>(
 
 /** In the order asked for; -1: there is no such record. For a place that is named again its last question counts: one search
  *  may have to unpack 64 MiB. */
-export async function offsetsAt(
+export async function offsetsAt<P extends Place>(
   { services: { broker, steps }, context }: RouteContext,
-  wanted: readonly (Place & { readonly at: OffsetSpec })[],
+  wanted: readonly P[],
+  specOf: (one: P) => OffsetSpec,
 ): Promise<number[]> {
-  const last = new Map(wanted.map((one) => [keyOf(one), one]));
+  const last = new Map(wanted.map((one) => [keyOf(one), { ...one, at: specOf(one) }]));
   const asked = Array.from(last.values(), ({ topic, partition, at }) => ({ topic, partition, at }));
   const found = await steps.overPartitions(context.request.address, asked, (some) =>
     broker.records.listOffsets(some),

@@ -40,10 +40,7 @@ async function listOffsets(call: RestCall) {
     time === "earliest" || time === "latest" ? time : { timestamp: natural(time, "The time") };
   const places = await known(http, "describe", (await placesOf(call, place)) ?? []);
   granted((await takeHeavyTurn(http, { bytes: weightOfPartitions(places.length) })) ?? {});
-  const offsets = await offsetsAt(
-    http,
-    places.map((one) => ({ ...one, at })),
-  );
+  const offsets = await offsetsAt(http, places, () => at);
   return http.json(
     200,
     places.map(({ topic, partition }, i) => ({ topic, partition, offset: offsets[i] })),

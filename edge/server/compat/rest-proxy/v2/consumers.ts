@@ -198,16 +198,9 @@ async function seek(call: RestCall) {
   const { offsets = [], timestamps = [] } = await bodyOf(http, readSeek);
   return await move(call, [...offsets, ...timestamps], async () => {
     const timed = await known(http, "read", timestamps);
-    const [found, ends] = await Promise.all([
-      offsetsAt(
-        http,
-        timed.map((one) => ({ ...one, at: { timestamp: one.timestamp } })),
-      ),
-      offsetsAt(
-        http,
-        timed.map((one) => ({ ...one, at: "latest" })),
-      ),
-    ]);
+    // The ends first: a record that is written after the search must not lie before them.
+    const ends = await offsetsAt(http, timed, () => "latest");
+    const found = await offsetsAt(http, timed, ({ timestamp }) => ({ timestamp }));
     return [
       ...(await known(http, "read", offsets)),
       ...timed.map((one, i) => ({ ...one, offset: found[i] < 0 ? ends[i] : found[i] })),
@@ -221,10 +214,7 @@ async function seekTo(call: RestCall, at: "earliest" | "latest") {
   const { partitions = [] } = await bodyOf(http, readPartitions);
   return await move(call, partitions, async (own) => {
     const places = await known(http, "read", partitions.length > 0 ? partitions : own);
-    const offsets = await offsetsAt(
-      http,
-      places.map((one) => ({ ...one, at })),
-    );
+    const offsets = await offsetsAt(http, places, () => at);
     return places.map((one, i) => ({ ...one, offset: offsets[i] }));
   });
 }

@@ -1,0 +1,89 @@
+// What happens between two steps of one request to the REST Proxy.
+
+import { afterAll, afterEach, expect, mock, spyOn, test } from "bun:test";
+import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
+import { partitionsPerStep } from "../../edge/server/steps.ts";
+import { startCluster } from "../../src/testing/index.ts";
+import { proxyAt, typeOf } from "./rest.ts";
+
+const cluster = await startCluster({ nodes: 1 });
+afterAll(() => cluster[Symbol.asyncDispose]());
+afterEach(() => mock.restore());
+const [node] = cluster.nodes;
+const { broker } = node.running!;
+const { ask, instance, produce } = proxyAt(() => [node.url]);
+
+test("a partition's batches keep their order when a step ends between them", async () => {
+  const configs = { "compression.type": "gzip" };
+  await cluster.createTopic("wide", { partitions: partitionsPerStep, configs });
+  const last = partitionsPerStep - 1;
+  // The large one is compressed by a Worker, the small one at once.
+  const records = [
+    ...Array.from({ length: last }, (_, partition) => ({ partition, value: "" })),
+    ...[900_000, 200_000].map((length) => ({ partition: last, value: "x".repeat(length) })),
+  ];
+  const { body } = await ask<{ offsets: object[] }>(
+    "POST /topics/wide",
+    { records },
+    typeOf("json"),
+  );
+  expect(body.offsets.slice(last)).toMatchObject([{ offset: 0 }, { offset: 1 }]);
+}, 30_000);
+
+test("a seek by time skips no record that is written meanwhile", async () => {
+  await cluster.createTopic("timed");
+  const place = { topic: "timed", partition: 0 };
+  const own = await instance("timed");
+  await own.ask("POST /assignments", { partitions: [place] });
+  const list = broker.records.listOffsets.bind(broker.records);
+  let written: Promise<unknown> | undefined;
+  spyOn(broker.records, "listOffsets").mockImplementation((...asked) => {
+    const found = Promise.resolve(written).then(() => list(...asked));
+    written ??= found.then(() => produce("timed", 1));
+    return found;
+  });
+  await own.ask("POST /positions", {
+    timestamps: [{ ...place, timestamp: "2020-01-01T00:00:00Z" }],
+  });
+  expect(await own.values("timeout=0")).toEqual([1]);
+}, 30_000);
+
+async function subscribed(name: string) {
+  await cluster.createTopic(name);
+  const own = await instance(name);
+  await own.ask("POST /subscription", { topics: [name] });
+  return own;
+}
+
+const groupOf = (groupId: string) =>
+  broker.groups.ask({ kind: "describeGroup", groupId }, { where: "anywhere" });
+
+test.each([
+  ["deleted", "DELETE "],
+  ["unsubscribed", "DELETE /subscription"],
+])(
+  "an instance that is %s while it joins leaves no member behind",
+  async (name, line) => {
+    const own = await subscribed(name);
+    spyOn(broker.groups, "ask").mockImplementationOnce(async (...asked) => {
+      await own.ask(line);
+      return await broker.groups.ask(...asked);
+    });
+    await own.ask("GET /records?timeout=0");
+    expect(await groupOf(name)).toMatchObject({ members: [] });
+  },
+  30_000,
+);
+
+test("nor does one that joins while it is deleted", async () => {
+  const own = await subscribed("late");
+  spyOn(Instances.prototype, "remove").mockImplementationOnce(async function (
+    this: Instances,
+    ...asked
+  ) {
+    await own.ask("GET /records?timeout=0");
+    return await this.remove(...asked);
+  });
+  await own.ask("DELETE ");
+  expect(await groupOf("late")).toMatchObject({ members: [] });
+}, 30_000);
