@@ -26,6 +26,8 @@ export interface TopicOffsets {
   readonly columns: Float64Array;
   /** In the order of the columns; null: all are empty. */
   readonly metadata: readonly string[] | null;
+  /** The latest time that a commit has asked for; none expires before. A column would cost every group a quarter more. */
+  readonly keptUntil?: number;
 }
 
 export interface GroupOffsets {
@@ -38,6 +40,7 @@ export interface OffsetChange {
   readonly partition: number;
   readonly topicId: string;
   readonly committed: Omit<CommittedOffset, "partition"> | null;
+  readonly keptUntil?: number;
 }
 
 const width = 4;
@@ -62,7 +65,10 @@ export function changedOffsets(
   topic: TopicOffsets | undefined,
   changes: readonly OffsetChange[],
 ): TopicOffsets | null {
-  return (topic && overwritten(topic, changes)) ?? rebuilt(topic ?? noOffsets, changes);
+  const changed = (topic && overwritten(topic, changes)) ?? rebuilt(topic ?? noOffsets, changes);
+  let keptUntil = topic?.keptUntil ?? -1;
+  for (const change of changes) keptUntil = Math.max(keptUntil, change.keptUntil ?? -1);
+  return changed === null || keptUntil < 0 ? changed : { ...changed, keptUntil };
 }
 
 /** The common case, a copy of the columns; null: something is new, or gone. */

@@ -256,9 +256,16 @@ function* topicRecords(
   topic: string,
   offsets: TopicOffsets,
 ): Generator<GroupRecord, void, undefined> {
-  const { topicId } = offsets;
+  const { topicId, keptUntil = -1 } = offsets;
   for (const { partition, time, ...rest } of offsetsOf(offsets)) {
-    const value = { ...rest, commitTimestamp: time, expireTimestamp: -1, topicId, producerId: -1 };
+    const value = {
+      ...rest,
+      commitTimestamp: time,
+      expireTimestamp: -1,
+      topicId,
+      producerId: -1,
+      keptUntil,
+    };
     yield { type: "offsetCommit", key: { group, topic, partition }, value };
   }
 }
@@ -359,8 +366,13 @@ function collect(
     changes.push({ partition, topicId: noUuid, committed: null });
     return;
   }
-  const { offset, leaderEpoch, metadata, commitTimestamp: time, topicId } = value;
-  changes.push({ partition, topicId, committed: { offset, leaderEpoch, metadata, time } });
+  const { offset, leaderEpoch, metadata, commitTimestamp: time, topicId, keptUntil } = value;
+  changes.push({
+    partition,
+    topicId,
+    keptUntil,
+    committed: { offset, leaderEpoch, metadata, time },
+  });
 }
 
 function withChanges(

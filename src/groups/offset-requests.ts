@@ -31,13 +31,14 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   turn.memory.commits.keep(request.groupId, presentOf(turn, request.groupId));
   const { groupId, transaction } = request;
   const isPending = pendingOf(turn.states, groupId);
+  const keptUntil = keptUntilOf(turn, request);
   const records: GroupRecord[] = [];
   const topics = request.topics.map((ofTopic) => {
     const { topic, partitions } = ofTopic;
     const topicId =
       ofTopic.topicId === noUuid ? (turn.topics.named(topic)?.topicId ?? noUuid) : ofTopic.topicId;
     const outcomes = partitions.map((committed) => {
-      const one = { topic, topicId, committed };
+      const one = { topic, topicId, committed, keptUntil };
       const code = faultOf(turn, one);
       // Where a transaction has a say, the order of records decides.
       const mustWrite = transaction !== undefined || isPending(topic, committed.partition);
@@ -50,6 +51,12 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   if (transaction !== undefined) turn.writeIn(transaction, records);
   else if (records.length > 0) turn.write(records);
   return { ok: true, topics };
+}
+
+/** -1: the node's retention is enough. */
+function keptUntilOf({ time, settings }: Turn, { retentionMs = -1 }: Commit): number {
+  if (retentionMs <= settings.offsetsRetentionMs) return -1;
+  return Math.min(time + retentionMs, Number.MAX_SAFE_INTEGER);
 }
 
 const isLong = ({ metadata }: PartitionOffset): boolean => metadata.length > shortCharsMax;
@@ -118,16 +125,18 @@ interface Committed {
   readonly topic: string;
   readonly topicId: string;
   readonly committed: PartitionOffset;
+  readonly keptUntil: number;
 }
 
 function isRepeated(
   { states, settings, time }: Turn,
   groupId: string,
-  { topic, topicId, committed }: Committed,
+  { topic, topicId, committed, keptUntil }: Committed,
 ): boolean {
   const ofTopic = offsetsState(states, groupId)?.topics.get(topic);
   const stored = offsetOf(ofTopic, committed.partition);
   return (
+    keptUntil < 0 &&
     stored !== null &&
     ofTopic?.topicId === topicId &&
     stored.offset === committed.offset &&
@@ -140,7 +149,7 @@ function isRepeated(
 function recordOf(
   { time: commitTimestamp }: Turn,
   { groupId: group, transaction }: Commit,
-  { topic, topicId, committed: { partition, offset, leaderEpoch, metadata } }: Committed,
+  { topic, topicId, keptUntil, committed: { partition, offset, leaderEpoch, metadata } }: Committed,
 ): GroupRecord {
   return {
     type: "offsetCommit",
@@ -153,6 +162,7 @@ function recordOf(
       expireTimestamp: -1,
       topicId,
       producerId: transaction?.producerId ?? -1,
+      keptUntil,
     },
   };
 }

@@ -62,6 +62,8 @@ export const recordTypes = {
       topicId: uuid({ from: 4, tag: 0 }),
       /** In whose transaction; the batch says so too, but a snapshot has no batches. */
       producerId: int64({ from: 4, tag: 10_000, default: -1 }),
+      /** Kafka writes version 1 for its expireTimestamp, which has no topic id. */
+      keptUntil: int64({ from: 4, tag: 10_001, default: -1 }),
     },
     version: 4,
     flexible: 4,

@@ -267,6 +267,8 @@ interface Exchanges {
       readonly topics: readonly OfTopic<PartitionOffset>[];
       /** Whether the caller can be told that its epoch is over (Kafka's version 9). */
       readonly knowsEpochs: boolean;
+      /** The offsets are kept at least so long (Kafka's versions 2 to 4). */
+      readonly retentionMs?: number;
       /** They count when it commits. Who names no member may commit so, whoever is in the group. */
       readonly transaction?: VerifiedProducer;
     };

@@ -66,6 +66,7 @@ function* expiredOffsets(
     const isGone = turn.topics.withId(offsets.topicId) === null;
     const ageMsMax = isGone ? settings.sweepIntervalMs : retentionMs;
     if (read.has(topic) && !isGone) continue;
+    if (time < (offsets.keptUntil ?? -1) && !isGone) continue;
     for (const committed of offsetsOf(offsets)) {
       const from = isGone ? committed.time : Math.max(committed.time, since);
       if (time - from >= ageMsMax) yield tombstoneOf(groupId, topic, committed.partition);

@@ -46,6 +46,7 @@ export const offsetCommit = api({
         kind: "commitOffsets",
         ...commit,
         knowsEpochs: call.version >= 9,
+        retentionMs: request.retentionTimeMs,
       });
       // Whoever is no member moves the group from outside.
       if (answer.ok && commit.memberId === "" && commit.topics.length > 0) {
