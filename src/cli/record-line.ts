@@ -76,7 +76,7 @@ function recordOfJson(
   const record = text === undefined ? undefined : parseObject(text);
   if (record === undefined) throw new Failure(`Line ${number} is not a JSON object`);
   if (partition !== null) {
-    const { offset: _offset, timestampType: _type, ...written } = record;
+    const written = record.offset === undefined ? record : copyOf(record);
     return { text: JSON.stringify({ ...written, partition }), copied: false };
   }
   if (record.offset !== undefined) return { text: JSON.stringify(copyOf(record)), copied: true };
@@ -84,9 +84,13 @@ function recordOfJson(
   return { text: text ?? "", copied: false };
 }
 
+/** What consume and queue lease print beside the record itself. */
+const readOnlyMembers = ["topic", "offset", "timestampType", "lease", "deliveryCount"];
+
 /** A record that consume printed. Its key places it, as in the topic that it comes from; one without keeps its partition. */
 function copyOf(record: Readonly<Record<string, unknown>>): Record<string, unknown> {
-  const { offset: _offset, timestampType: _type, timestamp, partition, ...written } = record;
+  const { timestamp, partition, ...written }: Record<string, unknown> = record;
+  for (const name of readOnlyMembers) delete written[name];
   const keyed = typeof (written.key ?? written.keyBase64) === "string";
   return {
     ...written,

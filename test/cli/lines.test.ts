@@ -37,3 +37,11 @@ test.each([
   const groups = lineGroups(Readable.from([bytes]), 100);
   expect(await Array.fromAsync(groups).catch(String)).toContain(advice);
 });
+
+test.each([null, 3])("a member's or worker's line is copied with --partition %p", (partition) => {
+  const line = Buffer.from(
+    '{"topic":"a","partition":3,"offset":0,"timestamp":-1,"value":"x","lease":"l","deliveryCount":1}',
+  );
+  const { text } = recordOfLine(line, 1, { as: "json", keySeparator: null, partition })!;
+  expect(JSON.parse(text)).toEqual({ partition: 3, value: "x" });
+});
