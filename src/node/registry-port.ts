@@ -4,6 +4,7 @@
 // schemas does not leave that port to another registry: its clients would get the other's schemas for their ids.
 
 import { join } from "node:path";
+import { directly } from "../../edge/client/environment.ts";
 import { serve, urlOf, type Served, type ServeOptions } from "../../edge/serve.ts";
 import { registryPath } from "../../edge/server/registry/path.ts";
 import { below } from "../../edge/http/below.ts";
@@ -71,7 +72,8 @@ export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs
 async function isRegistry(url: string, world: World): Promise<boolean> {
   const abort = new AbortController();
   world.setTimer(answerMs, () => abort.abort());
-  const response = await fetch(`${url}/schemas/types`, { signal: abort.signal }).catch(() => null);
+  const init = directly(url, { signal: abort.signal });
+  const response = await fetch(`${url}/schemas/types`, init).catch(() => null);
   abort.abort();
   return response?.headers.get("content-type")?.includes("schemaregistry") ?? false;
 }

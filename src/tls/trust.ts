@@ -5,6 +5,7 @@
 import { X509Certificate } from "node:crypto";
 import { get } from "node:https";
 import type { Fetch } from "../../edge/client/client.ts";
+import { directly } from "../../edge/client/environment.ts";
 import { Fault } from "../errors.ts";
 import { readPem } from "./certificate-files.ts";
 import { fingerprintOf } from "./certificate.ts";
@@ -18,7 +19,7 @@ export function fetchTrusting(authority: string): Fetch {
   return async (url, init) => {
     const { protocol, origin } = new URL(url);
     if (protocol === "https:") trust ??= fetchOptions(await fetchAuthority(origin, authority));
-    return await fetch(url, { ...init, ...trust });
+    return await fetch(url, directly(url, { ...init, ...trust }));
   };
 }
 

@@ -28,13 +28,19 @@ test.each([startBroker, startCluster])(
   },
 );
 
-test("HTTP_PROXY is not asked for a node on this machine", async () => {
-  await using broker = await startBroker();
-  const main = join(import.meta.dirname, "../../src/main.ts");
-  const env = { HTTP_PROXY: "http://127.0.0.1:9", RIVULET_URL: broker.url };
-  const child = Bun.spawn([process.execPath, main, "topics", "list"], { env, stderr: "ignore" });
-  expect(await child.exited).toBe(0);
-}, 30_000);
+const trusts = [{}, { RIVULET_CA: `sha256:${"0".repeat(64)}` }];
+
+test.each(trusts)(
+  "HTTP_PROXY is not asked for a node on this machine: %j",
+  async (trust) => {
+    await using broker = await startBroker();
+    const main = join(import.meta.dirname, "../../src/main.ts");
+    const env = { HTTP_PROXY: "http://127.0.0.1:9", RIVULET_URL: broker.url, ...trust };
+    const child = Bun.spawn([process.execPath, main, "topics", "list"], { env, stderr: "ignore" });
+    expect(await child.exited).toBe(0);
+  },
+  30_000,
+);
 
 test("after a restart of all nodes, cluster status raises no alarm about a partition that nobody uses", async () => {
   await using cluster = await startCluster();
