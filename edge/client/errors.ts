@@ -64,19 +64,19 @@ export interface ErrorFacts {
 
 export class RivuletError extends Error {
   override readonly name = "RivuletError";
-  readonly code: string;
+  declare readonly code: string;
   /** HTTP status; 0 when there was no answer. */
-  readonly status: number;
+  declare readonly status: number;
   /** The same request may succeed later. */
-  readonly retryable: boolean;
+  declare readonly retryable: boolean;
   /** What all attempts together may have left behind. */
-  readonly sideEffects: SideEffects;
+  declare readonly sideEffects: SideEffects;
   /** When the node said to try again, ms, or null. */
-  readonly retryAfterMs: number | null;
+  declare readonly retryAfterMs: number | null;
   /** What the node said, whole; null when there was no answer of a node. */
-  readonly problem: Problem | null;
+  declare readonly problem: Problem | null;
   /** Of a write that succeeded in part: what became of each record, in request order. */
-  readonly receipts: readonly (Receipt | RivuletError)[] | null;
+  declare readonly receipts: readonly (Receipt | RivuletError)[] | null;
 
   constructor(message: string, facts: ErrorFacts) {
     super(message, facts.cause === undefined ? undefined : { cause: facts.cause });

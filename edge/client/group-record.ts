@@ -7,7 +7,7 @@ export interface GroupRecordJson extends RecordJson {
 }
 
 export class GroupRecord extends ReadRecord {
-  readonly topic: string;
+  declare readonly topic: string;
 
   constructor(json: GroupRecordJson) {
     super(json);

@@ -23,16 +23,16 @@ export interface RecordJson {
 }
 
 export class ReadRecord {
-  readonly partition: number;
-  readonly offset: number;
+  declare readonly partition: number;
+  declare readonly offset: number;
   /** ms since the Unix epoch; -1: the record has none. */
-  readonly timestamp: number;
+  declare readonly timestamp: number;
   /** Text, or bytes that are no UTF-8, or null. */
-  readonly key: string | Uint8Array | null;
+  declare readonly key: string | Uint8Array | null;
   /** Owned by the caller; null is a tombstone. */
   declare readonly value: Uint8Array | null;
   /** In the order written; a name may come twice. */
-  readonly headers: readonly (readonly [string, HeaderValue])[];
+  declare readonly headers: readonly (readonly [string, HeaderValue])[];
   readonly #json: RecordJson;
 
   constructor(json: RecordJson) {
@@ -66,7 +66,8 @@ export class ReadRecord {
   /** The value parsed; null also for a tombstone. Throws SyntaxError when it is no JSON. `T` is the caller's word. */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- a cast at the call is what is wanted
   json<T = unknown>(): T {
-    return JSON.parse(this.text() ?? "null") as T;
+    // Trimming drops a byte order mark.
+    return JSON.parse(this.text()?.trim() ?? "null") as T;
   }
 }
 

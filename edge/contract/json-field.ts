@@ -12,7 +12,7 @@ export function someField(
 ): boolean {
   /** Objects that are open, and how many of the outer ones stand at the member that the path names. */
   let [depth, matched] = [0, 0];
-  let at = skipSpace(text, 0);
+  let at = skipSpace(text, text.startsWith("\uFEFF") ? 1 : 0);
   if (text[at] !== "{" && text[at] !== "[") return false;
   while (at < text.length) {
     const start = at;

@@ -50,7 +50,8 @@ function project(json: string, wanted: Wanted): string | null {
   // A fault costs microseconds, and a page has thousands of records.
   if (!/^\s*[[{]/.test(json)) return null;
   try {
-    const reader = new JsonReader(json);
+    // Trimming drops a byte order mark.
+    const reader = new JsonReader(json.trimStart());
     const kept = keep(reader, wanted, 0);
     reader.finish();
     return kept;

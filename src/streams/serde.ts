@@ -60,7 +60,8 @@ export function json<T = unknown>(schema?: StandardSchema<T>): Serde<T> {
   return {
     encode: jsonText,
     decode(payload) {
-      const value = parseJson(textOf(payload));
+      // Trimming drops a byte order mark.
+      const value = parseJson(textOf(payload).trimStart());
       return schema === undefined ? (value as T) : validated(schema, value);
     },
   };
