@@ -57,6 +57,10 @@ interface Answered {
 }
 
 const pollMs = 20_000;
+/** Pages double while they take under a quarter of the session. No heartbeat is sent while one arrives: after a page that outlasts
+ *  the session nothing can be committed, and the same records would come for ever. */
+const pageBytesMin = 65_536;
+const pageBytesMax = 1024 * 1024;
 /** A heartbeat that is not answered so long after it was due gives way to a poll. */
 const lateMs = 1_000;
 /** So much output is committed without waiting for the rest of the poll; each record counts 200 more. */
@@ -69,7 +73,11 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   readonly #group: string;
   readonly #path: string;
   readonly #options: GroupOptions;
-  readonly #wants: { from: GroupOptions["from"]; readonly [field: string]: unknown };
+  readonly #wants: {
+    from: GroupOptions["from"];
+    readonly sessionTimeoutMs: number;
+    readonly [field: string]: unknown;
+  };
   /** Aborted: it stops. */
   readonly #life: LinkedSignal;
   #token: string | undefined;
@@ -91,6 +99,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   #beatAt = 0;
   /** When a record was last asked for or handed out; monotonic. */
   #activeAt = 0;
+  #maxBytes = pageBytesMin;
   #failures = 0;
   /** In a row. */
   #failedCommits = 0;
@@ -203,9 +212,14 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     const { signal } = this.#life;
     const waitMs = Math.ceil(Math.min(pollMs, Math.max(0, this.#idleIn)));
     const said = this.#token === undefined ? {} : this.#said;
+    const maxBytes = this.#maxBytes;
+    this.#maxBytes = pageBytesMin;
     try {
       await this.#commitOutput();
-      const answer = await this.#ask("poll", { ...this.#wants, ...said, waitMs }, signal);
+      const begun = this.#now;
+      const answer = await this.#ask("poll", { ...this.#wants, ...said, waitMs, maxBytes }, signal);
+      if (this.#now - begun < this.#wants.sessionTimeoutMs / 4)
+        this.#maxBytes = Math.min(2 * maxBytes, pageBytesMax);
       for (const { offset, ...gap } of answer.gaps ?? [])
         if (offset > gap.wanted) this.#options.onGap?.({ ...gap, logStartOffset: offset });
       this.#takeAnew(answer.token);

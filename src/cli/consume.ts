@@ -32,7 +32,9 @@ import { printFormatOf } from "./schema-properties.ts";
 import { lineOfRecord, type PrintFormat } from "./record-line.ts";
 
 const pageRecords = 1_000;
-const pageBytes = 4 * 1024 * 1024;
+/** Pages double while they come quickly: on a slow link the largest would time out at every attempt. */
+const pageBytes = { min: 128 * 1024, max: 4 * 1024 * 1024 };
+const quickPageMs = 5_000;
 
 interface Reading {
   readonly call: Invocation;
@@ -214,9 +216,9 @@ async function readToEnd(client: Client, { call, printer, told }: Reading): Prom
     consistency: (call.options.consistency ?? undefined) as ReadOptions["consistency"],
     schema: decodes(call),
     maxRecords: pageRecords,
-    maxBytes: pageBytes,
   };
-  let page = await client.read(topic, { ...startOf(call, "earliest"), ...wanted });
+  const read = pageReader(client, topic);
+  let page = await read({ ...startOf(call, "earliest"), ...wanted });
   told.over();
   if (page.partitions.length === 0) return await readOwnKeys(client, page, { call, printer });
   // Among regions, a page that stops before the end tells the ends of the replicas there, which may lag.
@@ -240,9 +242,20 @@ async function readToEnd(client: Client, { call, printer, told }: Reading): Prom
     if (!behind || printer.done) return;
     if (where !== undefined)
       call.terminal.progress(`Searching: at ${percentOf(page)}% of ${topic}`);
-    page = await client.read(topic, { from: { cursor: page.cursor }, ...wanted });
+    page = await read({ from: { cursor: page.cursor }, ...wanted });
     if (where !== undefined) call.terminal.progress("");
   }
+}
+
+function pageReader(client: Client, topic: string): (options: ReadOptions) => Promise<Page> {
+  let maxBytes = pageBytes.min;
+  return async (options) => {
+    const begun = systemWorld.monotonic();
+    const page = await client.read(topic, { ...options, maxBytes });
+    const isQuick = systemWorld.monotonic() - begun < quickPageMs;
+    maxBytes = isQuick ? Math.min(2 * maxBytes, pageBytes.max) : pageBytes.min;
+    return page;
+  };
 }
 
 type EndOf = (partition: number) => number;

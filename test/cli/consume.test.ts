@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { startBroker, type TestBroker } from "../../src/testing/index.ts";
+import { systemWorld } from "../../src/world.ts";
 import { runLine } from "./memory-terminal.ts";
 
 let broker: TestBroker;
@@ -18,11 +19,11 @@ const fill = (topic: string, length: number) =>
   );
 
 /** Runs `before` ahead of each request whose URL holds `part`. */
-function intercept(part: string, before: (count: number) => unknown): Disposable {
+function intercept(part: string, before: (count: number, url: string) => unknown): Disposable {
   const real = fetch;
   let count = 0;
   return spyOn(globalThis, "fetch").mockImplementation((async (url: string, init: RequestInit) => {
-    if (url.includes(part)) await before(count++);
+    if (url.includes(part)) await before(count++, url);
     return await real(url, init);
   }) as typeof fetch);
 }
@@ -68,4 +69,18 @@ test("a member says that records were deleted before it read them", async () => 
 test("--from takes a day", async () => {
   await fill("dated", 1);
   expect((await consume("dated --from 2020-01-31 --until-end")).out).toBe("0\n");
+});
+
+test("--until-end asks for pages that a slow link brings in time", async () => {
+  for (let i = 0; i < 20; i++) await broker.send("far", { value: "x".repeat(100_000) });
+  const realNow = systemWorld.monotonic.bind(systemWorld);
+  const pagesMs: number[] = [];
+  using _clock = spyOn(systemWorld, "monotonic").mockImplementation(() =>
+    pagesMs.reduce((sum, ms) => sum + ms, realNow()),
+  );
+  using _ = intercept("maxBytes=", (_count, url) =>
+    pagesMs.push(Number(new URL(url).searchParams.get("maxBytes")) / 35),
+  );
+  expect((await consume("far --until-end")).out.split("\n")).toHaveLength(21);
+  expect(Math.max(...pagesMs)).toBeLessThan(15_000);
 });

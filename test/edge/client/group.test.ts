@@ -241,3 +241,22 @@ describe("a member", () => {
     ]);
   });
 });
+
+test.each([10, 35, 100_000])("pages fit into a session at %d KB/s", async (bytesPerMs) => {
+  let now = 0;
+  const pages: number[] = [];
+  const fetch = (_: string, { body }: RequestInit) => {
+    const { maxBytes = 2 ** 20 } = JSON.parse(body as string) as { maxBytes?: number };
+    pages.push(maxBytes);
+    now += maxBytes / bytesPerMs;
+    const records = [{ topic: "t", partition: 0, offset: pages.length, headers: [] }];
+    return Promise.resolve(json(200, { token: "t", heartbeatMs: 1_000, records }));
+  };
+  const environment = { ...defaultEnvironment, monotonic: () => now };
+  const member = new Client([broker.url], { fetch }, environment).group("g").consume("t");
+  while (pages.length < 10) await member.next();
+  const largest = Math.max(...pages);
+  await member.return();
+  expect(largest / bytesPerMs).toBeLessThanOrEqual(7_500);
+  expect(largest).toBeGreaterThanOrEqual(Math.min(2 ** 20, 3_750 * bytesPerMs));
+});
