@@ -2,7 +2,6 @@
 //
 // Promise: every answer is bounded in time and size; the token goes to the given URLs alone, and into no message.
 
-import { defaultEnvironment } from "../../edge/client/environment.ts";
 import { Buffer } from "node:buffer";
 import { pack } from "msgpackr/pack";
 import { parseKnownNames } from "../bytes/numeric-names.ts";
@@ -157,7 +156,7 @@ const overHttp: Connect = ({ token, ca }) => {
     ...(token !== null && { authorization: `Bearer ${token}` }),
   };
   return async ({ url, route, signal }, bytes) => {
-    request ??= ca === null ? defaultEnvironment.fetch : fetchTrusting(ca);
+    request ??= ca === null ? fetch : fetchTrusting(ca);
     const body = new Uint8Array(bytes);
     const response = await request(`${url}/v1/mirroring/${route}`, {
       method: "POST",

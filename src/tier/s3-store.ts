@@ -5,7 +5,6 @@
 
 import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
-import { directly } from "../../edge/client/environment.ts";
 import { joinBytes } from "../bytes/join.ts";
 import type { ByteRange, CreatingStore, KeyPage } from "./object-store.ts";
 
@@ -123,8 +122,7 @@ export class S3Store implements CreatingStore {
       ...request,
       ...target,
     }).sign();
-    const init = directly(url.href, { method, headers, body, signal, redirect: "manual" });
-    const response = await fetch(url, init);
+    const response = await fetch(url, { method, headers, body, signal, redirect: "manual" });
     if (response.ok) return await bodyOf(response, answerBytesMax);
     const [code = ""] = elementsOf(textOf(await bodyOf(response, xmlBytesMax)), "Code");
     // Google's store answers so where Amazon's says 204.
