@@ -22,12 +22,14 @@ import type { Endpoint } from "./tables.ts";
 
 /** Rejects with a Fault where a node has refused, and with anything else where none has answered. */
 type Send = (
-  to: { url: string; route: RouteName; signal: AbortSignal },
+  to: { url: string; route: RouteName; signal: AbortSignal; progressed: () => void },
   body: Uint8Array,
 ) => Promise<Uint8Array>;
 export type Connect = (endpoint: Endpoint) => Send;
 
 const answerMsMax = 30_000;
+/** With each so many bytes an answer gets its time anew: on a slow link a full page would never arrive. */
+const progressBytes = 65_536;
 const answerBytesMax = 64 * 2 ** 20;
 
 export class Remote {
@@ -68,7 +70,9 @@ export class Remote {
       const url = urls[this.#current];
       try {
         const read = unpackFromStranger(
-          await this.#within(timeoutMs, (signal) => send({ url, route, signal }, body)),
+          await this.#within(timeoutMs, (signal, progressed) =>
+            send({ url, route, signal, progressed }, body),
+          ),
         );
         return answer(read.ok ? read.value : null, verb) as Answer<V>;
       } catch (thrown) {
@@ -91,14 +95,20 @@ export class Remote {
     return { token: from.token, send: (this.#parts.connect ?? overHttp)(from) };
   }
 
-  async #within<T>(ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #within<T>(
+    ms: number,
+    work: (signal: AbortSignal, progressed: () => void) => Promise<T>,
+  ): Promise<T> {
     this.#stopped.throwIfAborted();
     const own = new AbortController();
     const abort = (): void => own.abort(new Error("it is silent"));
-    const timer = this.#parts.world.setTimer(ms, abort);
+    let timer = this.#parts.world.setTimer(ms, abort);
     this.#stopped.addEventListener("abort", abort);
     try {
-      return await work(own.signal);
+      return await work(own.signal, () => {
+        timer.cancel();
+        timer = this.#parts.world.setTimer(ms, abort);
+      });
     } finally {
       timer.cancel();
       this.#stopped.removeEventListener("abort", abort);
@@ -155,7 +165,7 @@ const overHttp: Connect = ({ token, ca }) => {
     "content-type": "application/vnd.msgpack",
     ...(token !== null && { authorization: `Bearer ${token}` }),
   };
-  return async ({ url, route, signal }, bytes) => {
+  return async ({ url, route, signal, progressed }, bytes) => {
     request ??= ca === null ? fetch : fetchTrusting(ca);
     const body = new Uint8Array(bytes);
     const response = await request(`${url}/v1/mirroring/${route}`, {
@@ -165,7 +175,7 @@ const overHttp: Connect = ({ token, ca }) => {
       signal,
       redirect: "error",
     });
-    const answer = await readBounded(response);
+    const answer = await readBounded(response, progressed);
     if (response.ok) return answer;
     const isProblem = response.headers.get("content-type")?.includes("problem+json") === true;
     if (!isProblem) throw new Error(`status ${response.status}; is a Rivulet node there?`);
@@ -177,10 +187,11 @@ const overHttp: Connect = ({ token, ca }) => {
   };
 };
 
-async function readBounded({ body }: Response): Promise<Buffer> {
+async function readBounded({ body }: Response, progressed: () => void): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of body ?? []) {
+    if ((length % progressBytes) + chunk.length >= progressBytes) progressed();
     length += chunk.length;
     if (length > answerBytesMax) throw new Error("its answer is too long");
     chunks.push(chunk);
