@@ -132,6 +132,8 @@ export interface PartitionAppend {
 }
 
 export interface ProduceRequest {
+  /** No leader is waited for where a partition is known to be offline. */
+  readonly skipsOffline?: boolean;
   readonly acks: Acks;
   readonly timeoutMs: number;
   /** "anywhere" when left out. */
@@ -181,7 +183,10 @@ export interface ReplicaAge {
 export type OffsetSpec =
   "earliest" | "latest" | "earliestLocal" | "latestTiered" | "earliestUntiered" | SoughtRecord;
 
-export type OffsetsQuery = Pick<FetchRequest, "consistency" | "seen" | "where" | "isolation">;
+export type OffsetsQuery = Pick<
+  FetchRequest,
+  "consistency" | "seen" | "where" | "isolation" | "skipsOffline"
+>;
 
 export interface WantedOffset {
   readonly topic: string;

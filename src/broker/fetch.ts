@@ -388,7 +388,7 @@ class Position {
 
   #offline(consistency = this.consistency): Refusal | null {
     const log = this.log!;
-    if (this.#request.skipsOffline !== true) return null;
+    if (this.#request.skipsOffline !== true || log.isLedHere) return null;
     return consistency === "local" && log.isAtHome ? null : log.finder.offline();
   }
 
@@ -470,7 +470,8 @@ class Position {
     if (log === null || this.refusal !== null || this.full) return 0;
     this.asked = true;
     const room = Math.min(budget, this.room);
-    const admitted = log.admits(this.#request.where);
+    // #read() refuses one that is offline, without a wait for its leader.
+    const admitted = this.#offline() === null ? log.admits(this.#request.where) : null;
     const read =
       admitted === null
         ? this.#read(log, room)

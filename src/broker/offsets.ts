@@ -229,12 +229,13 @@ async function askLog(
 async function find(
   topic: Topic | null,
   { topic: name, partition, at }: WantedOffset,
-  { consistency, seen, where, isolation }: OffsetsQuery,
+  { consistency, seen, where, isolation, skipsOffline }: OffsetsQuery,
 ): Promise<Found> {
   if (topic === null) return { ...unknownTopic(name), partition };
   const log = topic.log(partition);
   if (log === null) return { ...unknownPartition(name, partition), partition };
-  const refusal = await log.admits(where);
+  const refusal =
+    (skipsOffline === true ? log.finder.offline() : null) ?? (await log.admits(where));
   if (refusal !== null) return { ...refusal, partition };
   const freshness = { consistency, endMin: seen?.get(partition) };
   if (typeof at === "object") {

@@ -59,6 +59,8 @@ export interface LogAppend extends AppendRequest {
   readonly timeoutMs: number;
   /** "anywhere" when left out. */
   readonly where?: Where;
+  /** It does not wait while the partition is known to be offline. */
+  readonly skipsOffline?: boolean;
   /** Its timestamps may be from this node's clock. */
   readonly isStampedHere?: boolean;
 }
@@ -101,6 +103,8 @@ export class OrderedAppends {
   /** Answers once, perhaps within this call. */
   submit(append: LogAppend, answer: (outcome: AppendOutcome) => void): void {
     const { world, finder } = this.#parts;
+    const offline = append.skipsOffline === true ? finder.offline() : null;
+    if (offline !== null) return answer(offline);
     append.batch.retain();
     const waiting: Waiting = {
       append,
@@ -182,7 +186,8 @@ export class OrderedAppends {
     while (this.#line.length > 0) {
       if (this.#flight.count > 0) await this.#drain();
       const giveUpAt = this.#line.reduce((first, one) => Math.min(first, one.giveUpAt), Infinity);
-      const found = await finder.find(Math.max(0, giveUpAt - world.monotonic()));
+      const skipsOffline = this.#line.some(({ append }) => append.skipsOffline);
+      const found = await finder.find(Math.max(0, giveUpAt - world.monotonic()), { skipsOffline });
       if (
         typeof found === "number" &&
         this.#line.some((one) => this.#awaitsClock(one.append, found))
@@ -230,7 +235,8 @@ export class OrderedAppends {
     const now = this.#parts.world.monotonic();
     const isOver = refusal.code !== "not_leader_or_follower";
     for (const one of line)
-      if (isOver || one.giveUpAt <= now) this.#end(one, refusal);
+      if (isOver || one.giveUpAt <= now || one.append.skipsOffline === true)
+        this.#end(one, refusal);
       else this.#line.push(one);
   }
 

@@ -172,13 +172,13 @@ export class PartitionLogs {
   /** Of logs without a leader, wakes those that lack a node and have a majority. Waits as untilLed() does. */
   async wakeDegraded(logIds: readonly string[], timeoutMs: number): Promise<void> {
     const { assignments, nodeId, reachable } = this.#parts;
-    const degraded = logIds.filter((logId) => {
+    const degraded: string[] = [];
+    for (const logId of logIds) {
       const nodes = assignments.nodesToAsk(logId);
       const away = nodes.filter((one) => one !== nodeId && !reachable(one));
-      return away.length > 0 && 2 * away.length < nodes.length;
-    });
-    for (const logId of degraded) {
-      // A leader that is only remembered would end the search.
+      if (away.length === 0) continue;
+      if (2 * away.length < nodes.length) degraded.push(logId);
+      // A leader that is only remembered would end the search, or hide that the log is offline.
       const leader = this.isFollowed(logId) ? null : this.leaderOf(logId);
       if (leader !== null) this.log(logId).finder.moved(leader, null);
     }

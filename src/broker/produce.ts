@@ -141,7 +141,7 @@ export class Producing {
   /** Hands the batch to its log: up to there without an await while this node leads, so what was checked still holds. */
   #submit(pending: PendingProduce, at: number, batch: Slice | Refusal): void {
     const { request, verified } = pending;
-    const { acks, idempotency, timeoutMs, where, transaction, caller } = request;
+    const { acks, idempotency, timeoutMs, where, transaction, caller, skipsOffline } = request;
     const { topic: name, partition, conditions } = request.appends[at];
     const answer = (outcome: AppendOutcome): void => pending.settle(at, outcome);
     if ("ok" in batch) return answer(batch);
@@ -168,6 +168,7 @@ export class Producing {
         minInsyncReplicas,
         timeoutMs,
         where,
+        skipsOffline,
         verification,
         caller,
       },

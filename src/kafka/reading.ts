@@ -74,15 +74,19 @@ async function readEnough(asked: Asked, listed: Listing, call: Call): Promise<Fe
   const first = await readOrEnter(asked, listed, call);
   using place = "place" in first ? first.place : null;
   const fetched = "place" in first ? await readAfterWait(asked, first, call) : first;
-  // The consumer of one that had no room to wait would ask again at once.
+  // The consumer of one that had no room to wait, or met an offline partition, would ask again at once.
   const leftMs = place?.signal.aborted === false ? 0 : dueAt - world.monotonic();
   if (leftMs > 0 && asked.minBytes > 0 && !call.signal.aborted && isEmpty(fetched))
     call.delayAnswer(Math.min(leftMs, crowdedWaitMs));
   return fetched;
 }
 
+/** No records, and no refusal that the client could act on at once. */
 const isEmpty = (fetched: Fetched): boolean =>
-  !("ok" in fetched) && fetched.partitions.every((one) => one.ok && one.batches.length === 0);
+  !("ok" in fetched) &&
+  fetched.partitions.every((one) =>
+    one.ok ? one.batches.length === 0 : Boolean(one.retryAfterMs),
+  );
 
 async function readAfterWait(asked: Asked, { place, rest }: Waiting, call: Call): Promise<Fetched> {
   const maxBytes = waitedBytesMax(asked);

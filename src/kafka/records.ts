@@ -36,20 +36,26 @@ export class Records {
   }
 
   produce(request: Omit<ProduceRequest, "where" | "trusted">) {
-    return this.#records.produce({ ...request, trusted: false, where: this.#where });
+    // At a gateway, all of a client's writes would stand behind one that waits out its timeout.
+    const skipsOffline = this.#where === "anywhere";
+    return this.#records.produce({ ...request, trusted: false, where: this.#where, skipsOffline });
   }
 
   fetch(request: Omit<FetchRequest, "where">) {
     // A follower answers from its own replica, and leads nothing of it.
     const where = request.consistency === "local" ? "anywhere" : this.#where;
-    return this.#records.fetch({ ...request, where });
+    return this.#records.fetch({ ...request, where, skipsOffline: true });
   }
 
   async listOffsets(
     wanted: readonly (Place & { readonly at: OffsetSpec })[],
     isolation: Isolation = "uncommitted",
   ): Promise<readonly (FoundOffset | RefusedAt)[]> {
-    const found = await this.#records.listOffsets(wanted, { where: this.#where, isolation });
+    const found = await this.#records.listOffsets(wanted, {
+      where: this.#where,
+      isolation,
+      skipsOffline: true,
+    });
     if (this.#where === "here") return found;
     // The next connection may meet another node, whose epochs a client must not compare with these.
     return found.map((one) => (one.ok ? { ...one, leaderEpoch: -1 } : one));

@@ -70,6 +70,13 @@ export class Services {
     this.logDir = given.logDir;
   }
 
+  /** Behind a gateway, and cut off: only a new connection can bring a client to the majority. Never among regions, where readers
+   *  stay at home. */
+  get isStranded(): boolean {
+    const { cluster } = this.broker;
+    return this.addresses.isGateway && !cluster.spansRegions() && cluster.isInMinority();
+  }
+
   /** null: no topic has this id. */
   topicName(topicId: string): string | null {
     return this.broker.topics.withId(topicId)?.name ?? null;
@@ -81,23 +88,32 @@ export class Services {
     const found = this.broker.topics.leaders(topic, connection);
     if ("ok" in found) return [];
     const { nodeId, isGateway } = this.addresses;
+    const { cluster, records } = this.broker;
     const all = [nodeId];
+    const isUp = (node: number): boolean => cluster.reaches(node);
+    // Clients leave it out of their requests, and place keyless records elsewhere. A node in a minority cannot tell.
+    const isOffline = (partition: number, replicas: readonly number[]): boolean =>
+      2 * replicas.filter(isUp).length <= replicas.length &&
+      !cluster.isInMinority() &&
+      records.isOffline(topic, partition);
     if (isGateway)
-      return found.map(({ partition }) => ({
+      return found.map(({ partition, replicas }) => ({
         partition,
-        leader: nodeId,
+        leader: isOffline(partition, replicas) ? null : nodeId,
         leaderEpoch: -1,
         replicas: all,
         readers: [],
         inSyncReplicas: all,
       }));
-    const isUp = (node: number): boolean => this.broker.cluster.reaches(node);
     return found.map(({ partition, leader, leaderEpoch, replicas, inDoubt, readers }) => ({
       partition,
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
       ...(leader !== null && isUp(leader)
         ? { leader, leaderEpoch }
-        : { leader: this.broker.cluster.likelyLeader(replicas), leaderEpoch: -1 }),
+        : {
+            leader: isOffline(partition, replicas) ? null : cluster.likelyLeader(replicas),
+            leaderEpoch: -1,
+          }),
       replicas,
       readers: readers.filter(isUp),
       inSyncReplicas: replicas.filter((node) => isUp(node) && !inDoubt.includes(node)),

@@ -73,7 +73,8 @@ test("Metadata names no leader that it has left out of the brokers", async () =>
   for (let listed = [1, 2, 3, 4, 5]; listed.length > 3;) {
     const { brokers, topics } = (await client.ask(asked)) as unknown as Metadata;
     listed = brokers.map(({ nodeId }) => nodeId);
-    for (const { leaderId } of topics[0].partitions) expect(listed).toContain(leaderId);
+    // -1 names nobody: both partitions go offline.
+    for (const { leaderId } of topics[0].partitions) expect([...listed, -1]).toContain(leaderId);
   }
 }, 30_000);
 

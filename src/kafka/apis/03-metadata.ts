@@ -1,7 +1,7 @@
 // Which nodes, topics and partitions there are, and who leads them.
 
 import { noUuid } from "../../schema/field.ts";
-import { api } from "../api.ts";
+import { api, ConnectionEnd } from "../api.ts";
 import { theCluster } from "../../authorize.ts";
 import { authorizedOperations } from "../authorized-operations.ts";
 import { distinct } from "../request-lists.ts";
@@ -68,6 +68,13 @@ export const metadata = api({
     const how = { mayCreate, tellsRights: includeTopicAuthorizedOperations, call };
     // Before the brokers: a node that returns meanwhile must not be named as a leader without its address.
     const described = await call.budget.each(asked, (topic) => describeTopic(topic, how));
+    if (call.services.isStranded) {
+      const offline = described.flatMap(({ name, partitions }) =>
+        partitions.map(({ partitionIndex }) => broker.records.isOffline(name!, partitionIndex)),
+      );
+      if (offline.length > 0 && offline.every(Boolean))
+        throw new ConnectionEnd("This node is cut off from the client's partitions");
+    }
     return {
       brokers: addresses.all(call.reachedAt),
       clusterId,

@@ -1,7 +1,7 @@
 // Which node coordinates a group, or a transactional id.
 
 import { codes } from "../../errors.ts";
-import { api, type Call } from "../api.ts";
+import { api, ConnectionEnd, type Call } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, int16, int32, int8, list, string } from "../../schema/field.ts";
 
@@ -72,6 +72,8 @@ async function find(key: string, keyType: number, call: Call) {
       found.detail,
     );
   }
+  if (services.isStranded && !services.broker.cluster.reaches(found.nodeId))
+    throw new ConnectionEnd("This node is cut off from the client's coordinator");
   const { isGateway, nodeId: own } = services.addresses;
   const nodeId = isGateway ? own : found.nodeId;
   const address = services.addresses.all(reachedAt).find((one) => one.nodeId === nodeId);

@@ -49,7 +49,7 @@ export const offsetForLeaderEpoch = api({
           const wanted = [{ topic, partition, at: "latest" as const }];
           const { broker, where } = call.services;
           const how = { where, consistency: "linearizable", isolation: "uncommitted" } as const;
-          const [found] = await broker.records.listOffsets(wanted, how);
+          const [found] = await broker.records.listOffsets(wanted, { ...how, skipsOffline: true });
           if (!found.ok) return { partition, errorCode: offsetErrorCode(found) };
           return { partition, errorCode: 0, leaderEpoch, endOffset: found.offset };
         }),

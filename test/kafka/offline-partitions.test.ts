@@ -1,0 +1,100 @@
+// Partitions without a majority must not hold up a client's other partitions. In virtual time.
+
+import { describe, expect, test } from "bun:test";
+import { Addresses, type Ways } from "../../src/kafka/addresses.ts";
+import type { Call } from "../../src/kafka/api.ts";
+import { Budget } from "../../src/kafka/budget.ts";
+import { Services } from "../../src/kafka/services.ts";
+import { Security } from "../../src/security/security.ts";
+import { batchOf } from "../broker/batches.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { must } from "../broker/harness.ts";
+import { apiNamed } from "./wire-client.ts";
+
+const gateway = { host: "kafka.example", port: 443 };
+const replicas = [
+  [3, 1],
+  [1, 3],
+  [2, 3],
+  [1, 2],
+];
+const places = replicas.map((_, partition) => ({ topic: "t", partition }));
+const refused = { code: "not_leader_or_follower" };
+const onlyTheLast = [refused, refused, refused, { ok: true }];
+
+function write({ records }: Services) {
+  const appends = places.map((place) => ({ ...place, batch: batchOf("a") }));
+  return records.produce({ acks: "all", timeoutMs: 30_000, appends });
+}
+
+async function atFirstNode(ways: Ways) {
+  const cluster = await BrokerCluster.of(3);
+  const { world } = cluster;
+  const broker = cluster.broker(1);
+  const security = new Security({ world, auth: { mode: "off" } });
+  const addresses = new Addresses(broker, ways);
+  const services = new Services({ broker, addresses, security, world, settings: {}, logDir: "" });
+  must(await cluster.until(broker.topics.create({ name: "t", replicas })));
+  await cluster.until(write(services));
+  await world.run(5_000);
+  return { cluster, world, services };
+}
+
+describe.each<[string, Ways]>([
+  ["a node", { advertise: null }],
+  ["a gateway", { gateway }],
+])("%s", (_, ways) => {
+  test("tells no leader of an offline partition, until its majority is back", async () => {
+    const { cluster, world, services } = await atFirstNode(ways);
+    const led = async () => {
+      await world.run(5_000);
+      // A node asks its peers behind its answer.
+      services.leaders("t");
+      await world.run(500);
+      return services.leaders("t").map(({ leader }) => leader !== null);
+    };
+    expect(await led()).not.toContain(false);
+    cluster.node(3).crash();
+    expect(await led()).toEqual([false, false, false, true]);
+    await cluster.until(cluster.node(3).start());
+    expect(await led()).not.toContain(false);
+  }, 30_000);
+
+  test("answers soon beside offline partitions", async () => {
+    const { cluster, world, services } = await atFirstNode(ways);
+    const { records } = services;
+    cluster.node(3).crash();
+    await world.run(5_000);
+    const began = world.monotonic();
+    expect(await cluster.until(write(services))).toMatchObject(onlyTheLast);
+    const positions = places.map((place) => ({ ...place, offset: 0, maxBytes: 999 }));
+    const fetching = records.fetch({ positions, minBytes: 1, maxBytes: 999, maxWaitMs: 0 });
+    expect(await cluster.until(fetching)).toMatchObject({ partitions: onlyTheLast });
+    const listing = records.listOffsets(places.map((place) => ({ ...place, at: "latest" })));
+    expect(await cluster.until(listing)).toMatchObject(onlyTheLast);
+    expect(world.monotonic() - began).toBeLessThan(1_500);
+  }, 30_000);
+});
+
+test.each<[string, object]>([
+  ["Metadata", { topics: [{ name: "t" }] }],
+  ["FindCoordinator", { key: "g", keyType: 0 }],
+])(
+  "%s ends the connection at a gateway's node that is cut off",
+  async (name, request) => {
+    const { cluster, world, services } = await atFirstNode({ gateway });
+    const budget = new Budget(world);
+    const call = {
+      services,
+      budget,
+      version: 1,
+      may: () => true,
+      widen: () => null,
+    } as unknown as Call;
+    cluster.network.isolate(1);
+    await world.run(10_000);
+    const answering = Promise.resolve(apiNamed(name).handle(request as never, call));
+    expect(await cluster.until(answering.catch(String))).toStartWith("ConnectionEnd");
+  },
+  30_000,
+);
