@@ -27,6 +27,16 @@ function write({ records }: Services) {
   return records.produce({ acks: "all", timeoutMs: 30_000, appends });
 }
 
+async function ask(
+  services: Services,
+  { name, version, request }: { name: string; version: number; request: object },
+) {
+  const api = apiNamed(name);
+  const budget = new Budget(services.world);
+  const call = { api, services, budget, version, may: () => true, widen: () => null };
+  return await api.handle(request as never, call as unknown as Call);
+}
+
 async function atFirstNode(ways: Ways) {
   const cluster = await BrokerCluster.of(3);
   const { world } = cluster;
@@ -41,7 +51,7 @@ async function atFirstNode(ways: Ways) {
 }
 
 describe.each<[string, Ways]>([
-  ["a node", { advertise: null }],
+  ["a node", { advertise: { host: "one.example", port: 9092 } }],
   ["a gateway", { gateway }],
 ])("%s", (_, ways) => {
   test("tells no leader of an offline partition, until its majority is back", async () => {
@@ -56,6 +66,18 @@ describe.each<[string, Ways]>([
     expect(await led()).not.toContain(false);
     cluster.node(3).crash();
     expect(await led()).toEqual([false, false, false, true]);
+    for (const [version, errorCode] of [
+      [6, 0],
+      [7, 5],
+    ]) {
+      const asking = ask(services, {
+        name: "Metadata",
+        version,
+        request: { topics: [{ name: "t" }] },
+      });
+      const partitions = [{ leaderId: -1, errorCode }, {}, {}, { errorCode: 0 }];
+      expect(await cluster.until(asking)).toMatchObject({ topics: [{ partitions }] });
+    }
     await cluster.until(cluster.node(3).start());
     expect(await led()).not.toContain(false);
   }, 30_000);
@@ -83,17 +105,9 @@ test.each<[string, object]>([
   "%s ends the connection at a gateway's node that is cut off",
   async (name, request) => {
     const { cluster, world, services } = await atFirstNode({ gateway });
-    const budget = new Budget(world);
-    const call = {
-      services,
-      budget,
-      version: 1,
-      may: () => true,
-      widen: () => null,
-    } as unknown as Call;
     cluster.network.isolate(1);
     await world.run(10_000);
-    const answering = Promise.resolve(apiNamed(name).handle(request as never, call));
+    const answering = ask(services, { name, version: 1, request });
     expect(await cluster.until(answering.catch(String))).toStartWith("ConnectionEnd");
   },
   30_000,
