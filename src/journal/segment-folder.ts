@@ -173,7 +173,7 @@ function openSegment(
     block(id) {
       if (pages === null) {
         const root = queries.scalar(
-          "SELECT rootpage FROM attached.sqlite_schema WHERE name = 'block'",
+          "SELECT CAST(rootpage AS NUMERIC) FROM attached.sqlite_schema WHERE name = 'block'",
         );
         pages = opening(path, () => new PageReader(path, Number(root ?? 1)));
       }

@@ -11,9 +11,13 @@
 //   "immutable"   reads a file that nobody will ever write: no locks, no -shm, opens in under 2 ms. It is attached to an
 //                 empty database, so that close() frees its descriptor and its pages at once: a loop may read any number of files
 //
+// A selected text that is not UTF-8 ends the process too, and so does such a name or declared type of a bare column. One flipped
+// bit makes either, so what comes from a file is selected through a CAST to a number or a blob, or through hexIfText().
+//
 // While a file is open here, nothing of this process may open it, its -wal or its -shm by other means: that close()
 // would drop every POSIX lock of the process on it.
 
+import { isUtf8 } from "node:buffer";
 import Database from "libsql";
 import { assert } from "../assert.ts";
 import { Fault, type Code } from "../errors.ts";
@@ -32,6 +36,14 @@ export interface Scan {
 export function openSqlite(path: string, mode: OpenMode): Connection {
   return new Connection(path, mode);
 }
+
+/** SQL that selects a value of any type safely. The rows go through Connection.decode(). */
+export const hexIfText = (value: string): string =>
+  `iif(typeof(${value}) = 'text', hex(${value}), ${value})`;
+
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const decodeRow = (row: SqlRow, decoder: typeof strictUtf8): SqlRow =>
+  row.map((cell) => (typeof cell === "string" ? decoder.decode(Buffer.from(cell, "hex")) : cell));
 
 /** Waits for a lock that another connection holds for a moment: without it, one start after kill -9 in about a hundred
  *  ended with "database is locked". */
@@ -99,16 +111,40 @@ export class Connection {
     return this.all(sql, values);
   }
 
+  /** Restores the texts of a row that was selected through hexIfText(). Throws Fault storage_damaged. */
+  decode(row: SqlRow): SqlRow {
+    try {
+      return decodeRow(row, strictUtf8);
+    } catch (cause) {
+      throw new Fault("storage_damaged", `Cannot read ${this.path}: a text is not UTF-8`, {
+        cause,
+      });
+    }
+  }
+
   /** A query that is not ours, of any size: its columns with their declared types, and its rows so many at a time.
-   *  Integers are bigints. Its read lasts until fewer rows than were asked for have come. */
+   *  Integers are bigints; bytes that are no character are U+FFFD.
+   *  Its read lasts until fewer rows than were asked for have come. */
   scan(sql: string, values: readonly SqlValue[]): Scan {
     assertValues(values);
     const action = `read ${this.path}`;
-    const statement = guarded(action, () => this.#db.prepare(sql).raw().safeIntegers());
+    const encoding = String(this.scalar("PRAGMA encoding"));
+    // The check needs a view, which takes no values. Only queries of our own tables have some.
+    if (encoding === "UTF-8" && values.length === 0) this.#checkColumns(sql);
+    const decoder = new TextDecoder(encoding, { ignoreBOM: true });
+    const columns = guarded(action, () => this.#db.prepare(sql).columns());
+    const names = columns.map((_, at) => `c${at}`);
+    // OFFSET keeps SQLite from flattening the query, which would compute a cell again after its type was tested.
+    const safe = `WITH rivulet_scan(${names.join()}) AS (SELECT * FROM (${sql}\n) LIMIT -1 OFFSET 0)
+      SELECT ${names.map(hexIfText).join()} FROM rivulet_scan`;
+    const statement = guarded(action, () => this.#db.prepare(safe).raw().safeIntegers());
     const rows = guarded(action, () => statement.iterate(values))[Symbol.iterator]();
     return {
-      columns: statement.columns(),
-      take: (count) => guarded(action, () => [...Iterator.from(rows).take(count)] as SqlRow[]),
+      columns,
+      take: (count) =>
+        guarded(action, () =>
+          Array.from(Iterator.from(rows).take(count), (row) => decodeRow(row as SqlRow, decoder)),
+        ),
     };
   }
 
@@ -127,6 +163,25 @@ export class Connection {
       // A statement that has failed may still hold the file, which then closes late.
     }
     guarded(`close ${this.path}`, () => this.#db.close());
+  }
+
+  /** Throws Fault storage_damaged if libSQL cannot be asked for the query's columns. */
+  #checkColumns(sql: string): void {
+    const isReadable = (texts: string, from: string): boolean =>
+      isUtf8(
+        Buffer.from(String(this.scalar(`SELECT hex(group_concat(${texts})) FROM ${from}`)), "hex"),
+      );
+    if (isReadable("sql", "sqlite_schema")) return;
+    guarded(`read ${this.path}`, () =>
+      this.#db.prepare(`CREATE TEMP VIEW rivulet_columns AS ${sql}`).run([]),
+    );
+    try {
+      if (isReadable("name || ' ' || type", "pragma_table_info('rivulet_columns')")) return;
+    } finally {
+      this.exec("DROP VIEW temp.rivulet_columns");
+    }
+    const detail = `Cannot read ${this.path}: the names and types of the selected columns must be UTF-8`;
+    throw new Fault("storage_damaged", detail);
   }
 
   #execute(method: Method, sql: string, values: readonly SqlValue[]): unknown {

@@ -1,7 +1,7 @@
 // What has changed in a view's table since some offsets. Each row knows the offset of its last change, so there is no
 // queue: a slow reader gets each row as it is now, and any node can go on from another's offsets.
 
-import type { Connection, SqlValue } from "../journal/sqlite.ts";
+import { hexIfText, type Connection, type SqlValue } from "../journal/sqlite.ts";
 import type { ViewTable } from "./table.ts";
 
 export interface Changed {
@@ -21,6 +21,7 @@ export interface Span {
   readonly end: number;
 }
 
+const offsetAndKey = "CAST(_offset AS INTEGER), CAST(_key AS BLOB)";
 const pieceRows = 500;
 const pieceBytes = 512 * 1024;
 
@@ -32,12 +33,11 @@ export function changesIn(
 ): { changes: Changed[]; next: number } {
   const { shard, from, end } = span;
   const place = "WHERE _shard = ? AND _offset >= ? ORDER BY _offset LIMIT ?";
-  const sizes = db.all(`SELECT _offset, octet_length(_row) FROM ${table} ${place}`, [
-    shard,
-    from,
-    pieceRows + 1,
-  ]) as number[][];
-  const gone = db.all(`SELECT _offset, _key FROM ${table}_gone ${place}`, [
+  const sizes = db.all(
+    `SELECT CAST(_offset AS INTEGER), octet_length(_row) FROM ${table} ${place}`,
+    [shard, from, pieceRows + 1],
+  ) as number[][];
+  const gone = db.all(`SELECT ${offsetAndKey} FROM ${table}_gone ${place}`, [
     shard,
     Math.max(from, span.goneFrom),
     pieceRows + 1,
@@ -46,16 +46,16 @@ export function changesIn(
   while (count < Math.min(sizes.length, pieceRows) && bytes < pieceBytes)
     bytes += sizes[count++][1];
   const next = Math.min(sizes[count]?.[0] ?? end, Number(gone[pieceRows]?.[0] ?? end));
-  const cells = columns.map(({ column }) => `, ${column}`).join("");
+  const cells = ["_row", ...columns.map(({ column }) => column)].map(hexIfText).join();
   const rows =
     count === 0
       ? []
-      : db.allExact(`SELECT _offset, _key, _row${cells} FROM ${table} ${place}`, [
+      : db.allExact(`SELECT ${offsetAndKey}, ${cells} FROM ${table} ${place}`, [
           shard,
           from,
           count,
         ]);
-  const changes = [...rows, ...gone]
+  const changes = [...rows.map((row) => db.decode(row)), ...gone]
     .filter(([offset]) => Number(offset) < next)
     .sort(([a], [b]) => Number(a) - Number(b))
     .map(([, key, json = null, ...cells]) => ({

@@ -5,7 +5,8 @@
 
 import { parseAnyNames } from "../bytes/numeric-names.ts";
 import { unpackFromStranger } from "../bytes/message-pack.ts";
-import type { Connection } from "../journal/sqlite.ts";
+import { Fault } from "../errors.ts";
+import { hexIfText, type Connection } from "../journal/sqlite.ts";
 import {
   tags,
   textOf,
@@ -57,15 +58,20 @@ export class Copy {
     this.#load();
   }
 
+  /** Throws Fault storage_damaged if the schema or the state of a copy cannot be read. */
   static prepare(db: Connection): void {
     db.exec(
       `CREATE TABLE IF NOT EXISTS copies (topic_id TEXT PRIMARY KEY, state TEXT) WITHOUT ROWID`,
     );
+    for (const row of db.all(`SELECT ${hexIfText("sql")} FROM sqlite_schema`)) db.decode(row);
+    for (const topicId of Copy.listed(db)) void new Copy(db, topicId);
   }
 
   /** The ids of the changelogs that have a copy in the file. */
   static listed(db: Connection): string[] {
-    return db.all("SELECT topic_id FROM copies").map(([id]) => String(id));
+    return db
+      .all(`SELECT ${hexIfText("topic_id")} FROM copies`)
+      .map((row) => String(db.decode(row)[0]));
   }
 
   /** By name in lower case. */
@@ -197,15 +203,21 @@ export class Copy {
   }
 
   #load(): void {
-    const text = this.#db.scalar("SELECT state FROM copies WHERE topic_id = ?", [this.topicId]);
+    const sql = `SELECT ${hexIfText("state")} FROM copies WHERE topic_id = ?`;
+    const [text] = this.#db.decode(this.#db.get(sql, [this.topicId]) ?? [null]);
     const empty = { shards: [], defined: { text: "[]", offset: -1 }, endSeenAt: 0, views: [] };
-    this.#state = text === null ? empty : (parseAnyNames(String(text)) as CopyState);
-    this.#views = new Map(
-      this.#state.views.map((state) => [
-        state.definition.name.toLowerCase(),
-        new ViewRows(this.#db, state),
-      ]),
-    );
+    try {
+      this.#state = text === null ? empty : (parseAnyNames(String(text)) as CopyState);
+      this.#views = new Map(
+        this.#state.views.map((state) => [
+          state.definition.name.toLowerCase(),
+          new ViewRows(this.#db, state),
+        ]),
+      );
+    } catch (cause) {
+      const detail = `Cannot read ${this.#db.path}: the state of a copy is damaged`;
+      throw new Fault("storage_damaged", detail, { cause });
+    }
   }
 }
 

@@ -155,12 +155,15 @@ class FileRows<V> {
   }
 
   get(key: KeyBytes): Known<V> {
-    const value = this.#db.scalar("SELECT value FROM state WHERE key = ?", [this.#blob(key)]);
+    // The casts keep a flipped bit from ending the process (journal/sqlite.ts).
+    const sql = "SELECT CAST(value AS BLOB) FROM state WHERE key = ?";
+    const value = this.#db.scalar(sql, [this.#blob(key)]);
     return value === null ? absent : (unpackValue(value as Uint8Array) as V);
   }
 
   range(from: KeyBytes, end: KeyBytes, limit: number): Entry<V>[] {
-    const sql = "SELECT key, value FROM state WHERE key >= ? AND key < ? ORDER BY key LIMIT ?";
+    const sql =
+      "SELECT CAST(key AS BLOB), CAST(value AS BLOB) FROM state WHERE key >= ? AND key < ? ORDER BY key LIMIT ?";
     const rows = this.#db.all(sql, [this.#blob(from), this.#blob(end), limit]) as Uint8Array[][];
     return rows.map(([key, value]) => [
       fromArray(key.subarray(this.#prefix.length)),

@@ -4,7 +4,13 @@
 // may be dropped, so the caller checks each row again. A glance, which runs on the node's thread, reads an index's range
 // alone, and little of it.
 
-import { openSqlite, type Connection, type SqlRow, type SqlValue } from "../../journal/sqlite.ts";
+import {
+  hexIfText,
+  openSqlite,
+  type Connection,
+  type SqlRow,
+  type SqlValue,
+} from "../../journal/sqlite.ts";
 import type { ViewTable } from "../../views/table.ts";
 
 /** Columns are places in the table's list; -1 is the row's JSON. "=" with several cells is IN. */
@@ -55,7 +61,7 @@ export class Scanner {
       `octet_length(${at < 0 ? "_row" : table.columns[at].column}) > ${glanceRowBytesMax}`;
     const isLarge = `1 IN (${[-1, ...scan.columns].map(isOver).join()})`;
     const cells = scan.columns
-      .map((at) => `, iif(${isOver(-1)} OR ${isOver(at)}, NULL, ${cellText(table, at)})`)
+      .map((at) => `, iif(${isOver(-1)} OR ${isOver(at)}, NULL, ${hexIfText(cellText(table, at))})`)
       .join("");
     const rows = `${table.table} ${whereText(table, bounds)}`;
     const text = isSorted
@@ -66,7 +72,8 @@ export class Scanner {
       isSorted ? Math.min(scan.expected, glanceRowsMax) : glanceRowsMax,
       glanceRowsMax,
     ])) {
-      const found = this.#all(table, text, [...bounds.flatMap((bound) => bound.cells), limit]);
+      const values = [...bounds.flatMap((bound) => bound.cells), limit];
+      const found = this.#all(table, text, values).map((row) => this.#db!.decode(row));
       if (!isSorted && found.length === limit) break;
       for (; taken < found.length; taken++) {
         if (found[taken][0] === null) throw new TooMuch();
@@ -80,6 +87,7 @@ export class Scanner {
   /**
    * As glance(), of any number of rows. No statement stays open between two rows, where it would hold back checkpoints
    * and could not serve a join of a view with itself: beyond a first page, rowids are listed in growing runs.
+   * Texts are selected as they are, for speed: a damaged one ends only the process that runs the query (pull-process.ts).
    */
   *scan(scan: Scan): Generator<SqlRow> {
     const { table, bounds } = scan;

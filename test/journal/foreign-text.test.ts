@@ -1,0 +1,110 @@
+// libSQL ends the process at a cell, a column's name or a declared type that is not UTF-8. No file may get it there.
+
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SqliteStore } from "../../src/dataflow/store/sqlite.ts";
+import { openSqlite, type Connection } from "../../src/journal/sqlite.ts";
+import { Scanner } from "../../src/sql/pull/scan.ts";
+import { changesIn } from "../../src/views/changes.ts";
+import { Copy } from "../../src/views/copy.ts";
+import { ViewRows } from "../../src/views/rows.ts";
+
+const root = mkdtempSync(join(tmpdir(), "rivulet-text-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const newPath = (): string => join(mkdtempSync(join(root, "file-")), "file.db");
+const damaged = expect.objectContaining({ code: "storage_damaged" });
+
+function made(sql = ""): Connection {
+  const db = openSqlite(newPath(), "rw");
+  db.exec(`PRAGMA synchronous=OFF; ${sql}`);
+  return db;
+}
+
+/** A copy with a bit flipped wherever the word begins. */
+function flipped({ path }: Connection, word: string, mask = 0x80): Connection {
+  const [bytes, copy] = [readFileSync(path), newPath()];
+  for (const { index } of bytes.toString("latin1").matchAll(new RegExp(word, "g")))
+    bytes[index] ^= mask;
+  writeFileSync(copy, bytes);
+  return openSqlite(copy, "rw");
+}
+
+test("scan() gives U+FFFD for Latin-1, and keeps order, names and types", () => {
+  const db = made(`CREATE TABLE t (id INTEGER, name TEXT);
+    INSERT INTO t VALUES (1, CAST(x'4dfc' AS TEXT)), (3, ''), (2, NULL)`);
+  const scan = db.scan("SELECT *, id FROM t WHERE id > ? ORDER BY id DESC", [0]);
+  expect(scan.columns.map(({ name, type }) => `${name} ${type}`).join()).toBe(
+    "id INTEGER,name TEXT,id INTEGER",
+  );
+  expect(scan.take(9).flat()).toEqual([3n, "", 3n, 2n, null, 2n, 1n, "M\ufffd", 1n]);
+});
+
+test("scan() computes a cell once", () => {
+  const sql = "SELECT iif(random() & 1, 1, CAST(x'ff' AS TEXT)) FROM json_each(?)";
+  const scan = made().scan(sql, [JSON.stringify(Array(200).fill(0))]);
+  expect(new Set(scan.take(201).flat())).toEqual(new Set([1n, "\ufffd"]));
+});
+
+test.each(["UTF-8", "UTF-16le", "UTF-16be"])("scan() reads a file in %s", (encoding) => {
+  const { path } = made(`PRAGMA encoding='${encoding}'; CREATE TABLE t AS SELECT 'ü😀' AS ä`);
+  expect(openSqlite(path, "ro").scan("SELECT *, 'é' FROM t", []).take(2)).toEqual([["ü😀", "é"]]);
+});
+
+test.each(["size", "VARCHAR"])("scan() refuses only a column whose %s is not UTF-8", (word) => {
+  const { path } = flipped(made("CREATE TABLE t (id, size VARCHAR)"), word);
+  const db = openSqlite(path, "ro");
+  expect(() => db.scan("SELECT * FROM t", [])).toThrow("must be UTF-8");
+  expect(db.scan("SELECT id FROM t", []).take(1)).toEqual([]);
+});
+
+test("a state file is read though its types have flipped", () => {
+  const db = made();
+  const store = new SqliteStore(db);
+  store.rows("a").set("\xf0", { n: 200 });
+  store.commit();
+  db.exec("UPDATE state SET value = CAST(value AS TEXT)");
+  const rows = new SqliteStore(flipped(db, "BLOB")).rows("a");
+  expect(rows.get("\xf0")).toEqual({ n: 200 });
+  expect(rows.range("", "\xff")).toEqual([["\xf0", { n: 200 }]]);
+});
+
+test.each([
+  ["TEXT", 0x80],
+  ["orders", 0x80],
+  ["shards", 0x80],
+  ['"shards', 1],
+  ["views", 1],
+])("views.db counts as damaged when it is opened with a flip in %s (%d)", (word, mask) => {
+  const db = made();
+  Copy.prepare(db);
+  new Copy(db, "orders").begin({ shards: 1, now: 0 });
+  Copy.prepare(db);
+  expect(() => Copy.prepare(flipped(db, word, mask))).toThrow(damaged);
+});
+
+test("a view's row that is not UTF-8 is damage to queries and tails", () => {
+  const whole = made();
+  const rows = ViewRows.create(whole, "v", { name: "v", indexes: [] });
+  rows.add({ name: "name", type: "text", key: false });
+  rows.apply({ key: Uint8Array.of(1), row: { json: '{"name":"Miller"}' }, shard: 0, offset: 0 });
+  const db = flipped(whole, "Miller|INTEGER|BLOB");
+  const table = { ...rows.shape, path: db.path, asOf: { time: null, offsets: {} } };
+  expect(() => changesIn(db, table, { shard: 0, from: 0, goneFrom: 0, end: 1 })).toThrow(damaged);
+  for (const column of [-1, 0]) {
+    const scan = { table, columns: [column], bounds: [], order: "any", expected: 1 } as const;
+    expect(() => [...new Scanner().glance(scan)]).toThrow(damaged);
+  }
+});
+
+test("scan() reads no further than it is asked, and leaves no lock behind its last row", () => {
+  const writer = made("CREATE TABLE t AS SELECT 1 AS id");
+  const db = openSqlite(writer.path, "ro");
+  expect(db.scan("SELECT * FROM t", []).take(2)).toEqual([[1n]]);
+  writer.exec("BEGIN EXCLUSIVE; COMMIT");
+  const failsLate = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)
+    SELECT json(iif(i < 1000, i, '{')) FROM n`;
+  expect(db.scan(failsLate, []).take(2)).toEqual([["1"], ["2"]]);
+});
