@@ -108,3 +108,15 @@ test("scan() reads no further than it is asked, and leaves no lock behind its la
     SELECT json(iif(i < 1000, i, '{')) FROM n`;
   expect(db.scan(failsLate, []).take(2)).toEqual([["1"], ["2"]]);
 });
+
+test("a state file's value that cannot be unpacked is damage, for which the file is made anew", () => {
+  const db = made();
+  const store = new SqliteStore(db);
+  store.rows("a").set("first", 1);
+  store.rows("a").set("second", "a text");
+  store.commit();
+  db.exec("UPDATE state SET value = x'92' WHERE key = (SELECT max(key) FROM state)");
+  const rows = new SqliteStore(db).rows("a");
+  expect(() => rows.get("second")).toThrow(damaged);
+  expect(() => rows.range("", "\xff")).toThrow(damaged);
+});

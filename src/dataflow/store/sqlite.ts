@@ -6,6 +6,7 @@
 // operator, so rows are written a hundred to a statement, and a file whose rows all are in the cache is not asked at all.
 // Left to others: opening and closing the file, and when to commit.
 
+import { Fault } from "../../errors.ts";
 import type { Connection, SqlValue } from "../../journal/sqlite.ts";
 import { fromArray, toArray, type KeyBytes } from "../key-bytes.ts";
 import { packValue, unpackValue } from "../value-bytes.ts";
@@ -158,7 +159,7 @@ class FileRows<V> {
     // The casts keep a flipped bit from ending the process (journal/sqlite.ts).
     const sql = "SELECT CAST(value AS BLOB) FROM state WHERE key = ?";
     const value = this.#db.scalar(sql, [this.#blob(key)]);
-    return value === null ? absent : (unpackValue(value as Uint8Array) as V);
+    return value === null ? absent : this.#unpack(value as Uint8Array);
   }
 
   range(from: KeyBytes, end: KeyBytes, limit: number): Entry<V>[] {
@@ -167,7 +168,7 @@ class FileRows<V> {
     const rows = this.#db.all(sql, [this.#blob(from), this.#blob(end), limit]) as Uint8Array[][];
     return rows.map(([key, value]) => [
       fromArray(key.subarray(this.#prefix.length)),
-      unpackValue(value) as V,
+      this.#unpack(value),
     ]);
   }
 
@@ -198,6 +199,15 @@ class FileRows<V> {
     for (; at + rowsPerCall <= rows.length; at += rowsPerCall)
       this.#db.run(many, rows.slice(at, at + rowsPerCall).flat());
     for (; at < rows.length; at++) this.#db.run(one, rows[at]);
+  }
+
+  #unpack(value: Uint8Array): V {
+    try {
+      return unpackValue(value) as V;
+    } catch (cause) {
+      const detail = `Cannot read ${this.#db.path}: a value is damaged`;
+      throw new Fault("storage_damaged", detail, { cause });
+    }
   }
 
   #blob(key: KeyBytes): Uint8Array {
