@@ -29,6 +29,35 @@ test("JSON is stored without spaces, and digit for digit", async () => {
   ]);
 });
 
+test.each(["json", "jsonschema"])(
+  "a %s key has the same bytes in v2 and v3, however it was spelled",
+  async (format) => {
+    const spellings = [
+      ['"Jos\\u00e9\\/\\u0026\\uD83D\\ude00"', '"José/&😀"'],
+      [
+        '{ "\\u0062": [1.50, "\\\\", "\\u0022 \\""], "1": "" }',
+        '{"b":[1.50,"\\\\","\\" \\""],"1":""}',
+      ],
+      ['["\\\\u0041", "\\u000a\\uD800"]', '["\\\\u0041","\\n\\uD800"]'],
+    ];
+    const topic = `keys-${format}`;
+    const [type, idBytes] = format === "json" ? ['"JSON"', 0] : ['"JSONSCHEMA","schema":"{}"', 5];
+    for (const [key] of spellings) {
+      await ask(
+        `POST /topics/${topic}`,
+        `{"key_schema":"{}","records":[{"key":${key}}]}`,
+        typeOf(format),
+      );
+      await ask(`POST ${v3}/topics/${topic}/records`, `{"key":{"type":${type},"data":${key}}}`);
+    }
+    const records = await (await reader(topic, { format: "binary" })).records();
+    expect(
+      records.map(({ key }) => Buffer.from(key as string, "base64").toString("utf8", idBytes)),
+    ).toEqual(spellings.flatMap(([, stored]) => [stored, stored]));
+  },
+  30_000,
+);
+
 test("a request becomes as many batches as it takes, and a record that is too large fails alone", async () => {
   await broker.createTopic("small", { configs: { "max.message.bytes": 200 } });
   const { body } = await produce("small", ...[90, 90, 300, 90].map((n) => "x".repeat(n)));

@@ -12,6 +12,7 @@ import { takeObjectTurn, weighObjects } from "../../object-turn.ts";
 import { endHeavyTurn, endTurn } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { ownStepBytesMin } from "../../steps.ts";
+import { withFewestEscapes } from "./json-key.ts";
 
 /** Of what is not records' data: enough for limits.recordsPerRequestMax records with a few headers each. */
 const valuesMax = 250_000;
@@ -31,9 +32,14 @@ export class RawJson {
     return this.text.startsWith('"') ? (JSON.parse(this.text) as string) : null;
   }
 
-  /** Without spaces: a key must find its partition however it was laid out. */
+  /** Without spaces. */
   get compact(): string {
     return /^[[{]/.test(this.text) ? withoutSpaces(this.text) : this.text;
+  }
+
+  /** Compact, and with only the escapes that JSON requires. */
+  get asKey(): string {
+    return withFewestEscapes(this.compact);
   }
 }
 

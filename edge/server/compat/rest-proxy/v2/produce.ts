@@ -38,7 +38,10 @@ async function produce({ http, params }: RestCall) {
   const request = readRequest((await recordsBody(http, recordParts)) ?? {}, "The body");
   const sent = request.records ?? fail("unprocessable", "records must not be empty");
   const records = await http.map(sent, ({ key, value }) =>
-    newRecord({ key: key && bytesOf(key, format), value: value && bytesOf(value, format) }),
+    newRecord({
+      key: key && bytesOf(key, "key", format),
+      value: value && bytesOf(value, "value", format),
+    }),
   );
   const schemas = recordParts.flatMap((part) => wantedSchema(request, { part, format }) ?? []);
   const named = sent.map((one) => ({
@@ -65,8 +68,8 @@ async function produce({ http, params }: RestCall) {
   return reply(http, { offsets, key_schema_id: ids.key, value_schema_id: ids.value });
 }
 
-function bytesOf(data: RawJson, format: Format): Uint8Array {
-  if (format !== "binary") return encodeUtf8(data.compact);
+function bytesOf(data: RawJson, part: RecordPart, format: Format): Uint8Array {
+  if (format !== "binary") return encodeUtf8(part === "key" ? data.asKey : data.compact);
   return bytesOfBase64(data.string, "With this Content-Type a key or value");
 }
 

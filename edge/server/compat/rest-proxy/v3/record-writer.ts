@@ -144,12 +144,15 @@ export class RecordWriter {
       if (Object.keys(ofSchema).length > 0) fail("bad_request", `The type ${type} takes no schema`);
       if (data === undefined) return [null, { type }];
       if (type === "BINARY") return [bytesOfBase64(data.string, "data"), { type }];
-      const json = type === "JSON" ? data.compact : data.string;
-      return [encodeUtf8(json ?? fail("bad_request", "data must be a string")), { type }];
+      if (type === "JSON")
+        return [encodeUtf8(part === "key" ? data.asKey : data.compact), { type }];
+      return [encodeUtf8(data.string ?? fail("bad_request", "data must be a string")), { type }];
     }
     const schema = await this.#schemaOf(view, wantedSchema(part, { ...given, type }));
     const [bytes = null] = data
-      ? await encodeAll(this.#http, [{ schema, bytes: encodeUtf8(data.text) }])
+      ? await encodeAll(this.#http, [
+          { schema, bytes: encodeUtf8(part === "key" ? data.asKey : data.text) },
+        ])
       : [];
     const format = {
       type: schema.source.type === "JSON" ? "JSONSCHEMA" : schema.source.type,
