@@ -8,11 +8,13 @@ const ascii = Array.from({ length: 128 }, (_, unit) =>
   JSON.stringify(String.fromCharCode(unit)).slice(1, -1),
 );
 const hexValues = Uint8Array.from(ascii, (char) => Number.parseInt(char, 16));
+/** A longer key stays as it was sent: one of 16 MB held the thread for 160 ms. */
+const charsMax = 1_048_576;
 
 /** Well-formed JSON, with its strings as JSON.stringify() writes them. A lone surrogate stays as it was sent.
  *  One pass: a call to JSON.parse() for each string took 100 ms a MiB. */
 export function withFewestEscapes(json: string): string {
-  if (!json.includes("\\")) return json;
+  if (json.length > charsMax || !json.includes("\\")) return json;
   const units = new Uint16Array(json.length);
   let length = 0;
   for (let at = 0; at < json.length;) {
