@@ -78,6 +78,8 @@ class GroupPolling {
   readonly #call: RouteContext;
   readonly #poll: Poll;
   readonly #member: GroupMember;
+  /** Of the token that the caller has; 0: it has none. */
+  readonly #toldEpoch: number;
   readonly wait: LongPoll;
   readonly #records: string[] = [];
   #bytes = 0;
@@ -87,6 +89,7 @@ class GroupPolling {
     this.#call = call;
     this.#poll = poll;
     this.#member = member;
+    this.#toldEpoch = member.epoch;
     this.wait = new LongPoll(call, poll.waitMs ?? 0);
   }
 
@@ -184,6 +187,9 @@ class GroupPolling {
     if (retryable && this.#left > 0)
       await pause(this.#call.services.world, againMs, this.wait.signal);
     if (retryable && this.#left > 0) return null;
+    // A refusal carries no token: the caller would have to join again, and the group be rebalanced each time.
+    if (refusal.code === "not_leader_or_follower" && this.#member.epoch !== this.#toldEpoch)
+      return null;
     return { ...refusal, members: { topic: held.topic, partition: held.partition } };
   }
 }

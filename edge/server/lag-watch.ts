@@ -20,6 +20,7 @@ export class LagWatch {
   readonly #subject: TailSubject;
   /** null: it is closed. */
   #timer: Timer | null;
+  #later: Timer | null = null;
   #wasCutOff = false;
 
   constructor(services: Services, subject: TailSubject) {
@@ -28,7 +29,15 @@ export class LagWatch {
     this.#timer = services.world.setTimer(checkMs, () => void this.#check());
   }
 
+  wakeLater(): void {
+    this.#later ??= this.#services.world.setTimer(checkMs, () => {
+      this.#later = null;
+      for (const wake of this.wakes) wake();
+    });
+  }
+
   close(): void {
+    this.#later?.cancel();
     this.#timer?.cancel();
     this.#timer = null;
   }

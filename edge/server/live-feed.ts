@@ -117,6 +117,11 @@ export class LiveFeeds {
     return this.#lagWatches.get(partitionsKey(subject))?.prefersLeaders === true;
   }
 
+  /** A partition that comes back without new records wakes nobody. */
+  wakeLater(subject: TailSubject): void {
+    this.#lagWatches.get(partitionsKey(subject))?.wakeLater();
+  }
+
   keep(chunk: Chunk): void {
     this.#chunks.add(chunk);
     this.#chunkBytes += chunk.bytes.length;

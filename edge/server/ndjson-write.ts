@@ -37,7 +37,13 @@ import { isProxied, streamed } from "./streamed.ts";
 import { LineIntake } from "./ndjson-intake.ts";
 import { LineRecords, parseJsonLine, type LineBatch, type ParseLine } from "./ndjson-records.ts";
 import { objectBytes, objectsIn } from "./object-turn.ts";
-import { checkRecords, placeRecords, refuseMisfits, type Placed } from "./placement.ts";
+import {
+  checkRecords,
+  nextOnlinePartition,
+  placeRecords,
+  refuseMisfits,
+  type Placed,
+} from "./placement.ts";
 import { problemOf } from "./problem.ts";
 import { ReceiptBacklog } from "./receipt-backlog.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
@@ -314,10 +320,10 @@ class LineWriter {
 
   /** Ends before the first record that the topic cannot take; keyless records stay together. */
   #placeable(batch: LineBatch, view: TopicView): LineBatch {
-    const { services, partition } = this.#call;
+    const { partition } = this.#call;
     for (const record of batch.records) {
       if (record.key !== null || record.partition >= 0 || partition >= 0) continue;
-      if (this.#keyless < 0) this.#keyless = services.nextKeylessPartition(view.partitions);
+      if (this.#keyless < 0) this.#keyless = nextOnlinePartition(this.#call, view);
       record.partition = this.#keyless;
     }
     const fault = checkRecords(this.#call, view, batch.records)[0];

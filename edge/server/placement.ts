@@ -92,8 +92,22 @@ export function unknownPartition(topic: string, partition: number, view: TopicVi
 function keylessPartition(call: RouteContext, view: TopicView): number {
   const key = call.context.headers[headerNames.idempotencyKey];
   return key === undefined
-    ? call.services.nextKeylessPartition(view.partitions)
+    ? nextOnlinePartition(call, view)
     : partitionForKey(encodeUtf8(key), view.partitions);
+}
+
+/** A topic may have thousands of partitions, all of them offline. */
+const skippedMax = 64;
+
+/** For keyless records. An offline one only if no other is found. */
+export function nextOnlinePartition(
+  { services }: RouteContext,
+  { name, partitions }: TopicView,
+): number {
+  for (let left = Math.min(partitions - 1, skippedMax); ; left--) {
+    const partition = services.nextKeylessPartition(partitions);
+    if (left === 0 || !services.broker.records.mayBeOffline(name, partition)) return partition;
+  }
 }
 
 /** Which records the topic cannot take, by their keys, partitions and timestamps; in request order. The broker judges each

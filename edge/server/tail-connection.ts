@@ -198,7 +198,7 @@ export class TailConnection implements Subscriber, Member {
     const isByKey = this.#subject.filter?.keys !== undefined;
     const isAtEnd =
       taken === "nothing" || (isByKey && taken === "passed" && reader.unread().length === 0);
-    if (isAtEnd && this.#feed.reader === null) {
+    if (isAtEnd && this.#feed.reader === null && !reader.hasUnasked) {
       this.#feed.begin(reader);
       return this.#join(reader);
     }

@@ -3,8 +3,8 @@
 //   look()  reads, changes nothing      take()  moves on at once and gives the events: no await lies between
 //
 // Promise: every record's id is the cursor behind it; retention that has passed the position is told as `gap`, never
-// passed over. Left to others: when to read, and who gets the events (live-feed.ts for all, tail-connection.ts for one
-// that is behind).
+// passed over; an offline partition keeps its position while the others go on. Left to others: when to read, and who gets
+// the events (live-feed.ts for all, tail-connection.ts for one that is behind).
 
 import type { Caller } from "../../src/authorize.ts";
 import type {
@@ -87,8 +87,10 @@ export class TailReader {
   readonly #cursors: CursorWriter;
   /** In order of partition, as the cursor wants them. */
   readonly #places: Place[];
-  /** Places of new partitions. The broker tells of a partition's advances only once it has been read. */
+  /** Places of new and of offline partitions. The broker tells of a partition's advances only once it has been read. */
   readonly #unasked = new Set<number>();
+  /** Of the last look. A tail that has nothing else to read waits for a leader, and ends if none comes. */
+  #skipsOffline = true;
   #turn = 0;
 
   constructor(services: Services, subject: TailSubject, positions: readonly Position[]) {
@@ -105,6 +107,11 @@ export class TailReader {
 
   get id(): string {
     return this.#cursors.write(this.#places);
+  }
+
+  /** Some position may be far from the end of its log, or outside it. */
+  get hasUnasked(): boolean {
+    return this.#unasked.size > 0;
   }
 
   /** Tells the position alone, so that a reader who leaves can come back to it. */
@@ -164,6 +171,7 @@ export class TailReader {
     address: string,
     stepOptions?: StepOptions,
   ): Promise<Found> {
+    this.#skipsOffline = this.#subject.isListed ?? this.#unasked.size < this.#places.length;
     for (const i of places) this.#unasked.delete(i);
     const first = this.#turn++ % places.length;
     const indexes = [...places.slice(first), ...places.slice(0, first)];
@@ -205,6 +213,8 @@ export class TailReader {
         const before = place.offset;
         const endOffset = end === null ? Infinity : (end.#places[indexes[i]]?.offset ?? 0);
         if (part.ok) this.#write(written, place, { part, endOffset, filter });
+        else if (this.#skipsOffline && part.code === "not_leader_or_follower")
+          this.#askLater(indexes[i]);
         // It is told by the next read, which begins elsewhere.
         else if (written.records === 0) return this.#refused(place, part);
         hasMoved ||= place.offset !== before;
@@ -218,6 +228,11 @@ export class TailReader {
     return { bytes: encodeUtf8(text), records, id: this.id };
   }
 
+  #askLater(index: number): void {
+    this.#unasked.add(index);
+    this.#services.feeds.wakeLater(this.#subject);
+  }
+
   #fetch(indexes: readonly number[], consistency: "local" | "leader"): Promise<Found["fetched"]> {
     const { topic, topicId, isolation } = this.#subject;
     return this.#services.broker.records.fetch({
@@ -228,6 +243,7 @@ export class TailReader {
       isolation,
       plain: true,
       consistency,
+      skipsOffline: this.#skipsOffline,
     });
   }
 

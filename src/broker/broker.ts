@@ -423,6 +423,8 @@ export interface RecordVerbs extends FollowingVerbs {
   age(topic: string, partitions: readonly number[]): Promise<ReplicaAge>;
   /** It has no leader that this node can reach, and none is to be expected soon; no wait. */
   isOffline(topic: string, partition: number): boolean;
+  /** isOffline(), or most of its replicas are out of reach, whichever leader is remembered. For placing keyless records. */
+  mayBeOffline(topic: string, partition: number): boolean;
   /** Log start, high watermark and log end of the partitions, in order of partition (none named: of every one; those
    *  that are not there are left out); no wait. Of a partition that another node leads: what this node knows, which may
    *  lag behind. Cost: one object for each of them. */

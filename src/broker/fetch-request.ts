@@ -39,7 +39,7 @@ export interface FetchRequest {
   readonly seen?: SeenOffsets;
   /** "anywhere" when left out. */
   readonly where?: Where;
-  /** A partition that is known to be offline is refused at once. Else each waits for a leader, one after the other. */
+  /** A partition that is known to be offline is refused at once. Else only after one has waited for a leader in vain. */
   readonly skipsOffline?: boolean;
   /** Of one topic or of many, in the order in which they are filled; the first non-empty one returns a whole batch at least. */
   readonly positions: readonly FetchPosition[];

@@ -259,6 +259,8 @@ class PendingFetch {
         const isNearlyFull = read >= Math.max(largeReadBytes, left) && this.bytes >= minBytes;
         more = this.bytes < maxBytes && !isNearlyFull && position.behind;
       }
+      if (position.refusal?.code === "not_leader_or_follower" && !position.skipsOffline)
+        for (const other of this.#positions) other.skipsOffline = true;
     }
   }
 
@@ -347,6 +349,7 @@ class Position {
   asked = false;
   /** There is more to read, but no batch of it fits any more. */
   full = false;
+  skipsOffline: boolean;
   /** The replica of this region is read while it reaches this offset; null: never, unless the request says so. */
   homeEndMin: number | null = null;
   /** The end that the reader has seen before; -1: none. */
@@ -368,6 +371,7 @@ class Position {
     this.#request = request;
     this.#next = asked.offset;
     this.room = asked.maxBytes;
+    this.skipsOffline = request.skipsOffline === true;
     this.seen = request.seen?.get(asked.partition) ?? -1;
     this.compacted = topic?.view.compacted === true;
     this.log = topic?.log(asked.partition) ?? null;
@@ -388,7 +392,7 @@ class Position {
 
   #offline(consistency = this.consistency): Refusal | null {
     const log = this.log!;
-    if (this.#request.skipsOffline !== true || log.isLedHere) return null;
+    if (!this.skipsOffline || log.isLedHere) return null;
     return consistency === "local" && log.isAtHome ? null : log.finder.offline();
   }
 
@@ -532,7 +536,7 @@ class Position {
     return log.fetch({
       offset: this.#next,
       compacted: this.compacted,
-      skipsOffline: this.#request.skipsOffline,
+      skipsOffline: this.skipsOffline,
       maxBytes: Math.max(room, 1),
       consistency,
       endMin: this.homeEndMin ?? this.seen,

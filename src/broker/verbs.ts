@@ -70,6 +70,12 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     reach: (topic, seen, asked) =>
       shutdown.isOver ? stopping() : sessions.reach(topic, seen, asked),
     isOffline: (topic, partition) => offsets.isOffline(topic, partition),
+    mayBeOffline(topic, partition) {
+      const replicas = parts.topics.byName(topic)?.state.assignments[partition] ?? [];
+      let reached = 0;
+      for (const { nodeId } of replicas) if (parts.cluster.reaches(nodeId)) reached += 1;
+      return 2 * reached <= replicas.length || offsets.isOffline(topic, partition);
+    },
     age: (topic, partitions) => offsets.age(topic, partitions),
     bounds: (topic, partitions) => offsets.bounds(topic, partitions),
     currentBounds: (topic, partitions, consistency, seen) =>

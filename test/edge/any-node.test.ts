@@ -1,6 +1,7 @@
 // The door of a node that does not take the writes, in virtual time: partitions come, replicas move, the metadata is late.
 
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
 import { createDoor } from "../../edge/server/door.ts";
 // Loading these takes real time, in which virtual time would run on.
 import "../../edge/server/compat/rest-proxy/api.ts";
@@ -28,7 +29,8 @@ async function withTopic(nodes: readonly number[]) {
   const doors = new Map<object, ReturnType<typeof createDoor>>();
   const send = async (nodeId: number, path: string, init?: RequestInit) => {
     const { broker, slabs } = cluster.node(nodeId);
-    if (!doors.has(broker)) doors.set(broker, createDoor({ broker, slabs, world }));
+    const options = { instances: () => Promise.resolve(new Instances(world, broker)) };
+    if (!doors.has(broker)) doors.set(broker, createDoor({ broker, slabs, world, options }));
     return await doors.get(broker)!.fetch(new Request(`http://localhost${path}`, init));
   };
   const write = async (value: string, partition = 0) => {
@@ -287,6 +289,8 @@ describe("a node whose metadata is late", () => {
   });
 });
 
+const toProxy = (body: object) => json("POST", body, "application/vnd.kafka.v2+json");
+
 function json(method: string, body: object, type = "application/json"): RequestInit {
   return { method, headers: { "content-type": type }, body: JSON.stringify(body) };
 }
@@ -349,4 +353,120 @@ test("a poll does not wait for offline partitions that are being moved off their
   const page = (await (await cluster.until(send(1, "/v1/groups/g/poll", init))).json()) as Json;
   expect(cluster.world.monotonic() - began).toBeLessThan(3_000);
   expect(page.records.map(({ value }) => value)).toEqual(["p1"]);
+});
+
+test("a tail that is behind in an offline partition goes on beside one that is live", async () => {
+  const { cluster, grow, cursor, tail, write } = await withTopic([4]);
+  await grow([2]);
+  const headers = { "last-event-id": await cursor() };
+  const live = await tail(1);
+  await write("a");
+  cluster.node(4).crash();
+  await cluster.world.run(5_000);
+  const late = await tail(1, undefined, { headers });
+  await write("b", 1);
+  await cluster.until(cluster.node(4).start());
+  await cluster.world.run(8_000);
+  expect([live.join(), late.join()]).toEqual(["a,b", "b,a"]);
+});
+
+describe.each([
+  ["its only replica", [4], [2]],
+  ["one of two replicas", [3, 4], [2, 3]],
+])("beside partitions that have each lost %s", (_, lost, kept) => {
+  /** Partitions 0 to 2 are offline, 3 is not; each has a record behind `start`. */
+  async function withOutage() {
+    const parts = await withTopic(lost);
+    const { cluster, topics, send, write } = parts;
+    must(await cluster.until(topics.addPartitions("t", 4, { replicas: [lost, lost, kept] })));
+    const start = await parts.cursor();
+    for (const partition of [0, 1, 2, 3]) await write(`p${partition}`, partition);
+    const ask = async (path: string, init?: RequestInit) => {
+      const text = await (await cluster.until(send(1, path, init))).text();
+      return JSON.parse(text || "{}") as Json;
+    };
+    await ask("/v1/groups/g/offsets", json("PATCH", { topic: "t", to: "earliest" }));
+    cluster.node(4).crash();
+    await cluster.world.run(15_000);
+    const restore = async () => {
+      await cluster.until(cluster.node(4).start());
+      await cluster.world.run(8_000);
+    };
+    return { ...parts, start, ask, restore };
+  }
+
+  test.each(["/v1/topics/t/tail", "/v1/topics/t/tail?key=k", "/v1/tail?topic=t"])(
+    "%s goes on, and misses nothing",
+    async (path) => {
+      const { cluster, tail, write, start, restore } = await withOutage();
+      const id = path.startsWith("/v1/tail") ? `1.${start}` : start;
+      const values = await tail(1, path, { headers: { "last-event-id": id } });
+      // Each remembered leader takes a second to say that it leads no more.
+      await cluster.world.run(3_000);
+      expect(values).toEqual(["p3"]);
+      await cluster.world.run(40_000);
+      await write("q3", 3);
+      expect(values).toEqual(["p3", "q3"]);
+      await restore();
+      await write("q0");
+      expect(values.toSorted()).toEqual(["p0", "p1", "p2", "p3", "q0", "q3"]);
+    },
+  );
+
+  test("a tail of offline partitions alone says so", async () => {
+    const { cluster, tail, start } = await withOutage();
+    const path = "/v1/topics/t/tail?partition=0&partition=1";
+    const values = await tail(1, path, { headers: { "last-event-id": start } });
+    await cluster.world.run(12_000);
+    expect(values).toEqual(["not_leader_or_follower"]);
+  });
+
+  test("a page is refused after one wait for a leader", async () => {
+    const { cluster, ask, start } = await withOutage();
+    const began = cluster.world.monotonic();
+    expect((await ask(`/v1/topics/t/records?cursor=${start}`)).code).toBe("not_leader_or_follower");
+    expect(cluster.world.monotonic() - began).toBeLessThan(15_000);
+  });
+
+  test("keyless records go to the others, unless an Idempotency-Key places them", async () => {
+    const { ask } = await withOutage();
+    const init = { method: "POST", body: "x" };
+    for (let i = 0; i < 4; i++)
+      expect(await ask("/v1/topics/t/records", init)).toMatchObject({
+        receipts: [{ partition: 3 }],
+      });
+    const commit = json("POST", { records: [{ topic: "t", value: "x" }] });
+    for (let i = 0; i < 4; i++)
+      expect(await ask("/v1/transactions", commit)).toMatchObject({ receipts: [{ partition: 3 }] });
+    const fixed = await ask("/v1/topics/t/records", {
+      ...init,
+      headers: { "idempotency-key": "a" },
+    });
+    expect(fixed.code).toBe("not_leader_or_follower");
+  });
+
+  test("a new member that finds no records gets its token", async () => {
+    const { ask } = await withOutage();
+    await ask("/v1/groups/g/offsets", json("PATCH", { topic: "t", partitions: [3], to: "latest" }));
+    const first = await ask("/v1/groups/g/poll", json("POST", { topics: ["t"] }));
+    expect(first.records).toEqual([]);
+    const next = json("POST", { topics: ["t"], token: first["token"] });
+    expect((await ask("/v1/groups/g/poll", next)).code).toBe("not_leader_or_follower");
+  });
+
+  test("a REST Proxy consumer begins with the others of its assignment", async () => {
+    const { ask, restore } = await withOutage();
+    // The first read finds out that a remembered leader has lost its majority.
+    await ask("/v1/topics/t/records");
+    await ask(
+      "/compat/rest-proxy/consumers/r",
+      toProxy({ name: "c", "auto.offset.reset": "earliest" }),
+    );
+    const partitions = [0, 3].map((partition) => ({ topic: "t", partition }));
+    await ask("/compat/rest-proxy/consumers/r/instances/c/assignments", toProxy({ partitions }));
+    const poll = (): Promise<unknown> => ask("/compat/rest-proxy/consumers/r/instances/c/records");
+    expect(await poll()).toMatchObject([{ partition: 3, offset: 0 }]);
+    await restore();
+    expect(await poll()).toMatchObject([{ partition: 0, offset: 0 }]);
+  });
 });

@@ -37,7 +37,7 @@ export interface Plan extends AtomicCommit {
 export async function planOf(needs: AtomicNeeds, request: AtomicCommit): Promise<Plan | Refusal> {
   const views = refuseRequest(request) ?? (await topicsFor(needs.broker, request.records));
   if ("ok" in views) return views;
-  const placement = placementOf(needs.world, views.values());
+  const placement = placementOf(needs, views, request.records);
   const placed = partsOf(request.records, placement);
   if (placed.length > limits.commitPartitionsMax)
     return tooMany(`${limits.commitPartitionsMax} partitions, got ${placed.length}`);
@@ -97,9 +97,25 @@ export async function topicsFor(
   return views;
 }
 
-function placementOf(world: World, views: Iterable<TopicView>): Placement {
-  const counts = Array.from(views, ({ partitions }) => partitions);
-  return { time: Math.floor(world.now()), seed: murmur2(world.randomBytes(4)) >>> 1, counts };
+/** Seeds that are tried for one that places no keyless record on an offline partition. */
+const drawsMax = 64;
+
+function placementOf(
+  { world, broker }: AtomicNeeds,
+  views: ReadonlyMap<string, TopicView>,
+  records: readonly AtomicRecord[],
+): Placement {
+  const counts = Array.from(views.values(), ({ partitions }) => partitions);
+  const keyless = new Set<TopicView>();
+  for (const { topic, key, partition } of records)
+    if (key === null && partition < 0) keyless.add(views.get(topic)!);
+  for (let draws = 1; ; draws++) {
+    const seed = murmur2(world.randomBytes(4)) >>> 1;
+    const meetsOffline = keyless
+      .values()
+      .some(({ name, partitions }) => broker.records.mayBeOffline(name, seed % partitions));
+    if (!meetsOffline || draws === drawsMax) return { time: Math.floor(world.now()), seed, counts };
+  }
 }
 
 /** One batch is atomic without a transaction. An idempotency key needs one all the same: only its coordinator sees every use

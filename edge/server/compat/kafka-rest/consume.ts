@@ -201,8 +201,14 @@ class Polling {
       const detail = `Group ${http.group} has committed no offset for ${keyOf(unset[0])}, and auto.offset.reset is none`;
       throw new Fault("no_committed_offset", detail);
     }
-    const edges = await offsetsAt(http, unset, () => from);
-    return moved(held, [...stable, ...unset.map((one, i) => ({ ...one, offset: edges[i] }))]);
+    const { records } = http.services.broker;
+    const online = unset.filter(({ topic, partition }) => !records.isOffline(topic, partition));
+    if (online.length < unset.length) this.#roundMs = againMs;
+    // With nothing else to read it waits for a leader, and is told if none comes.
+    const begun = unset.length - online.length === partitions.length ? unset : online;
+    const edges = await offsetsAt(http, begun, () => from);
+    const committed = stable.filter(({ offset }) => offset >= 0);
+    return moved(held, [...committed, ...begun.map((one, i) => ({ ...one, offset: edges[i] }))]);
   }
 
   async #read({ settings }: Instance, held: readonly Held[]): Promise<RecordPage> {
