@@ -3,5 +3,9 @@
 import process from "node:process";
 import { runCli } from "./cli/cli.ts";
 import { systemTerminal } from "./cli/terminal.ts";
+import { noProxyVariables } from "./no-proxy.ts";
 
-export const runCommand = (): Promise<number> => runCli(process.argv.slice(2), systemTerminal());
+export function runCommand(): Promise<number> {
+  Object.assign(process.env, noProxyVariables(process.env));
+  return runCli(process.argv.slice(2), systemTerminal());
+}

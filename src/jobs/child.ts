@@ -6,6 +6,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import process from "node:process";
 import { Fault } from "../errors.ts";
+import { noProxyVariables } from "../no-proxy.ts";
 import { childCommand } from "../program-files.ts";
 import type { Timer, World } from "../world.ts";
 import { beatMs } from "./messages.ts";
@@ -104,15 +105,12 @@ export class Child {
 }
 
 function spawnProcess(): ChildProcess {
-  const direct = [process.env["NO_PROXY"] ?? process.env["no_proxy"] ?? [], "127.0.0.1"];
-  const noProxy = direct.flat().join();
   return spawn(...childCommand("job-process", []), {
     stdio: ["ignore", "ignore", "pipe", "ipc"],
     // Bun lets a process have 256 requests open. Long polls would take them all, and every commit would wait.
     env: {
       ...process.env,
-      NO_PROXY: noProxy,
-      no_proxy: noProxy,
+      ...noProxyVariables(process.env),
       BUN_CONFIG_MAX_HTTP_REQUESTS: "65535",
     },
   });

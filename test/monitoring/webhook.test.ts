@@ -85,7 +85,7 @@ test.each([
 
 test("a call goes through the proxy that the environment names", async () => {
   using proxy = new Receiver();
-  const line = "alerts --send-test --alert-webhook http://127.0.0.2:9/hook".split(" ");
+  const line = "alerts --send-test --alert-webhook http://alerts.invalid/hook".split(" ");
   const main = join(import.meta.dirname, "../../src/main.ts");
   const env = { HTTP_PROXY: new URL(proxy.url).origin };
   expect(await Bun.spawn([process.execPath, main, ...line], { env, stderr: "ignore" }).exited).toBe(

@@ -1,6 +1,7 @@
 // What surrounds a user's program does not get between it and its node.
 
 import { expect, spyOn, test } from "bun:test";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
@@ -37,6 +38,21 @@ test.each(trusts)(
     const main = join(import.meta.dirname, "../../src/main.ts");
     const env = { HTTP_PROXY: "http://127.0.0.1:9", RIVULET_URL: broker.url, ...trust };
     const child = Bun.spawn([process.execPath, main, "topics", "list"], { env, stderr: "ignore" });
+    expect(await child.exited).toBe(0);
+  },
+  30_000,
+);
+
+const deno = join(import.meta.dirname, "../../node_modules/.bin/deno");
+
+test.skipIf(!existsSync(deno))(
+  "HTTP_PROXY is not asked for it on Deno either",
+  async () => {
+    await using broker = await startBroker();
+    const main = join(import.meta.dirname, "../../src/main.ts");
+    const proxy = { HTTP_PROXY: "http://127.0.0.1:9", NO_PROXY: "example.com", no_proxy: "" };
+    const line = [deno, "run", "-A", "--no-lock", main, "topics", "list", "--url", broker.url];
+    const child = Bun.spawn(line, { env: { ...process.env, ...proxy }, stderr: "ignore" });
     expect(await child.exited).toBe(0);
   },
   30_000,
