@@ -1,9 +1,10 @@
 // Topics and what is known of them. Thin: one request each, the node's own words.
 
-import { headerNames } from "../contract/names.ts";
+import { clientHeaders } from "../contract/names.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { badAnswer } from "./errors.ts";
 import type { GroupLag, GroupView, LagHistory } from "./group-view.ts";
+import { refuseUnknown } from "./options.ts";
 import { queryOf } from "./query.ts";
 import type { Histogram, HistogramOptions, LiveStats, Stats, StatsOptions } from "./stats.ts";
 import { TailConnection } from "./tail-connection.ts";
@@ -157,8 +158,10 @@ export class Admin {
   }
 
   /** How far topics reach, and how much was written to them lately: the first 100 by name, or those named. */
-  stats({ topics = [], step = "second", after, signal }: StatsOptions = {}): Promise<Stats> {
-    return this.#transport.json(get("/v1/stats", signal, queryOf({ step, topic: topics, after })));
+  async stats({ topics, step, after, signal }: StatsOptions = {}): Promise<Stats> {
+    return await this.#transport.json(
+      get("/v1/stats", signal, queryOf({ step, topic: topics, after })),
+    );
   }
 
   /** How far topics reach, once a second: the first 1,000 by name, or those named. Rejects with `connection_failed` when the
@@ -227,10 +230,9 @@ export class Admin {
 
   /** Sets or clears the token that `send(..., { fence })` must show. A change that asks for an expected token is not sent
    *  again when its outcome is unknown. */
-  async setFence(
-    name: string,
-    { partition, token, expected, signal }: FenceChange & CallOptions,
-  ): Promise<void> {
+  async setFence(name: string, change: FenceChange & CallOptions): Promise<void> {
+    refuseUnknown(change, ["partition", "token", "expected", "signal"]);
+    const { partition, token, expected, signal } = change;
     const path = `${topicPath(name)}/partitions/${partition}/fence`;
     const repeatable = expected === undefined;
     if (token !== null) {
@@ -239,7 +241,7 @@ export class Admin {
     }
     const headers: Record<string, string> = repeatable
       ? {}
-      : { [headerNames.fence]: fenceToken("expected", expected) };
+      : { [clientHeaders.fence]: fenceToken("expected", expected) };
     await this.#transport.json({ method: "DELETE", path, headers, repeatable, signal });
   }
 

@@ -56,7 +56,8 @@ export async function commit(
   records: readonly Encoded[],
   { idempotencyKey, signal, ...rest }: AtomicOptions,
 ): Promise<readonly AtomicReceipt[]> {
-  if (rest.fence === undefined) idempotencyKey ??= newIdempotencyKey(transport.environment);
+  idempotencyKey ??=
+    rest.fence === undefined ? newIdempotencyKey(transport.environment) : undefined;
   const texts = records.map(({ text }) => text);
   // A JSON request may have 16 MiB, and a character takes up to three bytes.
   const isLarge = texts.length > 10_000 || texts.reduce((sum, { length }) => sum + length, 0) > 5e6;

@@ -107,12 +107,12 @@ export class Attempt {
 /** The error of a fetch that brought no answer. `action`: method and URL. */
 export function connectionFailed(cause: unknown, action: string): RivuletError {
   const facts = { code: "connection_failed", retryable: true, cause };
-  const sideEffects = wasRefused(cause) ? "none" : "unknown";
+  const sideEffects = neverConnected(cause) ? "none" : "unknown";
   return new RivuletError(`${action}: ${reasonOf(cause)}`, { ...facts, sideEffects });
 }
 
 /** With its causes: Node's own message is only "fetch failed". */
-function reasonOf(thrown: unknown): string {
+export function reasonOf(thrown: unknown): string {
   if (!(thrown instanceof Error)) return String(thrown);
   return thrown.cause ? `${thrown.message}: ${reasonOf(thrown.cause)}` : thrown.message;
 }
@@ -121,9 +121,10 @@ function reasonOf(thrown: unknown): string {
 export const isUntrusted = ({ cause }: RivuletError): boolean =>
   /(^| )(certificate|ERR_TLS_CERT_)/.test(reasonOf(cause));
 
-/** Nobody listens there, as Bun and Node tell it: nothing was sent. Browsers do not say. */
-function wasRefused(thrown: unknown): boolean {
+/** Nobody listens there, or the name has no address: nothing was sent. Bun and Node give a code, Deno only words, browsers neither. */
+export function neverConnected(thrown: unknown): boolean {
   if (!(thrown instanceof Error)) return false;
-  const { code } = thrown as { readonly code?: unknown };
-  return code === "ConnectionRefused" || code === "ECONNREFUSED" || wasRefused(thrown.cause);
+  const { code, message, cause } = thrown as Error & { readonly code?: string };
+  const signs = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$|: (tcp connect|dns) error/;
+  return signs.test(code ?? message) || neverConnected(cause);
 }

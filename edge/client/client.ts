@@ -183,7 +183,8 @@ export class Client {
     ]);
     const list = (Array.isArray(records) ? records : [records]) as readonly NewRecord[];
     const { partition, acks, signal } = options;
-    const { idempotencyKey = newIdempotencyKey(this.#transport.environment) } = options;
+    // Also for null, as `headers.get()` gives it: under the key "null" equal records would be written only once.
+    const idempotencyKey = options.idempotencyKey ?? newIdempotencyKey(this.#transport.environment);
     const headers = conditionHeaders({ ...options, idempotencyKey });
     if (list.length === 0) return [];
     const body = `{"records":[${list.map(recordText).join(",")}]}`;

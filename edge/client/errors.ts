@@ -148,8 +148,7 @@ export function errorOfProblem(problem: Problem): RivuletError {
 
 /** Whether a value of an answer can be told as a problem. */
 export function isProblem(value: unknown): value is Problem {
-  if (typeof value !== "object" || value === null) return false;
-  const { code, detail, status } = value as Partial<Problem>;
+  const { code, detail, status } = (value ?? {}) as Partial<Problem>;
   return typeof code === "string" && typeof detail === "string" && typeof status === "number";
 }
 

@@ -5,11 +5,10 @@
 // object with toJSON() says itself what it is. Costs about as much as JSON.stringify itself.
 
 import { isDate, isError } from "./built-ins.ts";
-import { RivuletError } from "./errors.ts";
 
-/** Throws RivuletError `invalid_record`. */
-export function jsonText(value: unknown): string {
-  checkValue(value, { path: [], within: [] });
+/** `fail` is told what is wrong and where, beginning with `name`. */
+export function jsonText(value: unknown, name: string, fail: Place["fail"]): string {
+  checkValue(value, { path: [name], within: [], fail });
   return JSON.stringify(value);
 }
 
@@ -18,6 +17,7 @@ interface Place {
   readonly path: (string | number)[];
   /** The objects around it. */
   readonly within: object[];
+  readonly fail: (why: string) => never;
 }
 
 function checkValue(value: unknown, place: Place): void {
@@ -82,8 +82,7 @@ function kindOf(value: object): string {
   return prototype?.constructor?.name ?? "Object";
 }
 
-function refuse(found: string, { path }: Place): never {
+function refuse(found: string, { path, fail }: Place): never {
   const at = path.map((name) => (typeof name === "number" ? `[${name}]` : `.${name}`)).join("");
-  const message = `Cannot write the record: value${at} must be JSON, got ${found}`;
-  throw new RivuletError(message, { code: "invalid_record" });
+  return fail(`${at.slice(1)} must be JSON, got ${found}`);
 }

@@ -35,7 +35,7 @@ const members = new Set(["key", "value", "headers", "timestamp", "partition", "s
 
 /** The record's JSON text. Throws RivuletError `invalid_record` for what has no place in it. */
 export function recordText(record: NewRecord): string {
-  if (typeof record !== "object") refuse("it must be { value: ... }");
+  if (!record || typeof record !== "object") refuse("it must be { value: ... }");
   const { key, headers, timestamp, partition, schema } = record;
   // A mistyped `key` would cost the order, and nobody would notice.
   const unknown = Object.keys(record).find((name) =>
@@ -46,7 +46,7 @@ export function recordText(record: NewRecord): string {
   }
   const fields = [valueField(record.value)];
   if (key !== undefined && key !== null) fields.push(keyField(key));
-  if (headers !== undefined) fields.push(`"headers":${JSON.stringify(headerList(headers))}`);
+  if (headers) fields.push(`"headers":${JSON.stringify(headerList(headers))}`);
   // -1: it was read, and had none.
   if (timestamp !== undefined && timestamp !== -1) fields.push(timestampField(timestamp));
   if (partition !== undefined) fields.push(`"partition":${numberText("partition", partition)}`);
@@ -58,7 +58,7 @@ function valueField(value: unknown): string {
   if (typeof value === "string" || value === null) return `"value":${JSON.stringify(value)}`;
   const bytes = bytesOf(value);
   if (bytes !== null) return `"valueBase64":"${toBase64(bytes)}"`;
-  return `"valueJson":${jsonText(value)}`;
+  return `"valueJson":${jsonText(value, "value", refuse)}`;
 }
 
 function keyField(key: string | Bytes): string {
@@ -69,9 +69,14 @@ function keyField(key: string | Bytes): string {
 }
 
 function headerList(headers: NonNullable<NewRecord["headers"]>): unknown[] {
+  const wanted = "its headers must be { name: value } or [[name, value]]";
+  if (typeof headers !== "object") refuse(wanted);
   const pairs: Iterable<readonly [string, HeaderValue]> =
     Symbol.iterator in headers ? headers : Object.entries(headers);
-  return Array.from(pairs, ([name, value]) => {
+  return Array.from(pairs, (pair) => {
+    // Of a string, the first two characters would be taken.
+    if (!Array.isArray(pair) || pair.length !== 2) refuse(wanted);
+    const [name, value] = pair;
     const bytes = bytesOf(value);
     if (bytes !== null) return [name, { base64: toBase64(bytes) }];
     if (typeof value === "string" || value === null) return [name, value];
@@ -97,6 +102,5 @@ function refuse(why: string): never {
 
 /** A key's bytes, which decide its partition; null: no key. */
 export function keyBytes({ key }: NewRecord): Uint8Array | null {
-  if (key === undefined || key === null) return null;
   return typeof key === "string" ? new TextEncoder().encode(key) : bytesOf(key);
 }

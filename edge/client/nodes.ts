@@ -6,7 +6,7 @@
 // requests set them off, so an idle client is silent. In a cluster without regions the order of the URLs counts instead of
 // distance. Promise: all of it is only a guess, for any node takes any request.
 
-import { headerNames } from "../contract/names.ts";
+import { clientHeaders } from "../contract/names.ts";
 import type { Environment, Fetch } from "./environment.ts";
 
 const health = { ready: 0, notReady: 2, silent: 4 } as const;
@@ -85,10 +85,10 @@ export class Nodes {
   /** The head of an answer has come. */
   heard(node: Node, { path, sentAt }: { path: string; sentAt: number }, answer: Response): void {
     const { headers, ok } = answer;
-    const [leader, tookMs] = [headers.get(headerNames.leader), headers.get(headerNames.tookMs)];
+    const [leader, tookMs] = [headers.get(clientHeaders.leader), headers.get(clientHeaders.tookMs)];
     node.heardAt = this.#environment.monotonic();
-    node.id = headers.get(headerNames.node);
-    node.region = headers.get(headerNames.region)?.split("/")[0] ?? node.region;
+    node.id = headers.get(clientHeaders.node);
+    node.region = headers.get(clientHeaders.region)?.split("/")[0] ?? node.region;
     if (ok && !node.health) node.restMs = 0;
     if (ok && leader !== null) this.#leaders.set(placeOf(path), leader);
     if (tookMs === null || node.region === undefined) return;

@@ -8,8 +8,13 @@ export function refuseOption(why: string, found?: unknown): never {
 }
 
 /** Ignored, a misplaced `key` would cost the order, and a misplaced `cursor` records. */
-export function refuseUnknown<T extends object>(options: T, known: readonly (keyof T)[]): void {
+export function refuseUnknown<T extends object>(
+  options: T,
+  known: readonly (keyof T)[],
+  refuse = refuseOption,
+): void {
+  if (typeof options !== "object") refuse(`The options must be an object, got ${typeof options}`);
   for (const name of Object.keys(options) as (keyof T & string)[])
     if (options[name] !== undefined && !known.includes(name))
-      refuseOption(`There is no option "${name}" among { ${known.join(", ")} }`);
+      refuse(`There is no option "${name}" among { ${known.join(", ")} }`);
 }

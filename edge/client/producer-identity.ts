@@ -4,7 +4,7 @@
 // Promise: a sequence is given to one batch only. After a batch that failed nobody knows what the node expects next, so
 // the next batch goes under a new id, which begins at 0.
 
-import { headerNames } from "../contract/names.ts";
+import { clientHeaders } from "../contract/names.ts";
 import { badAnswer } from "./errors.ts";
 import type { Transport } from "./transport.ts";
 
@@ -37,9 +37,9 @@ export class ProducerIdentity {
     const sequence = this.#next.get(partition) ?? 0;
     this.#next.set(partition, (sequence + count) % sequenceCount);
     return {
-      [headerNames.producerId]: String(this.#id),
-      [headerNames.producerEpoch]: String(this.#epoch),
-      [headerNames.producerSequence]: String(sequence),
+      [clientHeaders.producerId]: String(this.#id),
+      [clientHeaders.producerEpoch]: String(this.#epoch),
+      [clientHeaders.producerSequence]: String(sequence),
     };
   }
 }

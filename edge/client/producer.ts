@@ -6,7 +6,7 @@
 // what waits here is bounded. A lane is: by default a topic's records without a partition, and each partition that is
 // named; with {idempotence: "producer"} each partition. A failure that nobody awaited is told by the next flush().
 
-import { headerNames } from "../contract/names.ts";
+import { clientHeaders } from "../contract/names.ts";
 import { gzipped } from "./compression.ts";
 import { RivuletError, type Receipt } from "./errors.ts";
 import { BatchQueue, type Batch, type Waiting } from "./batch-queue.ts";
@@ -204,7 +204,7 @@ export class Producer implements AsyncDisposable {
       const identity =
         idempotence === "producer"
           ? (await this.#identify()).headers(to.name, count)
-          : { [headerNames.idempotencyKey]: newIdempotencyKey(this.#transport.environment) };
+          : { [clientHeaders.idempotencyKey]: newIdempotencyKey(this.#transport.environment) };
       const headers = coded === null ? identity : { ...identity, "content-encoding": "gzip" };
       const ask = writeAsk({ topic, partition, body, headers, acks, signal });
       return placesOf(await this.#transport.request(ask), count);

@@ -9,6 +9,7 @@ import type { Client } from "./client.ts";
 import { defaultEnvironment as environment, pause } from "./environment.ts";
 import type { RivuletError } from "./errors.ts";
 import { HeldLeases, LeasedRecord, type LeasedRecordJson } from "./held-leases.ts";
+import { refuseUnknown } from "./options.ts";
 import { decoding } from "./reading.ts";
 
 export type { LeasedRecord };
@@ -50,6 +51,22 @@ export interface Worked {
   readonly lost: number;
 }
 
+const leaseOptions: readonly (keyof LeaseOptions)[] = [
+  "group",
+  "topics",
+  "concurrency",
+  "maxRecords",
+  "leaseMs",
+  "workMsMax",
+  "keyOrder",
+  "from",
+  "schema",
+  "fields",
+  "retryDelayMs",
+  "onError",
+  "signal",
+];
+
 /** Of one request. */
 const recordsMax = 2_000;
 const pollMs = 20_000;
@@ -69,6 +86,7 @@ export async function lease(
     idleMs = Infinity,
     signal,
   } = options;
+  refuseUnknown(options, [...leaseOptions, "idleMs"], refuse);
   const worker = new Worker(client, options, handler);
   let activeAt = environment.monotonic();
   const idleIn = (): number => activeAt + idleMs - environment.monotonic();
@@ -104,6 +122,7 @@ export async function leaseOnce(
     maxRecords = Math.min(Math.max(10, concurrency), recordsMax),
     waitMs = 0,
   } = options;
+  refuseUnknown(options, [...leaseOptions, "waitMs"], refuse);
   const worker = new Worker(client, options, handler);
   await worker.lease(maxRecords, waitMs);
   await worker.finish();
@@ -121,12 +140,12 @@ class Worker {
 
   constructor(client: Client, options: LeaseOptions, handler: LeaseHandler) {
     const { concurrency = 1, group, workMsMax = 300_000 } = options;
-    if (typeof group !== "string") throw new TypeError(`group must be a name, got ${typeof group}`);
+    if (typeof group !== "string") refuse(`group must be a name, got ${typeof group}`);
     // Every record would fail, and be given up in the end.
     if (typeof handler !== "function")
-      throw new TypeError(`The handler must be a function, got ${typeof handler}`);
+      refuse(`The handler must be a function, got ${typeof handler}`);
     if (!Number.isInteger(concurrency) || concurrency < 1)
-      throw new TypeError(`concurrency must be a whole number from 1, got ${concurrency}`);
+      refuse(`concurrency must be a whole number from 1, got ${concurrency}`);
     this.#options = options;
     this.#handler = handler;
     const onError = (error: unknown): void => this.#tell(error, null);
@@ -241,6 +260,11 @@ class Worker {
     const telling = new Promise((resolve) => resolve(this.#options.onError!(fault, record)));
     telling.catch((thrown: unknown) => console.error(thrown, fault));
   }
+}
+
+/** Not a RivuletError: this module is bundled apart, so its class would not be the client's. */
+function refuse(why: string): never {
+  throw new TypeError(why);
 }
 
 const backOffMs = ({ deliveryCount }: LeasedRecord): number =>

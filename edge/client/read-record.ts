@@ -57,10 +57,8 @@ export class ReadRecord {
     const { value, valueBase64, valueError } = this.#json;
     if (valueError) throw new TypeError(valueError);
     if (typeof value === "string") return value;
-    if (typeof valueBase64 !== "string") return null;
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(
-      fromBase64(valueBase64),
-    );
+    const bytes = bytesOf(valueBase64);
+    return bytes && new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
   }
 
   /** The value parsed; null also for a tombstone. Throws SyntaxError when it is no JSON. `T` is the caller's word. */

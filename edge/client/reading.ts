@@ -1,6 +1,6 @@
 // Reading a page: where it starts, and what comes back.
 
-import { consistencyPattern, headerNames } from "../contract/names.ts";
+import { consistencyPattern, clientHeaders } from "../contract/names.ts";
 import { isDate } from "./built-ins.ts";
 import { badAnswer } from "./errors.ts";
 import { refuseOption, refuseUnknown } from "./options.ts";
@@ -91,7 +91,6 @@ export function startQuery(from: Place, options: Omit<ReadOptions, "from">): URL
   const start = typeof from !== "object" || isDate(from) ? { from } : from;
   if (!Object.values(start).some((value) => value !== undefined && value !== null))
     refuseOption("from is empty", from);
-  if (partitions?.length === 0) refuseOption("partitions is an empty list; leave it out for all");
   return queryOf({
     ...start,
     partition: partitions,
@@ -130,7 +129,7 @@ export function readAsk(
   if (waitMs > 0) query.set("waitMs", String(waitMs));
   return {
     ...get(`${topicPath(topic)}/records`, signal, query),
-    headers: consistency ? { [headerNames.consistency]: consistency } : {},
+    headers: consistency ? { [clientHeaders.consistency]: consistency } : {},
     hedgeable: !waitMs,
     waitMs,
   };
@@ -143,7 +142,7 @@ export function pageOf({ status, json, headers }: Answer): Page {
     throw badAnswer(status, "records");
   }
   const records = page.records.map((record) => new ReadRecord(record));
-  const age = headers.get(headerNames.ageMs);
+  const age = headers.get(clientHeaders.ageMs);
   return {
     ...page,
     records,

@@ -4,7 +4,7 @@
 // browsers, which hide a redirect's target, the first node is asked to carry the request. Outside browsers a
 // proxy's 301, 302 or 303 fails a change: fetch would make a POST a GET, whose answer looks like success.
 
-import { headerNames } from "../contract/names.ts";
+import { clientHeaders } from "../contract/names.ts";
 import type { Fetch } from "./environment.ts";
 import { badAnswer } from "./errors.ts";
 
@@ -13,7 +13,7 @@ export async function fetchAtLeader(
   url: string,
   init: Omit<RequestInit, "headers"> & { readonly headers: Record<string, string> },
 ): Promise<Response> {
-  const name = Object.keys(init.headers).find((one) => one.toLowerCase() === headerNames.forward);
+  const name = Object.keys(init.headers).find((one) => one.toLowerCase() === clientHeaders.forward);
   if (name === undefined && init.method === "GET") return await fetch(url, init);
   const first = await fetch(url, { ...init, redirect: "manual" });
   const { status, type } = first;
@@ -24,7 +24,7 @@ export async function fetchAtLeader(
     throw badAnswer(status, `a result: moved to ${location}`, "unknown");
   if (name === undefined) return await fetch(url, init);
   const scheme = url.startsWith("https:") ? /^https:/ : /^https?:/;
-  const isSafe = first.headers.has(headerNames.leader) && scheme.test(location);
+  const isSafe = first.headers.has(clientHeaders.leader) && scheme.test(location);
   const headers = { ...init.headers, [name]: "true" };
   return await fetch(isSafe ? location : url, { ...init, headers, redirect: "manual" });
 }

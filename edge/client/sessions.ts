@@ -3,7 +3,7 @@
 // Promise: each answer's Rivulet-Session is merged with what other answers told meanwhile, and goes with the next request
 // about the topic. One that a node can never fulfil is told to the caller once, as session_ahead_of_log, and forgotten.
 
-import { headerNames } from "../contract/names.ts";
+import { clientHeaders } from "../contract/names.ts";
 import { mergeSessions, parseSession, sessionText, type Session } from "../contract/session.ts";
 
 export class Sessions {
@@ -13,7 +13,7 @@ export class Sessions {
   /** The header of a request. */
   headers(path: string): Readonly<Record<string, string>> {
     const session = this.#byTopic.get(topicOf(path));
-    return session === undefined ? {} : { [headerNames.session]: sessionText(session) };
+    return session === undefined ? {} : { [clientHeaders.session]: sessionText(session) };
   }
 
   heard(
@@ -22,7 +22,9 @@ export class Sessions {
   ): void {
     // A new topic is named by its answer.
     const topic = topicOf(answer.headers.get("location") ?? ask.path);
-    for (const [at, text] of (answer.headers.get(headerNames.session) ?? "").split(",").entries()) {
+    for (const [at, text] of (answer.headers.get(clientHeaders.session) ?? "")
+      .split(",")
+      .entries()) {
       const name = ask.topics?.[at] ?? topic;
       // Older nodes answer with something else.
       if (name !== "" && /^[\da-f-]{36}/.test(text))

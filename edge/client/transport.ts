@@ -8,12 +8,13 @@
 // may have had an effect; an answer has at least what this client has seen before, whichever node gives it. Left to
 // others: what is asked.
 
-import { headerNames } from "../contract/names.ts";
+import { clientHeaders } from "../contract/names.ts";
 import { Attempt, connectionFailed, isUntrusted, LinkedSignal } from "./attempt.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { pause, type Environment } from "./environment.ts";
 import { afterUnknown, badAnswer, errorOfAnswer, RivuletError } from "./errors.ts";
 import { hedged } from "./hedging.ts";
+import { jsonText } from "./json-text.ts";
 import { Nodes, type Node } from "./nodes.ts";
 import { refuseOption } from "./options.ts";
 import { Sessions } from "./sessions.ts";
@@ -105,7 +106,7 @@ export class Transport {
       for (let before = 0; ; before++) {
         try {
           const answer = await this.#hedged(ask, patience);
-          const expired = Number(answer.headers.get(headerNames.recordsExpired));
+          const expired = Number(answer.headers.get(clientHeaders.recordsExpired));
           if (expired > 0) this.#tellExpired(expired, ask);
           return answer;
         } catch (thrown) {
@@ -126,8 +127,9 @@ export class Transport {
   /** As request(), with JSON both ways. `T` is the caller's word. */
   async json<T>(ask: Ask, body?: object): Promise<T> {
     const headers = { "content-type": "application/json" };
-    return (await this.request(body ? { ...ask, headers, body: JSON.stringify(body) } : ask))
-      .json as T;
+    // JSON.stringify would turn a config of Infinity into null, which resets it, and a Map of configs into none.
+    const text = body && jsonText(body, "options", refuseOption);
+    return (await this.request(text ? { ...ask, headers, body: text } : ask)).json as T;
   }
 
   /** Never throws: the records are written, and a caller who heard otherwise would send them again. */
@@ -253,7 +255,7 @@ export class Transport {
   async #discover(at: Node): Promise<void> {
     this.#discoverAt = this.environment.monotonic() + discoverEveryMs;
     // Else the node would ask leaders in every region.
-    const ask = { ...get("/v1/cluster"), headers: { [headerNames.consistency]: "local" } };
+    const ask = { ...get("/v1/cluster"), headers: { [clientHeaders.consistency]: "local" } };
     const { nodes } = (await this.#whole(ask, at, this.#begin(ask, at))).json as ClusterView;
     const scheme = new URL(at.url).protocol;
     const told = nodes.flatMap(({ http }) => (http?.startsWith(scheme) ? http : []));
@@ -358,6 +360,6 @@ function parsed(text: string): unknown {
 
 /** A name as one segment of a path. A variable that is not set must not make a topic "undefined". */
 export const segment = (name: string): string =>
-  encodeURIComponent(name ?? refuseOption(`The name must be text, got ${String(name)}`));
+  encodeURIComponent(typeof name === "string" ? name : refuseOption("The name must be text", name));
 
 export const topicPath = (name: string): string => `/v1/topics/${segment(name)}`;

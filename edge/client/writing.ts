@@ -1,6 +1,6 @@
 // One write request: its body, its headers, and what became of each record.
 
-import { headerNames } from "../contract/names.ts";
+import { clientHeaders } from "../contract/names.ts";
 import type { Environment } from "./environment.ts";
 import { badAnswer, errorOfProblem, isProblem, RivuletError, type Receipt } from "./errors.ts";
 import { refuseOption } from "./options.ts";
@@ -37,7 +37,7 @@ export function writeAsk(parts: WriteParts): Ask {
     signal,
     judge: judgeWrite,
     query: queryOf({ acks }),
-    hedgeable: headerNames.idempotencyKey in headers,
+    hedgeable: clientHeaders.idempotencyKey in headers,
   };
 }
 
@@ -54,7 +54,7 @@ export function conditionHeaders(options: Conditions): Record<string, string> {
   if (!/^[!-~]{1,255}$/.test(idempotencyKey)) {
     refuseOption("idempotencyKey must be 1 to 255 visible ASCII characters", idempotencyKey);
   }
-  const headers: Record<string, string> = { [headerNames.idempotencyKey]: idempotencyKey };
+  const headers: Record<string, string> = { [clientHeaders.idempotencyKey]: idempotencyKey };
   const wants = (name: string): void => {
     if (partition === undefined) refuseOption(`${name} is of one partition: name it as well`);
   };
@@ -63,11 +63,11 @@ export function conditionHeaders(options: Conditions): Record<string, string> {
     if (!(Number.isSafeInteger(expectedOffset) && expectedOffset >= 0)) {
       refuseOption("expectedOffset must be an offset, 0 or above", expectedOffset);
     }
-    headers[headerNames.expectedOffset] = String(expectedOffset);
+    headers[clientHeaders.expectedOffset] = String(expectedOffset);
   }
   if (fence !== undefined) {
     wants("fence");
-    headers[headerNames.fence] = fenceToken("fence", fence);
+    headers[clientHeaders.fence] = fenceToken("fence", fence);
   }
   return headers;
 }

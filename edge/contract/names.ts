@@ -1,38 +1,44 @@
 // Names that travel: header fields, media types and the door's prefix, one spelling for server, client and documents.
 
-/** Header fields in lower case, as every runtime shows them. */
-export const headerNames = {
-  contentType: "content-type",
+/** The header fields that the client uses. They stand apart so that its bundle holds no others. */
+export const clientHeaders = {
   idempotencyKey: "idempotency-key",
+  expectedOffset: "rivulet-expected-offset",
+  fence: "rivulet-fence",
+  producerId: "rivulet-producer-id",
+  producerEpoch: "rivulet-producer-epoch",
+  producerSequence: "rivulet-producer-sequence",
+  consistency: "rivulet-consistency",
+  session: "rivulet-session",
+  forward: "rivulet-forward",
+  node: "rivulet-node",
+  region: "rivulet-region",
+  ageMs: "rivulet-age-ms",
+  tookMs: "rivulet-took-ms",
+  leader: "rivulet-leader",
+  recordsExpired: "rivulet-records-expired",
+} as const;
+
+const otherHeaders = {
+  contentType: "content-type",
   idempotencyReplayed: "idempotency-replayed",
   idempotencyExpires: "idempotency-expires",
   reached: "rivulet-reached",
   lastEventId: "last-event-id",
   traceparent: "traceparent",
   trace: "rivulet-trace",
-  expectedOffset: "rivulet-expected-offset",
-  fence: "rivulet-fence",
-  producerId: "rivulet-producer-id",
-  producerEpoch: "rivulet-producer-epoch",
-  producerSequence: "rivulet-producer-sequence",
   recordHeaders: "rivulet-headers",
   requestId: "rivulet-request-id",
-  consistency: "rivulet-consistency",
-  session: "rivulet-session",
-  forward: "rivulet-forward",
   version: "rivulet-version",
-  node: "rivulet-node",
-  region: "rivulet-region",
-  ageMs: "rivulet-age-ms",
-  tookMs: "rivulet-took-ms",
   term: "rivulet-term",
-  leader: "rivulet-leader",
   topicCreated: "rivulet-topic-created",
-  recordsExpired: "rivulet-records-expired",
   nextOffset: "rivulet-next-offset",
   highWatermark: "rivulet-high-watermark",
   logStartOffset: "rivulet-log-start-offset",
 } as const;
+
+/** Header fields in lower case, as every runtime shows them. A bundler would keep a spread even where it is unused. */
+export const headerNames = /* @__PURE__ */ Object.assign({}, clientHeaders, otherHeaders);
 
 /** The values of Rivulet-Consistency. */
 export const consistencyPattern = /^(local|leader|linearizable|bounded=[1-9][0-9]{0,5}[smh])$/;

@@ -3,6 +3,7 @@
 // Promise: a refusal or an unreachable node becomes a Failure in words that name what to do; an answer's JSON is
 // checked only as far as the commands use it.
 
+import { neverConnected, reasonOf } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
 import { Fault } from "../errors.ts";
 import type { Options } from "../options/table.ts";
@@ -125,8 +126,7 @@ const hints = {
 
 function hintFor(base: string, cause: unknown): string {
   const { code } = Object(cause) as { readonly code?: unknown };
-  const isRefused = code === "ECONNREFUSED" || code === "ConnectionRefused";
-  if (base.startsWith("https:")) return isRefused ? hints.isDown : hints.noTrust;
+  if (base.startsWith("https:")) return neverConnected(cause) ? hints.isDown : hints.noTrust;
   return code === "ECONNRESET" ? `${hints.noTls}. ${hints.isDown}` : hints.noNode;
 }
 
@@ -134,9 +134,8 @@ export function unreachable(base: string, fault: unknown): Unreachable {
   let cause = fault instanceof RivuletError ? (fault.cause ?? fault) : fault;
   // The authority of a fingerprint is asked for first, and that has said "No answer" already.
   if (cause instanceof Fault && cause.code === "node_unreachable") cause = cause.cause ?? cause;
-  const message = cause instanceof Error ? cause.message : String(cause);
   // Bun adds advice for whoever wrote the fetch() call.
-  const [why] = message.split(". For more information");
+  const [why] = reasonOf(cause).split(". For more information");
   const hint = hintFor(base, cause);
   return new Unreachable(`No answer from ${base} (${why}).\n${hint}`, { cause: fault });
 }

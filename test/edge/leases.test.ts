@@ -31,7 +31,8 @@ async function queueOf(...values: string[]) {
       "errors.deadletterqueue.topic.name": `${group}.dead`,
       "share.delivery.count.limit": 2,
     });
-  return { group, topics: [group], post, take, keepDead };
+  const names = { group, topics: [group] };
+  return { ...names, names, post, take, keepDead };
 }
 
 const run = (line: string, input = "") => runLine(`${line} --url ${broker.url}`, { input });
@@ -87,7 +88,7 @@ test("lease() keeps its records for longer than a lease lasts, and finishes them
   const queue = await queueOf("a", "b", "c");
   const [stop, gate] = [new AbortController(), Promise.withResolvers<void>()];
   let begun = 0;
-  const options = { ...queue, concurrency: 2, leaseMs: 900, signal: stop.signal };
+  const options = { ...queue.names, concurrency: 2, leaseMs: 900, signal: stop.signal };
   const working = lease(client, options, () => ((begun += 1), gate.promise));
   await until(() => begun === 2, "two handlers");
   expect(await queue.take()).toMatchObject([{ value: "c" }]);
@@ -102,7 +103,7 @@ test("lease() hands back what throws, gives up what is rejected, and lets go of 
   await queue.keepDead();
   const errors: unknown[] = [];
   const options = {
-    ...queue,
+    ...queue.names,
     concurrency: 3,
     leaseMs: 600,
     workMsMax: 1,
@@ -129,7 +130,7 @@ test.each(["onError", "retryDelayMs"])("a worker outlasts its %s that throws", a
   const fail = (): never => {
     throw mishap;
   };
-  const options = { ...(await queueOf("no JSON", "1")), [hook]: fail };
+  const options = { ...(await queueOf("no JSON", "1")).names, [hook]: fail };
   const worked = await leaseOnce(client, options, (record) => JSON.parse(record.text()!));
   expect(worked).toEqual({ acknowledged: 1, failed: 1, lost: 0 });
   expect(logged.mock.calls.flat()).toEqual([mishap, expect.any(SyntaxError)]);
@@ -145,14 +146,14 @@ test("lease() with a short idleMs does not ask without a pause while a handler w
     if (request.path.endsWith("/lease") && waits.push(request.waitMs!) === 2) gate.resolve();
     return asking(request);
   };
-  await lease(counting, { ...queue, concurrency: 2, idleMs: 0 }, () => gate.promise);
+  await lease(counting, { ...queue.names, concurrency: 2, idleMs: 0 }, () => gate.promise);
   expect(waits[1]).toBeGreaterThan(0);
 });
 
 test("leaseOnce() has settled all of its records when it resolves", async () => {
   const queue = await queueOf("a", "b", "c");
   const seen: unknown[] = [];
-  const worked = await leaseOnce(client, { ...queue, maxRecords: 2 }, (record) =>
+  const worked = await leaseOnce(client, { ...queue.names, maxRecords: 2 }, (record) =>
     seen.push(record.text()),
   );
   expect([seen, worked.acknowledged, await broker.lagOf(queue.group)]).toEqual([["a", "b"], 2, 1]);
@@ -203,6 +204,20 @@ test("leaseOnce() takes no record without a group or a handler, and lease() tell
   const waiting = { group, topics: ["mistyped"], signal: stop.signal, idleMs: 5_000 };
   await lease(client, { ...waiting, onError: (error) => stop.abort(error) }, () => 0);
   expect(stop.signal.reason).toMatchObject({ code: "unknown_topic_or_partition" });
+});
+
+test("lease() and leaseOnce() take no record with an option that they do not know", async () => {
+  const { group, topics, take } = await queueOf("a");
+  const rows = [
+    [lease, "keyOrdered", { idleMs: 0 }],
+    [lease, "waitMs", { idleMs: 0 }],
+    [leaseOnce, "idleMs", {}],
+  ] as const;
+  for (const [work, name, known] of rows) {
+    const thrown = await refused(work(client, { group, topics, ...known, [name]: 1 }, () => 0));
+    expect(String(thrown)).toContain(`TypeError: There is no option "${name}"`);
+  }
+  expect(await take()).toMatchObject([{ deliveryCount: 1 }]);
 });
 
 test("large records come whole to many groups at once, and compressed where that is asked for", async () => {

@@ -3,7 +3,7 @@
 import { expect, test } from "bun:test";
 import { connect, type Client } from "../../../edge/client/client.ts";
 import { defaultEnvironment } from "../../../edge/client/environment.ts";
-import { scripted } from "./scripted-node.ts";
+import { receipts, scripted } from "./scripted-node.ts";
 
 const record = { value: "x" };
 const unset = undefined as never;
@@ -24,6 +24,18 @@ const rows: [string, (client: Client) => unknown][] = [
   ["from is empty", (client) => client.consume("t", { from: { offset: unset } }).next()],
   ["from is empty", (client) => client.read("t", { from: { cursor: unset } })],
   ["from is empty", (client) => client.read("t", { from: Promise.resolve("latest") as never })],
+  ["partitions is an empty", (client) => client.consume("t", { partitions: [] }).open()],
+  [
+    "partitions is an empty",
+    (client) => client.consume("t", { partitions: [], from: { cursor: "256~a~b" } }).next(),
+  ],
+  ["topics is an empty", (client) => client.admin.stats({ topics: [] })],
+  ["topics is an empty", (client) => client.admin.followStats({ topics: [] }).next()],
+  ['no option "expect"', ({ admin }) => admin.setFence("t", { token: "a", expect: "b" } as never)],
+  ["got Infinity", ({ admin }) => admin.alterConfigs("t", { "retention.ms": Infinity })],
+  ["got Map", ({ admin }) => admin.createTopic("t", { configs: new Map([["a", 1]]) as never })],
+  ["must be an object", (client) => client.consume("t", (() => 0) as never)],
+  ["name must be text", (client) => client.consume(["a", "b"] as never).open()],
   ["name must be text", (client) => client.send(unset, record)],
   ["name must be text", (client) => client.producer().send(unset, record)],
   ["name must be text", (client) => client.group(unset).consume("t")],
@@ -34,6 +46,20 @@ test.each(rows)("is refused before anything is asked (%#): %s", async (words, ca
   const thrown = await Promise.try(call, client).catch((error: unknown) => error);
   expect(thrown).toMatchObject({ code: "invalid_option", message: expect.stringContaining(words) });
   expect(asked).toEqual([]);
+});
+
+test("an idempotencyKey of null is no key that writes share", async () => {
+  const { client, asked } = scripted([receipts(0), receipts(1), receipts(2)]);
+  const options = { idempotencyKey: null as never };
+  await client.send("t", record, options);
+  await client.send("t", record, options);
+  await client.atomically([{ topic: "t", ...record }], {
+    ...options,
+    fence: { id: "f", epoch: 0 },
+  });
+  const [first, second, fenced] = asked.map(({ headers }) => headers["idempotency-key"]);
+  expect(first).not.toBe(second);
+  expect(fenced).toBeUndefined();
 });
 
 test("a time limit of Infinity does not expire at once", async () => {

@@ -108,6 +108,14 @@ test("headers may be any pairs", () => {
     expect(recordText({ value: "x", headers: headers as Headers })).toBe(text);
 });
 
+test("headers that are not pairs are refused, and null stands for none", () => {
+  const lists = [["a:b"], ["id", "42"], [["a", "1", "2"]], [{ key: "a", value: "1" }], [null]];
+  for (const headers of [...lists, "a:b", 5])
+    expect(wrong({ value: "x", headers })).toContain("its headers must be");
+  expect(recordText({ value: "x", headers: null as never })).toBe('{"value":"x"}');
+  expect(wrong(null)).toContain("it must be { value: ... }");
+});
+
 test("a wrong option is refused under its own name, before anything is asked", async () => {
   const { client, asked } = scripted([]);
   const rows = [

@@ -306,3 +306,17 @@ test("a long body that timed out gets twice the time: a slow uplink gets it thro
   await client.send("t", { value: "x".repeat(100_000) });
   expect(allowed).toEqual([expect.stringContaining("30000"), expect.stringContaining("60000")]);
 });
+
+const ofDeno = (why: string) => new Error(`error sending request for url (http://one/): ${why}`);
+
+test.each([
+  [2, ofDeno("client error (Connect): tcp connect error: Connection refused (os error 111)")],
+  [2, ofDeno("client error (Connect): dns error: failed to lookup address information")],
+  [2, Object.assign(new Error("getaddrinfo"), { code: "ENOTFOUND" })],
+  [1, ofDeno("client error (SendRequest): connection error: Connection reset by peer")],
+])("a change is sent again only if it cannot have arrived (%#)", async (count, cause) => {
+  const fail = () => Promise.reject(new TypeError("fetch failed", { cause }));
+  const { client, asked } = scripted([fail, Response.json({})]);
+  await client.admin.createTopic("t").catch(() => undefined);
+  expect(asked).toHaveLength(count);
+});
