@@ -110,3 +110,19 @@ test("a lease of many partitions does not wait out a silent coordinator once for
   await queue.send(["a"]);
   expect(await queue.values()).toEqual(["a"]);
 });
+
+test("an offline partition holds up neither the acknowledgements nor the leases of others", async () => {
+  const queue = await Queue.of({ nodes: 3 });
+  const { cluster } = queue;
+  must(await cluster.until(queue.broker.topics.create({ name: "u", replicas: [[1], [2]] })));
+  for (const partition of [0, 1])
+    must(await cluster.until(cluster.append(3, "u", ["a"], { partition })));
+  const leased = await queue.lease({ topics: ["u"], leaseMs: 7_000 });
+  cluster.node(1).crash();
+  await queue.pass(4_000);
+  const began = cluster.world.monotonic();
+  expect(await queue.values({ topics: ["u"] })).toEqual([]);
+  expect(cluster.world.monotonic() - began).toBeLessThan(500);
+  const inOrder = leased.toSorted((a, b) => a.partition - b.partition);
+  expect(await queue.settle(inOrder, { type: "ack" })).toEqual(["not_leader_or_follower", "ok"]);
+});

@@ -213,7 +213,7 @@ export class Acquiring {
   }
 
   async #elect(source: Source): Promise<void> {
-    const found = await source.log.finder.find(electionMs);
+    const found = await source.log.finder.find(electionMs, { skipsOffline: true });
     if (typeof found !== "number") this.#refused(source, found);
   }
 

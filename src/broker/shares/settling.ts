@@ -66,9 +66,9 @@ export async function releaseAll(
 
 async function leaderOf(parts: Parts, of: PartitionAcks, where: Where): Promise<number | Refusal> {
   if (where === "here") return parts.nodeId;
-  return (
-    (await finderOf(parts, of)?.find(electionMs)) ?? unknownLog(`${of.topicId}/${of.partition}`)
-  );
+  // The leases of the other partitions run out meanwhile.
+  const found = await finderOf(parts, of)?.find(electionMs, { skipsOffline: true });
+  return found ?? unknownLog(`${of.topicId}/${of.partition}`);
 }
 
 function finderOf({ topics }: Parts, { topicId, partition }: Omit<PartitionAcks, "acks">) {
