@@ -60,8 +60,8 @@ export class LeaderFinder {
   /** Who waits for the search. A race with a promise that lives long would keep each of them. null: nobody; an
    *  emptied set keeps 256 bytes. */
   #waiting: Set<(refusal: null) => void> | null = null;
-  /** A search found nobody. */
-  #isMissed = false;
+  /** A search found nobody; whether a majority of the replicas has been in reach since. */
+  #missed: "withMajority" | "withoutMajority" | null = null;
   /** Searches begun. */
   searches = 0;
 
@@ -85,10 +85,13 @@ export class LeaderFinder {
     return told;
   }
 
-  /** Somebody wanted a leader, found none, and there is none yet. */
+  /** Somebody wanted a leader, found none, and there is none yet. It ends when a majority returns: a node without a replica
+   *  hears of no election. */
   get leaderless(): boolean {
-    this.#isMissed &&= this.now() === null;
-    return this.#isMissed;
+    if (this.#missed === null || this.now() !== null) this.#missed = null;
+    else if (!this.#reachesMajority()) this.#missed = "withoutMajority";
+    else if (this.#missed === "withoutMajority") this.#missed = null;
+    return this.#missed !== null;
   }
 
   /** Like now(), for a person: also a leader that was passed over for a moment. */
@@ -113,7 +116,7 @@ export class LeaderFinder {
       if (hopeless) return hopeless;
       const left = until - world.monotonic();
       if (left <= 0) {
-        this.#isMissed = true;
+        this.#missed = this.#reachesMajority() ? "withMajority" : "withoutMajority";
         return this.#nobody(`could be reached within ${Math.round(timeoutMs)} ms`);
       }
       const refusal = await this.#atMost(left, this.#sharedSearch());
@@ -124,16 +127,12 @@ export class LeaderFinder {
   /** Why a leader is not worth waiting for: a search has failed, or no majority of the replicas can be reached. A search then
    *  goes on in the background. null: there is one, or an election may bring one. */
   offline(): Refusal | null {
-    const { assignments, reachable, cutOff } = this.#parts;
-    const isReached = (nodeId: number): boolean => nodeId === this.#nodeId || reachable(nodeId);
+    const { assignments, cutOff } = this.#parts;
     const { leaderless } = this;
     const leader = this.now();
-    if (leader !== null && isReached(leader)) return null;
-    const nodes = assignments.nodesToAsk(this.logId);
-    // A replica that is to take another's place does not vote yet, and must not make up for that one.
-    const away = nodes.filter((nodeId) => !isReached(nodeId));
-    const hasMajority = 2 * away.length < assignments.of(this.logId).length;
-    if (nodes.length === 0 || (hasMajority && !leaderless)) return null;
+    if (leader !== null && !this.#isAway(leader)) return null;
+    if (assignments.of(this.logId).length === 0) return null;
+    if (!leaderless && this.#reachesMajority()) return null;
     if (leader !== null) this.moved(leader, null);
     void this.#sharedSearch();
     return cutOff?.() ?? this.#nobody("can be reached");
@@ -251,6 +250,17 @@ export class LeaderFinder {
     if (answer.ok && answer.leader > 0) this.#leaderHint = answer.leader;
   }
 
+  /** A replica that is to take another's place does not vote yet, and must not make up for that one. */
+  #reachesMajority(): boolean {
+    const { assignments } = this.#parts;
+    const away = assignments.nodesToAsk(this.logId).filter((nodeId) => this.#isAway(nodeId));
+    return 2 * away.length < assignments.of(this.logId).length;
+  }
+
+  #isAway(nodeId: number): boolean {
+    return nodeId !== this.#nodeId && !this.#parts.reachable(nodeId);
+  }
+
   #isPassedOver(nodeId: number): boolean {
     const until = this.#passedOver.get(nodeId);
     if (until === undefined) return false;
@@ -278,11 +288,11 @@ export class LeaderFinder {
   }
 
   #nobody(reached: string): Refusal {
-    const { assignments, reachable } = this.#parts;
+    const { assignments } = this.#parts;
     const nodes = assignments.nodesToAsk(this.logId);
     const wanted = assignments.of(this.logId).map(({ nodeId }) => nodeId);
     const leaving = nodes.filter((nodeId) => !wanted.includes(nodeId));
-    const away = nodes.filter((nodeId) => nodeId !== this.#nodeId && !reachable(nodeId));
+    const away = nodes.filter((nodeId) => this.#isAway(nodeId));
     const reach =
       away.length > 0
         ? `Node ${this.#nodeId} has no connection to node ${away.join(" and ")}`

@@ -112,3 +112,15 @@ test.each<[string, object]>([
   },
   30_000,
 );
+
+test("a search that failed during an outage refuses nothing after it", async () => {
+  const { cluster, world, services } = await atFirstNode({ gateway });
+  cluster.node(3).crash();
+  await world.run(5_000);
+  const appending = cluster.append(1, "t", ["a"], { partition: 2, timeoutMs: 2_000 });
+  expect(await cluster.until(appending)).toMatchObject(refused);
+  await world.run(10_000);
+  await cluster.until(cluster.node(3).start());
+  await world.run(10_000);
+  expect(await cluster.until(write(services))).toMatchObject(places.map(() => ({ ok: true })));
+}, 30_000);
