@@ -82,29 +82,31 @@ export class Services {
     return this.broker.topics.withId(topicId)?.name ?? null;
   }
 
-  /** As clients are told: a partition that nobody leads yet is elected by its first request, at whichever node. In sync are
-   *  those whose node lives, unless they are in doubt. */
+  /** As clients are told: behind a gateway one node has all partitions. */
   leaders(topic: string, connection?: object): readonly ShownLeadership[] {
+    const real = this.realLeaders(topic, connection);
+    const { nodeId, isGateway } = this.addresses;
+    if (!isGateway) return real;
+    const alone = { leaderEpoch: -1, replicas: [nodeId], readers: [], inSyncReplicas: [nodeId] };
+    return real.map(({ partition, leader }) => ({
+      partition,
+      leader: leader === null ? null : nodeId,
+      ...alone,
+    }));
+  }
+
+  /** A partition that nobody leads yet is elected by its first request, at whichever node. In sync are
+   *  those whose node lives, unless they are in doubt. */
+  realLeaders(topic: string, connection?: object): readonly ShownLeadership[] {
     const found = this.broker.topics.leaders(topic, connection);
     if ("ok" in found) return [];
-    const { nodeId, isGateway } = this.addresses;
     const { cluster, records } = this.broker;
-    const all = [nodeId];
     const isUp = (node: number): boolean => cluster.reaches(node);
     // Clients leave it out of their requests, and place keyless records elsewhere. A node in a minority cannot tell.
     const isOffline = (partition: number, replicas: readonly number[]): boolean =>
       2 * replicas.filter(isUp).length <= replicas.length &&
       !cluster.isInMinority() &&
       records.isOffline(topic, partition);
-    if (isGateway)
-      return found.map(({ partition, replicas }) => ({
-        partition,
-        leader: isOffline(partition, replicas) ? null : nodeId,
-        leaderEpoch: -1,
-        replicas: all,
-        readers: [],
-        inSyncReplicas: all,
-      }));
     return found.map(({ partition, leader, leaderEpoch, replicas, inDoubt, readers }) => ({
       partition,
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.

@@ -124,3 +124,21 @@ test("a search that failed during an outage refuses nothing after it", async () 
   await world.run(10_000);
   expect(await cluster.until(write(services))).toMatchObject(places.map(() => ({ ok: true })));
 }, 30_000);
+
+test("elections and moves at a gateway go by the real replicas", async () => {
+  const { cluster, world, services } = await atFirstNode({ gateway });
+  const topics = [{ name: "t", partitions: [{ partitionIndex: 1, replicas: [1, 2] }] }];
+  const request = { allowReplicationFactorChange: false, topics };
+  const moving = ask(services, { name: "AlterPartitionReassignments", version: 1, request });
+  expect(await cluster.until(moving)).toMatchObject({
+    responses: [{ partitions: [{ errorCode: 0 }] }],
+  });
+  const logId = `${services.broker.topics.named("t")!.topicId}/3`;
+  const replica = [...cluster.node(1).host.led()].find((one) => one.logId === logId)!;
+  must(await cluster.until(replica.transferLeadership(2)));
+  await world.run(200);
+  const all = { electionType: 0, topicPartitions: null };
+  await cluster.until(ask(services, { name: "ElectLeaders", version: 2, request: all }));
+  await world.run(200);
+  expect(cluster.leaderOf("t", 3)?.nodeId).toBe(1);
+}, 30_000);

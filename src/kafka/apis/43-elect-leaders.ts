@@ -42,7 +42,7 @@ export const electLeaders = api({
     const replicaElectionResults = await call.budget.each(
       await distinct(asked, ({ topic }) => topic, call.budget),
       async ({ topic, partitions }) => {
-        const known = services.leaders(topic);
+        const known = services.realLeaders(topic);
         const wanted = partitions ?? known.map(({ partition }) => partition);
         const results = await call.budget.each(wanted, async (partitionId) => ({
           partitionId,

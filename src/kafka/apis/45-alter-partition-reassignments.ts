@@ -49,7 +49,7 @@ export const alterPartitionReassignments = api({
         partitions,
         ({ partitionIndex: partition, replicas: nodes }) => ({ topic, partition, nodes }),
       );
-      const known = before.get(topic) ?? services.leaders(topic);
+      const known = before.get(topic) ?? services.realLeaders(topic);
       before.set(topic, known);
       const isResized = ({ partition, nodes }: (typeof wanted)[number]): boolean =>
         !allowReplicationFactorChange &&
