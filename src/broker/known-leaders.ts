@@ -5,7 +5,8 @@
 // is known and helps. Left to others: leaders that are down or unknown (kafka/services.ts).
 //
 // franz-go, and librdkafka before 2.8, leave the leader that they know only for one with an epoch. If theirs is down, they
-// send no request that would wake an idle log: so it is woken here, but only while one of its nodes is away.
+// send no request that would wake an idle log: so it is woken here, while one of its nodes is away.
+// After a refusal franz-go writes nothing before it hears an epoch: so a log is also woken for a client that names its topic.
 
 import type { Change } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
@@ -46,6 +47,8 @@ export class KnownLeaders {
   readonly #successors = new Map<string, Successor | null>();
   /** Log ids for the next round. */
   readonly #wanted = new Set<string>();
+  /** Those of them that are woken if nobody leads them. */
+  readonly #named = new Set<string>();
   #isAsking = false;
 
   constructor(parts: KnownLeadersParts) {
@@ -74,6 +77,17 @@ export class KnownLeaders {
     });
   }
 
+  /** Only logs that lie here: one that was never used stays without cost. */
+  wake(topic: Topic): void {
+    const { logs } = this.#parts;
+    for (let partition = 0; partition < topic.partitions; partition += 1) {
+      const logId = topic.logId(partition);
+      if (logs.leaderOf(logId) !== null || logs.incarnationOf(logId) === null) continue;
+      this.#named.add(logId);
+      this.#askSoon(logId);
+    }
+  }
+
   /** True once for each connection, if the topic was recently made anew. */
   #introduce(name: string, connection: object): boolean {
     const successor = this.#successors.get(name);
@@ -94,8 +108,13 @@ export class KnownLeaders {
     const { logs, world } = this.#parts;
     while (this.#wanted.size > 0) {
       const logIds = [...this.#wanted];
+      const named = new Set(this.#named);
       this.#wanted.clear();
-      await logs.wakeDegraded(await logs.learnLeaders(logIds), electMs);
+      this.#named.clear();
+      const unled = await logs.learnLeaders(logIds);
+      await logs.wakeDegraded(unled, electMs);
+      const asleep = unled.filter((logId) => named.has(logId) && logs.canElect(logId));
+      if (asleep.length > 0) await logs.untilLed(asleep, electMs);
       await sleep(world, pauseMs);
     }
     this.#isAsking = false;

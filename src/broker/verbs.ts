@@ -35,6 +35,10 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
       return topic === null ? unknownTopic(name) : topics.describe(topic);
     },
     describePartitions: (name) => topics.byName(name)?.describePartitions() ?? unknownTopic(name),
+    wake(name) {
+      const topic = topics.byName(name);
+      if (topic !== null) leaders.wake(topic);
+    },
     leaders(name, connection) {
       const topic = topics.byName(name);
       return topic === null ? unknownTopic(name) : leaders.of(topic, connection);

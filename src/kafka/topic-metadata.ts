@@ -20,7 +20,13 @@ export async function visibleTopics(call: Call): Promise<readonly string[]> {
 /** By id where one is given. */
 export async function describeTopic(
   asked: { readonly name: string | null; readonly topicId: string },
-  how: { readonly mayCreate: () => boolean; readonly tellsRights: boolean; readonly call: Call },
+  how: {
+    readonly mayCreate: () => boolean;
+    readonly tellsRights: boolean;
+    /** The client may be waiting for a leader's epoch. */
+    readonly wakes?: boolean;
+    readonly call: Call;
+  },
 ) {
   const { mayCreate, tellsRights, call } = how;
   const { services } = call;
@@ -51,6 +57,7 @@ export async function describeTopic(
   // Deleted meanwhile, it would be shown without an error and without partitions.
   if (services.broker.topics.withId(topic.topicId) === null)
     return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
+  if (how.wakes === true) services.broker.topics.wake(name);
   const partitions = services.leaders(name, call.connection);
   // kafkajs drops the whole answer at one partition's error, and then serves no topic. It understands the leader -1.
   const leaderless =

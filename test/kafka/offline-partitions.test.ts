@@ -33,7 +33,15 @@ async function ask(
 ) {
   const api = apiNamed(name);
   const budget = new Budget(services.world);
-  const call = { api, services, budget, version, may: () => true, widen: () => null };
+  const call = {
+    api,
+    services,
+    budget,
+    version,
+    may: () => true,
+    allows: () => true,
+    widen: () => null,
+  };
   return await api.handle(request as never, call as unknown as Call);
 }
 
@@ -141,4 +149,23 @@ test("elections and moves at a gateway go by the real replicas", async () => {
   await cluster.until(ask(services, { name: "ElectLeaders", version: 2, request: all }));
   await world.run(200);
   expect(cluster.leaderOf("t", 3)?.nodeId).toBe(1);
+}, 30_000);
+
+test("after a restart of all nodes, a client that names a topic comes to hear epochs", async () => {
+  const ways = { advertise: { host: "one.example", port: 9092 } };
+  const { cluster, world, services: before } = await atFirstNode(ways);
+  for (const node of cluster.nodes) node.crash();
+  await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+  await world.run(5_000);
+  const [broker, { security }] = [cluster.broker(1), before];
+  const addresses = new Addresses(broker, ways);
+  const services = new Services({ broker, addresses, security, world, settings: {}, logDir: "" });
+  const hasEpochAfter = async (topics: object | null) => {
+    await cluster.until(ask(services, { name: "Metadata", version: 9, request: { topics } }));
+    await world.run(2_000);
+    return services.leaders("t").map(({ leaderEpoch }) => leaderEpoch > 0);
+  };
+  expect(await hasEpochAfter(null)).not.toContain(true);
+  // The third has no replica here; clients ask the nodes in turn.
+  expect(await hasEpochAfter([{ name: "t" }])).toEqual([true, true, false, true]);
 }, 30_000);

@@ -65,7 +65,8 @@ export const metadata = api({
     const { clusterId } = broker.status();
     let creations = allowAutoTopicCreation && !isAll ? creationsMax : 0;
     const mayCreate = (): boolean => creations-- > 0;
-    const how = { mayCreate, tellsRights: includeTopicAuthorizedOperations, call };
+    const wakes = !isAll && !addresses.isGateway;
+    const how = { mayCreate, wakes, tellsRights: includeTopicAuthorizedOperations, call };
     // Before the brokers: a node that returns meanwhile must not be named as a leader without its address.
     const described = await call.budget.each(asked, (topic) => describeTopic(topic, how));
     if (call.services.isStranded) {
