@@ -65,7 +65,7 @@ test("a state file is read though its types have flipped", () => {
   const store = new SqliteStore(db);
   store.rows("a").set("\xf0", { n: 200 });
   store.commit();
-  db.exec("UPDATE state SET value = CAST(value AS TEXT)");
+  db.exec("UPDATE checked_state SET value = CAST(value AS TEXT)");
   const rows = new SqliteStore(flipped(db, "BLOB")).rows("a");
   expect(rows.get("\xf0")).toEqual({ n: 200 });
   expect(rows.range("", "\xff")).toEqual([["\xf0", { n: 200 }]]);
@@ -115,8 +115,10 @@ test("a state file's value that cannot be unpacked is damage, for which the file
   store.rows("a").set("first", 1);
   store.rows("a").set("second", "a text");
   store.commit();
-  db.exec("UPDATE state SET value = x'92' WHERE key = (SELECT max(key) FROM state)");
-  const rows = new SqliteStore(db).rows("a");
-  expect(() => rows.get("second")).toThrow(damaged);
-  expect(() => rows.range("", "\xff")).toThrow(damaged);
+  db.exec(
+    "UPDATE checked_state SET value = x'92' WHERE key = (SELECT max(key) FROM checked_state)",
+  );
+  const rows = () => new SqliteStore(db).rows("a");
+  expect(() => rows().get("second")).toThrow(damaged);
+  expect(() => rows().range("", "\xff")).toThrow(damaged);
 });

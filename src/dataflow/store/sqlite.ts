@@ -4,10 +4,16 @@
 //
 // Promise: the file changes in `commit()` alone, in one transaction. A call into libSQL costs as much as twenty steps of an
 // operator, so rows are written a hundred to a statement, and a file whose rows all are in the cache is not asked at all.
+//
+//   row:   key | CRC-32 of the key, packed value, CRC-32 of all before
+//
+// A damaged key hides its row, and misleads searches for others. Such a search ends beside that key, so wherever rows are found
+// to be absent, the keys on both sides are checked. Not noticed: damage to SQLite's own counts and pointers that leaves whole rows out.
 // Left to others: opening and closing the file, and when to commit.
 
+import { crc32 } from "node:zlib";
 import { Fault } from "../../errors.ts";
-import type { Connection, SqlValue } from "../../journal/sqlite.ts";
+import type { Connection, SqlRow, SqlValue } from "../../journal/sqlite.ts";
 import { fromArray, toArray, type KeyBytes } from "../key-bytes.ts";
 import { packValue, unpackValue } from "../value-bytes.ts";
 import { SortedMap } from "./sorted-map.ts";
@@ -18,17 +24,19 @@ export interface SqliteStoreOptions {
   readonly cachedRowsMax?: number;
 }
 
-/** Every method throws the Faults of the connection. */
+/** Every method throws the Faults of the connection, and storage_damaged for a row that fails its checksum. */
 export class SqliteStore implements Store {
   readonly #db: Connection;
   readonly #cachedRowsMax: number;
   readonly #rows = new Map<string, SqliteRows<unknown>>();
 
-  /** Keeps its rows in the table `state` of `db`; other tables are the caller's. */
+  /** Keeps its rows in the table `checked_state` of `db`; other tables are the caller's. */
   constructor(db: Connection, { cachedRowsMax = 100_000 }: SqliteStoreOptions = {}) {
     this.#db = db;
     this.#cachedRowsMax = cachedRowsMax;
-    db.exec("CREATE TABLE IF NOT EXISTS state (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID");
+    // Older builds keep rows without checksums in `state`. To each build the other's file is empty, and is restored.
+    db.exec(`DROP TABLE IF EXISTS state;
+      CREATE TABLE IF NOT EXISTS checked_state (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID`);
   }
 
   get uncommitted(): number {
@@ -142,8 +150,26 @@ class SqliteRows<V> implements Rows<V> {
 const rowsPerCall = 100;
 const marks = (mark: string, count: number): string => Array(count).fill(mark).join(",");
 const put = (count: number): string =>
-  `INSERT INTO state VALUES ${marks("(?,?)", count)} ON CONFLICT DO UPDATE SET value = excluded.value`;
-const drop = (count: number): string => `DELETE FROM state WHERE key IN (${marks("?", count)})`;
+  `INSERT INTO checked_state VALUES ${marks("(?,?)", count)} ON CONFLICT DO UPDATE SET value = excluded.value`;
+const drop = (count: number): string =>
+  `DELETE FROM checked_state WHERE key IN (${marks("?", count)})`;
+
+const sumBytes = 4;
+/** The CRC-32 of any bytes that end in their own. */
+const residue = 0x2144df1c;
+/** Always a blob, whatever types a flipped bit has made (journal/sqlite.ts). A key of another type is out of order. */
+const keyAnd = (value: string): string =>
+  `CAST(iif(typeof(key) = 'blob', key || ifnull(${value}, ''), '') AS BLOB)`;
+const wholeRow = `length(key), ${keyAnd("value")}`;
+/** Without the value, which may be megabytes. */
+const firstKey = (where: string): string =>
+  `(SELECT ${keyAnd(`substr(value, 1, ${sumBytes})`)} FROM checked_state WHERE ${where} LIMIT 1)`;
+const keyBefore = firstKey("key < ?1 ORDER BY key DESC");
+const keyFrom = (mark: string): string => firstKey(`key >= ${mark} ORDER BY key`);
+const selectOne = `SELECT ${wholeRow}, iif(key IS NULL, ${keyBefore}, NULL), iif(key IS NULL, ${keyFrom("?1")}, NULL)
+  FROM (SELECT 1) LEFT JOIN checked_state ON key = ?1`;
+const selectRange = `SELECT ${wholeRow} FROM checked_state WHERE key >= ? AND key < ? ORDER BY key LIMIT ?`;
+const selectNeighbours = `SELECT ${keyBefore}, ${keyFrom("?2")}`;
 
 /** One name's rows in the file. Their keys begin with the name and a zero, as in the changelog. */
 class FileRows<V> {
@@ -156,20 +182,18 @@ class FileRows<V> {
   }
 
   get(key: KeyBytes): Known<V> {
-    // The casts keep a flipped bit from ending the process (journal/sqlite.ts).
-    const sql = "SELECT CAST(value AS BLOB) FROM state WHERE key = ?";
-    const value = this.#db.scalar(sql, [this.#blob(key)]);
-    return value === null ? absent : this.#unpack(value as Uint8Array);
+    const [keyLength, row, ...neighbours] = this.#db.get(selectOne, [this.#blob(key)])!;
+    this.#check(neighbours);
+    return keyLength === null ? absent : this.#entry([keyLength, row])[1];
   }
 
   range(from: KeyBytes, end: KeyBytes, limit: number): Entry<V>[] {
-    const sql =
-      "SELECT CAST(key AS BLOB), CAST(value AS BLOB) FROM state WHERE key >= ? AND key < ? ORDER BY key LIMIT ?";
-    const rows = this.#db.all(sql, [this.#blob(from), this.#blob(end), limit]) as Uint8Array[][];
-    return rows.map(([key, value]) => [
-      fromArray(key.subarray(this.#prefix.length)),
-      this.#unpack(value),
-    ]);
+    const first = this.#blob(from);
+    const rows = this.#db.all(selectRange, [first, this.#blob(end), limit]);
+    const entries = rows.map((row) => this.#entry(row));
+    const next = entries.length === 0 ? first : this.#blob(`${entries.at(-1)![0]}\0`);
+    this.#check(this.#db.get(selectNeighbours, [first, next])!);
+    return entries;
   }
 
   /** In pages that grow: most walks end after a row or two. */
@@ -187,7 +211,7 @@ class FileRows<V> {
     const drops: SqlValue[][] = [];
     for (const [key, value] of rows)
       if (value === absent) drops.push([this.#blob(key)]);
-      else puts.push([this.#blob(key), packValue(value)]);
+      else puts.push(withSums(this.#blob(key), packValue(value)));
     this.#runAll(put, puts);
     this.#runAll(drop, drops);
   }
@@ -201,16 +225,29 @@ class FileRows<V> {
     for (; at < rows.length; at++) this.#db.run(one, rows[at]);
   }
 
-  #unpack(value: Uint8Array): V {
-    try {
-      return unpackValue(value) as V;
-    } catch (cause) {
-      const detail = `Cannot read ${this.#db.path}: a value is damaged`;
-      throw new Fault("storage_damaged", detail, { cause });
-    }
+  #entry(row: SqlRow): Entry<V> {
+    const [keyLength, bytes] = row as [number, Uint8Array];
+    this.#check([bytes]);
+    return [
+      fromArray(bytes.subarray(this.#prefix.length, keyLength)),
+      unpackValue(bytes.subarray(keyLength + sumBytes, -sumBytes)) as V,
+    ];
+  }
+
+  #check(cells: SqlRow): void {
+    if (cells.some((cell) => cell !== null && crc32(cell as Uint8Array) !== residue))
+      throw new Fault("storage_damaged", `Cannot read ${this.#db.path}: a row fails its checksum`);
   }
 
   #blob(key: KeyBytes): Uint8Array {
     return toArray(this.#prefix + key);
   }
+}
+
+function withSums(key: Uint8Array, packed: Uint8Array): SqlValue[] {
+  const value = Buffer.allocUnsafe(packed.length + 2 * sumBytes);
+  value.writeUInt32LE(crc32(key));
+  value.set(packed, sumBytes);
+  value.writeUInt32LE(crc32(packed, residue), sumBytes + packed.length);
+  return [key, value];
 }

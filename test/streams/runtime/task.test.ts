@@ -8,6 +8,7 @@ import { map, mapValues } from "../../../src/dataflow/map.ts";
 import { view } from "../../../src/dataflow/ports.ts";
 import { toTable } from "../../../src/dataflow/to-table.ts";
 import { window } from "../../../src/dataflow/window.ts";
+import { openSqlite } from "../../../src/journal/sqlite.ts";
 import { jsonSink, jsonSource } from "./bank.ts";
 import { dealtWith, readAll, Rig, until, type Network } from "./rig.ts";
 
@@ -40,6 +41,12 @@ test("a task goes on from its file, from the changelog without one, and when the
   await Bun.write(join(rig.folder, "c", "shard-0.db"), "no database".repeat(1_000));
   await runOnce("c");
   expect(await rig.rows("counts")).toEqual({ x: { value: 4 }, y: { value: 4 } });
+  const file = openSqlite(join(rig.folder, "c", "shard-0.db"), "rw");
+  file.exec(`UPDATE checked_state SET key = CAST(key || 'z' AS BLOB)
+    WHERE key = (SELECT max(key) FROM checked_state)`);
+  file.close();
+  await runOnce("c");
+  expect(await rig.rows("counts")).toEqual({ x: { value: 5 }, y: { value: 5 } });
   expect(await rig.broker.lagOf("bank")).toBe(0);
 });
 

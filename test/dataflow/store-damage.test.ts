@@ -1,0 +1,58 @@
+// A flipped bit in a row of a state file is reported, or changes no answer.
+
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SqliteStore } from "../../src/dataflow/store/sqlite.ts";
+import type { Rows } from "../../src/dataflow/store/store.ts";
+import { Fault } from "../../src/errors.ts";
+import { openSqlite } from "../../src/journal/sqlite.ts";
+
+const root = mkdtempSync(join(tmpdir(), "rivulet-flips-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const keys = ["k1", "k2", "k3", "k4", "k5", "k6", "k7"];
+const reads = keys.flatMap((key) => [
+  (rows: Rows<unknown>) => rows.get(key),
+  (rows: Rows<unknown>) => rows.range(key, "l"),
+]);
+
+function answersOf(path: string): unknown[] {
+  const db = openSqlite(path, "rw");
+  const answers = reads.map((read) => {
+    try {
+      return read(new SqliteStore(db).rows("r"));
+    } catch (error) {
+      return error instanceof Fault ? error.code : error;
+    }
+  });
+  db.close();
+  return answers;
+}
+
+test("no flip in a row's types, key or value gives a wrong answer", () => {
+  const db = openSqlite(join(root, "whole"), "rw");
+  const store = new SqliteStore(db);
+  for (const key of keys) store.rows("r").set(key, "text");
+  store.commit();
+  const [right, whole] = [answersOf(db.path), readFileSync(db.path)];
+  expect(right).not.toContain("storage_damaged");
+  // Every search looks at the middle row first. Rows lie in descending order, each behind two sizes and two types.
+  const [first, end] = [whole.indexOf("r\0k4") - 4, whole.indexOf("r\0k3") - 4];
+  expect(end).toBeGreaterThan(first);
+  for (let at = first; at < end; at++)
+    for (const mask of [1, 4, 128]) {
+      const path = join(root, `${at}-${mask}`);
+      writeFileSync(path, whole.with(at, whole[at] ^ mask));
+      const answers = answersOf(path).map((one, n) => (one === "storage_damaged" ? right[n] : one));
+      expect(answers, `byte ${at - first}, mask ${mask}`).toEqual(right);
+    }
+});
+
+test("an older build's file counts as empty, and its rows are dropped", () => {
+  const db = openSqlite(":memory:", "rw");
+  db.exec("CREATE TABLE state AS SELECT x'72006b' AS key, x'01' AS value");
+  expect(new SqliteStore(db).rows("r").get("k")).toBeUndefined();
+  expect(db.all("SELECT name FROM sqlite_schema")).toEqual([["checked_state"]]);
+});
