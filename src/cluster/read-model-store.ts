@@ -5,6 +5,7 @@
 // Left to others: the tables (drizzle/state), when to write (read-model.ts).
 
 import { rmSync } from "node:fs";
+import { pathToFileURL } from "node:url";
 import { createClient, type Client } from "@libsql/client/sqlite3";
 import { eq } from "drizzle-orm";
 import type { LibSQLDatabase } from "drizzle-orm/libsql";
@@ -37,7 +38,7 @@ export class ReadModelStore {
       for (const suffix of ["", "-wal", "-shm", "-journal"]) rmSync(path + suffix, { force: true });
       prepare(path);
     }
-    return new ReadModelStore(createClient({ url: `file:${encodeURI(path)}` }));
+    return new ReadModelStore(createClient({ url: pathToFileURL(path).href }));
   }
 
   /** Replaces everything by the state. */

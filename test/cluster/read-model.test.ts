@@ -174,3 +174,13 @@ test("a node that stops at once leaves no file and no Worker", async () => {
   await model.idle();
   expect(existsSync(path)).toBe(false);
 });
+
+test.each(["C#", "why?", "100% ü"])("state.db is filled at a path with %s", async (name) => {
+  const path = join(folder, `${name}.db`);
+  const state = new ClusterState();
+  apply(state, create("a"), null);
+  const model = modelOf(path, state);
+  await model.close();
+  expect(model.failure).toBeNull();
+  expect(rows(path, "SELECT name FROM topics")).toEqual([["a"]]);
+});
