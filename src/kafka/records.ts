@@ -35,10 +35,10 @@ export class Records {
     this.#where = where;
   }
 
-  produce(request: Omit<ProduceRequest, "where" | "trusted">) {
-    // At a gateway, all of a client's writes would stand behind one that waits out its timeout.
-    const skipsOffline = this.#where === "anywhere";
-    return this.#records.produce({ ...request, trusted: false, where: this.#where, skipsOffline });
+  produce(request: Omit<ProduceRequest, "where" | "trusted">, where = this.#where) {
+    // Where writes are forwarded, all of a client's writes would stand behind one that waits out its timeout.
+    const skipsOffline = where === "anywhere";
+    return this.#records.produce({ ...request, trusted: false, where, skipsOffline });
   }
 
   fetch(request: Omit<FetchRequest, "where">) {

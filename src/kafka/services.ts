@@ -27,6 +27,8 @@ export class Services {
   readonly where: Where;
   readonly records: Records;
   readonly batchOrder: BatchOrder;
+  /** Connections whose client has named its software (KIP-511). */
+  readonly namedClients = new WeakSet<object>();
   readonly groups: Groups;
   readonly addresses: Addresses;
   /** null at a gateway: the next connection may meet another node. */

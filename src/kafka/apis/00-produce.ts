@@ -142,6 +142,7 @@ async function write(
   const { world, batchOrder } = call.services;
   let leftMs = timeoutMsOf({ acks, timeoutMs });
   const dueAt = world.monotonic() + leftMs;
+  const where = acks !== 0 && mayBeKafkajs(call) ? "anywhere" : call.services.where;
   const written = [];
   for (const { appends, steps } of portionsOf(judged)) {
     if (written.length >= portionsUnderWayMax) {
@@ -151,14 +152,17 @@ async function write(
     }
     await call.budget.spend(steps);
     written.push(
-      call.services.records.produce({
-        acks: acksOf.get(acks)!,
-        timeoutMs: leftMs,
-        appends,
-        sender: call.connection,
-        caller: call.address,
-        transaction: transactionalId === null ? undefined : { transactionalId, version },
-      }),
+      call.services.records.produce(
+        {
+          acks: acksOf.get(acks)!,
+          timeoutMs: leftMs,
+          appends,
+          sender: call.connection,
+          caller: call.address,
+          transaction: transactionalId === null ? undefined : { transactionalId, version },
+        },
+        where,
+      ),
     );
   }
   call.handedOver();
@@ -171,6 +175,12 @@ async function write(
   });
   if (outcomes.every((outcome) => outcome !== null)) return outcomes;
   throw new ConnectionEnd("The node has lost track of this connection's unwritten batches");
+}
+
+/** When kafkajs retries a send(), it skips the nodes that have answered already, drops the records that now belong there, and
+ *  reports success. So its batches are forwarded to the leader, which it learns with its next Metadata. */
+function mayBeKafkajs({ version, services, connection }: Call): boolean {
+  return version === 7 && !services.namedClients.has(connection);
 }
 
 /** Kafka heeds the timeout only while it waits for replicas, so a client may send any. Here it also bounds the election of an

@@ -33,10 +33,11 @@ export const apiVersions = api({
   },
   handle: (
     { clientSoftwareName, clientSoftwareVersion, nodeId, clusterId },
-    { version, services, apis },
+    { version, services, apis, connection },
   ) => {
     const isNamed = version < 3 || [clientSoftwareName, clientSoftwareVersion].every(isPlain);
     if (!isNamed) return { errorCode: errorCodes.invalidRequest, apiKeys: [] };
+    if (version >= 3) services.namedClients.add(connection);
     const here = services.broker.status();
     // The client took this node for another one: at this error it asks its bootstrap servers again.
     const isMistaken =
