@@ -93,7 +93,7 @@ export class ReadModel {
     }
     // A change that came meanwhile has opened it again.
     if (this.#open) return;
-    this.#worker.terminate();
+    this.#worker?.terminate();
     this.#worker = null;
   }
 
