@@ -31,15 +31,16 @@ function denoCollector(): () => void {
   return process.getBuiltinModule("node:vm").runInNewContext("gc") as () => void;
 }
 
+/** In Bun's words and in Deno's. */
+const signature = (...args: string[]) => ({
+  args,
+  returns: "i32",
+  parameters: args,
+  result: "i32",
+});
+
 /** null: the system has another C library. */
 function openGlibc() {
-  /** In Bun's words and in Deno's. */
-  const signature = (...args: string[]) => ({
-    args,
-    returns: "i32",
-    parameters: args,
-    result: "i32",
-  });
   try {
     const { Deno } = globalThis as { Deno?: ForeignCalls };
     const calls = Deno ?? (process.getBuiltinModule("bun:ffi") as ForeignCalls);
