@@ -173,7 +173,8 @@ function firstKept(
   runs: readonly SizedRun[],
   { keptBytes, fromIndex, endIndex }: Extract<Wanted, { keptBytes: number }>,
 ): Place | null {
-  const found = runs.filter((run) => run.firstIndex < endIndex);
+  // A merge may have joined a run with entries that the caller has counted as rows.
+  const found = runs.filter((run) => run.lastIndex < endIndex);
   let surplus = found.reduce((sum, run) => sum + run.bytes, -keptBytes);
   // Nothing goes then, not even a first run that is not among these.
   if (surplus < 0) return { index: fromIndex, offset: 0 };

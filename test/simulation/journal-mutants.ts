@@ -142,6 +142,13 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/journal-faults.test.ts",
   },
   {
+    id: "retention by size counts merged rows twice",
+    file: "src/journal/segment-reading.ts",
+    find: "run.lastIndex < endIndex",
+    replace: "run.firstIndex < endIndex",
+    test: "test/simulation/simulation.test.ts",
+  },
+  {
     id: "a state goes on behind a write that failed",
     file: "src/journal/open-journal.ts",
     find: "if (state !== undefined && !followsState(log, state)) throw",
