@@ -23,7 +23,7 @@ export interface Verified {
 /** null: no batch of the request needs it. Never rejects. */
 export function verifyProduce(
   { topics, transactions }: { readonly topics: Topics; readonly transactions: TransactionVerbs },
-  { appends, transaction, where }: ProduceRequest,
+  { appends, transaction, where, skipsOffline }: ProduceRequest,
 ): Promise<Verified | Refusal> | null {
   if (transaction === undefined) return null;
   const { transactionalId, version, serial } = transaction;
@@ -47,7 +47,7 @@ export function verifyProduce(
   const logs = new Set(unverified.keys());
   if (serial !== undefined)
     return Promise.resolve({ ok: true, verification: { serial, version }, logs });
-  const route = where === "here" ? "promptly" : where;
+  const route = where === "here" || skipsOffline === true ? "promptly" : where;
   return transactions
     .addPartitions({ ...transaction, ...producer, ...asked }, route)
     .then((added) => {

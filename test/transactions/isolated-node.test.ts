@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
+import { Records } from "../../src/kafka/records.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { commitOf, topic, transactionalBatch, Writer } from "./writer.ts";
@@ -72,3 +73,23 @@ test.each(cuts)(
   },
   30_000,
 );
+
+test("an isolated node soon refuses a transaction's records that it would forward", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { world } = cluster;
+  const broker = cluster.broker(1);
+  must(await cluster.until(broker.topics.create({ name: topic })));
+  const transaction = { transactionalId: "k", version: 1 } as const;
+  const writer = new Writer((ask) => cluster.until(ask(broker)), transaction);
+  must(await writer.init());
+  cluster.network.isolate(1);
+  await world.run(10_000);
+
+  const began = world.monotonic();
+  const batch = privateSlice(transactionalBatch("first", writer.producer, 0));
+  const appends = [{ topic, partition: 0, batch }];
+  const request = { acks: "all", timeoutMs: 30_000, transaction, appends } as const;
+  const writing = new Records(broker, "here").produce(request, "anywhere");
+  expect(await cluster.until(writing)).toMatchObject([{ code: "not_leader_or_follower" }]);
+  expect(world.monotonic() - began).toBeLessThan(1_500);
+}, 30_000);
