@@ -49,6 +49,8 @@ export class TailConnection implements Subscriber, Member {
   /** It waits for its caller's quota. */
   #isThrottled = false;
   #hasBegun = false;
+  /** It has read to the end of all partitions but the offline ones. */
+  #hasCaughtUp = false;
   #isReading = false;
   #stepping: Promise<void> | null = null;
   /** There may be more to read than there was. */
@@ -183,7 +185,7 @@ export class TailConnection implements Subscriber, Member {
     // A step only begins the read: 3,000 tails that had fallen behind had 3 GB waiting at the disk, also after they had left.
     const read = { address: this.address, source: this.#subject.topicId };
     const found = await this.#services.largeReads.few(read, async () =>
-      this.#isOver ? null : await reader.look(apart, this.address),
+      this.#isOver ? null : await reader.look(this.#worthReading(reader, apart), this.address),
     );
     if (found === null) return;
     if (!this.#line.hasRoom()) {
@@ -198,6 +200,7 @@ export class TailConnection implements Subscriber, Member {
     const isByKey = this.#subject.filter?.keys !== undefined;
     const isAtEnd =
       taken === "nothing" || (isByKey && taken === "passed" && reader.unread().length === 0);
+    this.#hasCaughtUp ||= isAtEnd;
     if (isAtEnd && this.#feed.reader === null && !reader.hasUnasked) {
       this.#feed.begin(reader);
       return this.#join(reader);
@@ -207,6 +210,12 @@ export class TailConnection implements Subscriber, Member {
     if (taken === "nothing") return;
     this.#isWoken = true;
     await this.#nextStep();
+  }
+
+  /** While an offline partition keeps the feed from beginning, each tail would ask every leader at every wake. */
+  #worthReading(reader: TailReader, apart: readonly number[]): readonly number[] {
+    const awaitsOffline = this.#hasCaughtUp && this.#feed.reader === null && reader.hasUnasked;
+    return awaitsOffline ? reader.unread() : apart;
   }
 
   #nextStep(): Promise<void> {

@@ -1,6 +1,6 @@
 // The door of a node that does not take the writes, in virtual time: partitions come, replicas move, the metadata is late.
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
 import { createDoor } from "../../edge/server/door.ts";
 // Loading these takes real time, in which virtual time would run on.
@@ -412,6 +412,16 @@ describe.each([
       expect(values.toSorted()).toEqual(["p0", "p1", "p2", "p3", "q0", "q3"]);
     },
   );
+
+  test("a tail does not poll the other partitions meanwhile", async () => {
+    const { cluster, tail, start } = await withOutage();
+    await tail(1, undefined, { headers: { "last-event-id": start } });
+    await cluster.world.run(5_000);
+    using fetch = spyOn(cluster.broker(1).records, "fetch");
+    await cluster.world.run(5_000);
+    const asked = fetch.mock.calls.flatMap(([{ positions }]) => positions);
+    expect(new Set(asked.map(({ partition }) => partition))).toEqual(new Set([0, 1, 2]));
+  });
 
   test("a tail of offline partitions alone says so", async () => {
     const { cluster, tail, start } = await withOutage();
