@@ -8,7 +8,8 @@
 //   row:   key | CRC-32 of the key, packed value, CRC-32 of all before
 //
 // A damaged key hides its row, and misleads searches for others. Such a search ends beside that key, so wherever rows are found
-// to be absent, the keys on both sides are checked. Not noticed: damage to SQLite's own counts and pointers that leaves whole rows out.
+// to be absent, the keys on both sides are checked. Not noticed: damage to SQLite's own counts and pointers that leaves whole rows out,
+// and a damaged key that misleads a write first: the misplaced rows then stand between it and a search.
 // Left to others: opening and closing the file, and when to commit.
 
 import { crc32 } from "node:zlib";
