@@ -139,11 +139,11 @@ export class ElectionTrigger {
     this.#campaign(node);
   }
 
-  handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" | "leads not" {
+  handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" {
     const { driver, configurations, raftId, changed } = this.#parts;
     const { node } = driver;
     const leads = node !== null && node.core.role === "leader";
-    if (!leads || configurations.isAlone(raftId)) return "leads not";
+    if (!leads || configurations.isAlone(raftId)) return "waits";
     if (this.#shouldStepDown(node)) {
       driver.guarded(() => node.stepDown());
       changed();

@@ -330,7 +330,7 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#elections.due();
   }
 
-  handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" | "leads not" {
+  handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" {
     return this.#elections.handOver(canLead);
   }
 

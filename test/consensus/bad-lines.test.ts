@@ -159,3 +159,26 @@ test("two halves that find each other blocked do not take turns at being all unf
   }
   expect(allUnfitMs).toBeLessThan(3_000);
 });
+
+test("a node that was elected while its large packets are lost gives way when the others can do without it", async () => {
+  const cluster = await TestCluster.of(5);
+  cluster.group("g", cluster.nodes.slice(0, 3));
+  await cluster.until(cluster.on(2).replica.lead());
+  holdLarge(cluster, { from: 1, delayMs: lost });
+  const call = (): void => {
+    for (const to of [2, 3, 4, 5])
+      cluster.node(1).transport.send(to, "call", { head: Buffer.from(large), body: [] });
+    cluster.world.setTimer(6_000, call);
+  };
+  call();
+  await cluster.world.run(8_000);
+  expect(cluster.node(1).host.unfit).toContain("no progress");
+  // Node 3 misses an entry, so only node 1 can follow node 2.
+  cluster.network.cut(2, 3);
+  await cluster.say(cluster.node(2), ["a"]);
+  cluster.node(2).crash();
+  cluster.network.heal();
+  await cluster.eventually("node 1 to be elected", () => cluster.on(1).replica.role.leader);
+  await cluster.node(2).start();
+  await cluster.say(await successor(cluster), [large]);
+});

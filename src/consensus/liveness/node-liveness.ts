@@ -41,8 +41,8 @@ export interface LivenessListener {
   /** As good as a heartbeat. */
   leaderTold(row: Leadership): void;
   campaignDue(): void;
-  /** Offers the leadership to a voter whose node can lead. "waits": an offer is under way, all were just asked, or nobody can lead. */
-  handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" | "leads not";
+  /** Offers the leadership to a voter whose node can lead. "waits": it does not lead, an offer is under way, all were just asked, or nobody can lead. */
+  handOver(canLead: (nodeId: number) => boolean): "offered" | "waits";
   /** The node table changed. Its rank where it wants to campaign now, as leaderGone() tells it; null: it does not. */
   nodeChanged(nodeId: number): number | null;
 }
@@ -262,20 +262,16 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     this.#offers?.cancel();
     this.#offers = null;
     if (this.fit || this.#stopped) return;
-    if (this.#offerTo((nodeId) => this.canLead(nodeId)))
-      this.#offers = this.#options.world.setTimer(offerAgainMs, () => this.#offer());
+    this.#offerTo((nodeId) => this.canLead(nodeId));
+    // Also while it leads nothing: it may still be elected where the others cannot do without it.
+    this.#offers = this.#options.world.setTimer(offerAgainMs, () => this.#offer());
   }
 
-  /** False: nothing is led here. */
-  #offerTo(canLead: (nodeId: number) => boolean): boolean {
+  #offerTo(canLead: (nodeId: number) => boolean): void {
     let offered = 0;
-    let leads = false;
     for (const replica of this.#options.all()) {
       if (offered === offersPerBeat) break;
-      const outcome = replica.handOver(canLead);
-      if (outcome === "offered") offered += 1;
-      leads ||= outcome !== "leads not";
+      if (replica.handOver(canLead) === "offered") offered += 1;
     }
-    return leads;
   }
 }

@@ -39,8 +39,8 @@ class Told implements LivenessListener {
   campaignDue(): void {
     this.#note("campaign");
   }
-  handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" | "leads not" {
-    if (!this.leads) return "leads not";
+  handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" {
+    if (!this.leads) return "waits";
     const to = [2, 3].find(canLead);
     if (to === undefined) return "waits";
     this.#note(`to ${to}`);
