@@ -72,7 +72,9 @@ await overHttp();
 const classes =
   report.smoke || process.argv.includes("--alone") ? { why: "--alone or --smoke" } : kafkaClasses();
 if (typeof classes !== "string") console.error(`Kafka is left out: ${classes.why}`);
-await using ours = await rivuletServer();
+// A million offsets and 100,000 members need more room than a node has by default.
+const roomy = await rivuletServer(1, ["--config", "coordinator.state.max.bytes=268435456"]);
+await using ours = { ...roomy, name: "Rivulet" };
 await using kafka = typeof classes === "string" ? await kafkaServer(classes) : null;
 const servers = kafka === null ? [ours] : [ours, kafka];
 for (const server of servers) {
