@@ -9,7 +9,7 @@ import type { MaintenanceStatus } from "../cluster/membership.ts";
 import { isEvacuated, unknownNode } from "../cluster/node-registry.ts";
 import { reassignments } from "../cluster/placement.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
-import { machineOf } from "../cluster/regions.ts";
+import { machineOf, regionOf } from "../cluster/regions.ts";
 import { readersOf, type TopicState } from "../cluster/topic-state.ts";
 import type { Refusal } from "../errors.ts";
 import type { BrokerParts } from "./local-broker.ts";
@@ -41,10 +41,8 @@ export function maintenanceVerbs(parts: BrokerParts): MaintenanceVerbs {
   };
 }
 
-async function statusOf(
-  { controller, cluster, rebalancer, sessions, topics }: BrokerParts,
-  nodeId: number,
-): Promise<MaintenanceStatus | Refusal> {
+async function statusOf(parts: BrokerParts, nodeId: number): Promise<MaintenanceStatus | Refusal> {
+  const { controller, cluster, rebalancer, sessions, topics } = parts;
   // A node that is cut off would find nothing that can move, and call the drain finished.
   const caught = await sessions.catchUp();
   if (!caught.ok) return caught;
@@ -57,7 +55,9 @@ async function statusOf(
   if (mode === undefined) return unknownNode(nodeId, "describe");
   const silent = new Set([...state.nodes.keys()].filter((id) => !cluster.reaches(id)));
   const quarantined = idsOf([...state.nodes.values()].filter((node) => node.quarantined));
-  const without = new Set([...silent, ...quarantined, ...state.removedNodes.keys(), nodeId]);
+  const unable = [...state.nodes.keys()].filter((id) => id !== nodeId && takesNoRecords(parts, id));
+  const gone = [...silent, ...quarantined, ...state.removedNodes.keys()];
+  const without = new Set([...gone, ...unable, ...drainedWith(state, nodeId), nodeId]);
   const held = [...holdingsOf(state, nodeId, silent)];
   const leaving = mode === "drain" ? held.filter(({ isMoving }) => isMoving).length : 0;
   const metadata = {
@@ -71,7 +71,11 @@ async function statusOf(
       .filter((voters) => voters.includes(nodeId))
       .map((voters) => whyNeeded(voters, without, inSyncMin))
       .find((why) => why !== null);
-    return detail === undefined ? [] : { topic, partition, kind: "needed" as const, detail };
+    if (detail === undefined) return [];
+    const causes = unable
+      .filter((id) => quorums.some((voters) => voters.includes(id)))
+      .map((id) => `node ${id} takes no records`);
+    return { topic, partition, kind: "needed" as const, detail: [detail, ...causes].join("; ") };
   });
   const staying = held
     .filter(({ isMoving }) => mode === "drain" && !isMoving)
@@ -92,6 +96,25 @@ async function statusOf(
       return { topic: topic?.name ?? null, partitions, kind, detail };
     }),
   };
+}
+
+/** It is heard, but its disk is full, has failed or hangs, or its line loses appends. */
+function takesNoRecords({ controller, host, journal }: BrokerParts, nodeId: number): boolean {
+  if (host.isUnfit(nodeId)) return true;
+  if (nodeId === controller.replica.identity.nodeId) return journal.healthState === "full";
+  return host.peers().some((peer) => peer.nodeId === nodeId && peer.isFull);
+}
+
+/** The nodes of its region, or zone, if all of them are out of service: they will be stopped together. */
+function drainedWith({ nodes }: ClusterState, nodeId: number): readonly number[] {
+  const label = nodes.get(nodeId)!.region;
+  if (label === null) return [];
+  return [regionOf(label), label].flatMap((name) => {
+    const all = [...nodes.values()].filter(
+      ({ region }) => region === name || regionOf(region) === name,
+    );
+    return all.every(({ maintenance }) => maintenance !== "none") ? idsOf(all) : [];
+  });
 }
 
 /** null: the log goes on without these nodes. */

@@ -61,7 +61,7 @@ export interface TopicAdminParts {
   readonly sessions: Sessions;
   readonly settings: BrokerSettings;
   readonly journal: Journal;
-  readonly host: Pick<ReplicaHost, "tripBetween">;
+  readonly host: Pick<ReplicaHost, "isUnfit" | "tripBetween">;
   readonly logs: PartitionLogs;
   readonly hasTier: boolean;
   /** Whether packets reach a node now, or it is this one: new replicas go to those first. */
@@ -483,7 +483,7 @@ export class TopicAdmin {
   ): readonly Assignment[] {
     const { controller, reachable, host } = this.#parts;
     const { state } = controller;
-    const down = [...state.nodes.keys()].filter((nodeId) => !reachable(nodeId));
+    const down = [...state.nodes.keys()].filter((id) => !reachable(id) || host.isUnfit(id));
     const wish = { partitions, factor: factor ?? defaultFactorMax, configs, avoid: new Set(down) };
     return place(state, { ...wish, lost, tripMs: (from, to) => host.tripBetween(from, to) });
   }

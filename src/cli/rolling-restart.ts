@@ -112,7 +112,7 @@ export class RollingRestart {
     if (neededBy > 0)
       throw new Failure(
         `Partitions, the metadata included, that fall below min.insync.replicas or have no majority while node ${nodeId} restarts: ${neededBy}.\n` +
-          "Give them three replicas and min.insync.replicas=2 at most, or let them wait for it: --allow-outage",
+          "Mend any full or failed disk. Give them three replicas and min.insync.replicas=2 at most, or let them wait for it: --allow-outage",
       );
   }
 

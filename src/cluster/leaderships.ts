@@ -45,14 +45,16 @@ export async function preferLeader(
   await controller.submit({ kind: "assignReplicas", topicId: place.topicId, changes });
 }
 
-/** The other voters of a log that is led here which are heard and not in maintenance. Not those that are leaving or whose disks
+/** The other voters of a log that is led here which are heard, fit and not in maintenance. Not those that are leaving or whose disks
  *  are full: they would hand the leadership back. */
 export function deputiesOf(replica: Replica, state: ClusterState): readonly MemberProgress[] {
   const place = placeOf(replica.logId);
   const move = place && state.topicById(place.topicId)?.moves.get(place.partition);
   return replica
     .progress()
-    .filter(({ identity, full }) => !full && !includes(move?.removing ?? [], identity))
+    .filter(
+      ({ identity, full, unfit }) => !full && !unfit && !includes(move?.removing ?? [], identity),
+    )
     .filter(
       ({ voter, active, identity: { nodeId } }) =>
         voter && active && nodeId !== replica.identity.nodeId && !isInMaintenance(state, nodeId),

@@ -34,6 +34,8 @@ export interface PlacementView {
   readonly silent?: ReadonlySet<number> | undefined;
   /** Not heard for long, and silent too: they are counted on for nothing. */
   readonly down?: ReadonlySet<number>;
+  /** Heard, but their disks or lanes are stuck: the last choice for a replica that moves. */
+  readonly unfit?: ReadonlySet<number>;
   /** Round trip between two nodes, ms; null: not measured. */
   readonly tripMs?: ((from: number, to: number) => number | null) | undefined;
   /** How many more replicas the node may begin to copy now. Left out: any number. */
@@ -51,7 +53,7 @@ export interface PlacementWish extends Pick<PlacementView, "tripMs"> {
   readonly factor: number;
   /** The topic's overrides. At least one node must be within its placement.only. */
   readonly configs?: ConfigValues;
-  /** Nodes that are down as far as the proposer knows: chosen only when the others do not suffice, also to survive a region. */
+  /** Nodes that are down or unfit as far as the proposer knows: chosen only when the others do not suffice, also to survive a region. */
   readonly avoid?: ReadonlySet<number>;
   /** Of those, the ones whose replicas are replaced when they return. A partition that would need their votes begins on the
    *  others alone, if there are any; reassignments() brings it up to its factor later. */
@@ -303,6 +305,7 @@ class Plan {
       among,
       weight: (node, others) => [
         Number(this.#silent.has(node.nodeId)),
+        Number(this.#view.unfit?.has(node.nodeId) === true),
         // The leader stays, and a reader has the records already.
         Number(node.nodeId !== voters[0] && !readers.includes(node.nodeId)),
         ...this.#weight(layout, node, others),

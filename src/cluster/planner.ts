@@ -117,9 +117,11 @@ export class Planner {
     const voters = votersPlan(state, { down, silent, leader });
     if (voters !== null)
       return { kind: "setControllerVoters", voters, expected: state.controllerVoters };
+    const unfit = controller.replica.progress().filter((one) => one.unfit);
     const view = {
       silent,
       down,
+      unfit: new Set(unfit.map(({ identity }) => identity.nodeId)),
       tripMs,
       full: rebalancer?.full,
       demand: reads?.demand,

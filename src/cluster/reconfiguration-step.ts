@@ -258,7 +258,7 @@ function heirOf(replicas: Replicas, { progress, floor }: ReconfigurationView): n
 }
 
 export function canTakeOver(progress: MemberProgress | null, floor = 0): boolean {
-  return progress?.full === false && isCaughtUp(progress, floor);
+  return progress?.full === false && !progress.unfit && isCaughtUp(progress, floor);
 }
 
 export function isCaughtUp(progress: MemberProgress | null, floor = 0): boolean {

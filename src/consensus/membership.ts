@@ -125,6 +125,7 @@ export class Membership {
         damaged: this.#accused.has(id),
         atDamage: sendings?.isAtDamage(id) ?? false,
         full: this.#liveness?.fullDisks.has(nodeOf(id)) ?? false,
+        unfit: this.#liveness?.isUnfit(nodeOf(id)) ?? false,
       });
     }
     return found.toSorted((a, b) => a.identity.nodeId - b.identity.nodeId);

@@ -85,6 +85,8 @@ export interface MemberProgress {
   readonly atDamage: boolean;
   /** Its node, another one, says that its disk takes no records: given the leadership, it would hand it back. */
   readonly full: boolean;
+  /** Its node says that it cannot lead, so a transfer to it is refused. In a log at rest it still has everything. */
+  readonly unfit: boolean;
 }
 
 /** A replica that does not lead any more, or should take no part: to be replaced by a fresh incarnation. */

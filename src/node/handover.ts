@@ -50,12 +50,14 @@ async function handOverOne(replica: Replica, given: Map<number, number>): Promis
   return (await replica.transferLeadership(to)).ok;
 }
 
-/** The active voter that has the most; of equals the one that was given least. null: nobody is there. */
+/** The active, fit voter that has the most; of equals the one that was given least. null: nobody is there. */
 function successor(replica: Replica, given: ReadonlyMap<number, number>): number | null {
   const own = replica.identity.nodeId;
   const fit = replica
     .progress()
-    .filter(({ identity, voter, active }) => voter && active && identity.nodeId !== own);
+    .filter(
+      ({ identity, voter, active, unfit }) => voter && active && !unfit && identity.nodeId !== own,
+    );
   // A full one would hand it back.
   const count = ({ identity, full }: MemberProgress): number =>
     full ? Number.MAX_SAFE_INTEGER : (given.get(identity.nodeId) ?? 0);

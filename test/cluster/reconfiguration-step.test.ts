@@ -38,6 +38,7 @@ function viewOf(of: {
     damaged: false,
     atDamage: false,
     full: false,
+    unfit: false,
   }));
   return {
     self: one(of.self ?? of.voters),
@@ -234,6 +235,7 @@ class Group {
       damaged: false,
       atDamage: false,
       full: false,
+      unfit: false,
     }));
     const members = { voters, learners, joint: false };
     return { self, members, progress, target, oneANode, floor: 1, retained: this.retained(target) };
