@@ -540,10 +540,16 @@ function matches(route: Route, path: string): boolean {
   );
 }
 
-/** Keyless records of one request go to one partition, those of the next request to the next one. */
-function roundRobin(world: World): (partitions: number) => number {
-  let next = Math.floor(world.random() * 0x7fffffff);
-  return (partitions) => next++ % partitions;
+/** Keyless records of one request go to one partition, those of the next request to the next one. Each topic counts
+ *  by itself: two that are written in turn would each get every second number. */
+function roundRobin(world: World): Services["nextKeylessPartition"] {
+  let first = Math.floor(world.random() * 0x7fffffff);
+  const counts = new WeakMap<object, number>();
+  return (view) => {
+    const count = counts.get(view) ?? first++;
+    counts.set(view, count + 1);
+    return count % view.partitions;
+  };
 }
 
 function requestIds(world: World): () => string {

@@ -100,12 +100,10 @@ function keylessPartition(call: RouteContext, view: TopicView): number {
 const skippedMax = 64;
 
 /** For keyless records. An offline one only if no other is found. */
-export function nextOnlinePartition(
-  { services }: RouteContext,
-  { name, partitions }: TopicView,
-): number {
+export function nextOnlinePartition({ services }: RouteContext, view: TopicView): number {
+  const { name, partitions } = view;
   for (let left = Math.min(partitions - 1, skippedMax); ; left--) {
-    const partition = services.nextKeylessPartition(partitions);
+    const partition = services.nextKeylessPartition(view);
     if (left === 0 || !services.broker.records.mayBeOffline(name, partition)) return partition;
   }
 }

@@ -1,6 +1,6 @@
 // What every handler of one door shares: the broker, memory, clock, counters. Made once by createDoor().
 
-import type { Broker } from "../../src/broker/broker.ts";
+import type { Broker, TopicView } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import type { DurableStreams } from "../../src/durable-streams/durable-streams.ts";
 import type { RecordCodecs } from "../../src/registry/record-codecs.ts";
@@ -132,7 +132,7 @@ export interface Services {
   /** The routing table, for the door's own description. */
   readonly routes: readonly Route[];
   /** Starts anew for each request without keys, so that they spread over the partitions. */
-  nextKeylessPartition(partitions: number): number;
+  nextKeylessPartition(view: TopicView): number;
   nextRequestId(): string;
   /** The door is closing: waits end, tails say `end`. */
   readonly closing: AbortSignal;

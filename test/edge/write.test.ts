@@ -54,6 +54,17 @@ describe("POST .../records", () => {
     expect(seen.size).toBe(3);
   });
 
+  test("spreads them also when other topics are written in between", async () => {
+    const seen = new Set<number>();
+    const body = { records: [{ value: "x" }] };
+    for (let i = 0; i < 3; i++) {
+      seen.add((await node.ask("POST /v1/topics/t/records", body)).json.receipts[0].partition);
+      for (const other of ["u", "v"])
+        expect((await node.ask(`POST /v1/topics/${other}/records`, body)).status).toBe(200);
+    }
+    expect(seen.size).toBe(3);
+  });
+
   test("appends nothing anywhere when the topic cannot take one record's timestamp", async () => {
     const day = 86_400_000;
     await node.ask("PATCH /v1/topics/t/configs", {
