@@ -95,6 +95,12 @@ export async function readGroupPage(
   }
 }
 
+/** Whether a page that was read from these positions has moved one, if only past aborted records. */
+export function hasMoved(page: Pick<GroupPage, "held">, from: readonly Held[]): boolean {
+  const before = new Map(from.map((one) => [`${one.topicId}/${one.partition}`, one.next]));
+  return page.held.some((one) => one.next !== before.get(`${one.topicId}/${one.partition}`));
+}
+
 function pageOf(
   partitions: FetchResponse["partitions"],
   held: readonly Held[],

@@ -12,8 +12,8 @@ import { pause } from "../../src/world.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { codes, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
-import { GroupMember } from "./group-member.ts";
-import { readGroupPage, type GroupPage } from "./group-page.ts";
+import { GroupMember, type Held } from "./group-member.ts";
+import { hasMoved, readGroupPage, type GroupPage } from "./group-page.ts";
 import { placeAgain, placeNew } from "./group-start.ts";
 import { followingConsistency } from "./session.ts";
 import { takeGroupTurn, weightOfJoin, weightOfPartitions } from "./heavy-requests.ts";
@@ -84,6 +84,8 @@ class GroupPolling {
   readonly #records: string[] = [];
   #bytes = 0;
   #lag = 0;
+  /** A position has moved beside a partition that cannot be read. */
+  #hasMoved = false;
 
   constructor(call: RouteContext, poll: Poll, member: GroupMember) {
     this.#call = call;
@@ -149,7 +151,7 @@ class GroupPolling {
       if ("ok" in page) return page;
       this.#take(page);
       if (page.refused.length > 0) {
-        const mended = await this.#mend(page);
+        const mended = await this.#mend(page, held);
         if (mended !== "placed") return mended;
         continue;
       }
@@ -167,13 +169,14 @@ class GroupPolling {
   }
 
   /** What cannot be read now is tried again while there is time; the caller hears of it when nothing else has come. */
-  async #mend(page: GroupPage): Promise<Refusal | "placed" | null> {
+  async #mend(page: GroupPage, before: readonly Held[]): Promise<Refusal | "placed" | null> {
     const { from = "earliest" } = this.#poll;
     const { topics } = this.#call.services.broker;
     const isDeleted = (topicId: string): boolean => topics.withId(topicId) === null;
     for (const topicId of new Set(page.refused.map(({ held }) => held.topicId)))
       if (isDeleted(topicId)) this.#member.forget(topicId);
     const refused = page.refused.filter(({ held }) => !isDeleted(held.topicId));
+    const gapsBefore = this.#member.gaps.length;
     for (const { held, refusal } of refused) {
       if (refusal.code !== "offset_out_of_range") continue;
       const failed = await placeAgain(this.#call, this.#member, { held, refusal, from });
@@ -182,14 +185,19 @@ class GroupPolling {
     const other = refused.find(({ refusal }) => refusal.code !== "offset_out_of_range");
     if (other === undefined) return "placed";
     if (this.#records.length > 0) return null;
+    if (hasMoved(page, before) || this.#member.gaps.length > gapsBefore) {
+      this.#hasMoved = true;
+      return null;
+    }
     const { refusal, held } = other;
     const { retryable } = codes[refusal.code];
     if (retryable && this.#left > 0)
       await pause(this.#call.services.world, againMs, this.wait.signal);
     if (retryable && this.#left > 0) return null;
-    // A refusal carries no token: the caller would have to join again, and the group be rebalanced each time.
-    if (refusal.code === "not_leader_or_follower" && this.#member.epoch !== this.#toldEpoch)
-      return null;
+    // A refusal carries no token: the caller would begin at its old positions each time, or join again and rebalance the group.
+    const isRebalanced = this.#member.epoch !== this.#toldEpoch;
+    if (retryable && this.#hasMoved) return null;
+    if (refusal.code === "not_leader_or_follower" && isRebalanced) return null;
     return { ...refusal, members: { topic: held.topic, partition: held.partition } };
   }
 }

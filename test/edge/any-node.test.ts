@@ -14,6 +14,7 @@ import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { at, fetchOf } from "../broker/requests.ts";
 import { keepLeaders } from "../cluster/kept-leaders.ts";
+import { Writer } from "../transactions/writer.ts";
 import { EventReader } from "./events.ts";
 import type { Json } from "./harness.ts";
 
@@ -321,6 +322,59 @@ test.each([
   await cluster.world.run(5_000);
   const rest = [await poll(), await poll(), await poll()].flat();
   expect(rest.map(String).sort()).toEqual(["p0", "p1", "p2"]);
+});
+
+describe.each(["deleted", "aborted"])("beside an offline partition, %s records", (kind) => {
+  /** `block` takes partition 0 offline, and writes "kept" to partition 1 behind records that nobody is shown. */
+  async function withObstacle() {
+    const { cluster, send, write, grow } = await withTopic([4]);
+    await grow([2]);
+    const broker = cluster.broker(1);
+    const ask = async (path: string, init?: RequestInit) =>
+      await cluster.until((await cluster.until(send(1, path, init))).text());
+    const block = async () => {
+      const transaction = { transactionalId: "k", version: 2 } as const;
+      const writer = new Writer((call) => cluster.until(call(broker)), transaction);
+      must(await writer.init());
+      must(await writer.send("x".repeat(70_000), [1], 8));
+      must(await writer.end("abort"));
+      if (kind === "deleted") must(await cluster.until(broker.records.deleteRecords("t", 1, 8)));
+      await write("kept", 1);
+      cluster.node(4).crash();
+      await cluster.world.run(5_000);
+    };
+    return { ask, block };
+  }
+
+  test.each([0, 500])("do not stop polls that wait %d ms", async (waitMs) => {
+    const { ask, block } = await withObstacle();
+    let token: unknown;
+    const poll = async () => {
+      const text = await ask("/v1/groups/g/poll", json("POST", { topics: ["t"], token, waitMs }));
+      token = (JSON.parse(text) as Json)["token"] ?? token;
+      return text;
+    };
+    await poll();
+    await block();
+    const answers = [];
+    for (let i = 0; i < 12; i++) answers.push(await poll());
+    expect(answers.filter((text) => text.includes('"kept"'))).toHaveLength(1);
+    expect(answers.at(-1)).toContain("not_leader_or_follower");
+  });
+
+  test("do not stop a REST Proxy consumer", async () => {
+    const { ask, block } = await withObstacle();
+    const path = "/compat/rest-proxy/consumers/r";
+    await ask(path, toProxy({ name: "c", "auto.offset.reset": "earliest" }));
+    await ask(`${path}/instances/c/subscription`, toProxy({ topics: ["t"] }));
+    const poll = () => ask(`${path}/instances/c/records?timeout=100&max_bytes=100000`);
+    await poll();
+    await block();
+    const answers = [];
+    for (let i = 0; i < 12; i++) answers.push(await poll());
+    expect(answers.filter((text) => text.includes(btoa("kept")))).toHaveLength(1);
+    expect(answers.at(-1)).toContain("has no leader");
+  });
 });
 
 test("a poll does not wait for partitions whose known leader has lost its majority", async () => {

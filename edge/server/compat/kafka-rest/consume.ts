@@ -13,6 +13,7 @@ import { limits } from "../../../../src/limits.ts";
 import { pause } from "../../../../src/world.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
+import { hasMoved } from "../../group-page.ts";
 import { placeNew } from "../../group-start.ts";
 import { takeGroupTurn, weightOfJoin, weightOfPartitions } from "../../heavy-requests.ts";
 import { LongPoll } from "../../long-poll.ts";
@@ -117,7 +118,8 @@ class Polling {
     if (instance === undefined) return null;
     const page = await this.#read(instance, standing.held);
     const read = page.held.map((one) => ({ ...one, offset: one.next }));
-    const held = moved(standing.held, [...read, ...(await this.#mended(instance, page))]);
+    const mended = await this.#mended(instance, page, standing.held);
+    const held = moved(standing.held, [...read, ...mended]);
     if (page.records.length === 0) {
       await this.#note(instance, { ...standing, held });
       return null;
@@ -225,24 +227,24 @@ class Polling {
     return await readRecordPage(http, { form, held, maxBytes, minBytes, waitMs, signal });
   }
 
-  /** New positions for those that lie outside their logs. Any other refusal is told when nothing else has come, unless it
+  /** New positions for those that lie outside their logs. Any other refusal is told when no position has moved, unless it
    *  may pass in the time that is left. */
-  async #mended({ settings: { from } }: Instance, { records, refused }: RecordPage) {
+  async #mended({ settings: { from } }: Instance, page: RecordPage, before: readonly Held[]) {
     const { http } = this.#consumer;
     const offsets = [];
-    let mustPause = false;
-    for (const { held, refusal } of refused) {
+    const others: Refusal[] = [];
+    for (const { held, refusal } of page.refused) {
       if (refusal.code === "offset_out_of_range" && from !== "none") {
         // Behind retention it goes on with the oldest record that is left, as a group's poll does.
         const start = logStartBehind(refusal, held.next);
         const offset = start ?? (await offsetsAt(http, [held], () => from))[0];
         offsets.push({ ...held, offset });
-      } else if (records.length === 0) {
-        if (this.#leftMs <= againMs || !codes[refusal.code].retryable) throw faultOf(refusal);
-        mustPause = true;
-      }
+      } else others.push(refusal);
     }
-    if (mustPause) await pause(http.services.world, againMs, this.#wait.signal);
+    if (others.length === 0 || offsets.length > 0 || hasMoved(page, before)) return offsets;
+    const told = others.find(({ code }) => this.#leftMs <= againMs || !codes[code].retryable);
+    if (told !== undefined) throw faultOf(told);
+    await pause(http.services.world, againMs, this.#wait.signal);
     return offsets;
   }
 }
