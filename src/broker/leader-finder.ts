@@ -62,6 +62,8 @@ export class LeaderFinder {
   #waiting: Set<(refusal: null) => void> | null = null;
   /** A search found nobody; whether a majority of the replicas has been in reach since. */
   #missed: "withMajority" | "withoutMajority" | null = null;
+  /** When the first of those searches ended, monotonic ms. */
+  #missedAt = 0;
   /** Searches begun. */
   searches = 0;
 
@@ -104,7 +106,10 @@ export class LeaderFinder {
 
   /** A leader's node id as soon as one is known; not_leader_or_follower when time is over, unknown_topic_or_partition
    *  when the metadata has no such log, shutting_down. `skipsOffline`: it also ends with what offline() says. */
-  async find(timeoutMs: number, { skipsOffline = false } = {}): Promise<number | Refusal> {
+  async find(
+    timeoutMs: number,
+    { skipsOffline = false, graceMs = 0 } = {},
+  ): Promise<number | Refusal> {
     const { world, assignments, shutdown } = this.#parts;
     const until = world.monotonic() + timeoutMs;
     for (;;) {
@@ -112,10 +117,11 @@ export class LeaderFinder {
       if (known !== null) return known;
       if (shutdown.isOver) return stopping();
       if (assignments.of(this.logId).length === 0) return unknownLog(this.logId);
-      const hopeless = this.#parts.cutOff?.() ?? (skipsOffline ? this.offline() : null);
+      const hopeless = this.#parts.cutOff?.() ?? (skipsOffline ? this.offline(graceMs) : null);
       if (hopeless) return hopeless;
       const left = until - world.monotonic();
       if (left <= 0) {
+        if (!this.leaderless) this.#missedAt = world.monotonic();
         this.#missed = this.#reachesMajority() ? "withMajority" : "withoutMajority";
         return this.#nobody(`could be reached within ${Math.round(timeoutMs)} ms`);
       }
@@ -125,10 +131,10 @@ export class LeaderFinder {
   }
 
   /** Why a leader is not worth waiting for: a search has failed, or no majority of the replicas can be reached. A search then
-   *  goes on in the background. null: there is one, or an election may bring one. */
-  offline(): Refusal | null {
-    const { assignments, cutOff } = this.#parts;
-    const { leaderless } = this;
+   *  goes on in the background. null: there is one, or an election may bring one. `graceMs`: a failed search counts only so much later. */
+  offline(graceMs = 0): Refusal | null {
+    const { assignments, cutOff, world } = this.#parts;
+    const leaderless = this.leaderless && world.monotonic() - this.#missedAt >= graceMs;
     const leader = this.now();
     if (leader !== null && !this.#isAway(leader)) return null;
     if (assignments.of(this.logId).length === 0) return null;

@@ -30,6 +30,9 @@ import type { SecondVoter } from "./second-voter.ts";
 const answerMs = 100;
 /** One that only this node may take waits so long for an election, ms. */
 const hereMs = 1_000;
+/** An append outwaits others' failed searches by so much, ms. They give up after a second, an election may take longer, and
+ *  a refusal can make kafkajs drop records. */
+const graceMs = 5_000;
 /** How long the line waits for the answers of a former leader, ms: more than any round trip, for one may never come. */
 const drainMs = 500;
 /** A partition leaves so much of what it has of the budget to the others: one without a leader would keep all of it. */
@@ -103,7 +106,7 @@ export class OrderedAppends {
   /** Answers once, perhaps within this call. */
   submit(append: LogAppend, answer: (outcome: AppendOutcome) => void): void {
     const { world, finder } = this.#parts;
-    const offline = append.skipsOffline === true ? finder.offline() : null;
+    const offline = append.skipsOffline === true ? finder.offline(graceMs) : null;
     if (offline !== null) return answer(offline);
     append.batch.retain();
     const waiting: Waiting = {
@@ -187,7 +190,8 @@ export class OrderedAppends {
       if (this.#flight.count > 0) await this.#drain();
       const giveUpAt = this.#line.reduce((first, one) => Math.min(first, one.giveUpAt), Infinity);
       const skipsOffline = this.#line.some(({ append }) => append.skipsOffline);
-      const found = await finder.find(Math.max(0, giveUpAt - world.monotonic()), { skipsOffline });
+      const leftMs = Math.max(0, giveUpAt - world.monotonic());
+      const found = await finder.find(leftMs, { skipsOffline, graceMs });
       if (
         typeof found === "number" &&
         this.#line.some((one) => this.#awaitsClock(one.append, found))
@@ -234,9 +238,10 @@ export class OrderedAppends {
   #sortOut(line: readonly Waiting[], refusal: Refusal): void {
     const now = this.#parts.world.monotonic();
     const isOver = refusal.code !== "not_leader_or_follower";
+    const isSkipped = ({ append }: Waiting): boolean =>
+      append.skipsOffline === true && this.#parts.finder.offline(graceMs) !== null;
     for (const one of line)
-      if (isOver || one.giveUpAt <= now || one.append.skipsOffline === true)
-        this.#end(one, refusal);
+      if (isOver || one.giveUpAt <= now || isSkipped(one)) this.#end(one, refusal);
       else this.#line.push(one);
   }
 

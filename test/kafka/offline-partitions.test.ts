@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { Addresses, type Ways } from "../../src/kafka/addresses.ts";
 import type { Call } from "../../src/kafka/api.ts";
 import { Budget } from "../../src/kafka/budget.ts";
+import { Records } from "../../src/kafka/records.ts";
 import { Services } from "../../src/kafka/services.ts";
 import { Security } from "../../src/security/security.ts";
 import { batchOf } from "../broker/batches.ts";
@@ -22,7 +23,7 @@ const places = replicas.map((_, partition) => ({ topic: "t", partition }));
 const refused = { code: "not_leader_or_follower" };
 const onlyTheLast = [refused, refused, refused, { ok: true }];
 
-function write({ records }: Services) {
+function write({ records }: Pick<Services, "records">) {
   const appends = places.map((place) => ({ ...place, batch: batchOf("a") }));
   return records.produce({ acks: "all", timeoutMs: 30_000, appends });
 }
@@ -132,6 +133,23 @@ test("a search that failed during an outage refuses nothing after it", async () 
   await world.run(10_000);
   expect(await cluster.until(write(services))).toMatchObject(places.map(() => ({ ok: true })));
 }, 30_000);
+
+test.each(["Metadata", "a write that is not forwarded"])(
+  "a forwarded write outwaits a slow election on which %s gives up",
+  async (other) => {
+    const { cluster, world } = await atFirstNode({ gateway });
+    for (const node of cluster.nodes) node.crash();
+    await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+    await world.run(5_000);
+    for (const node of cluster.nodes) node.diskMs.append = 400;
+    const broker = cluster.broker(1);
+    if (other === "Metadata") broker.topics.wake("t");
+    else void write({ records: new Records(broker, "here") });
+    const written = await cluster.until(write({ records: new Records(broker, "anywhere") }));
+    expect(written).toMatchObject(places.map(() => ({ ok: true })));
+  },
+  30_000,
+);
 
 test("elections and moves at a gateway go by the real replicas", async () => {
   const { cluster, world, services } = await atFirstNode({ gateway });
