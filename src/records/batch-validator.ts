@@ -19,6 +19,7 @@ import {
   type BatchHeader,
   type TimestampType,
 } from "./batch-layout.ts";
+import { isAllInFirstMember } from "./gzip-member.ts";
 import { isKafkaLz4 } from "./lz4-frames.ts";
 import { openInspected, type RecordCursor } from "./record-iterator.ts";
 import { noteUse, unframe, type RecordPart, type SchemaUse } from "./schema-id.ts";
@@ -85,7 +86,13 @@ export function validateBatch(bytes: Uint8Array, rules: BatchRules): ValidBatch 
     return refuse("invalid_record", detail);
   }
   const cursor = openInspected(bytes, header, rules);
-  return cursor.ok ? walkRecords(cursor, rules) : cursor;
+  if (!cursor.ok) return cursor;
+  if (
+    header.codec === "gzip" &&
+    !isAllInFirstMember(bytes.subarray(batchHeaderBytes), cursor.plainBytes)
+  )
+    return refuse("invalid_record", "Cannot append batch: its gzip data must be one member");
+  return walkRecords(cursor, rules);
 }
 
 /** Why a batch of `found` bytes is not stored, or null. */

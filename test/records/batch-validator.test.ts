@@ -1,6 +1,7 @@
 // What a client may append and what it may not: one line a rule, the table of Kafka's LogValidator and of what we add.
 
 import { describe, expect, test } from "bun:test";
+import { gzipSync } from "node:zlib";
 import { limits } from "../../src/limits.ts";
 import * as fc from "fast-check";
 import { putInt16, putInt32, putInt64 } from "../../src/bytes/big-endian.ts";
@@ -99,6 +100,31 @@ describe("validateBatch() of lz4 that Java's consumers cannot read (kafka-protoc
   test("refuses a second frame", () => {
     const frames = [records.subarray(0, 3), records.subarray(3)].map((one) => compress("lz4", one));
     expect(judge(packed(...frames))).toBe("invalid_record");
+  });
+});
+
+describe("validateBatch() of gzip that librdkafka cannot read", () => {
+  // The value looks like the start of a gzip member.
+  const plain = batchOf([record({ value: Uint8Array.of(0x1f, 0x8b, 8) })]);
+  const records = plain.subarray(field.records);
+  const packed = (...parts: readonly Uint8Array[]): Uint8Array => {
+    const bytes = Buffer.concat([plain.subarray(0, field.records), ...parts]);
+    putInt32(bytes, field.length, bytes.length - bytesBeforeLength);
+    putInt16(bytes, field.attributes, codecNumbers.gzip);
+    stampCrc(bytes, 0);
+    return bytes;
+  };
+
+  test.each([0, 3])("refuses a second gzip member after %d bytes, unless a log has it", (at) => {
+    const bytes = packed(gzipSync(records.subarray(0, at)), gzipSync(records.subarray(at)));
+    expect([judge(bytes), judge(bytes, { copied: true })]).toEqual(["invalid_record", "ok"]);
+  });
+
+  test("takes one gzip member, also with extra field, name and comment", () => {
+    const member = gzipSync(records, { level: 0 });
+    const head = Buffer.from("1f8b081c0000000000030200000061006200", "hex");
+    expect(judge(packed(member))).toBe("ok");
+    expect(judge(packed(head, member.subarray(10)))).toBe("ok");
   });
 });
 
