@@ -129,12 +129,14 @@ function readOne(text: string): Cursor | null {
 function readPositions(bytes: Buffer, start: number): Position[] | null {
   const place = { at: start };
   const count = takeNumber(bytes, place);
-  if (count > limits.partitionsPerTopicMax) return null;
+  if (Number.isNaN(count) || count > limits.partitionsPerTopicMax) return null;
   const positions: Position[] = [];
   let partition = 0;
   for (let i = 0; i < count; i++) {
     partition += takeNumber(bytes, place);
-    positions.push({ partition, offset: takeNumber(bytes, place) });
+    const offset = takeNumber(bytes, place);
+    if (!Number.isSafeInteger(partition) || !Number.isSafeInteger(offset)) return null;
+    positions.push({ partition, offset });
   }
   return place.at === bytes.length ? positions : null;
 }
@@ -151,7 +153,7 @@ function putNumber(bytes: Buffer, start: number, value: number): number {
   return at + 1;
 }
 
-/** NaN beyond the end, which no check of the caller lets through. */
+/** NaN beyond the end, and for more than eight bytes. */
 function takeNumber(bytes: Buffer, place: { at: number }): number {
   let value = 0;
   for (let scale = 1; ; scale *= 0x80) {

@@ -37,6 +37,13 @@ test("a changed, cut or lengthened cursor is none", () => {
   expect(readCursor("A".repeat(1_000_000))).toBeNull();
 });
 
+test("a forged cursor with a number beyond 2^53 is none", () => {
+  for (const offset of [2 ** 53, 2 ** 56])
+    expect(
+      readCursor(new CursorWriter(topicId, "all").write([{ partition: 0, offset }])),
+    ).toBeNull();
+});
+
 test("a cursor of one partition is short", () => {
   const text = new CursorWriter(topicId, "some").write([{ partition: 3, offset: 1_000_000 }]);
   expect(text.length).toBeLessThan(40);
