@@ -86,8 +86,10 @@ export class GroupMember {
     const caughtUp = await catchUpWith(services.broker, token.inHand);
     if (!caughtUp.ok) return caughtUp;
     const held = token.inHand.flatMap((one) => {
-      const topic = topics.withId(one.topicId)?.name;
-      return topic === undefined ? [] : [{ ...one, topic }];
+      const view = topics.withId(one.topicId);
+      return view === null || one.partition >= view.partitions
+        ? []
+        : [{ ...one, topic: view.name }];
     });
     // Anybody can make a token, so the offsets that it would commit need the same right as any others.
     const forbidden = held.find(({ topic }) => !mayRead(call, topic));

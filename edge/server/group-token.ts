@@ -13,6 +13,7 @@ import { Buffer } from "node:buffer";
 import { murmur2 } from "../../src/bytes/murmur2.ts";
 import { VarintReader, writeVarint, writeVarlong } from "../../src/bytes/varint.ts";
 import { uuidText } from "../../src/bytes/uuid-text.ts";
+import { limits } from "../../src/limits.ts";
 
 /** What a member has in hand of one partition: the records from `start` up to `next` (exclusive). */
 export interface InHand {
@@ -68,7 +69,7 @@ export function tokenText({ memberId, epoch, inHand }: GroupToken, owner: TokenO
   return bytes.toString("base64url", 0, at);
 }
 
-/** null: it is none of the owner's, or was damaged. */
+/** null: it is none of the owner's, was damaged, or names what no member can hold. */
 export function readToken(text: string, owner: TokenOwner): GroupToken | null {
   const bytes = Buffer.from(text, "base64url");
   if (bytes.length <= headBytes || bytes[0] !== version) return null;
@@ -82,18 +83,24 @@ export function readToken(text: string, owner: TokenOwner): GroupToken | null {
   const memberId = bytes.toString("utf8", idAt, reader.at);
   const inHand: InHand[] = [];
   while (reader.at < reader.end && !reader.failed) readTopic(bytes, reader, inHand);
-  return reader.failed ? null : { memberId, epoch, inHand };
+  if (reader.failed) return null;
+  const places = new Set(inHand.map(({ topicId, partition }) => `${topicId}/${partition}`));
+  return places.size === inHand.length ? { memberId, epoch, inHand } : null;
 }
 
 function readTopic(bytes: Buffer, reader: VarintReader, into: InHand[]): void {
   const topicId = uuidText(bytes.subarray(reader.skip(idBytes), reader.at));
   let partition = 0;
-  for (let left = reader.varint(); left > 0 && !reader.failed; left -= 1) {
+  const count = reader.varint();
+  // Three bytes here become a record in the coordinator's log, or a topic's name in a refusal.
+  if (count < 1 || into.length + count > limits.partitionsPerNodeMax) reader.failed = true;
+  for (let left = count; left > 0 && !reader.failed; left -= 1) {
     partition += reader.varint();
     const start = reader.varlong();
     const read = reader.varlong();
     const rest =
       read < 0 ? { next: start - 1 - read, isUnconfirmed: true } : { next: start + read };
+    if (partition < 0 || !Number.isSafeInteger(rest.next)) reader.failed = true;
     into.push({ topicId, partition, start, ...rest });
   }
 }

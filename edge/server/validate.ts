@@ -9,7 +9,7 @@ import { unreachable } from "../../src/assert.ts";
 import { nearestName } from "../../src/cluster/nearest-name.ts";
 import type { JsonType, Schema } from "../contract/json-schema.ts";
 
-/** Behind this many faults of one object its other members are not looked at. */
+/** Behind this many faults of one object or list its other members are not looked at. */
 const faultsMax = 20;
 
 /** What is wrong, as sentences; empty when the value is of the schema. `place` names it ("partitions"). */
@@ -103,7 +103,10 @@ function listFaults(
     return [`${place} must have at least ${minItems}, got ${list.length}`];
   if (list.length > maxItems) return [`${place} must have up to ${maxItems}, got ${list.length}`];
   if (items === undefined) return [];
-  return list.flatMap((value, i) => faultsOf(items, value, `${place}[${i}]`));
+  const faults: string[] = [];
+  for (let i = 0; i < list.length && faults.length < faultsMax; i += 1)
+    faults.push(...faultsOf(items, list[i], `${place}[${i}]`));
+  return faults;
 }
 
 function objectFaults(

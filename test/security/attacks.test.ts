@@ -38,6 +38,31 @@ test("a forged group token does not tell the name behind a topic's id", async ()
   expect([answer.status, (await answer.text()).includes("orders")]).toEqual([403, false]);
 }, 30_000);
 
+test("a forged group token names no more than a member can hold", async () => {
+  const { topicId } = await shop.ask(shop.admin, "GET /v1/topics/orders");
+  await shop.allow("mallory", "read", "group", "g");
+  await shop.allow("mallory", "read", "topic", "orders");
+  const key = await shop.keyOf("mallory");
+  const poll = async (partitions: readonly number[], start = 0) => {
+    const inHand = partitions.map((partition) => ({ topicId, partition, start, next: start + 1 }));
+    const owner = { group: "g", principal: "User:mallory" };
+    const token = tokenText({ memberId: "m", epoch: 1, inHand }, owner);
+    return await (await shop.send(key, "POST /v1/groups/g/poll", { token })).json();
+  };
+  const many = Array.from({ length: 20_001 }, (_, partition) => partition);
+  const refused = { status: 400 };
+  for (const partitions of [[0, 0], [-1], many])
+    expect(await poll(partitions)).toMatchObject(refused);
+  expect(await poll([0], Number.MAX_SAFE_INTEGER)).toMatchObject(refused);
+  expect(await poll([0, 9_000])).toMatchObject({ status: 409, lost: [{ partition: 0 }] });
+}, 30_000);
+
+test("a list of wrong items gets a short refusal", async () => {
+  const move = { topic: "orders", partitions: Array(1_000).fill(-1), to: "earliest" };
+  const answer = await shop.send(shop.admin, "PATCH /v1/groups/g/offsets", move);
+  expect((await answer.text()).length).toBeLessThan(4_000);
+}, 30_000);
+
 const commitTo = (topic: string) => `{"topic":"${topic}","value":"v"}\n{"commit":{}}\n`;
 let subjects = 0;
 
