@@ -87,9 +87,15 @@ function parseTerm(term: string): Test<WhereRecord> | WrongWhere {
       `Cannot read ${term} in the filter: write field:value, -field:value or field>number without spaces, or "text" in quotes`,
     );
   const path = split(name, ".")!.map(plain);
-  if (!":=".includes(sign) || !wanted.endsWith("*")) return field(path, comparison(wanted, holds));
-  const prefix = plain(wanted.slice(0, -1));
-  return field(path, (found) => found.startsWith(prefix));
+  if (":=".includes(sign) && wanted.endsWith("*")) {
+    const prefix = plain(wanted.slice(0, -1));
+    return field(path, (found) => found.startsWith(prefix));
+  }
+  if (ownNumbers.some((own) => own === name) && parseDecimal(plain(wanted)) === null)
+    return wrong(
+      `A record's ${name} is a number${name === "timestamp" ? " (ms since 1970)" : ""}, got ${wanted}. For a field of the value write value.${name}`,
+    );
+  return field(path, comparison(wanted, holds));
 }
 
 function search(text: string): Test<WhereRecord> | WrongWhere {
@@ -120,7 +126,8 @@ function comparison(wanted: string, holds: Test<number>): Test<string> {
   };
 }
 
-const ownFields = ["key", "value", "partition", "offset", "timestamp"] as const;
+const ownNumbers = ["partition", "offset", "timestamp"] as const;
+const ownFields = ["key", "value", ...ownNumbers] as const;
 
 function field(path: readonly string[], test: Test<string>): Test<WhereRecord> {
   const [first, ...rest] = path;

@@ -244,8 +244,13 @@ async function targetsOf(
       const moved = (stored.get(partition) ?? logStartOffset) + shiftBy;
       return Math.min(Math.max(moved, logStartOffset), highWatermark);
     });
-  if (group !== undefined) return await offsetsOf(call, group, topic);
-  return await offsetsAt(call, { topic, bounds, time: String(timestamp) });
+  if (group === undefined) return await offsetsAt(call, { topic, bounds, time: String(timestamp) });
+  const copied = await offsetsOf(call, group, topic);
+  if ("ok" in copied || bounds.some(({ partition }) => copied.has(partition))) return copied;
+  return refuse(
+    "no_committed_offset",
+    `Group ${group} has no offset in these partitions of ${topic}`,
+  );
 }
 
 const wrongTarget = refuse(

@@ -467,7 +467,9 @@ describe("offsets without membership", () => {
   test("move to where another group stands", async () => {
     const group = "audit";
     const one = { offsets: [{ topic: "orders", partition: 0, offset: 1 }] };
+    expect((await move({ group })).code).toBe("no_committed_offset");
     await node.ask(`POST /v1/groups/${group}/offsets`, one);
+    expect((await move({ group }, { partitions: [1] })).code).toBe("no_committed_offset");
     await move({ group });
     expect(await offsets()).toEqual({ 0: 1 });
   });

@@ -56,6 +56,8 @@ test.each([
   ["state!=paid", "-field:value"],
   ["state==paid", "field:value"],
   ["a OR b", "has no OR"],
+  ["timestamp>2026-01-31", "value.timestamp"],
+  ["-partition:1,2", "is a number"],
   ["a ".repeat(9), "at most 8 terms"],
 ])("%s is refused", (text, why) => {
   expect(outcome(text)).toContain(why);
