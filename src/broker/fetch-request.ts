@@ -64,7 +64,7 @@ export interface FetchedPartition {
   readonly partition: number;
   /** Whole RecordBatch v2s, each a view; the first may begin before the wanted offset. Valid until release(). */
   readonly batches: readonly Uint8Array[];
-  /** Of a committed read: the aborted transactions with records among them, by first offset; left out: none. */
+  /** Of a committed read: the aborted transactions with records among them, in their order; left out: none. */
   readonly aborted?: readonly AbortedTransaction[];
   readonly highWatermark: number;
   readonly lastStableOffset: number;

@@ -112,11 +112,11 @@ export class AbortedTransactions {
     return from < own.length && own[from].firstOffset <= offset ? own[from] : null;
   }
 
-  /** Those that have records among the batches, by first offset. No other is listed: a client that is told of one drops all
-   *  that its producer writes until it meets the marker, which compaction may have removed with the records. */
+  /** Those that have records among the batches. No other is listed: a client that is told of one drops all that its producer
+   *  writes until it meets the marker, which compaction may have removed with the records. In the order of the batches, not
+   *  of first offsets: kafkajs takes only one off the list for each record. */
   among(batches: readonly Uint8Array[]): readonly AbortedTransaction[] {
-    const found = new Set(batches.flatMap((batch) => this.of(batch) ?? []));
-    return [...found].sort((a, b) => a.firstOffset - b.firstOffset);
+    return [...new Set(batches.flatMap((batch) => this.of(batch) ?? []))];
   }
 }
 

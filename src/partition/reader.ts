@@ -27,7 +27,7 @@ export interface FetchedBatches {
   readonly ok: true;
   /** Whole batches, views; the first may begin before the wanted offset. Valid until release(). */
   readonly batches: readonly Uint8Array[];
-  /** Of a committed read: the aborted transactions with records among them, by first offset; left out: none. */
+  /** Of a committed read: the aborted transactions with records among them, in their order; left out: none. */
   readonly aborted?: readonly AbortedTransaction[];
   /** The caller is done with the bytes; called exactly once. */
   release(): void;

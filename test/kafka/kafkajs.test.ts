@@ -66,3 +66,33 @@ test("a member that joins with a rebalance timeout of 0 has time for its SyncGro
   const synced = await ask("SyncGroup", { groupId: "billing", memberId, generationId });
   expect(synced).toMatchObject({ errorCode: 0 });
 }, 30_000);
+
+test("kafkajs sees no aborted record when its fetch begins inside two transactions", async () => {
+  const topic = "payments";
+  await broker.createTopic(topic);
+  await using stack = new AsyncDisposableStack();
+  const begin = async (transactionalId: string) => {
+    const producer = kafka.producer({ transactionalId });
+    stack.defer(() => producer.disconnect());
+    await producer.connect();
+    return await producer.transaction();
+  };
+  const [first, second] = [await begin("first"), await begin("second")];
+  for (const one of [first, second, first])
+    await one.send({ topic, messages: [{ value: "aborted" }] });
+  await Promise.all([first.abort(), second.abort()]);
+  await broker.send(topic, { value: "paid" });
+
+  const consumer = kafka.consumer({ groupId: "ledger", maxWaitTimeInMs: 50 });
+  stack.defer(() => consumer.disconnect());
+  const admin = kafka.admin();
+  stack.defer(() => admin.disconnect());
+  await admin.fetchTopicOffsets(topic);
+  await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "1" }] });
+  await consumer.subscribe({ topic, fromBeginning: true });
+  const { promise, resolve } = Promise.withResolvers<string>();
+  await consumer.run({
+    eachMessage: ({ message }) => Promise.resolve(resolve(String(message.value))),
+  });
+  expect(await promise).toBe("paid");
+}, 30_000);
