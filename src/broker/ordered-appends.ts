@@ -7,7 +7,8 @@
 // Promise: an append is sent again only when nothing can have come of its last try, or when the leader would notice (an
 // idempotency key, a producer's sequence); else its caller hears that its fate is unknown. A batch is held until its
 // answer. Appends of one partition are sent in the order of submit(); after a refusal they go again in that order, and
-// none goes to the next leader while the former one may still send earlier ones back (for drainMs at most).
+// none goes to the next leader while the former one may still send earlier ones back (for drainMs at most; behind
+// those of its own sender until they are answered).
 // Timestamps that this node gave after a restart reach no log that needs other nodes before those have confirmed its clock.
 // Left to others: who leads (leader-finder.ts), what is decided there (partition).
 
@@ -64,6 +65,8 @@ export interface LogAppend extends AppendRequest {
   readonly where?: Where;
   /** It does not wait while the partition is known to be offline. */
   readonly skipsOffline?: boolean;
+  /** As in ProduceRequest. */
+  readonly sender?: object;
   /** Its timestamps may be from this node's clock. */
   readonly isStampedHere?: boolean;
 }
@@ -89,11 +92,20 @@ interface Flight {
   onEmpty: (() => void) | null;
 }
 
+/** The same of one sender, and its appends that must not pass them. */
+interface SenderFlight {
+  readonly to: number;
+  count: number;
+  readonly held: Waiting[];
+}
+
 export class OrderedAppends {
   readonly #parts: LineParts;
   /** By place. */
   #line: Waiting[] = [];
   #flight: Flight = { to: 0, count: 0, onEmpty: null };
+  /** null until a sender's append goes to another node. */
+  #senders: Map<object | undefined, SenderFlight> | null = null;
   #places = 0;
   #isPumping = false;
   /** Its part of the budget. */
@@ -129,6 +141,9 @@ export class OrderedAppends {
     const { append } = waiting;
     if (append.isStampedHere === true && clock.disowns(maxTimestampAt(append.batch.bytes, 0)))
       return this.#end(waiting, wronglyStamped);
+    const ahead = this.#senders?.get(append.sender);
+    if (ahead !== undefined && (ahead.to !== to || ahead.held.length > 0))
+      return this.#count(waiting) ? void ahead.held.push(waiting) : this.#end(waiting, tooMuch());
     const { here } = finder;
     if (to === nodeId) {
       // The replica here was dropped meanwhile.
@@ -149,10 +164,24 @@ export class OrderedAppends {
     const flight = this.#flight;
     flight.to = to;
     flight.count += 1;
+    const own = this.#senderFlight(waiting.append, to);
+    if (own !== null) own.count += 1;
     return (outcome) => {
       if (--flight.count === 0) flight.onEmpty?.();
       this.#settled(waiting, to, outcome);
+      if (own === null || --own.count > 0) return;
+      this.#senders!.delete(waiting.append.sender);
+      for (const one of own.held) this.#enqueue(one);
     };
+  }
+
+  /** null: no late refusal can change the order. */
+  #senderFlight(append: LogAppend, to: number): SenderFlight | null {
+    const { sender } = append;
+    if (sender === undefined || to === this.#parts.nodeId || wouldBeNoticed(append)) return null;
+    const flight = this.#senders?.get(sender) ?? { to, count: 0, held: [] };
+    (this.#senders ??= new Map()).set(sender, flight);
+    return flight;
   }
 
   #settled(waiting: Waiting, from: number, outcome: AppendOutcome): void {

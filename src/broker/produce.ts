@@ -169,6 +169,7 @@ export class Producing {
         timeoutMs,
         where,
         skipsOffline,
+        sender: request.sender,
         verification,
         caller,
       },

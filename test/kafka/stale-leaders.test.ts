@@ -3,8 +3,12 @@
 import { expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import { granted } from "../../src/errors.ts";
+import type { RunningNode } from "../../src/node/node.ts";
+import { Security } from "../../src/security/security.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { batchOf } from "../broker/batches.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { KafkaDoor } from "../simulation/controller/doors.ts";
 import { WireClient } from "./wire-client.ts";
 
 test("kafkajs loses nothing when a leader moves to another node of the same send()", async () => {
@@ -39,3 +43,42 @@ test("other clients are sent to the leader", async () => {
   await client.ask({ name: "ApiVersions", version: 3, body: software });
   expect(await write(7)).toMatchObject(refused);
 }, 30_000);
+
+test.each([
+  ["broker", 7],
+  ["gateway", 9],
+] as const)(
+  "a %s keeps a connection's order when the former leader refuses late",
+  async (role, version) => {
+    const cluster = await BrokerCluster.of(3);
+    const { world, network } = cluster;
+    const node = {
+      broker: cluster.broker(1),
+      security: new Security({ world, auth: { mode: "off" } }),
+    };
+    granted(await cluster.until(node.broker.topics.create({ name: "t", replicas: [[2, 3, 1]] })));
+    const door = new KafkaDoor(node as RunningNode, world, role);
+    const [one, other] = [door.connect(), door.connect()];
+    const write = (value: string, ask = one) => {
+      const topicData = [
+        { name: "t", partitionData: [{ index: 0, records: [batchOf(value).bytes] }] },
+      ];
+      const body = { transactionalId: null, acks: -1, timeoutMs: 10_000, topicData };
+      return ask({ name: "Produce", version, body });
+    };
+    await cluster.until(write("a"));
+    network.clog(1, 2);
+    const writes = [write("b"), write("c")];
+    await world.run(10);
+    void cluster.broker(2).cluster.transferLeadership({ topic: "t", partition: 0 }, 3);
+    await world.run(100);
+    writes.push(write("d"), write("other", other));
+    await world.run(600);
+    writes.push(write("e"));
+    await world.run(10);
+    network.unclog(1, 2);
+    await cluster.until(Promise.all(writes));
+    expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "other", "b", "c", "d", "e"]);
+  },
+  30_000,
+);
