@@ -479,6 +479,8 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   reaches(nodeId: number): boolean;
   /** It reaches no majority of the controller's voters: the nodes that seem down may be the cluster. */
   isInMinority(): boolean;
+  /** Some partition has no majority without these nodes. Cost: all replicas. */
+  needs(nodeIds: readonly number[]): boolean;
   /** Where to send a client while no leader is known among these voters: to one that can lead. From a minority: to the other side. */
   likelyLeader(voters: readonly number[]): number;
   /** Who leads a partition as far as this node knows; null: it does not know, there is no such partition, or that node is

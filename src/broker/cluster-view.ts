@@ -165,6 +165,14 @@ export class ClusterView {
     return !this.#reachesMost(this.#controllerVoters);
   }
 
+  needs(nodeIds: readonly number[]): boolean {
+    return allTopics(this.#parts.topics).some(({ state }) =>
+      state.assignments.some(
+        (all) => 2 * all.filter(({ nodeId }) => nodeIds.includes(nodeId)).length >= all.length,
+      ),
+    );
+  }
+
   likelyLeader(voters: readonly number[]): number {
     const { controller, logs, nodeId, reachable, health } = this.#parts;
     const { map } = logs.regions;

@@ -105,6 +105,7 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
     nodes: () => cluster.nodes(),
     reaches: (nodeId) => cluster.reaches(nodeId),
     isInMinority: () => cluster.isInMinority(),
+    needs: (nodeIds) => cluster.needs(nodeIds),
     likelyLeader: (voters) => cluster.likelyLeader(voters),
     leaderOf: (topic, partition) => cluster.leaderOf(topic, partition),
     leaderIdOf: (topic, partition) => topics.byName(topic)?.leaderOf(partition) ?? null,

@@ -10,6 +10,7 @@ import { ClosestReplica } from "./closest-replica.ts";
 import { FetchSessions } from "./fetch-sessions.ts";
 import { BatchOrder } from "../broker/batch-order.ts";
 import { Groups, Records } from "./records.ts";
+import { ReturnedPartitions } from "./returned-partitions.ts";
 import { ShareSessions } from "./share-sessions.ts";
 
 export interface ShownLeadership extends Omit<PartitionLeadership, "inDoubt"> {
@@ -29,6 +30,7 @@ export class Services {
   readonly batchOrder: BatchOrder;
   /** Connections whose client has named its software (KIP-511). */
   readonly namedClients = new WeakSet<object>();
+  readonly returned: ReturnedPartitions;
   readonly groups: Groups;
   readonly addresses: Addresses;
   /** null at a gateway: the next connection may meet another node. */
@@ -54,6 +56,7 @@ export class Services {
     this.addresses = given.addresses;
     const { world } = given;
     this.batchOrder = new BatchOrder(world);
+    this.returned = new ReturnedPartitions(given.broker, world);
     this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);
     this.shareSessions = new ShareSessions({
       newHolder: () => Buffer.from(world.randomBytes(12)).toString("hex"),

@@ -59,9 +59,6 @@ export async function describeTopic(
     return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
   if (how.wakes === true) services.broker.topics.wake(name);
   const partitions = services.leaders(name, call.connection);
-  // kafkajs drops the whole answer at one partition's error, and then serves no topic. It understands the leader -1.
-  const leaderless =
-    call.api.name === "Metadata" && call.version < 7 ? 0 : errorCodes.leaderNotAvailable;
   return {
     errorCode: 0,
     name,
@@ -72,7 +69,7 @@ export async function describeTopic(
       : {}),
     partitions: partitions.map(
       ({ partition, leader, leaderEpoch, replicas, readers, inSyncReplicas }) => ({
-        errorCode: leader === null ? leaderless : 0,
+        errorCode: leader === null ? errorCodes.leaderNotAvailable : 0,
         partitionIndex: partition,
         leaderId: leader ?? -1,
         leaderEpoch,

@@ -6,6 +6,7 @@ import type { Call } from "../../src/kafka/api.ts";
 import { Budget } from "../../src/kafka/budget.ts";
 import { Records } from "../../src/kafka/records.ts";
 import { Services } from "../../src/kafka/services.ts";
+import { theNode } from "../../src/security/principals.ts";
 import { Security } from "../../src/security/security.ts";
 import { batchOf } from "../broker/batches.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
@@ -19,6 +20,7 @@ const replicas = [
   [2, 3],
   [1, 2],
 ];
+const connection = {};
 const places = replicas.map((_, partition) => ({ topic: "t", partition }));
 const refused = { code: "not_leader_or_follower" };
 const onlyTheLast = [refused, refused, refused, { ok: true }];
@@ -39,6 +41,12 @@ async function ask(
     services,
     budget,
     version,
+    connection,
+    caller: theNode,
+    session: { leftMs: 0 },
+    signal: new AbortController().signal,
+    answerRoom: { take: () => ({ bytesMax: 1, release: () => null }), line: { enter: () => true } },
+    reading: (reads: unknown) => reads,
     may: () => true,
     allows: () => true,
     widen: () => null,
@@ -90,6 +98,47 @@ describe.each<[string, Ways]>([
     await cluster.until(cluster.node(3).start());
     expect(await led()).not.toContain(false);
   }, 30_000);
+
+  test("tells kafkajs the error where it asks for offline partitions alone", async () => {
+    const { cluster, world, services } = await atFirstNode(ways);
+    must(await cluster.until(services.broker.topics.create({ name: "u", replicas: [[3]] })));
+    cluster.node(3).crash();
+    await world.run(5_000);
+    const request = { topics: [{ name: "u" }] };
+    const told = await cluster.until(ask(services, { name: "Metadata", version: 6, request }));
+    expect(told).toMatchObject({ topics: [{ partitions: [{ leaderId: -1, errorCode: 5 }] }] });
+  }, 30_000);
+
+  test.each([
+    ["once when a partition is back", { needed: true, named: false }, 1],
+    ["not when none was offline", { needed: false, named: false }, 0],
+    ["and no client that names itself", { needed: true, named: true }, 0],
+  ])(
+    "sends a consumer of kafkajs for Metadata, %s",
+    async (_when, { needed, named }, times) => {
+      const { cluster, world, services } = await atFirstNode(ways);
+      const node = needed ? cluster.node(3) : await cluster.join();
+      if (named) services.namedClients.add(connection);
+      const atEnd = { partition: 3, fetchOffset: 1, partitionMaxBytes: 1, currentLeaderEpoch: -1 };
+      const topics = [{ topic: "t", partitions: [atEnd] }];
+      const limit = { sessionId: 0, sessionEpoch: -1, maxBytes: 1, maxWaitMs: 0, rackId: "" };
+      const request = { ...limit, topics, forgottenTopicsData: [] };
+      const refusals = async () => {
+        let count = 0;
+        for (let second = 0; second < 8; second += 1) {
+          await world.run(1_000);
+          const told = await cluster.until(ask(services, { name: "Fetch", version: 11, request }));
+          if (JSON.stringify(told).includes('"errorCode":6,')) count += 1;
+        }
+        return count;
+      };
+      node.crash();
+      expect(await refusals()).toBe(0);
+      await cluster.until(node.start());
+      expect(await refusals()).toBe(times);
+    },
+    30_000,
+  );
 
   test("answers soon beside offline partitions", async () => {
     const { cluster, world, services } = await atFirstNode(ways);

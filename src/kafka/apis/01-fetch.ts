@@ -214,6 +214,8 @@ async function read(
   call: Call,
 ): Promise<readonly Outcome[] | Refusal> {
   const { services, signal } = call;
+  const mayBeKafkajs = call.version === 11 && !services.namedClients.has(call.connection);
+  const needsMetadata = mayBeKafkajs && services.returned.areNewTo(call.connection);
   const { rackId: region } = limit;
   const { epoch } = services.security;
   let consistency: "local" | undefined;
@@ -224,6 +226,7 @@ async function read(
       if (name === null) return { error: errorCodes.unknownTopicId };
       if (!call.may("read", { type: "topic", name }))
         return { error: errorCodes.topicAuthorizationFailed };
+      if (needsMetadata) return { error: errorCodes.notLeaderOrFollower };
       if (region !== "") {
         const place = { topic: name, partition: one.partition, offset: one.fetchOffset };
         const away = sentAway(region, place, services);

@@ -76,6 +76,11 @@ export const metadata = api({
       if (offline.length > 0 && offline.every(Boolean))
         throw new ConnectionEnd("This node is cut off from the client's partitions");
     }
+    // kafkajs drops the whole answer at one partition's error, and asks again: right only if nothing else can be served.
+    if (call.version < 7) {
+      const all = described.flatMap(({ partitions }) => partitions);
+      if (all.some(({ leaderId }) => leaderId >= 0)) for (const one of all) one.errorCode = 0;
+    }
     return {
       brokers: addresses.all(call.reachedAt),
       clusterId,
