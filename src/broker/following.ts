@@ -9,7 +9,7 @@ import { sleep } from "../world.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { BrokerParts } from "./local-broker.ts";
 import type { PartitionLog } from "./partition-log.ts";
-import { leaderCall } from "./partition-verbs.ts";
+import { leaderCall, reachedCall } from "./partition-verbs.ts";
 import { seekLeader } from "./regions/regions.ts";
 
 /** How long a replica may take to get what its leader has committed, and another node to answer, ms. */
@@ -34,6 +34,7 @@ export function followingVerbs(parts: BrokerParts): FollowingVerbs {
     return wanted.flatMap((partition) => topic.log(partition) ?? []);
   };
   const reportsOf = sharedReports(parts);
+  const reachOfPeers = sharedReach(parts);
   return {
     async lags(topic, partitions) {
       if (logs.regions.map.areSeveral) return (await offsets.age(topic, partitions)).lags;
@@ -50,7 +51,9 @@ export function followingVerbs(parts: BrokerParts): FollowingVerbs {
     async cutOff(topic, partitions) {
       const reachesAll = controller.state.nodes.keys().every((nodeId) => cluster.reaches(nodeId));
       if (reachesAll || logs.regions.map.areSeveral) return null;
-      const found = await Promise.all(logsOf(topic, partitions).map((log) => cutOffOf(parts, log)));
+      const found = await Promise.all(
+        logsOf(topic, partitions).map((log) => cutOffOf(parts, log, reachOfPeers)),
+      );
       return found.find((refusal) => refusal !== null) ?? null;
     },
   };
@@ -72,9 +75,26 @@ function sharedReports({ world, logs }: BrokerParts) {
   };
 }
 
+/** For each peer that answers, the nodes that it reaches. */
+type ReachOfPeers = Promise<readonly (readonly number[])[]>;
+
+/** Asks the peers once for all who ask within gatherMs. */
+function sharedReach({ world, logs, cluster, controller, assignments }: BrokerParts) {
+  let next: ReachOfPeers | null = null;
+  return (): ReachOfPeers =>
+    (next ??= sleep(world, gatherMs).then(async () => {
+      next = null;
+      const asked = [...controller.state.nodes.keys()]
+        .filter((nodeId) => nodeId !== assignments.nodeId && cluster.reaches(nodeId))
+        .map((to) => logs.peers.ask(reachedCall, {}, { to, timeoutMs: patienceMs }));
+      return (await Promise.all(asked)).flatMap((told) => (told.ok ? [told.nodeIds] : []));
+    }));
+}
+
 async function cutOffOf(
   { logs, cluster, assignments }: BrokerParts,
   { logId, finder, here, isLedHere }: PartitionLog,
+  reachOfPeers: () => ReachOfPeers,
 ): Promise<Refusal | null> {
   const leader = finder.known();
   if (!isLedHere && leader !== null && cluster.reaches(leader)) return null;
@@ -90,6 +110,15 @@ async function cutOffOf(
   if (2 * reached.length < voters.length && cluster.isInMinority())
     return refusal("most of its replicas");
   const to = reached.find((nodeId) => nodeId !== assignments.nodeId);
+  if (to === undefined && 2 * reached.length < voters.length) {
+    // No replica can be asked. Whether they are down or only the links to them, other nodes know.
+    const isMajority = (nodeIds: readonly number[]) =>
+      2 * voters.filter((one) => nodeIds.includes(one) && !cluster.reaches(one)).length >
+      voters.length;
+    return (await reachOfPeers()).some(isMajority)
+      ? refusal("its replicas, which others reach")
+      : null;
+  }
   if (isLedHere || to === undefined || reached.length === voters.length) return null;
   const told = await logs.peers.ask(
     leaderCall,

@@ -29,6 +29,7 @@ import {
   describeCall,
   describeControllerCall,
   leaderCall,
+  reachedCall,
   verbs,
   waitAdvanceCall,
   type AppendQuestion,
@@ -77,6 +78,7 @@ export class PartitionServer {
     serve(waitAdvanceCall, (call) => this.#waitAdvance(call));
     serve(confirmCall, (call) => this.#confirm(call));
     serve(leaderCall, (call) => this.#leader(call));
+    serve(reachedCall, () => Promise.resolve(this.#reached()));
     serve(describeCall, (call) => this.#describe(call));
     serve(describeControllerCall, () => Promise.resolve(this.#describeController()));
   }
@@ -128,6 +130,12 @@ export class PartitionServer {
     if ("ok" in partition) return { head: partition };
     if (partition.isConfirmedLeader) return { head: { ok: true, leader: this.#parts.nodeId } };
     return { head: { ok: true, leader: await partition.replica.leader(waitMs) } };
+  }
+
+  #reached(): CallResult {
+    const { controller, cluster } = this.#parts;
+    const nodeIds = [...controller.state.nodes.keys()].filter((one) => cluster.reaches(one));
+    return { head: { ok: true, nodeIds } };
   }
 
   async #confirm({ head }: IncomingCall): Promise<CallResult> {

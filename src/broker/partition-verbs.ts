@@ -378,6 +378,13 @@ export const leaderCall: CallShape<{ readonly waitMs: number }, Ok<{ readonly le
   answer: shape({ ok: yes, leader: number }),
 };
 
+/** The nodes that the asked one reaches. Older versions refuse it. */
+export const reachedCall: CallShape<object, Ok<{ readonly nodeIds: readonly number[] }>> = {
+  name: "reached-nodes",
+  question: nothingAsked,
+  answer: shape({ ok: yes, nodeIds: list(number) }),
+};
+
 const membersIn = list(
   shape<ReplicaMember>({
     nodeId: number,

@@ -534,3 +534,20 @@ describe.each([
     expect(await poll()).toMatchObject([{ partition: 0, offset: 0 }]);
   });
 });
+
+test.each(["/v1/topics/t/tail", "/v1/tail?topic=t"])(
+  "%s ends when only its node has lost a single replica",
+  async (path) => {
+    const { cluster, grow, cursor, tail, write } = await withTopic([4]);
+    await grow([1]);
+    const id = (path.startsWith("/v1/tail") ? "1." : "") + (await cursor());
+    const resume = (nodeId: number) => tail(nodeId, path, { headers: { "last-event-id": id } });
+    const live = await tail(2, path);
+    cluster.network.isolate(2, [4]);
+    await cluster.world.run(5_000);
+    const tails = [live, await resume(2), await resume(3)];
+    await write("a");
+    await cluster.world.run(10_000);
+    expect(tails).toEqual([["node_unreachable"], ["node_unreachable"], ["a"]]);
+  },
+);
