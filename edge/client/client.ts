@@ -22,7 +22,7 @@ import { Group } from "./group.ts";
 import { defaultEnvironment, type Environment, type Fetch } from "./environment.ts";
 import { RivuletError, type Receipt } from "./errors.ts";
 import { recordText, type NewRecord } from "./new-record.ts";
-import { refuseUnknown } from "./options.ts";
+import { headerTable, refuseUnknown, type HeaderFields } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
 import {
   pageOf,
@@ -91,7 +91,7 @@ export interface ConnectOptions {
   /** Instead of the platform's. */
   readonly fetch?: Fetch;
   /** Sent with every request. */
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: HeaderFields;
   /** Ends everything that this client does. */
   readonly signal?: AbortSignal;
   /** Time for one attempt, ms; default 30,000 (Kafka's request.timeout.ms). */
@@ -264,7 +264,14 @@ export class Client {
    *  a refusal too. Of several nodes, one that does not answer is passed over. Rejects with RivuletError when none does. */
   async fetch(path: string, { method = "GET", ...options }: FetchOptions = {}): Promise<Response> {
     if (!path.startsWith("/")) throw new TypeError(`No path: ${path}`);
-    return await this.#transport.pass({ method, path, repeatable: method === "GET", ...options });
+    const headers = headerTable(options.headers);
+    return await this.#transport.pass({
+      method,
+      path,
+      repeatable: method === "GET",
+      ...options,
+      headers,
+    });
   }
 }
 
@@ -272,7 +279,7 @@ export class Client {
 export interface FetchOptions {
   /** Default: GET. */
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE" | undefined;
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: HeaderFields;
   readonly body?: string | Uint8Array | undefined;
   readonly signal?: AbortSignal | undefined;
 }

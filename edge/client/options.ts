@@ -7,6 +7,23 @@ export function refuseOption(why: string, found?: unknown): never {
   throw new RivuletError(why + got, { code: "invalid_option" });
 }
 
+/** Header fields of a request. */
+export type HeaderFields =
+  | Readonly<Record<string, string>>
+  | Headers
+  | ReadonlyMap<string, string>
+  | readonly (readonly [string, string])[];
+
+/** Spread as they are, a `Headers` or a Map would give nothing. */
+export function headerTable(fields: HeaderFields | undefined): Readonly<Record<string, string>> {
+  if (fields && typeof fields !== "object") refuseOption("headers must be an object");
+  if (!fields || !(Symbol.iterator in fields)) return { ...fields };
+  const table: Record<string, string> = {};
+  for (const [name, value] of fields)
+    table[name] = table[name] ? `${table[name]}, ${value}` : value;
+  return table;
+}
+
 /** Ignored, a misplaced `key` would cost the order, and a misplaced `cursor` records. */
 export function refuseUnknown<T extends object>(
   options: T,

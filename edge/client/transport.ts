@@ -16,7 +16,7 @@ import { afterUnknown, badAnswer, errorOfAnswer, RivuletError } from "./errors.t
 import { hedged } from "./hedging.ts";
 import { jsonText } from "./json-text.ts";
 import { Nodes, type Node } from "./nodes.ts";
-import { refuseOption } from "./options.ts";
+import { headerTable, refuseOption, type HeaderFields } from "./options.ts";
 import { Sessions } from "./sessions.ts";
 import { retryDelay, type Failure } from "./retry.ts";
 import { fetchAtLeader } from "./redirect.ts";
@@ -26,7 +26,7 @@ export interface TransportOptions {
   readonly urls: readonly string[];
   readonly discover?: boolean;
   readonly token?: string | TokenSource;
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: HeaderFields;
   readonly signal?: AbortSignal;
   /** Time for one attempt, ms, beside what the node was asked to wait. */
   readonly attemptMsMax: number;
@@ -282,7 +282,7 @@ export class Transport {
   ): Promise<Response> {
     const headers: Record<string, string> = {
       ...this.#sessions.headers(ask.path),
-      ...this.#options.headers,
+      ...headerTable(this.#options.headers),
     };
     // In another spelling, fetch would join the client's header with the request's.
     for (const name in headers) if (ask.headers?.[name.toLowerCase()]) delete headers[name];

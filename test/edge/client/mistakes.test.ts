@@ -69,3 +69,20 @@ test("a time limit of Infinity does not expire at once", async () => {
   cancel();
   expect(hasFired).toBe(false);
 });
+
+test.each([
+  ["Headers", new Headers({ "x-team": "a, b" })],
+  ["a Map", new Map([["x-team", "a, b"]])],
+  [
+    "pairs",
+    [
+      ["x-team", "a"],
+      ["x-team", "b"],
+    ],
+  ],
+] as const)("a request's headers may be %s", async (_, headers) => {
+  const [always, once] = [scripted([receipts(0)], { headers }), scripted([Response.json({})])];
+  await always.client.send("t", record);
+  await once.client.fetch("/v1/topics", { headers });
+  for (const { asked } of [always, once]) expect(asked[0].headers["x-team"]).toBe("a, b");
+});
