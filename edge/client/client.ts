@@ -23,6 +23,7 @@ import { defaultEnvironment, type Environment, type Fetch } from "./environment.
 import { RivuletError, type Receipt } from "./errors.ts";
 import { recordText, type NewRecord } from "./new-record.ts";
 import { headerTable, refuseUnknown, type HeaderFields } from "./options.ts";
+import { keyForWrite } from "./placement.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
 import {
   pageOf,
@@ -35,14 +36,7 @@ import {
 import type { ConsumeOptions } from "./tail-follower.ts";
 import type { TokenSource } from "./tokens.ts";
 import { segment, Transport, type Ask } from "./transport.ts";
-import {
-  conditionHeaders,
-  newIdempotencyKey,
-  placesOf,
-  warnOfExpiredOnce,
-  writeAsk,
-  type Acks,
-} from "./writing.ts";
+import { conditionHeaders, placesOf, warnOfExpiredOnce, writeAsk, type Acks } from "./writing.ts";
 
 export type {
   Admin,
@@ -184,7 +178,7 @@ export class Client {
     const list = (Array.isArray(records) ? records : [records]) as readonly NewRecord[];
     const { partition, acks, signal } = options;
     // Also for null, as `headers.get()` gives it: under the key "null" equal records would be written only once.
-    const idempotencyKey = options.idempotencyKey ?? newIdempotencyKey(this.#transport.environment);
+    const idempotencyKey = options.idempotencyKey ?? keyForWrite(this.#transport, topic);
     const headers = conditionHeaders({ ...options, idempotencyKey });
     if (list.length === 0) return [];
     const body = `{"records":[${list.map(recordText).join(",")}]}`;

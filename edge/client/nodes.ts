@@ -33,6 +33,8 @@ export class Node {
   /** Of requests that may be hedged (hedging.ts). */
   p95Ms = 0;
   unhedged = 0;
+  /** The last Rivulet-Online by topic, whichever node told it. Kept with a client's first node. */
+  readonly online = new Map<string, string>();
 
   constructor(url: string) {
     this.url = url;

@@ -1,15 +1,19 @@
 // Which partition a record goes to when the client places it: its key's, or the topic's current one.
 //
 // Promise: the order of records given is kept while the number of partitions is asked for. Keyless records stay on one
-// partition while a batch fills, then go on to the next (as Kafka's sticky partitioner does).
+// partition while a batch fills, then go on to the next (as Kafka's sticky partitioner does). They avoid partitions that are known to be
+// offline, but what was sent never moves: even after a refusal, a proxy's or a browser's earlier try may have written it.
 
 import { badAnswer } from "./errors.ts";
 import { partitionForKey } from "./murmur2.ts";
 import { refuseOption } from "./options.ts";
 import { get, topicPath, type Transport } from "./transport.ts";
+import { newIdempotencyKey } from "./writing.ts";
 
 /** How old a number of partitions may be, ms: Kafka's metadata.max.age.ms. */
 const countAgeMsMax = 300_000;
+/** Keys that are tried for one that leads to an online partition. */
+const drawsMax = 256;
 
 /** A record that is to be placed: placed(where) or refused(why). */
 export interface Unplaced {
@@ -58,7 +62,12 @@ export class TopicPlacement {
 
   #partitionOf(key: Uint8Array | null): number {
     const partitions = this.#partitions;
-    return key === null ? this.#sticky % partitions : partitionForKey(key, partitions);
+    if (key !== null) return partitionForKey(key, partitions);
+    const bits = this.#transport.online(this.#topic)?.split(";")[1];
+    if (bits)
+      for (let left = partitions; left > 0 && !isSet(bits, this.#sticky % partitions); left--)
+        this.#sticky++;
+    return this.#sticky % partitions;
   }
 
   async #ask(): Promise<void> {
@@ -78,6 +87,20 @@ export class TopicPlacement {
     }
   }
 }
+
+/** A new Idempotency-Key whose hash, by which the node places keyless records, avoids the topic's offline partitions. */
+export function keyForWrite(transport: Transport, topic: string): string {
+  const [counts, bits] = transport.online(topic)?.split(";") ?? [];
+  for (let draws = 1; ; draws++) {
+    const key = newIdempotencyKey(transport.environment);
+    const isOnline = (count: string) =>
+      isSet(bits, partitionForKey(new TextEncoder().encode(key), Number(count)));
+    if (!bits || draws === drawsMax || counts.split(",").every(isOnline)) return key;
+  }
+}
+
+const isSet = (bits: string, at: number): boolean =>
+  (parseInt(bits[at >> 2], 16) & (1 << (at % 4))) > 0;
 
 async function askPartitions(
   transport: Transport,

@@ -12,10 +12,10 @@ import { RivuletError, type Receipt } from "./errors.ts";
 import { BatchQueue, type Batch, type Waiting } from "./batch-queue.ts";
 import { keyBytes, recordText, type NewRecord } from "./new-record.ts";
 import { refuseUnknown } from "./options.ts";
-import { TopicPlacement } from "./placement.ts";
+import { keyForWrite, TopicPlacement } from "./placement.ts";
 import { ProducerIdentity } from "./producer-identity.ts";
 import type { Transport } from "./transport.ts";
-import { newIdempotencyKey, placesOf, writeAsk, type Place } from "./writing.ts";
+import { placesOf, writeAsk, type Place } from "./writing.ts";
 
 export interface ProducerOptions {
   /** How long the first record of a batch waits for company, ms. Default 0: what is sent in one piece of code goes
@@ -204,7 +204,7 @@ export class Producer implements AsyncDisposable {
       const identity =
         idempotence === "producer"
           ? (await this.#identify()).headers(to.name, count)
-          : { [clientHeaders.idempotencyKey]: newIdempotencyKey(this.#transport.environment) };
+          : { [clientHeaders.idempotencyKey]: keyForWrite(this.#transport, topic) };
       const headers = coded === null ? identity : { ...identity, "content-encoding": "gzip" };
       const ask = writeAsk({ topic, partition, body, headers, acks, signal });
       return placesOf(await this.#transport.request(ask), count);

@@ -36,6 +36,6 @@ export class Sessions {
 }
 
 /** "" for a path of no topic. A Location may begin with a proxy's prefix. */
-function topicOf(path: string): string {
+export function topicOf(path: string): string {
   return /\/v1\/topics\/([^/?]+)/.exec(path)?.[1] ?? "";
 }

@@ -17,7 +17,7 @@ import { hedged } from "./hedging.ts";
 import { jsonText } from "./json-text.ts";
 import { Nodes, type Node } from "./nodes.ts";
 import { headerTable, refuseOption, type HeaderFields } from "./options.ts";
-import { Sessions } from "./sessions.ts";
+import { Sessions, topicOf } from "./sessions.ts";
 import { retryDelay, type Failure } from "./retry.ts";
 import { fetchAtLeader } from "./redirect.ts";
 import type { TokenSource } from "./tokens.ts";
@@ -186,6 +186,19 @@ export class Transport {
     return delayMs;
   }
 
+  /** What was last told of the topic's partitions, while some are offline. */
+  online(topic: string): string | undefined {
+    return this.#nodes.all[0].online.get(topic);
+  }
+
+  #hearOnline({ path, topics }: Ask, { headers, ok }: Response): void {
+    const { online } = this.#nodes.all[0];
+    const told = headers.get(clientHeaders.online);
+    if (told) online.set(topicOf(path), told);
+    // Of other answers, only that to a write would have told.
+    else if (ok && topics) online.delete(topicOf(path));
+  }
+
   /** The client's signal and the caller's in one. */
   linked(signal: AbortSignal | undefined): LinkedSignal {
     return new LinkedSignal([this.#options.signal, signal]);
@@ -301,6 +314,7 @@ export class Transport {
     });
     this.#wasAnswered = true;
     this.#sessions.heard(ask, response);
+    this.#hearOnline(ask, response);
     this.#nodes.heard(node, { path: ask.path, sentAt }, response);
     if (this.#options.discover && response.ok && node.heardAt >= this.#discoverAt)
       this.#discover(node).catch(() => undefined);

@@ -16,6 +16,7 @@ export const clientHeaders = {
   ageMs: "rivulet-age-ms",
   tookMs: "rivulet-took-ms",
   leader: "rivulet-leader",
+  online: "rivulet-online",
   recordsExpired: "rivulet-records-expired",
 } as const;
 

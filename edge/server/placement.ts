@@ -108,6 +108,12 @@ export function nextOnlinePartition({ services }: RouteContext, view: TopicView)
   }
 }
 
+/** A write under a key or a sequence cannot be moved here: it may be a retry. So its sender is told where the next can go. */
+export function setOnlineHeader(call: RouteContext, topic: string): void {
+  const online = call.services.broker.records.online(topic);
+  if (online !== null) call.setHeader(headerNames.online, online);
+}
+
 /** Which records the topic cannot take, by their keys, partitions and timestamps; in request order. The broker judges each
  *  partition's batch by itself: what it would refuse must be found here, before another partition's is appended. */
 export function checkRecords(

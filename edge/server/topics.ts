@@ -12,10 +12,11 @@ import type {
 import { checkTopicConfigs } from "../../src/cluster/topic-settings.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { headerNames } from "../contract/names.ts";
 import { offsetSchema, type BodyTypes } from "../contract/schemas.ts";
 import { prefixOf } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
-import { unknownPartition } from "./placement.ts";
+import { setOnlineHeader, unknownPartition } from "./placement.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { partitionCountOf } from "./throttling.ts";
@@ -51,7 +52,9 @@ const deleteRecordsFields = {
 
 const none = { query: {}, headers: {} } as const;
 
-const described = { 200: { description: "The topic", shape: "Topic" } } as const;
+const described = {
+  200: { description: "The topic", shape: "Topic", headers: [headerNames.online] },
+} as const;
 
 export const topicRoutes: readonly Route[] = [
   route({
@@ -248,6 +251,7 @@ function answerTopic(call: RouteContext, outcome: TopicDescription | Refusal): H
 /** The session that comes with it knows the topic with all its partitions. */
 function tellTopic(call: RouteContext, status: number, topic: TopicDescription): HttpAnswer {
   call.setSessionHeader(topic.topicId, [{ partition: topic.partitions - 1, offset: 0 }]);
+  setOnlineHeader(call, topic.name);
   return call.json(status, topicJson(call, topic));
 }
 

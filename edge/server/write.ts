@@ -32,6 +32,7 @@ import { writeLines, type LinePlan } from "./ndjson-write.ts";
 import {
   placeRecords,
   placementOfFirstAttempt,
+  setOnlineHeader,
   type Placed,
   type PlacementView,
 } from "./placement.ts";
@@ -140,6 +141,7 @@ export const answers: Readonly<Record<number, Answer>> = {
       headerNames.idempotencyReplayed,
       headerNames.idempotencyExpires,
       headerNames.reached,
+      headerNames.online,
     ],
   },
   202: { description: "acks=0: taken, nothing is promised", shape: "AcceptedAnswer" },
@@ -240,7 +242,10 @@ async function writeBody(
   carryTrace(call, input.records);
   const first = placementOfFirstAttempt(call, view, input.records);
   const tried = first instanceof Promise ? await first : first;
-  if ("ok" in tried) return call.refuse(tried);
+  if ("ok" in tried) {
+    setOnlineHeader(call, view.name);
+    return call.refuse(tried);
+  }
   const placed = placeRecords(call, tried, input.records);
   if (!placed.ok) return call.refuse(placed);
   const request = requestOf(call, tried, { placed, bytes });
@@ -474,6 +479,7 @@ function answerOutcomes(
   view: TopicView,
   { placed, outcomes }: { placed: Placed; outcomes: readonly Produced[] },
 ): HttpAnswer {
+  setOnlineHeader(call, view.name);
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
   if (call.query.acks === "all-regions") setReachedHeader(call, outcomes);
   const failed = outcomes.filter((outcome) => !outcome.ok);

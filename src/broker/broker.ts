@@ -10,6 +10,7 @@ import type { Upgrade } from "../cluster/committed-level.ts";
 import type { PlacementVerbs } from "./cluster-placement.ts";
 import type { ClusterQuery } from "./cluster-view.ts";
 import type { FollowingVerbs } from "./following.ts";
+import type { OnlineVerbs } from "./online-partitions.ts";
 import type { MaintenanceVerbs } from "./maintenance.ts";
 import type { NodeState } from "../cluster/node-registry.ts";
 import type { LevelChange } from "../cluster/level-rise.ts";
@@ -392,7 +393,7 @@ export interface TopicVerbs {
 }
 
 /** The verbs about records and their offsets. */
-export interface RecordVerbs extends FollowingVerbs {
+export interface RecordVerbs extends FollowingVerbs, OnlineVerbs {
   /** Appends one batch to each named partition, each atomic, none dependent on another. Settles when each is
    *  acknowledged as `acks` asks or refused. Same order as request.appends. Never throws for one partition's sake. */
   produce(request: ProduceRequest): Promise<readonly Produced[]>;
@@ -425,8 +426,6 @@ export interface RecordVerbs extends FollowingVerbs {
   age(topic: string, partitions: readonly number[]): Promise<ReplicaAge>;
   /** It has no leader that this node can reach, and none is to be expected soon; no wait. */
   isOffline(topic: string, partition: number): boolean;
-  /** isOffline(), or most of its replicas are out of reach, whichever leader is remembered. For placing keyless records. */
-  mayBeOffline(topic: string, partition: number): boolean;
   /** Log start, high watermark and log end of the partitions, in order of partition (none named: of every one; those
    *  that are not there are left out); no wait. Of a partition that another node leads: what this node knows, which may
    *  lag behind. Cost: one object for each of them. */

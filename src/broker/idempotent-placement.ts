@@ -38,9 +38,14 @@ export class IdempotentPlacement {
   countFor(request: KeyedPlacement): number | Refusal | Promise<number | Refusal> {
     const topic = this.#topics.byName(request.topic);
     if (topic === null) return unknownTopic(request.topic);
-    const since = this.#clock.now() - limits.idempotencyKeyAgeMsMax;
-    const counts = topic.state.earlierCounts.filter(({ until }) => until > since);
+    const counts = this.recentCounts(topic);
     return counts.length === 0 ? topic.partitions : this.#search(topic, request, counts);
+  }
+
+  /** The earlier counts by which a key that is still remembered may have been placed. */
+  recentCounts(topic: Topic): readonly { readonly partitions: number }[] {
+    const since = this.#clock.now() - limits.idempotencyKeyAgeMsMax;
+    return topic.state.earlierCounts.filter(({ until }) => until > since);
   }
 
   /** The newest count first: most retries come soon. */

@@ -9,6 +9,7 @@ import type { ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
 import { placementVerbs } from "./cluster-placement.ts";
 import { followingVerbs } from "./following.ts";
 import { maintenanceVerbs } from "./maintenance.ts";
+import { onlineVerbs } from "./online-partitions.ts";
 import { stopping } from "./shutdown.ts";
 import { Reassignments } from "./reassignments.ts";
 import { replicaCounts } from "./replica-counts.ts";
@@ -62,6 +63,7 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     parts;
   return {
     ...followingVerbs(parts),
+    ...onlineVerbs(parts),
     produce: (request) => producing.produce(request),
     initProducerId: () =>
       Promise.resolve(
@@ -74,12 +76,6 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     reach: (topic, seen, asked) =>
       shutdown.isOver ? stopping() : sessions.reach(topic, seen, asked),
     isOffline: (topic, partition) => offsets.isOffline(topic, partition),
-    mayBeOffline(topic, partition) {
-      const replicas = parts.topics.byName(topic)?.state.assignments[partition] ?? [];
-      let reached = 0;
-      for (const { nodeId } of replicas) if (parts.cluster.reaches(nodeId)) reached += 1;
-      return 2 * reached <= replicas.length || offsets.isOffline(topic, partition);
-    },
     age: (topic, partitions) => offsets.age(topic, partitions),
     bounds: (topic, partitions) => offsets.bounds(topic, partitions),
     currentBounds: (topic, partitions, consistency, seen) =>
