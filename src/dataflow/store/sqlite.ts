@@ -8,8 +8,8 @@
 //   row:   key | CRC-32 of the key, packed value, CRC-32 of all before
 //
 // A damaged key hides its row, and misleads searches for others. Such a search ends beside that key, so wherever rows are found
-// to be absent, the keys on both sides are checked. Not noticed: damage to SQLite's own counts and pointers that leaves whole rows out,
-// and a damaged key that misleads a write first: the misplaced rows then stand between it and a search.
+// to be absent, the keys on both sides are checked. So are those of a row that is written unread: it could come to stand between the
+// damage and a search. Not noticed: damage to SQLite's own counts and pointers that leaves whole rows out.
 // Left to others: opening and closing the file, and when to commit.
 
 import { crc32 } from "node:zlib";
@@ -125,7 +125,10 @@ class SqliteRows<V> implements Rows<V> {
 
   /** In order, so that each page of the file is visited once. */
   write(): void {
-    this.#file.write(this.#waiting.walk("", behindAll));
+    const rows = [...this.#waiting.walk("", behindAll)];
+    if (!this.#isComplete)
+      this.#file.checkAround(rows.map(([key]) => key).filter((key) => !this.#cache.has(key)));
+    this.#file.write(rows);
   }
 
   written(): void {
@@ -165,12 +168,14 @@ const wholeRow = `length(key), ${keyAnd("value")}`;
 /** Without the value, which may be megabytes. */
 const firstKey = (where: string): string =>
   `(SELECT ${keyAnd(`substr(value, 1, ${sumBytes})`)} FROM checked_state WHERE ${where} LIMIT 1)`;
-const keyBefore = firstKey("key < ?1 ORDER BY key DESC");
+const keyBefore = (mark: string): string => firstKey(`key < ${mark} ORDER BY key DESC`);
 const keyFrom = (mark: string): string => firstKey(`key >= ${mark} ORDER BY key`);
-const selectOne = `SELECT ${wholeRow}, iif(key IS NULL, ${keyBefore}, NULL), iif(key IS NULL, ${keyFrom("?1")}, NULL)
+const selectOne = `SELECT ${wholeRow}, iif(key IS NULL, ${keyBefore("?1")}, NULL), iif(key IS NULL, ${keyFrom("?1")}, NULL)
   FROM (SELECT 1) LEFT JOIN checked_state ON key = ?1`;
 const selectRange = `SELECT ${wholeRow} FROM checked_state WHERE key >= ? AND key < ? ORDER BY key LIMIT ?`;
-const selectNeighbours = `SELECT ${keyBefore}, ${keyFrom("?2")}`;
+const selectNeighbours = `SELECT ${keyBefore("?1")}, ${keyFrom("?2")}`;
+const selectAround = (count: number): string =>
+  `SELECT DISTINCT ${keyBefore("column1")}, ${keyFrom("column1")} FROM (VALUES ${marks("(?)", count)})`;
 
 /** One name's rows in the file. Their keys begin with the name and a zero, as in the changelog. */
 class FileRows<V> {
@@ -207,23 +212,19 @@ class FileRows<V> {
     }
   }
 
+  checkAround(keys: readonly KeyBytes[]): void {
+    const rows = keys.map((key) => [this.#blob(key)]);
+    for (const call of callsFor(selectAround, rows)) this.#check(this.#db.all(...call).flat());
+  }
+
   write(rows: Iterable<[KeyBytes, Known<V>]>): void {
     const puts: SqlValue[][] = [];
     const drops: SqlValue[][] = [];
     for (const [key, value] of rows)
       if (value === absent) drops.push([this.#blob(key)]);
       else puts.push(withSums(this.#blob(key), packValue(value)));
-    this.#runAll(put, puts);
-    this.#runAll(drop, drops);
-  }
-
-  /** Two statements serve every count: the connection keeps each that it has prepared. */
-  #runAll(sqlFor: (count: number) => string, rows: readonly SqlValue[][]): void {
-    const [many, one] = [sqlFor(rowsPerCall), sqlFor(1)];
-    let at = 0;
-    for (; at + rowsPerCall <= rows.length; at += rowsPerCall)
-      this.#db.run(many, rows.slice(at, at + rowsPerCall).flat());
-    for (; at < rows.length; at++) this.#db.run(one, rows[at]);
+    for (const call of callsFor(put, puts)) this.#db.run(...call);
+    for (const call of callsFor(drop, drops)) this.#db.run(...call);
   }
 
   #entry(row: SqlRow): Entry<V> {
@@ -243,6 +244,18 @@ class FileRows<V> {
   #blob(key: KeyBytes): Uint8Array {
     return toArray(this.#prefix + key);
   }
+}
+
+/** Two statements serve every count: the connection keeps each that it has prepared. */
+function* callsFor(
+  sqlFor: (count: number) => string,
+  rows: readonly SqlValue[][],
+): Generator<[string, SqlValue[]]> {
+  const [many, one] = [sqlFor(rowsPerCall), sqlFor(1)];
+  let at = 0;
+  for (; at + rowsPerCall <= rows.length; at += rowsPerCall)
+    yield [many, rows.slice(at, at + rowsPerCall).flat()];
+  for (; at < rows.length; at++) yield [one, rows[at]];
 }
 
 function withSums(key: Uint8Array, packed: Uint8Array): SqlValue[] {
