@@ -67,7 +67,7 @@ interface Outcome {
   readonly errorCode: number;
   readonly errorMessage?: string;
 }
-const operation = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
+export const operation = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
 
 /** Whether all are deletions. At a node they take away what was set while it ran, which is nothing here. */
 export function onlyDeletes(operations: readonly { readonly configOperation: number }[]): boolean {

@@ -2,7 +2,7 @@
 
 import { deadLetterConfig, readsOnly } from "../broker/shares.ts";
 import type { Call } from "./api.ts";
-import { configSource, configTypes, type DescribedConfig } from "./configs.ts";
+import { configSource, configTypes, operation, type DescribedConfig } from "./configs.ts";
 import { errorCodes, groupErrorCode } from "./errors.ts";
 
 /** Kafka keeps these configs in its metadata, so its clients ask any node. */
@@ -34,8 +34,6 @@ export async function groupConfigs(
     };
   });
 }
-
-const operation = { set: 0, delete: 1 } as const;
 
 export async function alterGroupConfigs(
   groupId: string,

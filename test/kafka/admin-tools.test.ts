@@ -40,6 +40,20 @@ test("a topic config that does not exist may be deleted, and the items of a list
   });
 }, 30_000);
 
+test("an unknown operation on a config is refused", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders", { configs: { "cleanup.policy": "compact,delete" } });
+  await using client = await WireClient.connect(broker.kafka);
+  const configs = [{ name: "cleanup.policy", configOperation: 4, value: "compact" }];
+  const body = {
+    resources: [{ resourceType: 2, resourceName: "orders", configs }],
+    validateOnly: false,
+  };
+  expect(await client.ask({ name: "IncrementalAlterConfigs", version: 1, body })).toMatchObject({
+    responses: [{ errorCode: 42 }],
+  });
+}, 30_000);
+
 test("an election of all partitions leaves out those that need none", async () => {
   await using broker = await startBroker();
   await broker.createTopic("orders");

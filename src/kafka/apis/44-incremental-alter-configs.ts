@@ -1,11 +1,20 @@
 // Changes single configs of a topic or a group.
 
-import { alterTopicConfigs, changesOf, onlyDeletes, resourceType as types } from "../configs.ts";
+import {
+  alterTopicConfigs,
+  changesOf,
+  onlyDeletes,
+  operation,
+  resourceType as types,
+} from "../configs.ts";
 import { alterGroupConfigs } from "../group-configs.ts";
 import { theCluster } from "../../authorize.ts";
 import { api } from "../api.ts";
+import { errorCodes } from "../errors.ts";
 import { shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
+
+const operations: ReadonlySet<number> = new Set(Object.values(operation));
 
 export const incrementalAlterConfigs = api({
   key: 44,
@@ -37,6 +46,11 @@ export const incrementalAlterConfigs = api({
       resources,
       async ({ resourceType, resourceName, configs }) => {
         const resource = { resourceType, resourceName };
+        const unknown = configs.find(({ configOperation }) => !operations.has(configOperation));
+        if (unknown !== undefined) {
+          const errorMessage = `Unknown operation ${unknown.configOperation}`;
+          return { ...resource, errorCode: errorCodes.invalidRequest, errorMessage };
+        }
         if (resourceType === types.group) {
           const outcome = await alterGroupConfigs(resourceName, configs, { validateOnly, call });
           return { ...resource, ...outcome };
