@@ -152,6 +152,8 @@ export class LeaderFinder {
 
   /** The replica here may have heard of another leader, or the node stops: who searches looks again. */
   heard(): void {
+    // Else the failed search would count against the next election, unless somebody asks in between.
+    if (this.#missed !== null && this.now() !== null) this.#missed = null;
     if (this.#waiting !== null) for (const wake of this.#waiting) wake(null);
   }
 

@@ -200,6 +200,23 @@ test.each(["Metadata", "a write that is not forwarded"])(
   30_000,
 );
 
+test("a search that gave up on one election refuses no write during the next", async () => {
+  const { cluster, world } = await atFirstNode({ gateway });
+  for (const node of cluster.nodes) node.crash();
+  await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+  await world.run(5_000);
+  for (const node of cluster.nodes) node.diskMs.append = 400;
+  const broker = cluster.broker(1);
+  broker.topics.wake("t");
+  await world.run(20_000);
+  const leader = () => broker.cluster.leaderIdOf("t", 3);
+  expect(leader()).toBe(1);
+  void broker.cluster.transferLeadership(places[3], 2);
+  while (leader() === 1) await world.run(10);
+  const written = await cluster.until(write({ records: new Records(broker, "anywhere") }));
+  expect(written).toMatchObject(places.map(() => ({ ok: true })));
+}, 30_000);
+
 test("elections and moves at a gateway go by the real replicas", async () => {
   const { cluster, world, services } = await atFirstNode({ gateway });
   const topics = [{ name: "t", partitions: [{ partitionIndex: 1, replicas: [1, 2] }] }];
