@@ -3,6 +3,7 @@
 import { afterAll, afterEach, expect, mock, spyOn, test } from "bun:test";
 import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
 import { partitionsPerStep } from "../../edge/server/steps.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { proxyAt, typeOf } from "./rest.ts";
 
@@ -46,6 +47,26 @@ test("a seek by time skips no record that is written meanwhile", async () => {
     timestamps: [{ ...place, timestamp: "2020-01-01T00:00:00Z" }],
   });
   expect(await own.values("timeout=0")).toEqual([1]);
+}, 30_000);
+
+test("decoded records come once when their partition fails in the middle of a page", async () => {
+  const values = Array.from({ length: 700 }, (_, i) => i);
+  const records = values.map((value) => ({ value }));
+  await cluster.createTopic("halved");
+  await ask("POST /topics/halved", { value_schema: '"int"', records }, typeOf("avro"));
+  const own = await instance("halved", { format: "avro" });
+  await own.ask("POST /assignments", { partitions: [{ topic: "halved", partition: 0 }] });
+  const fetch = broker.records.fetch.bind(broker.records);
+  const offline = { ...refuse("not_leader_or_follower", "No leader"), partition: 0 };
+  let fetches = 0;
+  spyOn(broker.records, "fetch").mockImplementation(async (request) => {
+    const fetched = granted(await fetch(request));
+    if (request.positions[0].topic !== "halved" || ++fetches !== 2) return fetched;
+    return { ...fetched, partitions: [offline], release: () => fetched.release() };
+  });
+  const read = [...(await own.values()), ...(await own.values())];
+  expect(read).toHaveLength(values.length);
+  expect(read).toEqual(values);
 }, 30_000);
 
 async function subscribed(name: string) {

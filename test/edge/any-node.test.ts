@@ -332,11 +332,11 @@ describe.each(["deleted", "aborted"])("beside an offline partition, %s records",
     const broker = cluster.broker(1);
     const ask = async (path: string, init?: RequestInit) =>
       await cluster.until((await cluster.until(send(1, path, init))).text());
-    const block = async () => {
+    const block = async (batches = 1) => {
       const transaction = { transactionalId: "k", version: 2 } as const;
       const writer = new Writer((call) => cluster.until(call(broker)), transaction);
       must(await writer.init());
-      must(await writer.send("x".repeat(70_000), [1], 8));
+      for (let i = 0; i < batches; i++) must(await writer.send("x".repeat(70_000), [1], 8));
       must(await writer.end("abort"));
       if (kind === "deleted") must(await cluster.until(broker.records.deleteRecords("t", 1, 8)));
       await write("kept", 1);
@@ -360,6 +360,17 @@ describe.each(["deleted", "aborted"])("beside an offline partition, %s records",
     for (let i = 0; i < 12; i++) answers.push(await poll());
     expect(answers.filter((text) => text.includes('"kept"'))).toHaveLength(1);
     expect(answers.at(-1)).toContain("not_leader_or_follower");
+  });
+
+  test("do not stop Upstash's fetch", async () => {
+    const { ask, block } = await withObstacle();
+    await block(3);
+    const offsets = [0, kind === "deleted" ? 8 : 0];
+    const topicPartitionOffsets = offsets.map((offset, partition) => {
+      return { topic: "t", partition, offset };
+    });
+    const wanted = json("POST", { topicPartitionOffsets, timeout: 100 });
+    expect(await ask("/compat/upstash/fetch", wanted)).toContain('"kept"');
   });
 
   test("do not stop a REST Proxy consumer", async () => {

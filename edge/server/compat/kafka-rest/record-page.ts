@@ -35,6 +35,7 @@ export interface PageWanted {
   readonly signal: AbortSignal;
 }
 
+/** `held` has every position, also those that were refused. */
 export type RecordPage = Pick<GroupPage, "records" | "held" | "refused">;
 
 /** Throws a Fault where nothing could be read; a partition that cannot is among `refused`. */
@@ -86,5 +87,7 @@ async function readPart(
     refused.push({ held: one, refusal: before.refusal });
     return { ...one, next: Math.min(one.next, before.offset) };
   });
+  // An earlier part of the page may have read from those that are refused now.
+  held.push(...page.refused.map((one) => one.held));
   return { ...page, records: page.records.filter((text) => text !== ""), held, refused };
 }

@@ -3,6 +3,7 @@
 import { faultOf, granted } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
 import { members, objectOf } from "../../../../src/registry/json-fields.ts";
+import { hasMoved } from "../../group-page.ts";
 import { takeHeavyTurn, weightOfPartitions } from "../../heavy-requests.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { throttle } from "../../throttling.ts";
@@ -73,8 +74,7 @@ async function fetchMessages(call: RestCall) {
         held,
         waitMs: wait.leftMs,
       });
-      const hasMoved = sumOf(page.held) > sumOf(held);
-      if (page.records.length > 0 || page.refused.length > 0 || !hasMoved) return page;
+      if (page.records.length > 0 || !hasMoved(page, held)) return page;
       held = [...page.held];
     }
   }, unreadable);
@@ -82,6 +82,3 @@ async function fetchMessages(call: RestCall) {
   if (records.length === 0 && refused.length > 0) throw faultOf(refused[0].refusal);
   return http.text(200, `[${records.join(",")}]`);
 }
-
-const sumOf = (held: readonly { readonly next: number }[]): number =>
-  held.reduce((sum, { next }) => sum + next, 0);
