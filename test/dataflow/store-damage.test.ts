@@ -57,16 +57,17 @@ test("an older build's file counts as empty, and its rows are dropped", () => {
   expect(db.all("SELECT name FROM sqlite_schema")).toEqual([["checked_state"]]);
 });
 
+function write(store: SqliteStore, written: string[]): void {
+  for (const one of written) store.rows("r").set(one, "text");
+  store.commit();
+}
+
 test.each([
   ["k45", "k49"],
   ["k45", "k41"],
   ["k45", "z45"],
 ])("writes that no read came before do not hide that %s has become %s", (key, damaged) => {
   const db = openSqlite(join(root, "before-" + damaged), "rw");
-  const write = (store: SqliteStore, written: string[]): void => {
-    for (const one of written) store.rows("r").set(one, "text");
-    store.commit();
-  };
   write(new SqliteStore(db), ["k0", ...keys, key]);
   const bytes = readFileSync(db.path);
   bytes.write(damaged, bytes.indexOf(key));
