@@ -1,6 +1,11 @@
 // The bytes of one request, from its first to its answer (connection.ts). A write lies in a slab, which the disk's thread sees.
+//
+// A length costs its sender four bytes, and clearing 100 MB holds the thread for 100 ms. So a large request begins in memory that is not
+// cleared, of which only what is filled becomes resident, and a large write gets its slab when a part of it has come.
 
+import { Buffer } from "node:buffer";
 import { int16At, int32At } from "../bytes/big-endian.ts";
+import { freeBytes } from "../bytes/free.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import type { SlabPool, Slice } from "../bytes/slab.ts";
 import { requestBytes } from "../sockets/under-way.ts";
@@ -24,6 +29,10 @@ export interface Frame {
 
 /** The length, and the API, which is the frame's first field. */
 const [lengthBytes, apiBytes] = [4, 2];
+/** Clients' usual largest write is 1 MiB and a little. */
+const trustedBytesMax = 1_088 * 1024;
+/** So much of a larger write comes before it gets a slab, and is copied. */
+const advanceShare = 1 / 16;
 
 /** What tells how much room the next frame needs, and where it is to lie. */
 export class FrameStart {
@@ -58,7 +67,10 @@ export class FrameStart {
   /** It must be whole and its length checked. It is empty afterwards. */
   begin(slabs: SlabPool, claim: Claim | null): Frame {
     const [length, isWrite] = [this.length!, this.isWrite];
-    const slice = isWrite ? slabs.allocate(length) : privateSlice(new Uint8Array(length));
+    const slice =
+      isWrite && length <= trustedBytesMax
+        ? slabs.allocate(length)
+        : privateSlice(bytesFor(length));
     slice.bytes.set(this.bytes.subarray(lengthBytes));
     this.#filled = 0;
     return {
@@ -74,11 +86,22 @@ export class FrameStart {
 }
 
 /** Returns how many of the bytes it has copied. */
-export function fill(frame: Frame, bytes: Uint8Array): number {
+export function fill(frame: Frame, bytes: Uint8Array, slabs: SlabPool): number {
+  const before = frame.slice.bytes;
+  const awaitsSlab = frame.isWrite && before.length > trustedBytesMax && !isInSlab(frame);
+  if (awaitsSlab && frame.filled + bytes.length >= before.length * advanceShare) {
+    move(frame, slabs.allocate(before.length));
+    freeBytes(before);
+  }
   const taken = copy(bytes, frame.slice.bytes, frame.filled);
   frame.filled += taken;
   return taken;
 }
+
+const bytesFor = (length: number): Uint8Array =>
+  length > trustedBytesMax
+    ? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
+    : new Uint8Array(length);
 
 function copy(from: Uint8Array, to: Uint8Array, at: number): number {
   const count = Math.min(to.length - at, from.length);
@@ -96,7 +119,7 @@ export const weightOf = ({ slice, isWrite }: Frame): number =>
 export const isInSlab = ({ slice }: Frame): boolean => slice.slab >= 0;
 
 export function move(frame: Frame, to: Slice): void {
-  to.bytes.set(frame.slice.bytes);
+  to.bytes.set(frame.slice.bytes.subarray(0, frame.filled));
   frame.slice.release();
   frame.slice = to;
 }

@@ -275,7 +275,7 @@ export class Inbox {
   }
 
   #fill(frame: Frame, bytes: Uint8Array): number {
-    const taken = fill(frame, bytes);
+    const taken = fill(frame, bytes, this.#parts.slabs);
     if (frame.filled < frame.slice.bytes.length) return taken;
     this.#frame = null;
     frame.cameInTime = this.#wasReadInTime;
