@@ -130,6 +130,8 @@ export class PeerServer {
   #accept(socket: Socket): void {
     const { world } = this.#options;
     const key = nameOf(socket);
+    // One port can call two addresses of this machine. Neither a sweep nor stop() would find the first of them.
+    if (this.#connections.has(key)) return void socket.destroy();
     const connection: Connection = {
       address: networkOf(socket.remoteAddress ?? ""),
       drop: () => socket.destroy(),

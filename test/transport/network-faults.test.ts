@@ -1,9 +1,10 @@
 // What the network between two nodes does to their lanes: a proxy stands for it.
 
-import { afterEach, describe, expect, test } from "bun:test";
+import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import type { IncomingMessage } from "node:http";
 import { connect } from "node:http2";
 import { connect as connectSocket } from "node:net";
+import * as tlsSockets from "../../src/sockets/tls.ts";
 import { askToJoin } from "../../src/transport/ask-to-join.ts";
 import type { Http2TransportOptions } from "../../src/transport/http2-transport.ts";
 import { PeerServer, type PeerServerOptions } from "../../src/transport/peer-server.ts";
@@ -191,6 +192,19 @@ const frame = ([type, flags, stream]: readonly number[], payload = ""): string =
 const never = () => new Promise<never>(() => undefined);
 
 describe("a peer port", () => {
+  test("loses no connection from sight when one port calls two of its addresses", async () => {
+    const world = new StillWorld();
+    const own = await port({ world, strangerMsMax: 100 });
+    using _sameName = spyOn(tlsSockets, "nameOf").mockReturnValue("127.0.0.1 1");
+    using undo = new DisposableStack();
+    const twins = [new Line(own), new Line(own)];
+    for (const { socket } of twins) undo.defer(() => void socket.destroy());
+    await until(() => {
+      world.advance(2_000);
+      return twins.every(({ socket }) => socket.destroyed);
+    }, "both to be closed");
+  });
+
   test("keeps a member's connection while something is under way, and a stranger's for a moment", async () => {
     const world = new StillWorld();
     const own = await port({ world, strangerMsMax: 100 });
