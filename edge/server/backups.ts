@@ -3,6 +3,7 @@
 import { theCluster } from "../../src/authorize.ts";
 import type { RouteName } from "../../src/backup/protocol.ts";
 import { refuse } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { endTurn } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
@@ -10,6 +11,8 @@ import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
 const messagePack = "application/vnd.msgpack";
+/** The largest batch, and the words around it. */
+const questionBytesMax = limits.requestBodyBytesMax + 1_024;
 const forCommands = {
   method: "POST",
   since: 3,
@@ -54,7 +57,7 @@ async function answer(call: RouteContext, name: RouteName): Promise<HttpAnswer> 
     return call.refuse(refuse("not_found", "A door without a node has no backups"));
   if (call.mediaType !== messagePack)
     return call.refuse(refuse("unsupported_media_type", `The body must be ${messagePack}`));
-  const body = await call.body();
+  const body = await call.body(questionBytesMax);
   if (!(body instanceof Uint8Array)) return call.refuse(body);
   endTurn(context);
   context.request.body?.keep(body.length);

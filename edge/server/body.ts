@@ -1,6 +1,6 @@
 // Reads a request's body within limits of size and silence.
 //
-// Promise: never more than limits.requestBodyBytesMax bytes are held, whatever Content-Length said; a sender may take
+// Promise: never more than `bytesMax` bytes are held, whatever Content-Length said; a sender may take
 // its time, but one that sends nothing for limits.bodyMsMax is refused; a body that breaks off is refused, so that
 // nothing of it is applied.
 
@@ -20,15 +20,16 @@ import { largeBytesMin } from "./turns.ts";
 
 const empty = new Uint8Array(0);
 
-/** The whole body, owned by the caller. */
+/** The whole body, owned by the caller. `bytesMax`: of one that is not encoded. */
 export function readBody(
   services: Services,
   context: RequestContext,
+  bytesMax: number = limits.requestBodyBytesMax,
 ): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
   const encoding = context.headers["content-encoding"];
   const body =
     encoding === undefined
-      ? readPlain(services, context)
+      ? readPlain(services, context, bytesMax)
       : readDecoded(services, context, encoding);
   if (body instanceof Promise) return body.then((bytes) => counted(context, bytes));
   return counted(context, body);
@@ -48,8 +49,9 @@ export const tooMuchUnderWay = refuse(
 function readPlain(
   services: Services,
   context: RequestContext,
+  bytesMax: number,
 ): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
-  const sent = readSent(services, context);
+  const sent = readSent(services, context, bytesMax);
   if (sent instanceof Promise) return sent.then((bytes) => inTurn(services, context, bytes));
   return inTurn(services, context, sent);
 }
@@ -114,11 +116,11 @@ async function readDecoded(
     context.ownHeaders["accept-encoding"] = acceptedEncodings;
     return encoding;
   }
-  const sent = await readSent(services, context);
+  const { requestBodyBytesMax: bytesMax } = limits;
+  const sent = await readSent(services, context, bytesMax);
   if (encoding === null || "ok" in sent) return inTurn(services, context, sent);
   const bytes = await inTurn(services, context, sent);
   if ("ok" in bytes) return bytes;
-  const { requestBodyBytesMax: bytesMax } = limits;
   // Few bytes may hold as many as there may be, but seldom do: then once more, with a turn for all of them.
   for (const likely of [bytes.length * likelyRatio, bytesMax]) {
     const room = Math.min(Math.max(likely, stepBytesMin), bytesMax);
@@ -138,17 +140,18 @@ const likelyRatio = 20;
 function readSent(
   services: Services,
   { headers, place, request: { body } }: RequestContext,
+  bytesMax: number,
 ): Uint8Array | Refusal | Promise<Sent | Refusal> {
   const length = headers["content-length"];
   if (body === null)
     return length === undefined && headers["content-type"] !== undefined ? withoutLength : empty;
-  if (length !== undefined && Number(length) > limits.requestBodyBytesMax) {
+  if (length !== undefined && Number(length) > bytesMax) {
     return tooLarge(`${length} bytes`);
   }
   const whole = body.whole();
   if (whole !== null) return whole;
   place.stepAside();
-  return readChunks(services, body);
+  return readChunks(services, body, bytesMax);
 }
 
 /** Some devices forget the length. Their body is never read, so a receipt for an empty record would be a lie. */
@@ -162,7 +165,11 @@ function tooLarge(found: string): Refusal {
   return refuse("body_too_large", detail);
 }
 
-async function readChunks(services: Services, body: HttpBody): Promise<Sent | Refusal> {
+async function readChunks(
+  services: Services,
+  body: HttpBody,
+  bytesMax: number,
+): Promise<Sent | Refusal> {
   const { deadlines, world } = services;
   const chunks: Uint8Array[] = [];
   let bytes = 0;
@@ -182,7 +189,7 @@ async function readChunks(services: Services, body: HttpBody): Promise<Sent | Re
       if (isSilent) return tooSilent();
       if (chunk === null) return bytes < stepBytesMin ? joinBytes(chunks) : chunks.splice(0);
       bytes += chunk.length;
-      if (bytes > limits.requestBodyBytesMax) {
+      if (bytes > bytesMax) {
         body.cancel();
         return tooLarge("more");
       }

@@ -286,8 +286,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   }
 
   /** The body within the limits of size and time. */
-  body(): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
-    const body = readBody(this.services, this.context);
+  body(bytesMax?: number): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
+    const body = readBody(this.services, this.context, bytesMax);
     if (this.services.security.quotas.isEmpty || this.route.action !== "write") return body;
     return Promise.resolve(body).then((bytes) => {
       if (bytes instanceof Uint8Array) this.charge("producer_byte_rate", bytes.length);

@@ -33,6 +33,8 @@ export interface BackupWish extends Question<"cut"> {
 const objectBytes = 8 * 1024 * 1024;
 /** Cuts of one run, each closer to the logs' ends. */
 const roundsMax = 5;
+/** The first ones. A long copy needs later cuts to catch up, or living keys would be missing. */
+const roundsAnewMax = 3;
 
 /** The new backup; its notes are for a person. Throws Fault. */
 export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Manifest> {
@@ -53,10 +55,17 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
   let cut = await cluster.ask("cut", wish);
   checkSelection(wish.topics, cut);
   const base = before === null || before instanceof Fault ? [] : await usable(archive, before, cut);
-  let copied = await copyTopics(copyParts, cut, base);
+  const ageMs = before === null || before instanceof Fault ? 0 : cut.takenAt - before.takenAt;
+  let copied = await copyTopics(copyParts, cut, { topics: base, ageMs, mayCopyAnew: true });
   for (let rounds = 1; rounds < roundsMax && copied.overtaken.length > 0; rounds += 1) {
+    const { takenAt } = cut;
     cut = await cluster.ask("cut", wish);
-    copied = await copyTopics(copyParts, cut, copied.topics);
+    copied = await copyTopics(copyParts, cut, {
+      topics: copied.topics,
+      ageMs: cut.takenAt - takenAt,
+      mayCopyAnew: rounds < roundsAnewMax,
+    });
+    notes.push(...copied.stale.map(mayHaveDeletedKeys));
   }
   if (copied.torn !== null)
     throw new Fault(
@@ -68,7 +77,7 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
     number,
     selection: wish.topics,
     topics: copied.topics,
-    notes: [...cut.notes, ...notes, ...copied.overtaken],
+    notes: [...cut.notes, ...new Set(notes), ...copied.overtaken],
   };
   await archive.addManifest(manifest);
   await cluster.ask("finish", { ...wish, location: archive.name, takenAt: cut.takenAt });
@@ -77,6 +86,9 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
 
 const ignoresConditions =
   "This store ignores If-None-Match, or has no hard links, so nothing keeps two backups apart: never run two at once";
+
+const mayHaveDeletedKeys = (topic: string): string =>
+  `${topic} may have keys that were deleted while it was copied. Raise its delete.retention.ms, and take a backup with --full`;
 
 /** By the newest summary that can be read. */
 async function checkOwner(
@@ -131,15 +143,33 @@ function tombstoneMsOf({ configs, defaults }: SavedTopic): number {
   return compaction?.tombstoneMs ?? Infinity;
 }
 
-/** `overtaken`: in words, what has changed under the copy; a later cut mends it. `torn`: a topic that is of no use before that. */
-async function copyTopics(parts: CopyParts, cut: Answer<"cut">, base: readonly SavedTopic[]) {
-  const before = new Map(base.map(({ topicId, partitions }) => [topicId, partitions]));
+/** What a copy goes on from: the backup before, or an earlier cut of this one. */
+interface Base {
+  readonly topics: readonly SavedTopic[];
+  /** At the new cut. */
+  readonly ageMs: number;
+  readonly mayCopyAnew: boolean;
+}
+
+/** `overtaken`: in words, what has changed under the copy; a later cut mends it. `torn`: a topic that is of no use before that.
+ *  `stale`: topics whose tombstones may have gone unseen since the base, and that were not copied anew. */
+async function copyTopics(parts: CopyParts & BackupParts, cut: Answer<"cut">, base: Base) {
+  const baseAt = parts.world.monotonic() - base.ageMs;
+  const before = new Map(base.topics.map(({ topicId, partitions }) => [topicId, partitions]));
   const overtaken = new Set<string>();
   const torn = new Set<string>();
+  const stale = new Set<string>();
   const places = cut.topics.flatMap((topic) => topic.partitions.map((_, at) => ({ topic, at })));
   const saved = await inLanes(places, async ({ topic, at }) => {
     const copy = new PartitionCopy(parts, topic, at);
-    const partition = await copy.save(before.get(topic.topicId)?.[at]).catch(nullIfGone);
+    const earlier = before.get(topic.topicId)?.[at];
+    let partition = await copy.save(earlier).catch(nullIfGone);
+    // Only now: other topics may have taken hours.
+    const isLate = parts.world.monotonic() - baseAt >= (topic.tombstoneMs ?? Infinity) / 2;
+    if (earlier !== undefined && copy.wasCompacted && isLate) {
+      if (base.mayCopyAnew) partition = await copy.save(undefined).catch(nullIfGone);
+      else stale.add(topic.name);
+    }
     if (partition === null) overtaken.add(`${topic.name} is left out: it was deleted meanwhile`);
     if (copy.mayBeTorn) torn.add(topic.name);
     if (copy.wasCompacted || copy.mayBeTorn)
@@ -154,7 +184,7 @@ async function copyTopics(parts: CopyParts, cut: Answer<"cut">, base: readonly S
       ? { name, topicId, factor, configs, defaults, partitions }
       : [];
   });
-  return { topics, overtaken: [...overtaken], torn: [...torn].at(0) ?? null };
+  return { topics, overtaken: [...overtaken], stale: [...stale], torn: [...torn].at(0) ?? null };
 }
 
 function nullIfGone(thrown: unknown): null {

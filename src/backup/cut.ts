@@ -56,17 +56,18 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
   await look();
   const { notes, ...cut } = await whileNothingCommits(asked, look);
   const topicIds = new Set(cut.topics.map(({ topicId }) => topicId));
+  const isWhole = question.topics.length === 0;
   return {
     ...cut,
-    groups: await withConfigs(asked, cut.groups),
+    groups: await withConfigs(asked, cut.groups, { isWhole }),
     clusterId: clusterIdOf(asked),
     audience: security.rows(facts).get("audience") ?? clusterIdOf(asked),
     auth: security.mode,
     streams: await savedStreams(asked, topicIds),
     s2Streams: await savedS2Streams(asked, topicIds),
     access: savedAccess(security, question),
-    definitions: question.topics.length === 0 ? await savedDefinitions(asked) : [],
-    notes: question.topics.length === 0 ? [...notes, ...(await notesOnLeftOut(asked))] : notes,
+    definitions: isWhole ? await savedDefinitions(asked) : [],
+    notes: isWhole ? [...notes, ...(await notesOnLeftOut(asked))] : notes,
   };
 }
 

@@ -6,7 +6,7 @@ import { configsOf } from "../mirror/clients.ts";
 import { committedOf, startOffsetsOf } from "../mirror/groups.ts";
 import { mapBounded } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
-import type { SavedGroup } from "./manifest.ts";
+import { hasOffsets, type SavedGroup } from "./manifest.ts";
 
 const anywhere = { where: "anywhere" } as const;
 
@@ -24,9 +24,7 @@ export async function savedGroups(
     offsets: type === "share" ? [] : (await committedOf(asked, groupId)).filter(isSaved),
     startOffsets: type === "share" ? (await startOffsetsOf(asked, groupId)).filter(isSaved) : [],
   }));
-  const groups = all.filter(
-    ({ offsets, startOffsets }) => offsets.length + startOffsets.length > 0,
-  );
+  const groups = all.filter(hasOffsets);
   const hidden = groups.filter(
     ({ groupId }) => !security.allows(caller, "describe", { type: "group", name: groupId }),
   );
@@ -35,12 +33,18 @@ export async function savedGroups(
   throw new Fault("group_authorization_failed", detail);
 }
 
+/** A whole backup also gets the groups that have only configs, if the caller may describe them. */
 export async function withConfigs(
   asked: Asked,
   groups: readonly SavedGroup[],
+  { isWhole }: { readonly isWhole: boolean },
 ): Promise<SavedGroup[]> {
-  const configured = new Set(granted(await asked.broker.groups.configured(anywhere)));
-  return await mapBounded(groups, async (group) =>
+  const { broker, security, caller } = asked;
+  const configured = new Set(granted(await broker.groups.configured(anywhere)));
+  const unused = [...configured.difference(new Set(groups.map(({ groupId }) => groupId)))]
+    .filter((name) => isWhole && security.allows(caller, "describe", { type: "group", name }))
+    .map((groupId) => ({ groupId, configs: [], offsets: [], startOffsets: [] }));
+  return await mapBounded([...groups, ...unused], async (group) =>
     configured.has(group.groupId)
       ? { ...group, configs: await configsOf(asked, group.groupId) }
       : group,

@@ -207,6 +207,9 @@ export function objectsOf({ topicId, partitions }: SavedTopic): PlacedObject[] {
   );
 }
 
+export const hasOffsets = ({ offsets, startOffsets }: SavedGroup): boolean =>
+  offsets.length + startOffsets.length > 0;
+
 export const bytesOf = (objects: readonly SavedObject[]): number =>
   objects.reduce((sum, { bytes }) => sum + bytes, 0);
 

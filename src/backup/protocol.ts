@@ -31,7 +31,7 @@ import {
 export const pageBytes = 4 * 1024 * 1024;
 /** A node appends those of one question at once. */
 export const pageBatchesMax = 2_000;
-/** Rows of security tables, or streams, in one question. */
+/** Rows of security tables, streams, or offsets, in one question. */
 export const rowsMax = 100;
 
 /** Whole batches, back to back. */

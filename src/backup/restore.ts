@@ -15,6 +15,7 @@ import type { Archive } from "./archive.ts";
 import { checkSelection } from "./back-up.ts";
 import type { Cluster } from "./cluster-client.ts";
 import {
+  hasOffsets,
   objectsOf,
   type Manifest,
   type SavedGroup,
@@ -116,7 +117,7 @@ export async function planRestore(
     manifest,
     wish,
     topics,
-    groups: wish.withGroups && wish.as === null ? groupsIn(manifest, topics) : [],
+    groups: wish.withGroups && wish.as === null ? groupsIn(manifest, topics, { isWhole }) : [],
     streams: manifest.streams.filter(({ topicId }) => wantedIds.has(topicId)),
     s2Streams: manifest.s2Streams.filter(({ topicId }) => wantedIds.has(topicId)),
     rows,
@@ -142,7 +143,7 @@ export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]
   refuseTaken(begun.filter(({ state }) => state === "taken"));
   const places = begun.flatMap((topic) => topic.ends.map((_, partition) => ({ topic, partition })));
   await inLanes(places, ({ topic, partition }) => fill(parts, topic, partition));
-  await inLanes(plan.groups, (group) => cluster.ask("group", group));
+  await inLanes(plan.groups, (group) => addGroup(cluster, group));
   const opened = await inLanes(begun, ({ topic, saved }) => {
     const objects = wish.keepsRetention ? [] : objectsOf(saved);
     const oldest =
@@ -185,8 +186,12 @@ function refuseTaken(taken: readonly PlannedTopic[]): void {
   throw new Fault("topic_already_exists", detail);
 }
 
-/** With their offsets in the topics that are not open yet. */
-function groupsIn({ groups }: Manifest, topics: readonly PlannedTopic[]): SavedGroup[] {
+/** With their offsets in the topics that are not open yet. One that has only configs belongs to no topic. */
+function groupsIn(
+  { groups }: Manifest,
+  topics: readonly PlannedTopic[],
+  { isWhole }: { readonly isWhole: boolean },
+): SavedGroup[] {
   const names = new Set(
     topics.filter(({ state }) => state !== "opening").map(({ saved }) => saved.name),
   );
@@ -197,7 +202,14 @@ function groupsIn({ groups }: Manifest, topics: readonly PlannedTopic[]): SavedG
       offsets: group.offsets.filter(isWanted),
       startOffsets: group.startOffsets.filter(isWanted),
     }))
-    .filter(({ offsets, startOffsets }) => offsets.length + startOffsets.length > 0);
+    .filter((group, at) => hasOffsets(group) || (isWhole && !hasOffsets(groups[at])));
+}
+
+async function addGroup(cluster: Cluster, group: SavedGroup): Promise<void> {
+  const [first = [], ...others] = portionsOf(group.offsets);
+  await cluster.ask("group", { ...group, offsets: first });
+  for (const offsets of others)
+    await cluster.ask("group", { groupId: group.groupId, configs: [], offsets, startOffsets: [] });
 }
 
 async function addRows(

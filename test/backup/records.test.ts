@@ -385,3 +385,31 @@ test("a key that was purged does not live again when delete.retention.ms has bee
   await a.backUp(folder, { topics: ["purged"] });
   expect(await b.read(await restored(folder, "purged"))).toEqual(["2 last=1"]);
 });
+
+test("a key whose tombstone came and went between two cuts of one backup does not live again", async () => {
+  using folder = newFolder();
+  await a.create("slow", 1, { ...eager, "delete.retention.ms": "1" });
+  for (const text of ["k=old", "k=secret", "other=1"]) await a.write("slow", [text]);
+  await until(async () => !(await a.read("slow")).includes("0 k=old"));
+  let cuts = 0;
+  const slow = watched(a.cluster, async (verb) => {
+    if (verb !== "cut" || (cuts += 1) !== 2) return;
+    for (const text of ["k", "last=1"]) await a.write("slow", [text]);
+    await until(async () => (await a.read("slow")).length === 2);
+  });
+  const { notes } = await a.backUp(folder, { topics: ["slow"] }, slow);
+  expect(await b.read(await restored(folder, "slow"))).toEqual(["2 other=1", "4 last=1"]);
+  expect(notes).toEqual([]);
+});
+
+test("a backup says so when tombstones go faster than it can copy anew", async () => {
+  using folder = newFolder();
+  await a.create("hot", 1, { ...eager, "delete.retention.ms": "1" });
+  const slow = watched(a.cluster, async (verb) => {
+    if (verb !== "cut") return;
+    for (const text of ["k=old", "k=new", "last=1"]) await a.write("hot", [text]);
+    await until(async () => !(await a.read("hot")).join().includes("k=old"));
+  });
+  const { notes } = await a.backUp(folder, { topics: ["hot"] }, slow);
+  expect(notes.join()).toContain("hot may have keys that were deleted");
+});

@@ -1,0 +1,53 @@
+// What a cluster takes, a restore takes too: the largest and the emptiest.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { granted } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
+import { newFolder, startSite } from "./site.ts";
+
+setDefaultTimeout(60_000);
+
+const anywhere = { where: "anywhere" } as const;
+
+test("a batch as large as a request comes back", async () => {
+  using folder = newFolder();
+  await using site = await startSite();
+  await site.create("large", 1, { "max.message.bytes": String(limits.requestBodyBytesMax) });
+  await site.write("large", [`k=${"x".repeat(limits.requestBodyBytesMax - 80)}`]);
+  await site.backUp(folder);
+  const name = "n".repeat(249);
+  const { code, err } = await site.run(`restore ${folder.path} --topic large --as ${name}`);
+  expect(code, err).toBe(0);
+  expect(await site.bounds(name)).toEqual(["0-1-1"]);
+});
+
+test("a group whose offsets are larger than a request comes back", async () => {
+  using folder = newFolder();
+  await using site = await startSite();
+  await site.create("wide");
+  const manifest = await site.backUp(folder);
+  // One partition stands for 1,500, which take long to make.
+  const place = { topic: "wide", partition: 0, offset: 0, metadata: "€".repeat(4_000) };
+  const offsets = Array.from({ length: 1_500 }, () => place);
+  const groups = [{ groupId: "g", configs: [], offsets, startOffsets: [] }];
+  await folder.archive.addManifest({ ...manifest, number: 2, groups });
+  await using target = await startSite();
+  const { code, err } = await target.run(`restore ${folder.path}`);
+  expect(code, err).toBe(0);
+  expect(granted(await target.broker.groups.list(anywhere))).toMatchObject([{ groupId: "g" }]);
+});
+
+test("the configs of a group without offsets come back, but not with a single topic", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  await a.create("work");
+  const changes = [{ name: "share.auto.offset.reset", value: "earliest" }];
+  const request = { kind: "alterConfigs", groupId: "late", changes, validateOnly: false } as const;
+  granted(await a.broker.groups.ask<"alterConfigs">(request, anywhere));
+  await a.backUp(folder);
+  await b.run(`restore ${folder.path} --topic work`);
+  expect(await b.broker.groups.configured(anywhere)).toEqual([]);
+  await b.run(`restore ${folder.path}`);
+  expect(await b.broker.groups.configured(anywhere)).toEqual(["late"]);
+});
