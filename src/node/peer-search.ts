@@ -9,9 +9,11 @@
 // tells it so (replaced-machine.ts). Left to others: the metadata, once there is a leader (cluster/register-node.ts).
 
 import { addressText } from "../address.ts";
+import type { NodeState } from "../cluster/cluster-state.ts";
 import { peersIn, type PeerList } from "../cluster/peer-list.ts";
+import type { Fault } from "../errors.ts";
 import { sleep } from "../world.ts";
-import type { AddressChange, Telling } from "./address-change.ts";
+import { isElsewhere, type AddressChange, type Telling } from "./address-change.ts";
 import type { PeerPlace } from "./joining.ts";
 
 const pauseMs = 3_000;
@@ -29,14 +31,20 @@ export interface PeerSearch extends Pick<Telling, "world" | "network" | "news" |
   readonly isClosed: () => boolean;
   /** See confirmRegistration(). */
   readonly confirm: () => Promise<number | undefined>;
+  /** This node's, by the metadata here. */
+  readonly row: () => NodeState | undefined;
+  /** Why peers do not take this process's connections. */
+  readonly refusals: ReadonlyMap<number, Fault>;
   /** Anybody may have given the answer. */
   readonly onAnswer: (question: AddressChange, answer: unknown) => void;
 }
 
+type Registration = Pick<AddressChange, "registeredAt">;
+
 /** For as long as the node runs. Never rejects. */
 export async function searchPeers(search: PeerSearch): Promise<void> {
   const { world, network, news, key, list, isLost, hears, isClosed } = search;
-  let confirmed: Pick<AddressChange, "registeredAt"> = {};
+  let confirmed: Registration | null = null;
   void untilRegistered(search).then((registration) => (confirmed = registration));
   /** An old address may take seconds to fail: nobody waits for it, and it is not asked twice at once. */
   const busy = new Set([addressText(news.moved.peer)]);
@@ -44,7 +52,7 @@ export async function searchPeers(search: PeerSearch): Promise<void> {
     const address = addressText({ host, port });
     if (busy.has(address) || isClosed()) return;
     busy.add(address);
-    const question = { ...news, ...confirmed, searches: true };
+    const question = { ...news, ...(confirmed ?? presumedRegistration(search)), searches: true };
     const answer = await network.join({ host, port }, question, key).catch(() => null);
     busy.delete(address);
     search.onAnswer(question, answer);
@@ -63,8 +71,19 @@ export async function searchPeers(search: PeerSearch): Promise<void> {
   }
 }
 
+/** A process that stood still from its first seconds on has confirmed nothing, and never will. Once a peer has let in another
+ *  in its place, the row that it knows is good enough. */
+function presumedRegistration({ row, refusals, news }: PeerSearch): Registration {
+  const known = row();
+  if (known === undefined || isElsewhere(known, news.moved)) return {};
+  const hasRival = [...refusals.values()].some(
+    ({ code }) => code === "replaced_process" || code === "precondition_failed",
+  );
+  return hasRival ? { registeredAt: known.registeredAt } : {};
+}
+
 /** Before that, a row that names another machine may be from before this one: the node may just have moved here. */
-async function untilRegistered(search: PeerSearch): Promise<Pick<AddressChange, "registeredAt">> {
+async function untilRegistered(search: PeerSearch): Promise<Registration> {
   while (!search.isClosed()) {
     const registeredAt = search.isLost() ? undefined : await search.confirm();
     if (registeredAt !== undefined) return { registeredAt };

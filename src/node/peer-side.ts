@@ -20,7 +20,7 @@ import { controllerLogId } from "../consensus/identity.ts";
 import { packetKinds } from "../consensus/wire/packet-kinds.ts";
 import { PeerList } from "../cluster/peer-list.ts";
 import { WantedIncarnation } from "../cluster/wanted-incarnation.ts";
-import { codes, Fault, refuse, type Refusal } from "../errors.ts";
+import { codes, refuse, type Fault, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
 import { AuthorityHandover } from "./authority-handover.ts";
@@ -43,6 +43,7 @@ import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
 import { leftBehind } from "./recovering.ts";
 import {
+  dismissed,
   forgottenMember,
   readRefusal,
   removedReason,
@@ -278,8 +279,7 @@ export class PeerSide {
   #dismissedBy(peerId: number, unless = ""): void {
     // A removed node is still called for some seconds, and its word counts no more.
     if (this.#admit(this.#nodeId) !== null || this.#admit(peerId) !== null) return;
-    const detail = `Node ${this.#nodeId} was removed from its cluster, or replaced (node ${peerId} says so). Keep this folder: it may have records that no other node has. To join anew, start with an empty one and --join${unless}`;
-    const why = new Fault("policy_violation", detail);
+    const why = dismissed(this.#nodeId, peerId, unless);
     this.leftBehind ??= why;
     this.refuseFolder(why);
   }
@@ -360,7 +360,6 @@ export class PeerSide {
       if (change.kind === "controllerVoters" || change.kind === "nodeChanged")
         this.#handover?.changed();
     });
-    const set = (peers: readonly Peer[]): void => this.#setPeers(peers);
     this.#peers = new PeerList({
       world: this.#world,
       state: () => owner.state(),
@@ -372,7 +371,7 @@ export class PeerSide {
       nodeId: this.#nodeId,
       calls: this.calls,
       known: this.#first,
-      set,
+      set: (peers) => this.#setPeers(peers),
     });
     const first = () => this.#first;
     void this.#announce(first, () => owner.leaderKnown());
@@ -386,6 +385,8 @@ export class PeerSide {
       hears: (other) => this.#host!.lives(other),
       isClosed: () => this.#closed || this.#removed,
       confirm: () => owner.confirmRegistration(this.#news),
+      row: () => owner.state().nodes.get(nodeId),
+      refusals: this.#refusals,
       onAnswer: (question, answer) => this.#onSearchAnswer(question, answer),
     });
   }
@@ -472,11 +473,9 @@ export class PeerSide {
   }
 
   /** A program that is too old for its cluster takes no part: no votes, no leadership. It serves what it has. */
-  #stepAside(misfit: string | null): void {
-    if (misfit === null) return;
-    this.#log.write("error", "This node takes no part any more, and serves what it has", {
-      why: misfit,
-    });
+  #stepAside(why: string | null): void {
+    if (why === null) return;
+    this.#log.write("error", "This node takes no part any more, and serves what it has", { why });
     // Not now: entries are being applied.
     this.#world.defer(() => void this.transport.close());
   }

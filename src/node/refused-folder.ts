@@ -30,6 +30,12 @@ export function forgetRefusal(dir: string): void {
 export const removedReason = (nodeId: number): string =>
   `node ${nodeId} was removed from its cluster: stop it; to join anew, start it with an empty data folder and --join`;
 
+/** `more`: one of the two sentences below, or nothing. */
+export function dismissed(nodeId: number, peerId: number, more: string): Fault {
+  const detail = `Node ${nodeId} was removed from its cluster, or replaced (node ${peerId} says so). Keep this folder: it may have records that no other node has. To join anew, start with an empty one and --join${more}`;
+  return new Fault("policy_violation", detail);
+}
+
 /** A member judges by key and address (address-change.ts): a node that has lost its key and moved may look the same. */
 export const unlessKeyLost =
   ". But if no machine has replaced it, and it has lost its node.key and moved, keep this folder and delete refused.txt in it. " +

@@ -11,6 +11,7 @@ import {
   type AddressChange,
 } from "../../src/node/address-change.ts";
 import type { PeerPlace } from "../../src/node/joining.ts";
+import { searchPeers, type PeerSearch } from "../../src/node/peer-search.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
 const moved = { nodeId: 2, clusterId: "c-1", version: "1", peer: { host: "b", port: 2 } };
@@ -60,6 +61,41 @@ test("a process that was registered is replaced by a later row of another machin
   // It has just started, and may be the one that moved.
   expect(isReplacedBy(elsewhere, 24, {})).toBe(false);
 });
+
+test.each([
+  ["replaced_process", "b", 10],
+  ["precondition_failed", "b", 10],
+  // No other process is in its place.
+  ["peer_authentication_failed", "b", undefined],
+  // It may be the one that has moved.
+  ["precondition_failed", "d", undefined],
+] as const)(
+  "a process at b that never confirmed its row, refused with %s and registered at %s, asks as of %p",
+  async (code, host, registeredAt) => {
+    const state = new ClusterState();
+    state.apply({ kind: "formatCluster", clusterId: "c-1" }, 1);
+    state.apply({ kind: "registerNode", ...moved, peer: { host, port: 2 } }, 10);
+    const world = new StillWorld();
+    const asked = Promise.withResolvers<AddressChange>();
+    const list = { peers: [{ nodeId: 1, host: "a", port: 1 }], hint: () => {} };
+    void searchPeers({
+      world,
+      network: { transport: () => expect.unreachable(), join: () => Promise.resolve(null) },
+      news: { moved },
+      key: null,
+      list: list as unknown as PeerSearch["list"],
+      isLost: () => true,
+      hears: () => false,
+      isClosed: () => false,
+      confirm: () => expect.unreachable(),
+      row: () => state.nodes.get(2),
+      refusals: new Map([[1, new Fault(code, "Refused")]]),
+      onAnswer: asked.resolve,
+    });
+    world.advance(3_000);
+    expect<unknown>((await asked.promise).registeredAt).toBe(registeredAt);
+  },
+);
 
 test("the peers are told in turn until a leader is heard, whatever they answer", async () => {
   const world = new StillWorld();
