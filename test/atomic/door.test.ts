@@ -1,8 +1,9 @@
 // POST /v1/transactions at one node; every answer is held against the OpenAPI document.
 
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { mediaTypes } from "../../edge/contract/names.ts";
+import { refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { openDoor, type Answered, type DoorUnderTest } from "../edge/harness.ts";
 import { stubSecurity } from "../security/stub-security.ts";
@@ -222,4 +223,13 @@ test.each<[string, unknown]>([
   const { json } = await commit(body, typeof body === "string" ? asLines : {});
   expect(json.detail).toContain(detail);
   expect([json["sideEffects"], await read("a", "isolation=uncommitted")]).toEqual(["none", "1"]);
+});
+
+test.each([
+  ["a record", { records: [{ topic: "a", partition: 1, value: "x" }] }],
+  ["a condition", { records: both("x"), conditions: [{ ...at("a", 0), partition: 1 }] }],
+])("a node that cannot catch up does not deny the partition of %s", async (_, body) => {
+  await commit({ records: both("first") });
+  spyOn(door.broker.cluster, "catchUp").mockResolvedValue(refuse("node_unreachable", "no answer"));
+  expect(told(await commit(body))).toBe("503 node_unreachable none");
 });

@@ -174,7 +174,8 @@ export class Attempt {
 
 async function check({ broker }: AtomicNeeds, condition: Condition): Promise<Refusal | null> {
   const { topic, partition, expectedOffset } = condition;
-  await catchUpWith(broker, [{ topic, partition }]);
+  const caughtUp = await catchUpWith(broker, [{ topic, partition }]);
+  if (!caughtUp.ok) return caughtUp;
   const bounds = await broker.records.currentBounds(topic, [partition], "linearizable");
   if ("ok" in bounds) return bounds;
   if (bounds.length === 0) return unknownPartition(topic, partition);

@@ -89,8 +89,9 @@ export async function topicsFor(
     if (isInternalTopic(name))
       return refuse("invalid_topic_exception", `Cannot write to ${name}: the node itself does`);
     // The partition may have been added through another node a moment ago.
-    if (partition >= (topics.named(name)?.partitions ?? Infinity)) await cluster.catchUp();
-    const view = await topics.forWrite(name);
+    const isBeyond = partition >= (topics.named(name)?.partitions ?? Infinity);
+    const caughtUp = isBeyond ? await cluster.catchUp() : null;
+    const view = caughtUp?.ok === false ? caughtUp : await topics.forWrite(name);
     if ("ok" in view) return { ...view, sideEffects: "none" };
     views.set(name, view);
   }
