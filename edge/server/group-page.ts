@@ -21,6 +21,8 @@ export interface GroupPage {
   readonly full: boolean;
   /** Behind what was taken. */
   readonly held: readonly Held[];
+  /** Those of `held` that have moved with no record in hand: past markers and aborted records. */
+  readonly skipped: readonly Held[];
   /** Records behind these positions, of all partitions that were read. */
   readonly lag: number;
   readonly refused: readonly { readonly held: Held; readonly refusal: Refusal }[];
@@ -122,5 +124,9 @@ function pageOf(
   for (const { reader } of readers)
     lag += Math.max(0, readEnd(reader.fetched, room.isolation) - reader.next);
   const after = readers.map(({ one, reader }) => ({ ...one, next: reader.next }));
-  return { ...taken, held: after, lag, refused };
+  const skipped = after.filter(({ start, next }, i) => {
+    const { one, reader } = readers[i];
+    return next > start && one.next === start && !reader.hasTaken;
+  });
+  return { ...taken, held: after, skipped, lag, refused };
 }

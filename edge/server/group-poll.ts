@@ -140,6 +140,7 @@ class GroupPolling {
         held,
         maxRecords: maxRecords - this.#records.length,
         maxBytes: Math.min(pageBytes, maxBytes - this.#bytes),
+        firstBytesMax: this.#records.length > 0 ? maxBytes - this.#bytes : Infinity,
         as,
         decode,
         isolation: this.#poll.isolation,
@@ -161,11 +162,14 @@ class GroupPolling {
     }
   }
 
-  #take({ records, bytes, held, lag }: GroupPage): void {
+  #take({ records, bytes, held, skipped, lag }: GroupPage): void {
     this.#records.push(...records);
     this.#bytes += bytes;
     this.#lag = lag;
     this.#member.place(held);
+    // A caller who lists what is done cannot name these, and would be put back before the same aborted records for ever.
+    if (skipped.length > 0)
+      this.#member.place(skipped.map((one) => ({ ...one, start: one.next, isUnconfirmed: true })));
   }
 
   /** What cannot be read now is tried again while there is time; the caller hears of it when nothing else has come. */

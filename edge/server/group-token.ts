@@ -21,7 +21,7 @@ export interface InHand {
   readonly partition: number;
   readonly start: number;
   readonly next: number;
-  /** The commit of `start` was not waited for. */
+  /** All before `start` is done, but may not be committed yet. */
   readonly isUnconfirmed?: boolean;
 }
 

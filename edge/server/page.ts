@@ -42,8 +42,10 @@ import { decodeAhead } from "./decode-ahead.ts";
 /** What a page may hold, and how. */
 export interface PageRoom {
   readonly maxRecords: number;
-  /** Bytes of record texts; one record always comes. */
+  /** Bytes of record texts; one record always comes ... */
   readonly maxBytes: number;
+  /** ... unless it has more than this: for a page that continues an answer. */
+  readonly firstBytesMax?: number;
   readonly as: ShownAs;
   readonly decode?: boolean | undefined;
   readonly filter: RecordFilter | null;
@@ -385,7 +387,7 @@ export function takeFairly<Text extends Utf8Text>(
   room: PageRoom,
   textOf: (cursor: RecordCursor, reader: RecordReader, as: ShownAs) => Text,
 ): Pick<Page, "bytes" | "full"> & { readonly records: readonly Text[] } {
-  const { maxRecords, maxBytes, as, filter } = room;
+  const { maxRecords, maxBytes, firstBytesMax = Infinity, as, filter } = room;
   const records: Text[] = [];
   const share = Math.max(1, Math.floor(maxRecords / Math.max(1, readers.length)));
   let [bytes, projected] = [0, 0];
@@ -400,7 +402,8 @@ export function takeFairly<Text extends Utf8Text>(
         projected += projectedBytes(cursor, as);
         const text = textOf(cursor, reader, as);
         const more = utf8Length(text) + 1;
-        if (records.length > 0 && bytes + more > maxBytes) return { records, bytes, full: true };
+        if (bytes + more > (records.length > 0 ? maxBytes : firstBytesMax))
+          return { records, bytes, full: true };
         bytes += more;
         reader.take();
         records.push(text);

@@ -40,6 +40,7 @@ export class RecordReader {
   readonly fetched: DecodedPartition;
   /** Next offset wanted. */
   next: number;
+  hasTaken = false;
   #batch = 0;
   #cursor: RecordCursor | null = null;
   #standing = false;
@@ -83,6 +84,7 @@ export class RecordReader {
 
   take(): void {
     this.next = this.#cursor!.offset + 1;
+    this.hasTaken = true;
     this.#standing = false;
   }
 
