@@ -12,8 +12,15 @@ import { topicsToForbid } from "../../src/broker/forbidden-topics.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
-import { askGroup, clientOf, fenced, refusedPlace } from "./group-requests.ts";
-import { readToken, tokenText, type InHand } from "./group-token.ts";
+import {
+  askGroup,
+  byTopic,
+  clientOf,
+  fenced,
+  fetchOffsets,
+  refusedPlace,
+} from "./group-requests.ts";
+import { keyOf, readToken, tokenText, type InHand } from "./group-token.ts";
 import type { RouteContext } from "./route-context.ts";
 
 type Wants = BodyTypes["GroupJoin"];
@@ -93,8 +100,10 @@ export class GroupMember {
     });
     // Anybody can make a token, so the offsets that it would commit need the same right as any others.
     const forbidden = held.find(({ topic }) => !mayRead(call, topic));
-    if (forbidden !== undefined)
-      return notReadable(call, call.shows(forbidden.topic) ? forbidden.topic : forbidden.topicId);
+    if (forbidden !== undefined) {
+      const name = call.shows(forbidden.topic) ? forbidden.topic : forbidden.topicId;
+      return call.denial("read", { type: "topic", name });
+    }
     const member = new GroupMember(call, wants, { ...token, held });
     member.#deleted = token.inHand.filter(({ topicId }) => topics.withId(topicId) === null);
     return member;
@@ -159,7 +168,7 @@ export class GroupMember {
     this.#deleted = [];
     this.#held = this.#assigned.flatMap(({ topicId, partitions }) =>
       partitions.flatMap((partition) => {
-        const one = had.get(`${topicId}/${partition}`);
+        const one = had.get(keyOf({ topicId, partition }));
         return one === undefined ? [] : [{ ...one, start: one.next, isUnconfirmed: false }];
       }),
     );
@@ -221,11 +230,7 @@ export class GroupMember {
         isUnconfirmed: false,
       };
     });
-    return owned.flatMap(({ topic, topicId, partitions }) => {
-      const stays = answer.assignment.find((one) => one.topicId === topicId)?.partitions ?? [];
-      const wanted = partitions.filter((partition) => !stays.includes(partition));
-      return wanted.length === 0 ? [] : [{ topic, topicId, partitions: wanted }];
-    });
+    return without(owned, keysOf(answer.assignment));
   }
 
   /** Commits what is done; its partitions go to the others at once. Twice is as good as once. */
@@ -251,9 +256,8 @@ export class GroupMember {
   }
 
   /** The position goes back: the log does not reach so far any more. */
-  takeBack({ topic, topicId, partition, next: offset }: Held): Promise<Refusal | null> {
-    const partitions = [{ partition, offset, leaderEpoch: -1, metadata: "" }];
-    return this.commit([{ topic, topicId, partitions }]);
+  takeBack(position: Held): Promise<Refusal | null> {
+    return this.commit(offsetsOf([position]));
   }
 
   /** Any offsets of partitions that it has. */
@@ -292,16 +296,12 @@ export class GroupMember {
 
   /** Assigned partitions whose position is not known yet. */
   get missing(): readonly OfTopic<number>[] {
-    const known = new Set(this.#held.map((one) => keyOf(one)));
-    return this.#assigned.flatMap(({ topic, topicId, partitions }) => {
-      const missing = partitions.filter((partition) => !known.has(`${topicId}/${partition}`));
-      return missing.length === 0 ? [] : [{ topic, topicId, partitions: missing }];
-    });
+    return without(this.#assigned, this.#held.map(keyOf));
   }
 
   /** Reading begins or goes on there. */
   place(positions: readonly Held[]): void {
-    const placed = new Map(positions.map((one) => [keyOf(one), one]));
+    const placed = new Set(positions.map(keyOf));
     const rest = this.#held.filter((one) => !placed.has(keyOf(one)));
     this.#held = [...rest, ...positions].sort(byPlace);
   }
@@ -320,8 +320,7 @@ export class GroupMember {
     const told = fenced(refusal, done);
     if (told === refusal || done.length === 0) return told;
     const topics = byTopic(done, ({ partition }) => partition);
-    const who = { groupId: this.#call.group, memberId: null, memberEpoch: -1 };
-    const stored = await askGroup(this.#call, { kind: "fetchOffsets", ...who, topics });
+    const stored = await fetchOffsets(this.#call, topics);
     if (!stored.ok) return stored;
     const offsets = stored.topics.flatMap(({ partitions }) => partitions);
     return fenced(
@@ -347,9 +346,7 @@ export class GroupMember {
   }
 
   #standing(epoch: number, assignment: readonly Omit<OfTopic<number>, "topic">[]): string {
-    const places = assignment.flatMap(({ topicId, partitions }) =>
-      partitions.map((partition) => keyOf({ topicId, partition })),
-    );
+    const places = keysOf(assignment);
     const { topics, pattern } = this.#wants;
     return hash("sha256", JSON.stringify([epoch, places.sort(), topics, pattern]), "base64");
   }
@@ -409,8 +406,19 @@ function byPlace(a: Held, b: Held): number {
   return a.partition - b.partition;
 }
 
-const keyOf = ({ topicId, partition }: Pick<InHand, "topicId" | "partition">): string =>
-  `${topicId}/${partition}`;
+function keysOf(topics: readonly Omit<OfTopic<number>, "topic">[]): string[] {
+  return topics.flatMap(({ topicId, partitions }) =>
+    partitions.map((partition) => keyOf({ topicId, partition })),
+  );
+}
+
+function without(topics: readonly OfTopic<number>[], keys: readonly string[]) {
+  const gone = new Set(keys);
+  return topics.flatMap(({ topic, topicId, partitions }) => {
+    const left = partitions.filter((partition) => !gone.has(keyOf({ topicId, partition })));
+    return left.length === 0 ? [] : [{ topic, topicId, partitions: left }];
+  });
+}
 
 /** The member is gone, and has lost nothing. */
 function isHarmless({ code, members }: Refusal): boolean {
@@ -418,12 +426,8 @@ function isHarmless({ code, members }: Refusal): boolean {
   return code === "fenced_member_epoch" && Array.isArray(lost) && lost.length === 0;
 }
 
-export function mayRead(call: RouteContext, name: string): boolean {
+function mayRead(call: RouteContext, name: string): boolean {
   return call.forbidden("read", { type: "topic", name }) === null;
-}
-
-export function notReadable(call: RouteContext, topic: string): Refusal {
-  return call.denial("read", { type: "topic", name: topic });
 }
 
 /** An offset that the partition's log cannot have. */
@@ -468,11 +472,4 @@ function offsetsOf(held: readonly Held[]): readonly OfTopic<PartitionOffset>[] {
   return byTopic(held, ({ partition, next: offset }) => {
     return { partition, offset, leaderEpoch: -1, metadata: "" };
   });
-}
-
-function byTopic<T>(held: readonly Held[], of: (one: Held) => T): readonly OfTopic<T>[] {
-  return Array.from(
-    Map.groupBy(held, ({ topicId }) => topicId),
-    ([topicId, ones]) => ({ topic: ones[0].topic, topicId, partitions: ones.map(of) }),
-  );
 }

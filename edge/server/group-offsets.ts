@@ -10,8 +10,8 @@ import type { OfTopic, PartitionOffset } from "../../src/broker/groups.ts";
 import { shareStateTopic } from "../../src/broker/coordinators.ts";
 import { granted, refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
-import { GroupMember, mayRead, notReadable, offsetFault } from "./group-member.ts";
-import { askGroup, refusedPlace } from "./group-requests.ts";
+import { GroupMember, offsetFault } from "./group-member.ts";
+import { askGroup, fetchOffsets, refusedPlace } from "./group-requests.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Fields } from "./route.ts";
@@ -23,7 +23,7 @@ export const offsetsFields = {
 type OffsetsCall = RouteContext<{ readonly topic: (typeof offsetsFields)["topic"] }>;
 
 export async function handleReadOffsets(call: OffsetsCall): Promise<HttpAnswer> {
-  const stored = await storedOffsets(call, call.group);
+  const stored = await storedOffsets(call);
   if ("ok" in stored) return call.refuse(stored);
   const { topic: only } = call.query;
   const items = stored
@@ -34,24 +34,22 @@ export async function handleReadOffsets(call: OffsetsCall): Promise<HttpAnswer> 
 
 async function storedOffsets(
   call: RouteContext,
-  groupId: string,
 ): Promise<readonly OfTopic<PartitionOffset>[] | Refusal> {
-  const shared = await startOffsets(call, groupId);
+  const shared = await startOffsets(call);
   if (shared !== null) return shared;
-  const everything = { memberId: null, memberEpoch: -1, topics: null };
-  const told = await askGroup(call, { kind: "fetchOffsets", groupId, ...everything });
+  const told = await fetchOffsets(call, null);
   return told.ok ? told.topics.filter(({ topic }) => call.shows(topic)) : told;
 }
 
 /** What a share group has in place of committed offsets; null: it is none. */
 async function startOffsets(
-  { services: { broker }, shows }: RouteContext,
-  groupId: string,
+  call: RouteContext,
 ): Promise<readonly OfTopic<PartitionOffset>[] | null> {
+  const { broker } = call.services;
   if (broker.topics.named(shareStateTopic) === null) return null;
-  const progress = await (await broker.shares()).progress(groupId);
+  const progress = await (await broker.shares()).progress(call.group);
   if (!progress.ok && progress.code === "group_id_not_found") return null;
-  const shown = granted(progress).partitions.filter(({ topic }) => shows(topic));
+  const shown = granted(progress).partitions.filter(({ topic }) => call.shows(topic));
   return Array.from(
     Map.groupBy(shown, ({ topic }) => topic),
     ([topic, own]) => ({
@@ -85,7 +83,7 @@ async function commit(
     const member = await GroupMember.of(call, { token });
     return "ok" in member ? member : await member.commit(topics);
   }
-  const isShared = (await startOffsets(call, call.group)) !== null;
+  const isShared = (await startOffsets(call)) !== null;
   const refusal = await (isShared ? setStartOffsets : commitAsNobody)(call, topics);
   if (refusal === null) auditMove(call, topics);
   return refusal;
@@ -122,8 +120,8 @@ export async function checkOffsets(
   call: RouteContext,
   offsets: readonly Offset[],
 ): Promise<readonly OfTopic<PartitionOffset>[] | Refusal> {
-  const forbidden = offsets.find(({ topic }) => !mayRead(call, topic));
-  if (forbidden !== undefined) return notReadable(call, forbidden.topic);
+  const forbidden = call.forbiddenTopics("read", new Set(offsets.map(({ topic }) => topic)));
+  if (forbidden !== null) return forbidden;
   const idOf = (topic: string) => call.services.broker.topics.named(topic)?.topicId;
   const isStrange = ({ topic, topicId = idOf(topic) }: Offset): boolean =>
     topicId === undefined || topicId !== idOf(topic);
@@ -153,7 +151,8 @@ export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer>
   const body = await call.jsonBody("MoveOffsets");
   if (!body.ok) return call.refuse(body);
   const { topic, partitions = [], dryRun = false } = body.value;
-  if (!mayRead(call, topic)) return call.refuse(notReadable(call, topic));
+  const forbidden = call.forbiddenTopics("read", [topic]);
+  if (forbidden !== null) return call.refuse(forbidden);
   const { broker } = call.services;
   const named = partitions.map((partition) => ({ topic, partition }));
   // None named means all, also one that was added a moment ago.
@@ -210,7 +209,7 @@ async function offsetsOf(
 ): Promise<ReadonlyMap<number, number> | Refusal> {
   const forbidden = call.forbidden("describe", { type: "group", name: group });
   if (forbidden !== null) return forbidden;
-  const stored = await storedOffsets(call, group);
+  const stored = await storedOffsets(call.inGroup(group));
   if ("ok" in stored) return stored;
   const own = stored.find((one) => one.topic === topic)?.partitions ?? [];
   return new Map(own.map(({ partition, offset }) => [partition, offset]));
@@ -284,8 +283,8 @@ export async function handleDeleteOffsets(call: OffsetsCall): Promise<HttpAnswer
   const { topic: named = [] } = call.query;
   const forbidden = call.forbiddenTopics("read", named);
   if (forbidden !== null) return call.refuse(forbidden);
-  const shared = await startOffsets(call, call.group);
-  const stored = shared ?? (await storedOffsets(call, call.group));
+  const shared = await startOffsets(call);
+  const stored = shared ?? (await storedOffsets(call));
   if ("ok" in stored) return call.refuse(stored);
   const topics = stored
     .filter(({ topic }) => named.includes(topic))

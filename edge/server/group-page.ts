@@ -8,6 +8,7 @@ import type { Refusal } from "../../src/errors.ts";
 import { rotate } from "../../src/rotation.ts";
 import { storedBytes } from "./filter-ahead.ts";
 import type { Held } from "./group-member.ts";
+import { keyOf } from "./group-token.ts";
 import { costOf, fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
 import { RecordReader } from "./record-reader.ts";
 import { recordText } from "./record-text.ts";
@@ -47,15 +48,7 @@ export async function readGroupPage(
   { services, context }: RouteContext,
   request: GroupPageRequest,
 ): Promise<GroupPage | Refusal> {
-  const {
-    maxBytes,
-    minBytes = 1,
-    waitMs,
-    signal,
-    isolation,
-    consistency,
-    decimalsAsBytes,
-  } = request;
+  const { maxBytes, minBytes = 1, waitMs, signal, isolation, consistency } = request;
   const held = rotate(request.held, ({ next }) => next);
   const positions = held.map(({ topic, topicId, partition, next }) => {
     return { topic, topicId, partition, offset: next, maxBytes };
@@ -78,6 +71,7 @@ export async function readGroupPage(
   });
   if ("ok" in fetched) return fetched;
   try {
+    const { decimalsAsBytes } = request;
     const partitions = request.decode
       ? await decodeAhead({ services, context, decimalsAsBytes }, fetched.partitions, {
           ...request,
@@ -99,8 +93,8 @@ export async function readGroupPage(
 
 /** Whether a page that was read from these positions has moved one, if only past aborted records. */
 export function hasMoved(page: Pick<GroupPage, "held">, from: readonly Held[]): boolean {
-  const before = new Map(from.map((one) => [`${one.topicId}/${one.partition}`, one.next]));
-  return page.held.some((one) => one.next !== before.get(`${one.topicId}/${one.partition}`));
+  const before = new Map(from.map((one) => [keyOf(one), one.next]));
+  return page.held.some((one) => one.next !== before.get(keyOf(one)));
 }
 
 function pageOf(

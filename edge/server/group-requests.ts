@@ -27,6 +27,12 @@ export async function askGroup<K extends RequestKind>(
   }
 }
 
+/** What the call's group has committed, asked as no member. `topics` null: all. */
+export function fetchOffsets(call: RouteContext, topics: readonly OfTopic<number>[] | null) {
+  const nobody = { memberId: null, memberEpoch: -1 };
+  return askGroup(call, { kind: "fetchOffsets", groupId: call.group, ...nobody, topics });
+}
+
 function isPassing({ code }: Refusal): boolean {
   return codes[code].retryable && codes[code].http >= 500 && code !== "region_cut_off";
 }
@@ -56,6 +62,16 @@ const overCodes: ReadonlySet<string> = new Set([
   "fenced_instance_id",
   "group_id_not_found",
 ]);
+
+export function byTopic<P extends Omit<OfTopic<T>, "partitions">, T>(
+  places: readonly P[],
+  of: (one: P) => T,
+): OfTopic<T>[] {
+  return Array.from(
+    Map.groupBy(places, ({ topicId }) => topicId),
+    ([topicId, own]) => ({ topic: own[0].topic, topicId, partitions: own.map(of) }),
+  );
+}
 
 /** The first partition that was refused by itself. */
 export function refusedPlace(

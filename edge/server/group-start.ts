@@ -11,7 +11,7 @@ import type { OfTopic } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { GroupMember, Held } from "./group-member.ts";
-import { askGroup } from "./group-requests.ts";
+import { fetchOffsets } from "./group-requests.ts";
 import { logStartBehind } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -26,8 +26,7 @@ export async function placeNew(
 ): Promise<Refusal | null> {
   const { missing } = member;
   if (missing.length === 0) return null;
-  const who = { groupId: call.group, memberId: null, memberEpoch: -1 };
-  const told = await askGroup(call, { kind: "fetchOffsets", ...who, topics: missing });
+  const told = await fetchOffsets(call, missing);
   if (!told.ok) return told;
   const placed: Held[] = [];
   const unset: OfTopic<number>[] = [];
@@ -73,8 +72,7 @@ async function beginnings(
 const edgeOf = ({ logStartOffset, lastStableOffset }: PartitionBounds, from: From): number =>
   from === "latest" ? lastStableOffset : logStartOffset;
 
-/** The position was refused as outside the log: goes on at the log's start when retention has passed it, else as `from` says.
- *  */
+/** The position was refused as outside the log: goes on at the log's start when retention has passed it, else as `from` says. */
 export async function placeAgain(
   { services }: RouteContext,
   member: GroupMember,

@@ -25,6 +25,9 @@ export interface InHand {
   readonly isUnconfirmed?: boolean;
 }
 
+export const keyOf = ({ topicId, partition }: Pick<InHand, "topicId" | "partition">): string =>
+  `${topicId}/${partition}`;
+
 export interface GroupToken {
   readonly memberId: string;
   readonly epoch: number;
@@ -84,7 +87,7 @@ export function readToken(text: string, owner: TokenOwner): GroupToken | null {
   const inHand: InHand[] = [];
   while (reader.at < reader.end && !reader.failed) readTopic(bytes, reader, inHand);
   if (reader.failed) return null;
-  const places = new Set(inHand.map(({ topicId, partition }) => `${topicId}/${partition}`));
+  const places = new Set(inHand.map(keyOf));
   return places.size === inHand.length ? { memberId, epoch, inHand } : null;
 }
 

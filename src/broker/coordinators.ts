@@ -50,37 +50,38 @@ const guessMs = 500;
 
 type Named = { readonly ok: true; readonly nodeId: number } | Refusal;
 
+interface MachineParts {
+  readonly world: World;
+  /** Ends the wait for file descriptors. */
+  readonly closing: AbortSignal;
+  readonly slabs: SlabPool;
+  readonly topics: KnownTopics;
+  readonly settings: BrokerSettings;
+  readonly defaults: Pick<CleanupDefaults, "longestMs">;
+  readonly passed: () => number;
+  readonly stateRoom: NodeRoom;
+  readonly transactionMetrics: TransactionMetrics;
+  readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
+}
+
+const coordinators = new Map([
+  [offsetsTopic, groupCoordinator],
+  [transactionsTopic, transactionCoordinator],
+  [shareStateTopic, shareCoordinator],
+]);
+
 /** What reads the records of an internal topic's partitions, one for each; undefined: nothing does. It is loaded at its
  *  first use: a start does not pay for it. */
 export function recordMachineOf(
   topic: string,
-  parts: {
-    readonly world: World;
-    /** Ends the wait for file descriptors. */
-    readonly closing: AbortSignal;
-    readonly slabs: SlabPool;
-    readonly topics: KnownTopics;
-    readonly settings: BrokerSettings;
-    readonly defaults: Pick<CleanupDefaults, "longestMs">;
-    readonly passed: () => number;
-    readonly stateRoom: NodeRoom;
-    readonly transactionMetrics: TransactionMetrics;
-    readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
-  },
+  parts: MachineParts,
 ): Promise<RecordMachine> | undefined {
-  if (topic === transactionsTopic) return transactionCoordinator(parts);
-  if (topic === shareStateTopic) return shareCoordinator(parts);
-  return topic === offsetsTopic ? groupCoordinator(parts) : undefined;
+  const load = coordinators.get(topic);
+  return load && loadLate(parts.world, () => load(parts), parts.closing);
 }
 
-async function groupCoordinator(
-  parts: Parameters<typeof recordMachineOf>[1],
-): Promise<RecordMachine> {
-  const { groupMachine } = await loadLate(
-    parts.world,
-    () => import("../groups/machine.ts"),
-    parts.closing,
-  );
+async function groupCoordinator(parts: MachineParts): Promise<RecordMachine> {
+  const { groupMachine } = await import("../groups/machine.ts");
   const machine = groupMachine({
     topics: parts.topics,
     settings: parts.settings.groups,
@@ -91,14 +92,8 @@ async function groupCoordinator(
   return new Coordinator({ ...parts, machine });
 }
 
-async function transactionCoordinator(
-  parts: Parameters<typeof recordMachineOf>[1],
-): Promise<RecordMachine> {
-  const { transactionMachine } = await loadLate(
-    parts.world,
-    () => import("../transactions/machine.ts"),
-    parts.closing,
-  );
+async function transactionCoordinator(parts: MachineParts): Promise<RecordMachine> {
+  const { transactionMachine } = await import("../transactions/machine.ts");
   const machine = transactionMachine({
     newProducerId: () => newProducerId(parts.world),
     settings: parts.settings.transactions,
@@ -110,16 +105,9 @@ async function transactionCoordinator(
   return new Coordinator({ ...parts, machine, perform: parts.writeMarkers });
 }
 
-async function shareCoordinator(
-  parts: Parameters<typeof recordMachineOf>[1],
-): Promise<RecordMachine> {
-  const { shareStateMachine } = await loadLate(
-    parts.world,
-    () => import("../shares/state-machine.ts"),
-    parts.closing,
-  );
-  const machine = shareStateMachine(parts.topics, parts.stateRoom);
-  return new Coordinator({ ...parts, machine });
+async function shareCoordinator(parts: MachineParts): Promise<RecordMachine> {
+  const { shareStateMachine } = await import("../shares/state-machine.ts");
+  return new Coordinator({ ...parts, machine: shareStateMachine(parts.topics, parts.stateRoom) });
 }
 
 export interface CoordinatorsParts {

@@ -8,7 +8,13 @@ import { refuse, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { Ruling } from "../partition/aborted-transactions.ts";
 import { noSerial } from "../partition/transaction-rules.ts";
-import type { AnswerOf, RequestKind, RequestOf } from "../transactions/requests.ts";
+import {
+  isAtRest,
+  type AnswerOf,
+  type RequestKind,
+  type RequestOf,
+  type TransactionRequest,
+} from "../transactions/requests.ts";
 import type { TopicPartitions } from "../transactions/transaction-record.ts";
 import { nextTurn } from "../world.ts";
 import type { Where } from "./broker.ts";
@@ -103,10 +109,7 @@ async function settleDoubt(
     parts.levels.refusal("the settling of transactions in doubt", 4) ??
     (await list(parts, "anywhere"));
   if ("ok" in listed) return listed;
-  const isUnderWay = listed.some(
-    ({ producerId, status }) =>
-      producerId === ruling.producerId && (status === "Ongoing" || status.startsWith("Prepare")),
-  );
+  const isUnderWay = listed.some((one) => one.producerId === ruling.producerId && !isAtRest(one));
   return await log.atLeader(verbs.settleDoubt, { ...ruling, isUnderWay });
 }
 
@@ -174,7 +177,7 @@ async function ask<K extends RequestKind>(
   const log =
     refuseLevel(parts) ?? (await logOf(parts, transactionsTopic, request.transactionalId));
   if ("ok" in log) return log;
-  const question = { request, changesNothing: isRepeatable(request) };
+  const question = { request, changesNothing: isRepeatable(request as TransactionRequest) };
   if (route !== "promptly") return await askCoordinator(log, question, route);
   // librdkafka's retries queue up on the connection, one for each partition, and each would wait anew.
   const isCutOff = votersBeyondCut(parts, transactionsTopic, request.transactionalId).length > 0;
@@ -183,16 +186,9 @@ async function ask<K extends RequestKind>(
 
 /** A second `init` fences the first, and a second `end` of version 1 may meet the next transaction. An atomic commit
  *  repeats its `end` itself: it must know whether an answer was lost. */
-function isRepeatable({
-  kind,
-  version,
-  receipts,
-}: {
-  readonly kind: RequestKind;
-  readonly version?: number;
-  readonly receipts?: string;
-}): boolean {
-  return kind === "end" ? version === 2 && receipts === undefined : kind !== "init";
+function isRepeatable(request: TransactionRequest): boolean {
+  if (request.kind !== "end") return request.kind !== "init";
+  return request.version === 2 && request.receipts === undefined;
 }
 
 function refuseLevel({ levels }: TransactionParts): Refusal | null {

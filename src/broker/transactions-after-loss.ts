@@ -12,6 +12,7 @@ import type { Refusal } from "../errors.ts";
 import { logIdOf } from "../cluster/initial-members.ts";
 import type { Outcome } from "./outcomes-after-loss.ts";
 import { isInternalId } from "../transactions/internal-ids.ts";
+import { isAtRest } from "../transactions/requests.ts";
 
 /** A transaction that is ended without proof of how it had ended. */
 interface Guess extends TopicPartition, Pick<Outcome, "producerId" | "type"> {
@@ -33,9 +34,7 @@ export async function* endTransactions(
   const renewal = { timeoutMs: 1, current: null, renewsProducerId: true };
   for (const { transactionalId } of listed)
     if (!isInternalId(transactionalId)) yield transactions.init({ transactionalId, ...renewal });
-  const underWay = listed.filter(
-    ({ status }) => status === "Ongoing" || status.startsWith("Prepare"),
-  );
+  const underWay = listed.filter((one) => !isAtRest(one));
   const coordinated = new Set(underWay.map(({ producerId }) => producerId));
   for (const { logId, ...place } of allPartitions(broker)) {
     const found = await records.producers(place.topic, place.partition);

@@ -33,25 +33,20 @@ export function countPending(
 }
 
 /** Tells whether a transaction has yet to decide an offset of the group. */
-export function pendingOf(
-  states: ReadStates<GroupState>,
-  group: string,
-): (topic: string, partition: number) => boolean {
-  const own = pendingOffsets(states).filter(({ key }) => key.group === group);
-  if (own.length === 0) return () => false;
-  const places = new Set(own.map(placeOf));
-  return (topic, partition) => places.has(placeOf({ key: { group, topic, partition } }));
+export function pendingOf(states: ReadStates<GroupState>, group: string) {
+  const offsetOf = pendingOffsetOf(states, group);
+  return (topic: string, partition: number): boolean => offsetOf(topic, partition) !== undefined;
 }
 
-/** Tells the newest offset of the group that a transaction has yet to decide; -1: there is none. */
+/** Tells the newest offset of the group that a transaction has yet to decide. */
 export function pendingOffsetOf(
   states: ReadStates<GroupState>,
   group: string,
-): (topic: string, partition: number) => number {
+): (topic: string, partition: number) => number | undefined {
   const own = pendingOffsets(states).filter(({ key }) => key.group === group);
-  if (own.length === 0) return () => -1;
+  if (own.length === 0) return () => undefined;
   const offsets = new Map(own.map((record) => [placeOf(record), record.value?.offset]));
-  return (topic, partition) => offsets.get(placeOf({ key: { group, topic, partition } })) ?? -1;
+  return (topic, partition) => offsets.get(placeOf({ key: { group, topic, partition } }));
 }
 
 /** Applies one batch: offsets of a transaction are put aside, other records are applied. */

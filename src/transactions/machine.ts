@@ -14,11 +14,12 @@ import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { InternalIds, internalPrefix, isInternalId } from "./internal-ids.ts";
 import { TransactionMetrics } from "./metrics.ts";
-import type {
-  ListedTransaction,
-  RequestOf,
-  TransactionAnswer,
-  TransactionRequest,
+import {
+  isAtRest,
+  type ListedTransaction,
+  type RequestOf,
+  type TransactionAnswer,
+  type TransactionRequest,
 } from "./requests.ts";
 import { transactionDefaults, type TransactionSettings } from "./settings.ts";
 import {
@@ -181,21 +182,16 @@ class Turn implements Decision<Transactions>, Circumstances {
 
   constructor(
     at: Moment<Transactions>,
-    {
-      settings,
-      newProducerId,
-      expirationMs,
-      passed,
-    }: Pick<Turn, "settings" | "newProducerId" | "expirationMs" | "passed">,
+    given: Pick<Turn, "settings" | "newProducerId" | "expirationMs" | "passed">,
   ) {
     this.#at = at;
     this.memory = at.memory;
     this.time = Math.floor(at.time);
     this.now = at.now;
-    this.settings = settings;
-    this.newProducerId = newProducerId;
-    this.expirationMs = expirationMs;
-    this.passed = passed;
+    this.settings = given.settings;
+    this.newProducerId = given.newProducerId;
+    this.expirationMs = given.expirationMs;
+    this.passed = given.passed;
   }
 
   state(id: string): TransactionState | undefined {
@@ -521,9 +517,6 @@ function listed(transactionalId: string, state: TransactionState): ListedTransac
   const { producerId, status, startTime } = state;
   return { transactionalId, producerId, status, startTime };
 }
-
-const isAtRest = (state: TransactionState): boolean =>
-  state.status !== "Ongoing" && !isPrepared(state);
 
 /** A long id takes the memory of several; internal ones have a bound of their own. */
 const weightOf = (id: string): number => (isInternalId(id) ? 0 : Math.ceil(charBytes(id) / 128));

@@ -23,6 +23,10 @@ export interface ListedTransaction {
   readonly startTime: number;
 }
 
+/** No transaction is open, and the last one has all its markers. */
+export const isAtRest = ({ status }: { readonly status: Status }): boolean =>
+  status !== "Ongoing" && !status.startsWith("Prepare");
+
 interface Exchanges {
   /** Aborts what is open and raises the epoch, which fences whoever had the id. Refuses invalid_transaction_timeout,
    *  producer_fenced. */

@@ -440,7 +440,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a late heartbeat replaces a pending offset",
     file: "src/groups/consumer/done-offsets.ts",
-    find: "offset >= pendingOffset(topic, partition)",
+    find: "offset >= (pendingOffset(topic, partition) ?? -1)",
     replace: "true",
     test: "test/transactions/attacks.test.ts",
   },

@@ -24,6 +24,7 @@ import {
   followTopics,
   memberOf,
   replace,
+  sessionMs,
   sizeFault,
   withInstance,
 } from "./consumer-heartbeat.ts";
@@ -94,10 +95,8 @@ function joining(turn: Turn, group: ConsumerState, request: Join): MemberState |
   const former = instanceId === null ? null : withInstance(group, instanceId);
   if (former !== null && former.memberId !== memberId) {
     if (request.newMemberId === memberId) return replace(turn, groupId, { former, memberId });
-    return refuse(
-      "fenced_instance_id",
-      `Instance ${instanceId} of group ${groupId} runs as ${former.memberId}, got ${memberId}`,
-    );
+    // Refuses: the instance runs under another id.
+    return memberOf(group, request);
   }
   return (
     group.members.get(memberId) ??
@@ -158,7 +157,7 @@ export function syncAsClassic(
     current.state !== memberStates.unrevoked
   )
     return refuse("rebalance_in_progress", `Group ${groupId} rebalances: join again`);
-  turn.remind("session", groupId, memberId, metadata.classicMemberMetadata?.sessionTimeoutMs ?? 0);
+  turn.remind("session", groupId, memberId, sessionMs(turn, groupId, member));
   // What it has to give up now it confirms by joining once more.
   const isRevoking = current.state === memberStates.unrevoked;
   turn.remind("revoke", groupId, memberId, isRevoking ? metadata.rebalanceTimeoutMs : null);
@@ -181,8 +180,8 @@ export function heartbeatAsClassic(
   const { groupId, memberId } = request;
   const member = speaker(group, request);
   if ("ok" in member) return member;
-  const { metadata, current } = member;
-  turn.remind("session", groupId, memberId, metadata.classicMemberMetadata?.sessionTimeoutMs ?? 0);
+  const { current } = member;
+  turn.remind("session", groupId, memberId, sessionMs(turn, groupId, member));
   assignWhenDue(turn, groupId);
   const { assignmentEpoch } = (consumerState(turn, groupId) ?? group).target;
   const hasNextStep =

@@ -12,7 +12,6 @@ import { settingsOf } from "../group-configs.ts";
 import {
   blankConsumer,
   blankMember,
-  groupState,
   memberRecords,
   type ConsumerState,
   type MemberState,
@@ -326,8 +325,7 @@ function changeOf(
   after: MemberState["metadata"],
   memberId: string,
 ): string | null {
-  const isNew = before === blankMember.metadata;
-  if (isNew) return `${memberId} joined`;
+  if (before === blankMember.metadata) return `${memberId} joined`;
   const isSame =
     isEqual(before.subscribedTopicNames, after.subscribedTopicNames) &&
     before.subscribedTopicRegex === after.subscribedTopicRegex;
@@ -389,8 +387,8 @@ export function sessionMs(turn: Turn, groupId: string, { metadata }: MemberState
 function heartbeatMs(turn: Turn, groupId: string): number {
   const settings = settingsOf(turn, groupId);
   const { consumerHeartbeatIntervalMs: calm, rebalanceHeartbeatIntervalMs: fast } = settings;
-  const state = groupState(turn.states, groupId);
-  if (state?.type !== "consumer" || turn.time - state.group.rebalanceTime > 2 * calm) return calm;
+  const state = consumerState(turn, groupId);
+  if (state === null || turn.time - state.group.rebalanceTime > 2 * calm) return calm;
   return Math.min(calm, Math.max(fast, state.members.size));
 }
 

@@ -50,7 +50,7 @@ export function newlyDone(
     const further = partitions.filter(
       ({ partition, offset }) =>
         offset > (offsetOf(ofTopic, partition)?.offset ?? -1) &&
-        offset >= pendingOffset(topic, partition),
+        offset >= (pendingOffset(topic, partition) ?? -1),
     );
     return further.length === 0 ? [] : [{ topic, topicId, partitions: further }];
   });

@@ -2,6 +2,7 @@
 
 import type { ListedTransaction } from "../../broker/transactions.ts";
 import { refuse, type Refusal } from "../../errors.ts";
+import { nextTurn } from "../../world.ts";
 import { api, type Call } from "../api.ts";
 import { longList, shortList } from "../request-lists.ts";
 import { groupErrorCode } from "../errors.ts";
@@ -78,7 +79,7 @@ async function matching(
   for (const one of all) {
     if (compiled.matches(one.transactionalId)) found.push(one);
     if (world.monotonic() < until) continue;
-    await new Promise<void>((resolve) => world.defer(resolve));
+    await nextTurn(world);
     if (signal.aborted) break;
     until = world.monotonic() + sliceMs;
   }

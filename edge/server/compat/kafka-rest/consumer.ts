@@ -11,7 +11,7 @@ import { Fault, granted } from "../../../../src/errors.ts";
 import { pause } from "../../../../src/world.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { auditMove } from "../../group-offsets.ts";
-import { askGroup, fenced, refusedPlace } from "../../group-requests.ts";
+import { askGroup, byTopic, fenced, refusedPlace } from "../../group-requests.ts";
 import { readToken, tokenText } from "../../group-token.ts";
 import type { RouteContext } from "../../route-context.ts";
 import {
@@ -23,7 +23,7 @@ import {
   type Settings,
   type StoredInstance,
 } from "./instances.ts";
-import { byTopic, keyOf, type KnownPlace } from "./places.ts";
+import { keyOf, type KnownPlace } from "./places.ts";
 
 /** How long a request waits to hear that the answer before it has gone out, ms; then those records count as not delivered. */
 const handOutMsMax = 3_000;

@@ -2,9 +2,8 @@
 
 import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import type { OffsetSpec, TopicDescription, TopicView } from "../../../../src/broker/broker.ts";
-import type { OfTopic } from "../../../../src/broker/groups.ts";
 import { Fault, faultOf, granted } from "../../../../src/errors.ts";
-import { askGroup } from "../../group-requests.ts";
+import { byTopic, fetchOffsets } from "../../group-requests.ts";
 import { unknownPartition } from "../../placement.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { clipped } from "../../validate.ts";
@@ -68,21 +67,10 @@ export async function offsetsAt<P extends Place>(
 
 /** What the call's group has committed, by topic; offset -1: nothing. */
 export async function committedAt(http: RouteContext, places: readonly KnownPlace[]) {
-  const who = { groupId: http.group, memberId: null, memberEpoch: -1 };
   const topics = byTopic(places, ({ partition }) => partition);
-  const told = granted(await askGroup(http, { kind: "fetchOffsets", ...who, topics }));
+  const told = granted(await fetchOffsets(http, topics));
   return told.topics.flatMap(({ topic, topicId, partitions }) =>
     partitions.map((one) => ({ topic, topicId, ...one })),
-  );
-}
-
-export function byTopic<P extends KnownPlace, T>(
-  places: readonly P[],
-  of: (one: P) => T,
-): OfTopic<T>[] {
-  return Array.from(
-    Map.groupBy(places, ({ topicId }) => topicId),
-    ([topicId, own]) => ({ topic: own[0].topic, topicId, partitions: own.map(of) }),
   );
 }
 

@@ -5,6 +5,7 @@ import { ownerOf } from "../../../../src/authorize.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
 import { flag, objectOf, oneOf, text } from "../../../../src/registry/json-fields.ts";
 import type { RouteContext } from "../../route-context.ts";
+import { byTopic } from "../../group-requests.ts";
 import { consume } from "../kafka-rest/consume.ts";
 import { Consumer, instancesOf, nowhere } from "../kafka-rest/consumer.ts";
 import type { Reads, Settings } from "../kafka-rest/instances.ts";
@@ -17,7 +18,7 @@ import {
   smallBody,
 } from "../kafka-rest/json-body.ts";
 import type { Operation, RestCall } from "../kafka-rest/operation.ts";
-import { byTopic, committedAt, known, topicNamed } from "../kafka-rest/places.ts";
+import { committedAt, known, topicNamed } from "../kafka-rest/places.ts";
 import { messageForm, placesOf, timeoutOf } from "./messages.ts";
 
 export const consumerOperations: readonly Operation[] = [
