@@ -1,9 +1,10 @@
 // Which node leads one partition, as far as this node knows, and finding out when it does not.
 //
-//   now()    the replica here says (it hears its leader), else what an answer said last; null: unknown
-//   moved()  "I do not lead" or no connection: that node is passed over for a moment, the leader that it named is next
-//   find()   asks: the preferred replica first, so that a new log's first election is the one that the placement
-//            wants, then the replica here, then the other nodes of the assignment in turn
+//   now()      the replica here says (it hears its leader), else what an answer said last; null: unknown
+//   moved()    "I do not lead" or no connection: that node is passed over for a moment, the leader that it named is next
+//   find()     asks: the preferred replica first, so that a new log's first election is the one that the placement
+//              wants, then the replica here, then the other nodes of the assignment in turn
+//   offline()  no leader, and none worth waiting for: no majority is in reach, or searches with one have failed for vainMsMax
 //
 // Promise: a search pauses between its rounds, however fast every answer comes; one search a partition at a time. A
 // wrong answer costs a refusal, never a wrong write: the node that is asked knows whether it leads.
@@ -11,7 +12,7 @@
 import type { Role } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
-import { sleep, type World } from "../world.ts";
+import { sleep, type Timer, type World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
 import { leaderCall } from "./partition-verbs.ts";
@@ -28,6 +29,10 @@ const askMs = 1_000;
 const answerMs = 500;
 /** Between two rounds that found nothing, ms. */
 const pauseMs = 20;
+/** After so much searching in vain a partition is offline, ms: more than a slow election, for a refusal can make kafkajs drop records. */
+const vainMsMax = 8_000;
+/** A node without a replica hears of no election, so it repeats a search in vain after so long, ms. */
+const againMs = 5_000;
 
 export interface FinderParts {
   readonly world: World;
@@ -60,10 +65,9 @@ export class LeaderFinder {
   /** Who waits for the search. A race with a promise that lives long would keep each of them. null: nobody; an
    *  emptied set keeps 256 bytes. */
   #waiting: Set<(refusal: null) => void> | null = null;
-  /** A search found nobody; whether a majority of the replicas has been in reach since. */
-  #missed: "withMajority" | "withoutMajority" | null = null;
-  /** When the first of those searches ended, monotonic ms. */
-  #missedAt = 0;
+  /** How long the last rounds have searched in vain with a majority in reach, ms. null: none has failed since a leader was known. */
+  #vainMs: number | null = null;
+  #again: Timer | null = null;
   /** Searches begun. */
   searches = 0;
 
@@ -75,6 +79,12 @@ export class LeaderFinder {
 
   /** Node id of a leader that can be asked, or null. Cost: a few comparisons. */
   now(): number | null {
+    const leader = this.#askable();
+    if (leader !== null) this.#vainMs = null;
+    return leader;
+  }
+
+  #askable(): number | null {
     const { here } = this;
     if (here !== null) {
       if (here.isConfirmedLeader && !this.#isPassedOver(this.#nodeId)) return this.#nodeId;
@@ -87,13 +97,10 @@ export class LeaderFinder {
     return told;
   }
 
-  /** Somebody wanted a leader, found none, and there is none yet. It ends when a majority returns: a node without a replica
-   *  hears of no election. */
+  /** Somebody wanted a leader, and there is none yet. For a person: sooner than offline(), and it begins no search. */
   get leaderless(): boolean {
-    if (this.#missed === null || this.now() !== null) this.#missed = null;
-    else if (!this.#reachesMajority()) this.#missed = "withoutMajority";
-    else if (this.#missed === "withoutMajority") this.#missed = null;
-    return this.#missed !== null;
+    if (this.#vainMs === null || this.now() !== null) return false;
+    return this.#vainMs >= askMs || !this.#reachesMajority();
   }
 
   /** Like now(), for a person: also a leader that was passed over for a moment. */
@@ -106,10 +113,7 @@ export class LeaderFinder {
 
   /** A leader's node id as soon as one is known; not_leader_or_follower when time is over, unknown_topic_or_partition
    *  when the metadata has no such log, shutting_down. `skipsOffline`: it also ends with what offline() says. */
-  async find(
-    timeoutMs: number,
-    { skipsOffline = false, graceMs = 0 } = {},
-  ): Promise<number | Refusal> {
+  async find(timeoutMs: number, { skipsOffline = false } = {}): Promise<number | Refusal> {
     const { world, assignments, shutdown } = this.#parts;
     const until = world.monotonic() + timeoutMs;
     for (;;) {
@@ -117,28 +121,22 @@ export class LeaderFinder {
       if (known !== null) return known;
       if (shutdown.isOver) return stopping();
       if (assignments.of(this.logId).length === 0) return unknownLog(this.logId);
-      const hopeless = this.#parts.cutOff?.() ?? (skipsOffline ? this.offline(graceMs) : null);
+      const hopeless = this.#parts.cutOff?.() ?? (skipsOffline ? this.offline() : null);
       if (hopeless) return hopeless;
       const left = until - world.monotonic();
-      if (left <= 0) {
-        if (!this.leaderless) this.#missedAt = world.monotonic();
-        this.#missed = this.#reachesMajority() ? "withMajority" : "withoutMajority";
-        return this.#nobody(`could be reached within ${Math.round(timeoutMs)} ms`);
-      }
+      if (left <= 0) return this.#nobody(`could be reached within ${Math.round(timeoutMs)} ms`);
       const refusal = await this.#atMost(left, this.#sharedSearch());
       if (refusal !== null) return refusal;
     }
   }
 
-  /** Why a leader is not worth waiting for: a search has failed, or no majority of the replicas can be reached. A search then
-   *  goes on in the background. null: there is one, or an election may bring one. `graceMs`: a failed search counts only so much later. */
-  offline(graceMs = 0): Refusal | null {
-    const { assignments, cutOff, world } = this.#parts;
-    const leaderless = this.leaderless && world.monotonic() - this.#missedAt >= graceMs;
+  /** Why a leader is not worth waiting for; a search then goes on in the background. null: there is one, or an election may bring one. */
+  offline(): Refusal | null {
+    const { assignments, cutOff } = this.#parts;
     const leader = this.now();
     if (leader !== null && !this.#isAway(leader)) return null;
     if (assignments.of(this.logId).length === 0) return null;
-    if (!leaderless && this.#reachesMajority()) return null;
+    if ((this.#vainMs ?? 0) < vainMsMax && this.#reachesMajority()) return null;
     if (leader !== null) this.moved(leader, null);
     void this.#sharedSearch();
     return cutOff?.() ?? this.#nobody("can be reached");
@@ -152,8 +150,9 @@ export class LeaderFinder {
 
   /** The replica here may have heard of another leader, or the node stops: who searches looks again. */
   heard(): void {
-    // Else the failed search would count against the next election, unless somebody asks in between.
-    if (this.#missed !== null && this.now() !== null) this.#missed = null;
+    // Else failed searches would count against the next election, unless somebody asks in between.
+    if (this.#vainMs !== null) this.now();
+    if (this.#again !== null && this.#parts.shutdown.isOver) this.#again.cancel();
     if (this.#waiting !== null) for (const wake of this.#waiting) wake(null);
   }
 
@@ -183,6 +182,7 @@ export class LeaderFinder {
   confirmed(leader: number, leaderEpoch: number): void {
     this.#leaderHint = leader;
     this.#confirmed = { leader, leaderEpoch };
+    this.#vainMs = null;
   }
 
   /** The epoch that known() told last; -1: it has told none. */
@@ -226,9 +226,23 @@ export class LeaderFinder {
     const refusal = opening === null ? null : await opening;
     const isGone = this.#parts.assignments.of(this.logId).length === 0;
     if (refusal !== null || isGone || this.now() !== null) return refusal;
+    const { world, shutdown } = this.#parts;
+    const [began, hadMajority] = [world.monotonic(), this.#reachesMajority()];
     await this.#askAround();
-    if (this.now() === null && !this.#parts.shutdown.isOver) await this.#pause();
+    if (this.now() === null && !shutdown.isOver) await this.#pause();
+    if (this.now() !== null || shutdown.isOver) return null;
+    if (hadMajority && this.#reachesMajority()) this.#countVain(world.monotonic() - began);
+    else this.#vainMs = 0;
     return null;
+  }
+
+  #countVain(ms: number): void {
+    this.#vainMs = (this.#vainMs ?? 0) + ms;
+    if (this.here !== null) return;
+    this.#again ??= this.#parts.world.setTimer(againMs, () => {
+      this.#again = null;
+      if (this.#vainMs !== null) void this.#sharedSearch();
+    });
   }
 
   async #askAround(): Promise<void> {

@@ -31,9 +31,6 @@ import type { SecondVoter } from "./second-voter.ts";
 const answerMs = 100;
 /** One that only this node may take waits so long for an election, ms. */
 const hereMs = 1_000;
-/** An append outwaits others' failed searches by so much, ms. They give up after a second, an election may take longer, and
- *  a refusal can make kafkajs drop records. */
-const graceMs = 5_000;
 /** How long the line waits for the answers of a former leader, ms: more than any round trip, for one may never come. */
 const drainMs = 500;
 /** A partition leaves so much of what it has of the budget to the others: one without a leader would keep all of it. */
@@ -118,7 +115,7 @@ export class OrderedAppends {
   /** Answers once, perhaps within this call. */
   submit(append: LogAppend, answer: (outcome: AppendOutcome) => void): void {
     const { world, finder } = this.#parts;
-    const offline = append.skipsOffline === true ? finder.offline(graceMs) : null;
+    const offline = append.skipsOffline === true ? finder.offline() : null;
     if (offline !== null) return answer(offline);
     append.batch.retain();
     const waiting: Waiting = {
@@ -220,7 +217,7 @@ export class OrderedAppends {
       const giveUpAt = this.#line.reduce((first, one) => Math.min(first, one.giveUpAt), Infinity);
       const skipsOffline = this.#line.some(({ append }) => append.skipsOffline);
       const leftMs = Math.max(0, giveUpAt - world.monotonic());
-      const found = await finder.find(leftMs, { skipsOffline, graceMs });
+      const found = await finder.find(leftMs, { skipsOffline });
       if (
         typeof found === "number" &&
         this.#line.some((one) => this.#awaitsClock(one.append, found))
@@ -268,7 +265,7 @@ export class OrderedAppends {
     const now = this.#parts.world.monotonic();
     const isOver = refusal.code !== "not_leader_or_follower";
     const isSkipped = ({ append }: Waiting): boolean =>
-      append.skipsOffline === true && this.#parts.finder.offline(graceMs) !== null;
+      append.skipsOffline === true && this.#parts.finder.offline() !== null;
     for (const one of line)
       if (isOver || one.giveUpAt <= now || isSkipped(one)) this.#end(one, refusal);
       else this.#line.push(one);
