@@ -8,6 +8,8 @@ import type { Topic } from "./topics.ts";
 /** Their bits take 512 characters; a proxy may have 4 KiB for an answer's head. */
 const toldMax = 2_048;
 const countsMax = 16;
+/** How old the list of nodes that are away may be, ms. Every write asks for it. */
+const awayAgeMsMax = 100;
 
 export interface OnlineVerbs {
   /** isOffline(), or most of its replicas are out of reach, whichever leader is remembered. For placing keyless records. */
@@ -20,15 +22,19 @@ export interface OnlineVerbs {
 export function onlineVerbs(parts: BrokerParts): OnlineVerbs {
   const { world, topics, cluster, controller } = parts;
   const told = new WeakMap<Topic, { readonly asOf: string; readonly text: string | null }>();
+  let away = "";
+  let awayAt = -Infinity;
   return {
     mayBeOffline: (topic, partition) => mayBeOffline(parts, topic, partition),
     online(name) {
-      let away = "";
-      for (const nodeId of controller.state.nodes.keys())
-        if (!cluster.reaches(nodeId)) away += `${nodeId},`;
+      const now = world.monotonic();
+      if (now - awayAt >= awayAgeMsMax) {
+        away = [...controller.state.nodes.keys()].filter((one) => !cluster.reaches(one)).join();
+        awayAt = now;
+      }
       const topic = away === "" ? null : topics.byName(name);
       if (topic === null) return null;
-      const asOf = `${away} ${topic.partitions} ${Math.floor(world.monotonic() / 1_000)}`;
+      const asOf = `${away} ${topic.partitions} ${Math.floor(now / 1_000)}`;
       if (told.get(topic)?.asOf !== asOf) told.set(topic, { asOf, text: onlineText(parts, topic) });
       return told.get(topic)!.text;
     },
