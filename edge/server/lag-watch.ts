@@ -14,13 +14,14 @@ const calmCheckMs = 3_000;
 
 export class LagWatch {
   readonly wakes = new Set<(cutOff?: Refusal) => void>();
-  /** A replica lags, and all leaders have answered. */
+  /** A replica lags, and the leaders of all online partitions have answered. */
   prefersLeaders = false;
   readonly #services: Services;
   readonly #subject: TailSubject;
   /** null: it is closed. */
   #timer: Timer | null;
   #later: Timer | null = null;
+  readonly #also = new Set<() => void>();
   #wasCutOff = false;
 
   constructor(services: Services, subject: TailSubject) {
@@ -29,10 +30,14 @@ export class LagWatch {
     this.#timer = services.world.setTimer(checkMs, () => void this.#check());
   }
 
-  wakeLater(): void {
+  /** `also` is called once, beside the wakes. */
+  wakeLater(also?: () => void): void {
+    if (also) this.#also.add(also);
     this.#later ??= this.#services.world.setTimer(checkMs, () => {
       this.#later = null;
-      for (const wake of this.wakes) wake();
+      const wakes = [...this.wakes, ...this.#also];
+      this.#also.clear();
+      for (const wake of wakes) wake();
     });
   }
 
@@ -61,10 +66,11 @@ export class LagWatch {
     if (!(await records.lags(topic, partitions ?? []))) return false;
     const length = topics.withId(topicId)?.partitions ?? 0;
     const followed = partitions ?? Array.from({ length }, (_, partition) => partition);
+    const online = followed.filter((partition) => !records.mayBeOffline(topic, partition));
     // One question each: only so does records.bounds() remember the answers.
     const ends = await Promise.all(
-      followed.map(async (partition) => await records.currentBounds(topic, [partition])),
+      online.map(async (partition) => await records.currentBounds(topic, [partition])),
     );
-    return !ends.some((end) => "ok" in end);
+    return ends.length > 0 && !ends.some((end) => "ok" in end);
   }
 }

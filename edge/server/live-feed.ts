@@ -118,8 +118,8 @@ export class LiveFeeds {
   }
 
   /** A partition that comes back without new records wakes nobody. */
-  wakeLater(subject: TailSubject): void {
-    this.#lagWatches.get(partitionsKey(subject))?.wakeLater();
+  wakeLater(subject: TailSubject, also?: () => void): void {
+    this.#lagWatches.get(partitionsKey(subject))?.wakeLater(also);
   }
 
   keep(chunk: Chunk): void {
@@ -335,9 +335,14 @@ export class LiveFeed {
     return chunk;
   }
 
-  #flow(): void {
-    for (const subscriber of this.#subscribers) subscriber.flow();
+  /** For a subscriber that is behind in an offline partition: a feed that sleeps passes no wake on. */
+  flowLater(): void {
+    this.#services.feeds.wakeLater(this.#subject, this.#flow);
   }
+
+  readonly #flow = (): void => {
+    for (const subscriber of this.#subscribers) subscriber.flow();
+  };
 
   #awaitSign(ms: number): void {
     const { deadlines, world } = this.#services;

@@ -196,8 +196,9 @@ export class TailConnection implements Subscriber, Member {
     if (!("ok" in found.fetched)) this.#charge(storedBytes(found.fetched));
     const taken = reader.take(found, this.#feed.reader);
     if (this.#isOver) return;
-    // Of a thousand tails by key on a busy topic none would ever find nothing: each waits too long for its next step.
     const isByKey = this.#subject.filter?.keys !== undefined;
+    if (isByKey && reader.hasUnasked) this.#feed.flowLater();
+    // Of a thousand tails by key on a busy topic none would ever find nothing: each waits too long for its next step.
     const isAtEnd =
       taken === "nothing" || (isByKey && taken === "passed" && reader.unread().length === 0);
     this.#hasCaughtUp ||= isAtEnd;

@@ -213,8 +213,7 @@ export class TailReader {
         const before = place.offset;
         const endOffset = end === null ? Infinity : (end.#places[indexes[i]]?.offset ?? 0);
         if (part.ok) this.#write(written, place, { part, endOffset, filter });
-        else if (this.#skipsOffline && part.code === "not_leader_or_follower")
-          this.#askLater(indexes[i]);
+        else if (this.#isSkipped(part)) this.#askLater(indexes[i]);
         // It is told by the next read, which begins elsewhere.
         else if (written.records === 0) return this.#refused(place, part);
         hasMoved ||= place.offset !== before;
@@ -226,6 +225,10 @@ export class TailReader {
     if (records === 0) return hasMoved ? "passed" : "nothing";
     this.#services.metrics.recordsEncoded += records;
     return { bytes: encodeUtf8(text), records, id: this.id };
+  }
+
+  #isSkipped({ code }: Refusal): boolean {
+    return this.#skipsOffline && code === "not_leader_or_follower";
   }
 
   #askLater(index: number): void {
@@ -251,11 +254,15 @@ export class TailReader {
   async #fetchAtLeaders(indexes: readonly number[]): Promise<Found["fetched"]> {
     const fetched = await this.#fetch(indexes, "leader");
     if ("ok" in fetched) return fetched;
-    const isRecordsOrGaps = fetched.partitions.every(
-      (part, i) =>
-        part.ok || Number(part.members?.["logStartOffset"]) > this.#places[indexes[i]].offset,
-    );
-    if (isRecordsOrGaps) return fetched;
+    const offsetAt = (i: number) => this.#places[indexes[i]].offset;
+    const failed: Refusal[] = [];
+    let hasNews = false;
+    for (const [i, part] of fetched.partitions.entries())
+      if (part.ok) hasNews ||= part.highWatermark > offsetAt(i);
+      else if (Number(part.members?.["logStartOffset"]) > offsetAt(i)) hasNews = true;
+      else failed.push(part);
+    // What a replica here has of an offline partition is read once the others have no more.
+    if (failed.every((part) => hasNews && this.#isSkipped(part))) return fetched;
     fetched.release();
     return await this.#fetch(indexes, "local");
   }

@@ -3,6 +3,7 @@
 import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
 import { createDoor } from "../../edge/server/door.ts";
+import * as filters from "../../edge/server/record-filter.ts";
 // Loading these takes real time, in which virtual time would run on.
 import "../../edge/server/compat/rest-proxy/api.ts";
 import "../../edge/server/compat/upstash/api.ts";
@@ -119,6 +120,19 @@ describe.each(["/v1/topics/t/tail", "/v1/topics/t/tail?key=k", "/v1/tail?topic=t
         await cluster.world.run(6_000);
         expect(values.splice(0)).toEqual([value]);
       }
+    });
+
+    test("does so beside an offline partition", async () => {
+      const { cluster, write, tail, grow, cursor } = await withTopic([2]);
+      await grow([1, 4, 3]);
+      const id = (path.startsWith("/v1/tail") ? "1." : "") + (await cursor());
+      cluster.node(2).crash();
+      await cluster.world.run(5_000);
+      const values = await tail(4, path, { headers: { "last-event-id": id } });
+      Object.assign(cluster.node(4).diskMs, { append: 600_000 });
+      await write("a", 1);
+      await cluster.world.run(6_000);
+      expect(values).toEqual(["a"]);
     });
   },
 );
@@ -420,20 +434,31 @@ test("a poll does not wait for offline partitions that are being moved off their
   expect(page.records.map(({ value }) => value)).toEqual(["p1"]);
 });
 
-test("a tail that is behind in an offline partition goes on beside one that is live", async () => {
-  const { cluster, grow, cursor, tail, write } = await withTopic([4]);
-  await grow([2]);
-  const headers = { "last-event-id": await cursor() };
-  const live = await tail(1);
-  await write("a");
-  cluster.node(4).crash();
-  await cluster.world.run(5_000);
-  const late = await tail(1, undefined, { headers });
-  await write("b", 1);
-  await cluster.until(cluster.node(4).start());
-  await cluster.world.run(8_000);
-  expect([live.join(), late.join()]).toEqual(["a,b", "b,a"]);
-});
+test.each(["", "?key=k"])(
+  "a tail%s that is behind in an offline partition goes on",
+  async (query) => {
+    const path = `/v1/topics/t/tail${query}`;
+    // As under a token for one key, whose feed sleeps.
+    const { filterOf } = filters;
+    const keys = [{ bytes: new TextEncoder().encode("k"), isPrefix: false }];
+    using _ = spyOn(filters, "filterOf").mockImplementation((call) => {
+      const filter = filterOf(call);
+      return filter && Object.assign(filter, { keys });
+    });
+    const { cluster, grow, cursor, tail, write } = await withTopic([4]);
+    await grow([2]);
+    const headers = { "last-event-id": await cursor() };
+    const live = await tail(1, path);
+    await write("a");
+    cluster.node(4).crash();
+    await cluster.world.run(5_000);
+    const late = await tail(1, path, { headers });
+    await write("b", 1);
+    await cluster.until(cluster.node(4).start());
+    await cluster.world.run(3_000);
+    expect([live.join(), late.join()]).toEqual(["a,b", "b,a"]);
+  },
+);
 
 describe.each([
   ["its only replica", [4], [2]],
