@@ -146,6 +146,7 @@ export class Client {
         urls: String(urls)
           .split(/, *(?=http)/)
           .map(baseUrl),
+        headers: headerTable(options.headers),
         onExpired: options.onExpired ?? warnOfExpiredOnce(),
         attemptMsMax,
         retryMsMax,

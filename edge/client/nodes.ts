@@ -9,8 +9,12 @@
 import { clientHeaders } from "../contract/names.ts";
 import type { Environment, Fetch } from "./environment.ts";
 
-const health = { ready: 0, notReady: 2, silent: 4 } as const;
-const restMs = { min: 1_000, max: 30_000 } as const;
+/** A node's health. */
+const ready = 0;
+const notReady = 2;
+const silent = 4;
+const restMsMin = 1_000;
+const restMsMax = 30_000;
 /** A node with a long poll or a tail is probed so often. */
 const quietMsMax = 5_000;
 const knownMax = 256;
@@ -23,7 +27,7 @@ export class Node {
   region: string | undefined;
   tripMs = Infinity;
   /** As the last probe found it. */
-  health: number = health.ready;
+  health = ready;
   heardAt = -Infinity;
   probedAt = -Infinity;
   restMs = 0;
@@ -71,7 +75,7 @@ export class Nodes {
 
   /** The node for a request. Sets off the probes that are due. */
   choose(path: string): Node {
-    this.#probeAll((node) => (node.health ? node.restMs : restMs.max));
+    this.#probeAll((node) => (node.health ? node.restMs : restMsMax));
     const [best] = this.#ranked();
     const id = this.#leaders.get(placeOf(path));
     const isNear = (node: Node) => node.region === best.region && this.#rank(node) === 0;
@@ -105,18 +109,18 @@ export class Nodes {
     node.id = null;
     this.#rest(node);
     if (code === "region_cut_off")
-      for (const one of this.all) if (one.region === node.region) one.health = health.notReady;
-    this.#probeAll(() => restMs.min);
+      for (const one of this.all) if (one.region === node.region) one.health = notReady;
+    this.#probeAll(() => restMsMin);
   }
 
   /** Asked again and again while an attempt lasts: whether its node has failed a probe that another one has passed. `wait`:
    *  whether the answer is overdue, or may take its time. */
   isLost(node: Node, wait: "overdue" | "long"): boolean {
     const now = this.#environment.monotonic();
-    if (node.health || (wait === "overdue" && now - node.heardAt > restMs.min / 4))
+    if (node.health || (wait === "overdue" && now - node.heardAt > restMsMin / 4))
       for (const one of this.all) void this.#probeOne(one, node.health ? one.restMs : 0);
     else void this.#probeOne(node, quietMsMax);
-    return this.all.some((one) => one.health < node.health && now - one.heardAt < 2 * restMs.min);
+    return this.all.some((one) => one.health < node.health && now - one.heardAt < 2 * restMsMin);
   }
 
   #ranked(): Node[] {
@@ -134,7 +138,7 @@ export class Nodes {
   #rest(node: Node): void {
     const now = this.#environment.monotonic();
     if (now < node.restsUntil) return;
-    node.restMs = Math.min(restMs.max, 2 * node.restMs || restMs.min);
+    node.restMs = Math.min(restMsMax, 2 * node.restMs || restMsMin);
     node.restsUntil = now + node.restMs;
   }
 
@@ -147,17 +151,17 @@ export class Nodes {
 
   async #probeOne(node: Node, everyMs: number): Promise<void> {
     const now = this.#environment.monotonic();
-    if (now - node.probedAt < Math.max(everyMs, restMs.min)) return;
+    if (now - node.probedAt < Math.max(everyMs, restMsMin)) return;
     node.probedAt = now;
     try {
       const wasIdle = now - node.heardAt > quietMsMax;
-      const wasLost = node.health !== health.ready;
-      node.health = (await this.#probe(node)) ? health.ready : health.notReady;
+      const wasLost = node.health !== ready;
+      node.health = (await this.#probe(node)) ? ready : notReady;
       if (wasLost && !node.health) node.restsUntil = 0;
       // The first one has paid for the connection.
       if (wasIdle && node.region) await this.#probe(node);
     } catch {
-      if (node.heardAt <= now) node.health = health.silent;
+      if (node.heardAt <= now) node.health = silent;
     }
     if (node.health) this.#rest(node);
   }

@@ -28,8 +28,10 @@ export class TopicPlacement {
   readonly #signal: AbortSignal | undefined;
   /** Number of partitions; 0 until it is known. */
   #partitions = 0;
-  #knownAt = 0;
-  #waiting: Unplaced[] = [];
+  /** Until when that number counts, monotonic ms, and for which topic of this name. */
+  #knownUntil = 0;
+  #topicId: string | undefined;
+  readonly #waiting: Unplaced[] = [];
   #asking: Promise<void> | null = null;
   #sticky: number;
 
@@ -42,8 +44,10 @@ export class TopicPlacement {
 
   /** Places it now, or in turn when the number of partitions is known. */
   place(record: Unplaced): void {
-    const age = this.#transport.environment.monotonic() - this.#knownAt;
-    const known = this.#partitions > 0 && age < countAgeMsMax && this.#asking === null;
+    const known =
+      this.#transport.environment.monotonic() < this.#knownUntil &&
+      this.#topicId === this.#transport.sessions.topicId(this.#topic) &&
+      this.#asking === null;
     if (known) return record.placed(this.#partitionOf(record.key));
     this.#waiting.push(record);
     this.#asking ??= this.#ask();
@@ -54,16 +58,20 @@ export class TopicPlacement {
     await this.#asking;
   }
 
+  /** A partition is no more: the number is asked for again. */
+  forget(): void {
+    this.#knownUntil = 0;
+  }
+
   /** A batch left for this partition. */
   batchLeft(partition: number): void {
-    if (this.#partitions === 0 || this.#sticky % this.#partitions !== partition) return;
-    this.#sticky = (partition + 1) % this.#partitions;
+    if (this.#sticky % this.#partitions === partition) this.#sticky = partition + 1;
   }
 
   #partitionOf(key: Uint8Array | null): number {
     const partitions = this.#partitions;
     if (key !== null) return partitionForKey(key, partitions);
-    const bits = this.#transport.online(this.#topic)?.split(";")[1];
+    const bits = this.#transport.sessions.online.get(this.#topic)?.split(";")[1];
     if (bits)
       for (let left = partitions; left > 0 && !isSet(bits, this.#sticky % partitions); left--)
         this.#sticky++;
@@ -74,14 +82,13 @@ export class TopicPlacement {
     let failure: unknown = null;
     try {
       this.#partitions = await askPartitions(this.#transport, this.#topic, this.#signal);
-      this.#knownAt = this.#transport.environment.monotonic();
+      this.#knownUntil = this.#transport.environment.monotonic() + countAgeMsMax;
+      this.#topicId = this.#transport.sessions.topicId(this.#topic);
     } catch (thrown) {
       failure = thrown;
     }
-    const waiting = this.#waiting;
-    this.#waiting = [];
     this.#asking = null;
-    for (const record of waiting) {
+    for (const record of this.#waiting.splice(0)) {
       if (failure === null) record.placed(this.#partitionOf(record.key));
       else record.refused(failure);
     }
@@ -90,7 +97,7 @@ export class TopicPlacement {
 
 /** A new Idempotency-Key whose hash, by which the node places keyless records, avoids the topic's offline partitions. */
 export function keyForWrite(transport: Transport, topic: string): string {
-  const [counts, bits] = transport.online(topic)?.split(";") ?? [];
+  const [counts, bits] = transport.sessions.online.get(topic)?.split(";") ?? [];
   for (let draws = 1; ; draws++) {
     const key = newIdempotencyKey(transport.environment);
     const isOnline = (count: string) =>

@@ -210,6 +210,8 @@ export class Producer implements AsyncDisposable {
       return placesOf(await this.#transport.request(ask), count);
     } catch (thrown) {
       this.#identity = null;
+      if (thrown instanceof RivuletError && thrown.status === 404)
+        this.#placements.get(topic)?.forget();
       throw thrown;
     }
   }

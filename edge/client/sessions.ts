@@ -9,6 +9,17 @@ import { mergeSessions, parseSession, sessionText, type Session } from "../contr
 export class Sessions {
   /** By the topic's name, percent-encoded as in paths. */
   readonly #byTopic = new Map<string, Session>();
+  /** The last Rivulet-Online by topic, while some of its partitions are offline. */
+  readonly online: Map<string, string>;
+
+  constructor(online: Map<string, string>) {
+    this.online = online;
+  }
+
+  /** As last told: it changes when the topic is made anew. */
+  topicId(topic: string): string | undefined {
+    return this.#byTopic.get(topic)?.topicId;
+  }
 
   /** The header of a request. */
   headers(path: string): Readonly<Record<string, string>> {
@@ -30,12 +41,16 @@ export class Sessions {
       if (name !== "" && /^[\da-f-]{36}/.test(text))
         this.#byTopic.set(name, mergeSessions(this.#byTopic.get(name) ?? null, parseSession(text)));
     }
+    const told = answer.headers.get(clientHeaders.online);
+    if (told) this.online.set(topic, told);
+    // Of other answers, only that to a write would have told.
+    else if (answer.ok && ask.topics) this.online.delete(topic);
     // A read has no other condition.
     if (answer.status === 412 && ask.method === "GET") this.#byTopic.delete(topic);
   }
 }
 
 /** "" for a path of no topic. A Location may begin with a proxy's prefix. */
-export function topicOf(path: string): string {
+function topicOf(path: string): string {
   return /\/v1\/topics\/([^/?]+)/.exec(path)?.[1] ?? "";
 }

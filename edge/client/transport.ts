@@ -16,8 +16,8 @@ import { afterUnknown, badAnswer, errorOfAnswer, RivuletError } from "./errors.t
 import { hedged } from "./hedging.ts";
 import { jsonText } from "./json-text.ts";
 import { Nodes, type Node } from "./nodes.ts";
-import { headerTable, refuseOption, type HeaderFields } from "./options.ts";
-import { Sessions, topicOf } from "./sessions.ts";
+import { refuseOption } from "./options.ts";
+import { Sessions } from "./sessions.ts";
 import { retryDelay, type Failure } from "./retry.ts";
 import { fetchAtLeader } from "./redirect.ts";
 import type { TokenSource } from "./tokens.ts";
@@ -26,7 +26,7 @@ export interface TransportOptions {
   readonly urls: readonly string[];
   readonly discover?: boolean;
   readonly token?: string | TokenSource;
-  readonly headers?: HeaderFields;
+  readonly headers: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
   /** Time for one attempt, ms, beside what the node was asked to wait. */
   readonly attemptMsMax: number;
@@ -73,7 +73,8 @@ export interface OpenAnswer {
 }
 
 /** From when on an answer is overdue, and the node is probed. A long body may fill the uplink, so that probes fail. */
-const overdueMs = { short: 400, long: 5_000 } as const;
+const overdueMs = 400;
+const longOverdueMs = 5_000;
 const probeMsMax = 1_000;
 const discoverEveryMs = 300_000;
 /** No hedge with so many attempts under way: a Worker has six connections. */
@@ -81,8 +82,8 @@ const busyFrom = 4;
 
 export class Transport {
   readonly environment: Environment;
+  readonly sessions: Sessions;
   readonly #options: TransportOptions;
-  readonly #sessions = new Sessions();
   readonly #nodes: Nodes;
   #underWay = 0;
   #discoverAt = 0;
@@ -93,6 +94,7 @@ export class Transport {
     this.#options = options;
     this.#nodes = new Nodes(environment, (node) => this.#probe(node));
     this.#nodes.use(options.urls);
+    this.sessions = new Sessions(this.#nodes.all[0].online);
   }
 
   /** The whole answer. Rejects with RivuletError, or with the reason of an abort. */
@@ -186,19 +188,6 @@ export class Transport {
     return delayMs;
   }
 
-  /** What was last told of the topic's partitions, while some are offline. */
-  online(topic: string): string | undefined {
-    return this.#nodes.all[0].online.get(topic);
-  }
-
-  #hearOnline({ path, topics }: Ask, { headers, ok }: Response): void {
-    const { online } = this.#nodes.all[0];
-    const told = headers.get(clientHeaders.online);
-    if (told) online.set(topicOf(path), told);
-    // Of other answers, only that to a write would have told.
-    else if (ok && topics) online.delete(topicOf(path));
-  }
-
   /** The client's signal and the caller's in one. */
   linked(signal: AbortSignal | undefined): LinkedSignal {
     return new LinkedSignal([this.#options.signal, signal]);
@@ -246,7 +235,7 @@ export class Transport {
     const msMax = attemptMsMax * patience + (ask.waitMs ?? 0);
     const attempt = new Attempt(this.environment, this.linked(ask.signal), msMax);
     if (ask.repeatable && (this.#nodes.all.length > 1 || discover))
-      attempt.watch(overdueMs[isLong(ask) ? "long" : "short"] * patience, () =>
+      attempt.watch((isLong(ask) ? longOverdueMs : overdueMs) * patience, () =>
         this.#nodes.isLost(node, ask.waitMs || attempt.isDisarmed ? "long" : "overdue"),
       );
     return attempt;
@@ -294,8 +283,8 @@ export class Transport {
     { signal, bearer }: { signal: AbortSignal | undefined; bearer?: string | undefined },
   ): Promise<Response> {
     const headers: Record<string, string> = {
-      ...this.#sessions.headers(ask.path),
-      ...headerTable(this.#options.headers),
+      ...this.sessions.headers(ask.path),
+      ...this.#options.headers,
     };
     // In another spelling, fetch would join the client's header with the request's.
     for (const name in headers) if (ask.headers?.[name.toLowerCase()]) delete headers[name];
@@ -313,8 +302,7 @@ export class Transport {
       throw thrown;
     });
     this.#wasAnswered = true;
-    this.#sessions.heard(ask, response);
-    this.#hearOnline(ask, response);
+    this.sessions.heard(ask, response);
     this.#nodes.heard(node, { path: ask.path, sentAt }, response);
     if (this.#options.discover && response.ok && node.heardAt >= this.#discoverAt)
       this.#discover(node).catch(() => undefined);

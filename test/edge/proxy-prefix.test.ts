@@ -23,7 +23,7 @@ test.each([
 test("a new topic's Location has it, and the client still knows the topic", async () => {
   const answer = await broker.fetch("/v1/topics/t", { method: "PUT", headers });
   expect(answer.headers.get("location")).toBe("/log/v1/topics/t");
-  const sessions = new Sessions();
+  const sessions = new Sessions(new Map());
   sessions.heard({ method: "POST", path: "/v1/topics" }, answer);
   expect(sessions.headers("/v1/topics/t/records")).not.toEqual({});
 });

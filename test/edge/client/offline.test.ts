@@ -73,3 +73,18 @@ test("a refused record does not move: a proxy's earlier try may have written it"
   expect(hasCrashed).toBe(true);
   expect((await cluster.until(client.read("t"))).records).toHaveLength(30);
 });
+
+test.each([2, 8])(
+  "a producer follows a topic that is made anew with %d partitions",
+  async (length) => {
+    const { cluster, topics, connect, partitionsOf } = await withTopic();
+    const producer = connect().producer({ idempotence: "producer" });
+    const send = () => producer.send("t", record);
+    // The next is for partition 3.
+    while ((await cluster.until(send())).partition !== 2) continue;
+    must(await cluster.until(topics.delete("t")));
+    must(await cluster.until(topics.create({ name: "t", partitions: length })));
+    await cluster.until(send().catch(() => null));
+    expect(await partitionsOf(send)).toHaveLength(length);
+  },
+);
