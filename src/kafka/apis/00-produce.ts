@@ -9,6 +9,7 @@ import type { BatchUnderWay } from "../../broker/batch-order.ts";
 import { currentLeader, errorCodes, produceErrorCode } from "../errors.ts";
 import { refuseWriter, writeRefusal } from "../transaction-requests.ts";
 import { array, int16, int32, int64, records, string, struct, uuid } from "../../schema/field.ts";
+import { mayBeKafkajs } from "../kafkajs.ts";
 
 export const produce = api({
   key: 0,
@@ -142,6 +143,8 @@ async function write(
   const { world, batchOrder } = call.services;
   let leftMs = timeoutMsOf({ acks, timeoutMs });
   const dueAt = world.monotonic() + leftMs;
+  // When kafkajs retries a send(), it skips the nodes that have answered already, drops the records that now belong there, and
+  // reports success. So its batches are forwarded to the leader, which it learns with its next Metadata.
   const where = acks !== 0 && mayBeKafkajs(call) ? "anywhere" : call.services.where;
   const written = [];
   for (const { appends, steps } of portionsOf(judged)) {
@@ -175,12 +178,6 @@ async function write(
   });
   if (outcomes.every((outcome) => outcome !== null)) return outcomes;
   throw new ConnectionEnd("The node has lost track of this connection's unwritten batches");
-}
-
-/** When kafkajs retries a send(), it skips the nodes that have answered already, drops the records that now belong there, and
- *  reports success. So its batches are forwarded to the leader, which it learns with its next Metadata. */
-function mayBeKafkajs({ version, services, connection }: Call): boolean {
-  return version === 7 && !services.namedClients.has(connection);
 }
 
 /** Kafka heeds the timeout only while it waits for replicas, so a client may send any. Here it also bounds the election of an

@@ -25,6 +25,7 @@ import {
 } from "../../schema/field.ts";
 import { chargeFetch, fetchBytesMax } from "../throttling.ts";
 import type { Listing } from "../waiting-fetches.ts";
+import { mayBeKafkajs } from "../kafkajs.ts";
 
 export const fetch = api({
   key: 1,
@@ -214,8 +215,7 @@ async function read(
   call: Call,
 ): Promise<readonly Outcome[] | Refusal> {
   const { services, signal } = call;
-  const mayBeKafkajs = call.version === 11 && !services.namedClients.has(call.connection);
-  const needsMetadata = mayBeKafkajs && services.returned.areNewTo(call.connection);
+  const needsMetadata = mayBeKafkajs(call) && services.returned.areNewTo(call.connection);
   const { rackId: region } = limit;
   const { epoch } = services.security;
   let consistency: "local" | undefined;

@@ -7,6 +7,7 @@ import { authorizedOperations } from "../authorized-operations.ts";
 import { distinct } from "../request-lists.ts";
 import { describeTopic, visibleTopics } from "../topic-metadata.ts";
 import { array, bool, int16, int32, list, string, uuid } from "../../schema/field.ts";
+import { mayBeKafkajs } from "../kafkajs.ts";
 
 /** Topics that one request makes. The others are unknown so far, as all new ones are at Kafka: clients ask again. */
 const creationsMax = 100;
@@ -77,7 +78,7 @@ export const metadata = api({
         throw new ConnectionEnd("This node is cut off from the client's partitions");
     }
     // kafkajs drops the whole answer at one partition's error, and asks again: right only if nothing else can be served.
-    if (call.version < 7) {
+    if (mayBeKafkajs(call)) {
       const all = described.flatMap(({ partitions }) => partitions);
       if (all.some(({ leaderId }) => leaderId >= 0)) for (const one of all) one.errorCode = 0;
     }
