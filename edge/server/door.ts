@@ -91,6 +91,7 @@ import {
   type RequestContext,
 } from "./request-context.ts";
 import { handleThrottled } from "./throttling.ts";
+import { refusedCondition, refusedDeleteBody } from "./unheeded.ts";
 import { userRoutes } from "./users.ts";
 import { viewRoutes } from "./views.ts";
 import { webhookRoutes } from "./webhook-routes.ts";
@@ -430,7 +431,17 @@ function handle(call: RouteContext | Refusal, told: (outcome: Outcome) => HttpAn
 
 /** Quotas first: who sleeps off a debt must not hold a turn. */
 function runHandler(call: RouteContext): Answering {
-  return call.services.security.quotas.isEmpty ? runInTurn(call) : handleThrottled(call, runInTurn);
+  return call.services.security.quotas.isEmpty
+    ? runIfMeant(call)
+    : handleThrottled(call, runIfMeant);
+}
+
+function runIfMeant(call: RouteContext): Answering {
+  const run = (refused: Refusal | null) =>
+    refused === null ? runInTurn(call) : call.refuse(refused);
+  const refused = refusedCondition(call);
+  const hasStrayBody = call.route.method === "DELETE" && call.context.request.body !== null;
+  return refused === null && hasStrayBody ? refusedDeleteBody(call).then(run) : run(refused);
 }
 
 function runInTurn(call: RouteContext): Answering {

@@ -10,6 +10,7 @@ import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method, Route } from "../route.ts";
 import type { Services } from "../services.ts";
+import { refusedDeleteBody } from "../unheeded.ts";
 import { withConnectors } from "./admin.ts";
 import { operations } from "./operations.ts";
 import { connectPath } from "./path.ts";
@@ -33,6 +34,9 @@ const table = operations.map(([line, right, handle]) => {
     answers: {},
     async handle(http) {
       const { caller, context, services } = http;
+      // With the body of a PATCH, which names some offsets, a DELETE would reset all.
+      if (method === "DELETE" && path.endsWith("/offsets"))
+        granted((await refusedDeleteBody(http)) ?? {});
       const request = requestOf(http, pattern);
       const reply = await withConnectors(http, (connectors) => handle({ ...request, connectors }));
       if (right === "alter_configs")

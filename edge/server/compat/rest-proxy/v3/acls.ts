@@ -14,6 +14,7 @@ import type { RouteContext } from "../../../route-context.ts";
 import { listUpTo, placesMax, smallBody } from "../../kafka-rest/json-body.ts";
 import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
 import { clusterPath, empty, list, required, Resources } from "./resources.ts";
+import { refusedDeleteBody } from "../../../unheeded.ts";
 
 export const aclOperations: readonly Operation[] = [
   [`GET ${clusterPath}/acls`, "describe", "cluster", searchAcls],
@@ -110,6 +111,7 @@ async function createAcls({ http }: RestCall) {
 }
 
 async function deleteAcls({ http, query }: RestCall) {
+  granted((await refusedDeleteBody(http)) ?? {});
   for (const name of enumerated) required(query.get(name) || undefined, name);
   const made = new Resources(http);
   granted(await http.services.broker.cluster.catchUp());

@@ -1,0 +1,40 @@
+// What a sender may add to hold a change back, and no route looks at: HTTP's conditions, and the body of a DELETE.
+//
+// Promise: such a request is refused, because it would destroy more than was meant.
+
+import { refuse, type Refusal } from "../../src/errors.ts";
+import type { RouteContext } from "./route-context.ts";
+
+const conditions = ["if-match", "if-none-match", "if-unmodified-since"];
+/** What libraries send for no body. */
+const blank = /^(?:\{\s*\}|null|"")?$/;
+const blankBytesMax = 16;
+
+/** Not of a POST: the senders of webhooks choose their own headers. */
+export function refusedCondition({
+  route: { method },
+  context: { headers },
+}: RouteContext): Refusal | null {
+  if (method === "GET" || method === "POST") return null;
+  // "If it exists" holds of all that can be destroyed.
+  const name = conditions.find(
+    (one) => one in headers && !(one === "if-match" && headers[one] === "*"),
+  );
+  if (name === undefined) return null;
+  return refuse(
+    "invalid_request",
+    `This route cannot check the header ${name}; nothing was changed`,
+  );
+}
+
+/** Reads the body of a DELETE: behind a proxy, one that is announced may be empty. */
+export async function refusedDeleteBody(call: RouteContext): Promise<Refusal | null> {
+  const body = await call.body();
+  if ("ok" in body) return body;
+  if (body.length <= blankBytesMax && blank.test(new TextDecoder().decode(body).trim()))
+    return null;
+  return refuse(
+    "invalid_request",
+    "A DELETE takes no body: its path and query alone say what goes; nothing was deleted",
+  );
+}
