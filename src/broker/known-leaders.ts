@@ -1,6 +1,6 @@
 // Who leads a topic's partitions, for clients that go to the leaders themselves.
 //
-// Promise: nobody is waited for. A node hears nothing of a log of which it has no open replica, so it
+// Promise: of() waits for nobody. A node hears nothing of a log of which it has no open replica, so it
 // asks behind its answer: a client that was sent to the wrong node and asks again hears better. An epoch is told only where it
 // is known and helps. Left to others: leaders that are down or unknown (kafka/services.ts).
 //
@@ -75,6 +75,15 @@ export class KnownLeaders {
         readers: readersOf(topic.state, partition).map(({ nodeId }) => nodeId),
       };
     });
+  }
+
+  /** For who must not act on what is only remembered. */
+  async learn(topics: readonly Topic[]): Promise<void> {
+    const { logs } = this.#parts;
+    const logIds = topics.flatMap((topic) =>
+      topic.state.assignments.map((_, at) => topic.logId(at)),
+    );
+    await logs.learnLeaders(logIds.filter((logId) => !logs.isFollowed(logId)));
   }
 
   /** Only logs that lie here: one that was never used stays without cost. */

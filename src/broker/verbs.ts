@@ -44,6 +44,7 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
       const topic = topics.byName(name);
       return topic === null ? unknownTopic(name) : leaders.of(topic, connection);
     },
+    learnLeaders: (names) => leaders.learn(names.flatMap((name) => topics.byName(name) ?? [])),
     list: (query) => topics.list(query),
     named: (name) => topics.byName(name)?.view ?? null,
     withId: (topicId) => topics.byId(topicId)?.view ?? null,

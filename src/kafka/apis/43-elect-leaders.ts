@@ -1,6 +1,7 @@
 // Gives partitions back to their preferred leaders.
 
 import { theCluster } from "../../authorize.ts";
+import type { Refusal } from "../../errors.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import type { Services, ShownLeadership } from "../services.ts";
 import { api } from "../api.ts";
@@ -33,28 +34,31 @@ export const electLeaders = api({
   handle: async ({ electionType, topicPartitions }, { services, ...call }) => {
     if (!call.may("alter", theCluster))
       return { errorCode: errorCodes.clusterAuthorizationFailed, replicaElectionResults: [] };
+    // The order of replicas may just have been changed through another node.
+    const caughtUp = await services.broker.cluster.catchUp();
     const asked: readonly {
       readonly topic: string;
       readonly partitions: readonly number[] | null;
     }[] =
       topicPartitions ??
       services.broker.topics.names().map((topic) => ({ topic, partitions: null }));
-    const replicaElectionResults = await call.budget.each(
-      await distinct(asked, ({ topic }) => topic, call.budget),
-      async ({ topic, partitions }) => {
-        const known = services.realLeaders(topic);
-        const wanted = partitions ?? known.map(({ partition }) => partition);
-        const results = await call.budget.each(wanted, async (partitionId) => ({
-          partitionId,
-          ...(await elect({ topic, known: known[partitionId] }, electionType, services)),
-        }));
-        // As in Kafka: Java's all() fails at any error, also at this one.
-        const partitionResult = results.filter(
-          (one) => partitions !== null || one.errorCode !== errorCodes.electionNotNeeded,
-        );
-        return { topic, partitionResult };
-      },
-    );
+    const topics = await distinct(asked, ({ topic }) => topic, call.budget);
+    if (caughtUp.ok) await services.broker.topics.learnLeaders(topics.map(({ topic }) => topic));
+    const replicaElectionResults = await call.budget.each(topics, async ({ topic, partitions }) => {
+      const known = services.realLeaders(topic);
+      const wanted = partitions ?? known.map(({ partition }) => partition);
+      const results = await call.budget.each(wanted, async (partitionId) => ({
+        partitionId,
+        ...(caughtUp.ok
+          ? await elect({ topic, known: known[partitionId] }, electionType, services)
+          : failure(caughtUp)),
+      }));
+      // As in Kafka: Java's all() fails at any error, also at this one.
+      const partitionResult = results.filter(
+        (one) => partitions !== null || one.errorCode !== errorCodes.electionNotNeeded,
+      );
+      return { topic, partitionResult };
+    });
     return { errorCode: 0, replicaElectionResults };
   },
 });
@@ -69,6 +73,8 @@ async function elect(
   if (known === undefined) return { errorCode: errorCodes.unknownTopicOrPartition };
   if (electionType !== preferred) {
     const errorMessage = "A majority elects; a replica that lacks records never leads";
+    if (known.leader === null)
+      return { errorCode: errorCodes.eligibleLeadersNotAvailable, errorMessage };
     return { errorCode: errorCodes.electionNotNeeded, errorMessage };
   }
   const [first] = known.replicas;
@@ -78,6 +84,10 @@ async function elect(
     { topic, partition: known.partition },
     first,
   );
-  if (moved.ok) return { errorCode: 0 };
-  return { errorCode: errorCode(moved), errorMessage: moved.detail };
+  return moved.ok ? { errorCode: 0 } : failure(moved);
 }
+
+const failure = (refusal: Refusal) => ({
+  errorCode: errorCode(refusal),
+  errorMessage: refusal.detail,
+});
