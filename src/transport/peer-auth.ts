@@ -176,14 +176,14 @@ function leafOf(chain: X509Certificate[], ca: string, now: number): X509Certific
   if (chain.length === 0) return "it must show a certificate, got none";
   const [leaf] = chain;
   const authorities = certificatesIn(ca);
-  for (let at = 0; at < chain.length; at += 1) {
-    const link = chain[at];
-    if (!isCurrent(link, now)) return `the certificate of ${link.subject} is not valid now`;
-    if (authorities.some((authority) => issued(link, authority))) return leaf;
-    const next = chain[at + 1] as X509Certificate | undefined;
-    if (next === undefined || !issued(link, next)) break;
-  }
-  return `the certificate of ${leaf.subject} is of another authority`;
+  const top = chain.findIndex((link) => authorities.some((authority) => issued(link, authority)));
+  const links = top < 0 ? [leaf] : chain.slice(0, top + 1);
+  const outdated = links.find((link) => !isCurrent(link, now));
+  if (outdated !== undefined) return `the certificate of ${outdated.subject} is not valid now`;
+  // From the authority down: a stranger would choose keys that are slow to verify with.
+  let at = top;
+  while (at > 0 && issued(chain[at - 1], chain[at])) at -= 1;
+  return at === 0 ? leaf : `the certificate of ${leaf.subject} is of another authority`;
 }
 
 function isCurrent({ validFrom, validTo }: X509Certificate, now: number): boolean {
@@ -196,7 +196,7 @@ function issued(leaf: X509Certificate, authority: X509Certificate): boolean {
 
 /** Every certificate of a PEM text, in order; at most chainMax. Throws about one that cannot be read. */
 function certificatesIn(pem: string): X509Certificate[] {
-  const found = pem.match(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g) ?? [];
+  const found = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   return found.slice(0, chainMax).map((one) => new X509Certificate(one));
 }
 

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { trustedLeaf } from "../../src/transport/peer-auth.ts";
 import { tlsOf } from "./certificates.ts";
@@ -12,3 +12,19 @@ test("a stranger's chain is refused without a throw, whichever byte of its issue
     expect(trustedLeaf(chain, own.ca, Date.now())).toBeString();
   }
 }, 30_000);
+
+test("no key of a stranger's choice is used, also where its chain ends with the real authority", () => {
+  const [own, { cert, ca }] = [tlsOf("cluster"), tlsOf("other")];
+  const verify = spyOn(X509Certificate.prototype, "verify");
+  for (const end of ["", own.ca])
+    expect(trustedLeaf(cert + ca.repeat(14) + end, own.ca, Date.now())).toBeString();
+  const keys = verify.mock.calls.flat();
+  verify.mockRestore();
+  expect(keys.map((key) => key.equals(new X509Certificate(own.ca).publicKey))).toEqual([true]);
+});
+
+test("the search for a certificate's end stops at the next beginning, or it takes quadratic time", () => {
+  const begin = "-----BEGIN CERTIFICATE-----";
+  const text = `${begin.repeat(3)}-----END CERTIFICATE-----`;
+  expect(trustedLeaf(text, tlsOf("cluster").ca, Date.now())).toEndWith("got none");
+});
