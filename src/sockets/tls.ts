@@ -11,6 +11,7 @@ import { networkOf } from "../hosts.ts";
 import type { World } from "../world.ts";
 import { connectionsMax } from "./connections-max.ts";
 import { Crowd, type Member } from "./crowd.ts";
+import { boundReads } from "./deno-tls.ts";
 
 /** PEM texts, read anew after each change. */
 export interface ServerTls {
@@ -50,6 +51,7 @@ export function createTlsServer(tls: ServerTls, world: World, options: TlsOption
   const server = createServer({ ...options, ...asked, ...contextOf(tls) });
   tls.onChange?.(() => server.setSecureContext(contextOf(tls)));
   const handshakes = new Handshakes(world);
+  if ("Deno" in globalThis) server.on("connection", boundReads);
   server.on("connection", (socket: Socket) => handshakes.begin(socket));
   server.on("secureConnection", (socket) => {
     handshakes.end(socket);
