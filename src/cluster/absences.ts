@@ -4,6 +4,7 @@
 //   silent for 6 hours, with all of its region          likewise; links heal, and a copy of a whole region costs more
 //   heard for a minute                                  no longer absent
 //
+// A node that is heard but unfit, as with a failed disk, counts as silent here: its replicas store nothing either.
 // The first two times are settings. All are counted by the controller's leader, so they begin anew with each.
 
 import type { BrokerSettings } from "./broker-settings.ts";

@@ -37,7 +37,7 @@ export const brokerSettings: readonly BrokerSetting[] = [
     type: "long",
     default: "900000",
     min: 10_000,
-    why: "The replicas of a node that is silent for so long are made anew on other machines",
+    why: "The replicas of a node that is silent or unfit for so long are made anew on other machines",
   },
   {
     name: "cluster.region.absent.ms",

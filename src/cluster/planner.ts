@@ -110,18 +110,24 @@ export class Planner {
     const { world, controller, tripMs, reads, rebalancer } = this.#parts;
     const { state } = controller;
     const leader = controller.replica.identity.nodeId;
+    const nodes = [...state.nodes.values()];
     const silent = new Set(this.#silentSince.keys());
-    const verdict = this.#absences.observe([...state.nodes.values()], silent, world.monotonic());
+    const unfit = new Set(
+      controller.replica.progress().flatMap((one) => (one.unfit ? one.identity.nodeId : [])),
+    );
+    const verdict = this.#absences.observe(nodes, silent.union(unfit), world.monotonic());
     if (verdict !== null) return verdict;
+    // No move that needs such a node begins, unless an operator asks for it: it might never end.
+    for (const { nodeId, absent, maintenance } of nodes)
+      if (absent && unfit.has(nodeId) && maintenance !== "drain") silent.add(nodeId);
     const down = this.#down();
     const voters = votersPlan(state, { down, silent, leader });
     if (voters !== null)
       return { kind: "setControllerVoters", voters, expected: state.controllerVoters };
-    const unfit = controller.replica.progress().filter((one) => one.unfit);
     const view = {
       silent,
       down,
-      unfit: new Set(unfit.map(({ identity }) => identity.nodeId)),
+      unfit,
       tripMs,
       full: rebalancer?.full,
       demand: reads?.demand,

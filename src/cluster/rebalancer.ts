@@ -130,7 +130,10 @@ export class Rebalancer {
   }
 
   #movesBy(reports: readonly LoadReport[]): readonly BalanceMove[] {
-    return balancePlan(this.#parts.controller.state, reports, this.#resting.keys());
+    const { controller, host } = this.#parts;
+    // A node whose disk has failed still reports, and looks the idlest of all.
+    const fit = reports.filter(({ nodeId }) => !host.isUnfit(nodeId));
+    return balancePlan(controller.state, fit, this.#resting.keys());
   }
 
   async #begin(move: BalanceMove): Promise<void> {

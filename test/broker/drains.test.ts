@@ -1,8 +1,9 @@
 // Drains, stops and placement beside nodes that are heard, but cannot be counted on.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { idsOf } from "../../src/cluster/layout.ts";
+import { LoadReports } from "../../src/cluster/load-reports.ts";
 import { granted } from "../../src/errors.ts";
 import { handOver } from "../../src/node/handover.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
@@ -90,3 +91,53 @@ test("a drain moves a replica to the node whose disk has not failed", async () =
   await cluster.world.run(1_000);
   expect(idsOf(controller.state.topic("u")!.assignments.flat())).toEqual([1, 1]);
 });
+
+test("the rebalancer gives nothing to a node whose disk has failed", async () => {
+  const cluster = await withBadDisk("storage_failed");
+  using _ = spyOn(LoadReports.prototype, "all").mockImplementation(async function (
+    this: LoadReports,
+  ) {
+    const reports = await Promise.all([1, 2, 3].map((nodeId) => this.of(nodeId)));
+    return reports.map((one, n) => ({ ...one!, capacityBytes: [1e4, 1e9, 1e6][n] }));
+  });
+  const { topics, cluster: verbs } = cluster.broker(1);
+  must(await cluster.until(topics.create({ name: "u", replicas: [[1]] })));
+  must(await cluster.until(cluster.append(1, "u", ["a".repeat(9_000)])));
+  expect(await cluster.until(verbs.rebalancePlan())).toMatchObject({ moves: [{ from: 1, to: 3 }] });
+});
+
+test.each(["has failed", "hangs"])(
+  "a node whose disk %s for long is absent until it is mended",
+  async (fate) => {
+    const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "20000" } });
+    const { topics, controller } = cluster.node(1).broker;
+    const replicas = { t: [1, 2, 3], pair: [1, 2], sole: [2] };
+    for (const [name, nodes] of Object.entries(replicas)) {
+      must(await cluster.until(topics.create({ name, replicas: [nodes] })));
+      must(await cluster.until(cluster.append(1, name, ["a"])));
+    }
+    const places = () =>
+      Object.keys(replicas).map((name) =>
+        idsOf(controller.state.topic(name)!.assignments[0])
+          .toSorted((a, b) => a - b)
+          .join(""),
+      );
+    const broken = cluster.node(2);
+    if (fate === "hangs") broken.diskMs.append = 600_000;
+    else broken.store.disk.failNext("append", "storage_failed");
+    must(await cluster.until(cluster.append(1, "t", ["b"])));
+    await cluster.world.run(15_000);
+    expect(places()).toEqual(["123", "12", "2"]);
+    await cluster.world.run(30_000);
+    // What has no majority without it cannot move.
+    expect([places(), controller.state.unsettled]).toEqual([["134", "12", "2"], 0]);
+    expect(idsOf(controller.replica.members.voters)).not.toContain(2);
+    broken.crash();
+    broken.diskMs.append = 1;
+    await cluster.until(broken.start());
+    await cluster.world.run(70_000);
+    expect(controller.state.nodes.get(2)!.absent).toBe(false);
+    const values = Promise.all(Object.keys(replicas).map((name) => cluster.read(2, name)));
+    expect(await cluster.until(values)).toEqual([["a", "b"], ["a"], ["a"]]);
+  },
+);
