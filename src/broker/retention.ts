@@ -82,15 +82,13 @@ export class Retention {
   }
 
   async #runOnce(): Promise<void> {
-    const { defaults } = this.#parts;
+    const { world, defaults } = this.#parts;
     if (await this.#isAnyDue()) {
       // A node may lead partitions while it hears nothing of the metadata, and so of a longer retention.
       if (!(await this.#parts.sessions.catchUp()).ok) return void (this.failures += 1);
       await defaults.compare();
-      for (const { topic, logId, keep } of this.#candidates()) {
-        const isCut = defaults.allows("retention", topic) && (await this.#cut(logId, keep));
-        if (!isCut && !topic.deleted) this.failures += 1;
-      }
+      for (const candidate of this.#candidates())
+        await within(world, cutWaitMsMax, this.#cutAndCount(candidate));
     }
     if (this.#stopped) return;
     // Also while nothing is due: the warning comes early, and a member that is down later has been heard.
@@ -123,17 +121,21 @@ export class Retention {
     }
   }
 
-  /** False when the partition could not be cut, or not in time. */
+  /** A cut that the round does not wait for is counted by how it ends: a busy node is slow, and has not failed. */
+  async #cutAndCount({ topic, logId, keep }: Candidate): Promise<void> {
+    const isCut = this.#parts.defaults.allows("retention", topic) && (await this.#cut(logId, keep));
+    if (!isCut && !topic.deleted) this.failures += 1;
+  }
+
+  /** False when the partition could not be cut, or an earlier round's cut has not ended. */
   async #cut(logId: string, keep: Keep): Promise<boolean> {
-    const { world, logs } = this.#parts;
     if (this.#cutting.has(logId)) return false;
     this.#cutting.add(logId);
-    const cutting = logs
+    return await this.#parts.logs
       .cut(logId, keep)
       // The disk's fault shows in the journal's health; the next round tries again.
       .catch(() => false)
       .finally(() => this.#cutting.delete(logId));
-    return (await within(world, cutWaitMsMax, cutting)) ?? false;
   }
 }
 

@@ -90,3 +90,21 @@ test("a round in which nothing is due does not need the controller", async () =>
   await cluster.world.run(20_000);
   expect(cluster.broker(1).metrics()["retention_failures_total"]).toBe(0);
 });
+
+test("a slow cut is no failure until it lasts into the next round", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const { broker, diskMs } = cluster.node(1);
+  const configs = { "retention.ms": "1" };
+  granted(await cluster.until(broker.topics.create({ name: "t", replicas: [[1]], configs })));
+  const failuresAfter = async (rounds: number) => {
+    diskMs.append = 1;
+    granted(await cluster.until(cluster.append(1, "t", ["a"])));
+    await cluster.world.run(1_000);
+    diskMs.append = 4_000;
+    for (let n = 0; n < rounds; n++) await cluster.until(broker.runRetention());
+    await cluster.world.run(20_000);
+    expect(await cluster.until(cluster.read(1, "t"))).toBe("offset_out_of_range");
+    return broker.metrics()["retention_failures_total"];
+  };
+  expect([await failuresAfter(1), await failuresAfter(2)]).toEqual([0, 1]);
+});
