@@ -65,8 +65,11 @@ export class SegmentKeeper {
   #merging: readonly string[] = [];
   /** What was dropped since that merge began, and must not come back with it. */
   #dropped: Dead[] = [];
-  /** In which damage was met: they are merged no more. */
-  readonly #damaged = new Set<string>();
+  /** Files that a merge could not read. An EIO may pass and damaged entries may expire, so each is tried again, after twice as many
+   *  looks as the last time. */
+  readonly #backoffs = new Map<string, { readonly looks: number; readonly untilLook: number }>();
+  /** How often no merge was due: the compactor asks until then, after each seal or drop. */
+  #looks = 0;
   readonly #deaths: SegmentDeaths;
 
   constructor(parts: KeeperParts) {
@@ -182,11 +185,16 @@ export class SegmentKeeper {
     // Its files would be newer than the seal's, with parts of a state that those replace.
     if (this.#isSealing) return false;
     // A dead file that must stay (deadFiles()) would be due again after every merge.
-    const passed = new Set([...this.#damaged, ...this.#catalogue.deadFiles()]);
+    const passed = new Set(this.#catalogue.deadFiles());
+    for (const [name, { untilLook }] of this.#backoffs)
+      if (this.#looks < untilLook) passed.add(name);
     const files = this.#catalogue.files().filter(({ name }) => !passed.has(name));
     const bytesMax = Math.min(roomBytes, mergeBytesMax);
     const due = dueFiles(files, { count: this.#filesPerMerge, bytesMax });
-    if (due.length === 0) return false;
+    if (due.length === 0) {
+      this.#looks += 1;
+      return false;
+    }
     this.#merging = due.map(({ name }) => name);
     this.#dropped = [];
     try {
@@ -198,7 +206,8 @@ export class SegmentKeeper {
     } catch (error) {
       const file = error instanceof Fault ? error.members["file"] : null;
       if (typeof file !== "string") throw error;
-      this.#damaged.add(file);
+      const looks = 2 * (this.#backoffs.get(file)?.looks ?? 1);
+      this.#backoffs.set(file, { looks, untilLook: this.#looks + looks });
     } finally {
       this.#merging = [];
     }
@@ -293,6 +302,7 @@ export class SegmentKeeper {
     this.#files.remove(names);
     this.#files.sync();
     this.#catalogue.forget(names);
+    for (const name of names) this.#backoffs.delete(name);
   }
 }
 

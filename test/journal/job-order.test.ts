@@ -188,3 +188,15 @@ test("no merge begins before an opening that failed is repeated, which would del
   expect(known.map(({ name }) => name)).toEqual(store.files.list());
   expect(known.some(({ merges }) => merges > 0)).toBe(true);
 });
+
+test("a segment that could not be read is tried ever more rarely, and merged once it can be", () => {
+  const { parts, keeper, merge } = withAbandonedPart();
+  const open = spyOn(parts.files, "open").mockImplementation((file) => {
+    throw new Unreadable("storage_failed", "the device answers EIO", { members: { file } });
+  });
+  const tries = () => Array.from({ length: 100 }, merge).filter(Boolean).length;
+  expect(tries()).toBeLessThan(8);
+  open.mockRestore();
+  expect(tries()).toBe(1);
+  expect(keeper.deadFiles()).toEqual(["0000000001-0"]);
+});
