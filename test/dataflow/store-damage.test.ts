@@ -8,6 +8,8 @@ import { SqliteStore } from "../../src/dataflow/store/sqlite.ts";
 import type { Rows } from "../../src/dataflow/store/store.ts";
 import { Fault } from "../../src/errors.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
+import { StateFile } from "../../src/streams/runtime/state-file.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 
 const root = mkdtempSync(join(tmpdir(), "rivulet-flips-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -75,4 +77,24 @@ test.each([
   const store = new SqliteStore(openSqlite(join(root, damaged), "rw"));
   store.rows("r");
   expect(() => write(store, ["k44", "k46"])).toThrow("fails its checksum");
+});
+
+test("a file whose counts or pointers leave rows out is begun anew when it is opened", () => {
+  const db = openSqlite(join(root, "pages"), "rw");
+  const all = Array.from({ length: 60 }, (_, n) => String(n).padEnd(200));
+  write(new SqliteStore(db), all);
+  const whole = readFileSync(db.path);
+  const rowsAfterFlip = (at: number, mask: number): number => {
+    const path = join(root, `pages-${at}-${mask}`);
+    writeFileSync(path, whole.with(at, whole[at] ^ mask));
+    const file = new StateFile(path, new VirtualWorld(1));
+    file.open();
+    const found = all.filter((key) => file.store.rows("r").get(key) !== undefined);
+    file.close();
+    return found.length;
+  };
+  expect(rowsAfterFlip(0, 0)).toBe(60);
+  // The root's count of cells, its last child, and a leaf's count: each one less.
+  const places = [4096 + 4, 4096 + 11, 3 * 4096 + 4];
+  expect(places.map((at) => rowsAfterFlip(at, whole[at] ^ (whole[at] - 1)))).toEqual([0, 0, 0]);
 });

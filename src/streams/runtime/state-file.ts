@@ -3,7 +3,7 @@
 // Promise: rows and the offset that they reach are written in one transaction, and only what the log has acknowledged: the
 // file may lag the changelog, and never leads it. So there is nothing to roll back after a crash, and it may be deleted.
 
-import { rmSync } from "node:fs";
+import { rmSync, statSync } from "node:fs";
 import { fromArray, toArray } from "../../dataflow/key-bytes.ts";
 import { restoreRow } from "../../dataflow/state.ts";
 import { SqliteStore } from "../../dataflow/store/sqlite.ts";
@@ -25,6 +25,8 @@ interface Reach {
 }
 
 const writeBehind = { ms: 1_000, rows: 100_000 } as const;
+/** The check of pages holds the thread for about 5 ms a MB, and a member that is silent for 6 s loses its shards. */
+const checkedBytesMax = 128 * 1024 * 1024;
 
 export class StateFile {
   readonly #path: string;
@@ -60,7 +62,10 @@ export class StateFile {
   /** Forgets what was not written. A file that cannot be read is begun anew. */
   open(): void {
     try {
-      this.#db ??= connect(this.#path);
+      if (this.#db === null) {
+        this.#db = connect(this.#path);
+        checkPages(this.#db);
+      }
       this.#store = new SqliteStore(this.#db);
     } catch (error) {
       if (!(error instanceof Fault && error.code === "storage_damaged")) throw error;
@@ -155,4 +160,11 @@ function connect(path: string): Connection {
   const db = openSqlite(path, "rw");
   db.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL");
   return db;
+}
+
+/** Throws Fault storage_damaged. A wrong count or pointer of SQLite's leaves whole rows out, which their checksums cannot tell. */
+function checkPages(db: Connection): void {
+  if (statSync(db.path).size > checkedBytesMax) return;
+  if (db.scalar("SELECT quick_check = 'ok' FROM pragma_quick_check(1)") !== 1)
+    throw new Fault("storage_damaged", `Cannot read ${db.path}: its pages do not fit together`);
 }
