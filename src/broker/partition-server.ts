@@ -60,6 +60,11 @@ interface OpenParts extends PartitionServerParts {
 }
 
 const givenUp = refuse("overloaded", "A question was given up while it waited behind others");
+const uncommitted = refuse("request_timed_out", "No majority has stored the batch in time", {
+  sideEffects: "unknown",
+});
+/** So long after an append's timeout its asker has given up. */
+const graceMs = 10_000;
 
 export class PartitionServer {
   #open: OpenParts | null = null;
@@ -215,7 +220,12 @@ export class PartitionServer {
     batch.bytes.set(body);
     return new Promise((resolve) => {
       const request = { ...question, batch, origin };
+      // Followers whose disks hang neither commit nor depose: the call would keep a place that others need.
+      const timer = this.#parts.world.setTimer(question.timeoutMs + graceMs, () =>
+        resolve({ head: uncommitted }),
+      );
       const answer = (head: AppendOutcome): void => {
+        timer.cancel();
         batch.release();
         resolve({ head });
       };

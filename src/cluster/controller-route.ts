@@ -184,7 +184,9 @@ export class ControllerRoute {
     const replica = this.#target.replica();
     if (!replica.role.leader) return { head: this.#notLeader(replica.role.leaderId) };
     const command = decodeCommand(call.body, this.#target.levels);
-    const { applied, index } = await this.#target.propose(command);
+    // The asker has given up by then, and its call would keep a place that others need.
+    const outcome = await within(this.#access.world, submitMsMax, this.#target.propose(command));
+    const { applied, index } = outcome ?? { applied: uncommitted, index: 0 };
     const told = applied.ok ? { ok: true, change: briefly(applied.change) } : applied;
     return { head: { ...told, index } };
   }

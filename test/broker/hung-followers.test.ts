@@ -1,0 +1,33 @@
+// Followers whose disks hang answer heartbeats, so their leader stays and commits nothing.
+
+import { expect, test } from "bun:test";
+import type { Broker } from "../../src/broker/broker.ts";
+import { batchOf } from "./batches.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+import { produce } from "./requests.ts";
+
+const requests: Record<string, (broker: Broker) => Promise<unknown>> = {
+  "a change of metadata": ({ topics }) => topics.alterConfigs("t", { "retention.ms": "-1" }),
+  "an append": ({ records }) => records.produce(produce("t", batchOf("b"))),
+};
+
+test.each(Object.keys(requests))(
+  "%s that was given up keeps no place among the leader's calls",
+  async (name) => {
+    const cluster = await BrokerCluster.of(3);
+    must(
+      await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })),
+    );
+    must(await cluster.until(cluster.append(2, "t", ["a"])));
+    await cluster.world.run(1_000);
+    for (const nodeId of [2, 3]) cluster.node(nodeId).diskMs.append = 600_000;
+    const places = () => cluster.node(1).calls.metrics()["calls_incoming"];
+    void requests[name](cluster.broker(2));
+    await cluster.world.run(500);
+    expect(places()).toBe(1);
+    await cluster.world.run(60_000);
+    expect(places()).toBe(0);
+  },
+  60_000,
+);
