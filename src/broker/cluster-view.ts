@@ -14,6 +14,7 @@ import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
+import { majorityOf } from "../majority.ts";
 import type { Assignments } from "./assignments.ts";
 import type {
   ClusterNode,
@@ -168,7 +169,8 @@ export class ClusterView {
   needs(nodeIds: readonly number[]): boolean {
     return allTopics(this.#parts.topics).some(({ state }) =>
       state.assignments.some(
-        (all) => 2 * all.filter(({ nodeId }) => nodeIds.includes(nodeId)).length >= all.length,
+        (all) =>
+          all.filter(({ nodeId }) => !nodeIds.includes(nodeId)).length < majorityOf(all.length),
       ),
     );
   }
@@ -195,7 +197,7 @@ export class ClusterView {
   }
 
   #reachesMost(nodeIds: readonly number[]): boolean {
-    return 2 * nodeIds.filter(this.#parts.reachable).length > nodeIds.length;
+    return nodeIds.filter(this.#parts.reachable).length >= majorityOf(nodeIds.length);
   }
 
   /** What this node, as the controller's leader, tells of it; null: it does not lead. */
@@ -213,7 +215,7 @@ export class ClusterView {
     const { controller, reachable } = this.#parts;
     const voters = [...new Set(controller.replica.members.voters.map(({ nodeId }) => nodeId))];
     const away = voters.filter((nodeId) => !reachable(nodeId));
-    const majority = Math.floor(voters.length / 2) + 1;
+    const majority = majorityOf(voters.length);
     const here = voters.length - away.length;
     const withoutRoom = voters.filter((nodeId) => full.includes(nodeId) && reachable(nodeId));
     if (here >= majority && here - withoutRoom.length < majority)

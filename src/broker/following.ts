@@ -5,6 +5,7 @@
 
 import { idsOf } from "../cluster/layout.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { majorityOf } from "../majority.ts";
 import { sleep } from "../world.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { BrokerParts } from "./local-broker.ts";
@@ -107,14 +108,14 @@ async function cutOffOf(
       `Cannot follow ${logs.nameOf(logId)} here: this node has no connection to ${whom}. Ask another node`,
       { retryAfterMs: 1_000 },
     );
-  if (2 * reached.length < voters.length && cluster.isInMinority())
-    return refusal("most of its replicas");
+  const majority = majorityOf(voters.length);
+  const areMostAway = voters.length - reached.length >= majority;
+  if (areMostAway && cluster.isInMinority()) return refusal("most of its replicas");
   const to = reached.find((nodeId) => nodeId !== assignments.nodeId);
-  if (to === undefined && 2 * reached.length < voters.length) {
+  if (to === undefined && areMostAway) {
     // No replica can be asked. Whether they are down or only the links to them, other nodes know.
     const isMajority = (nodeIds: readonly number[]) =>
-      2 * voters.filter((one) => nodeIds.includes(one) && !cluster.reaches(one)).length >
-      voters.length;
+      voters.filter((one) => nodeIds.includes(one) && !cluster.reaches(one)).length >= majority;
     return (await reachOfPeers()).some(isMajority)
       ? refusal("its replicas, which others reach")
       : null;

@@ -11,6 +11,7 @@
 
 import type { Role } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { majorityOf } from "../majority.ts";
 import type { Partition } from "../partition/partition.ts";
 import { sleep, type Timer, type World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
@@ -276,7 +277,8 @@ export class LeaderFinder {
   #reachesMajority(): boolean {
     const { assignments } = this.#parts;
     const away = assignments.nodesToAsk(this.logId).filter((nodeId) => this.#isAway(nodeId));
-    return 2 * away.length < assignments.of(this.logId).length;
+    const voters = assignments.of(this.logId);
+    return voters.length - away.length >= majorityOf(voters.length);
   }
 
   #isAway(nodeId: number): boolean {

@@ -2,6 +2,7 @@
 //
 // Promise: only advice; no wait. A topic's partitions are looked through once a second, and when a node comes or goes.
 
+import { majorityOf } from "../majority.ts";
 import type { BrokerParts } from "./local-broker.ts";
 import type { Topic } from "./topics.ts";
 
@@ -49,7 +50,7 @@ function mayBeOffline(
   const replicas = topics.byName(topic)?.state.assignments[partition] ?? [];
   let reached = 0;
   for (const { nodeId } of replicas) if (cluster.reaches(nodeId)) reached += 1;
-  return 2 * reached <= replicas.length || offsets.isOffline(topic, partition);
+  return reached < majorityOf(replicas.length) || offsets.isOffline(topic, partition);
 }
 
 function onlineText(parts: BrokerParts, topic: Topic): string | null {

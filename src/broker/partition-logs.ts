@@ -18,6 +18,7 @@ import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
+import { majorityOf } from "../majority.ts";
 import { emptyBounds, type PartitionBounds } from "../partition/append.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
@@ -177,7 +178,7 @@ export class PartitionLogs {
       const nodes = assignments.nodesToAsk(logId);
       const away = nodes.filter((one) => one !== nodeId && !reachable(one));
       if (away.length === 0) continue;
-      if (2 * away.length < nodes.length) degraded.push(logId);
+      if (nodes.length - away.length >= majorityOf(nodes.length)) degraded.push(logId);
       // A leader that is only remembered would end the search, or hide that the log is offline.
       const leader = this.isFollowed(logId) ? null : this.leaderOf(logId);
       if (leader !== null) this.log(logId).finder.moved(leader, null);

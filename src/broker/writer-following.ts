@@ -14,6 +14,7 @@ import { rulesOf } from "../cluster/placement-rules.ts";
 import { isCaughtUp } from "../cluster/reconfiguration-step.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { nearMs, type TripTimes } from "../consensus/liveness/round-trips.ts";
+import { majorityOf } from "../majority.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import type { Timer, World } from "../world.ts";
@@ -146,7 +147,7 @@ function meanWaitMs(
   }: { leader: number; voters: readonly number[]; secondVoter: boolean },
 ): number {
   const tripMs = (nodeId: number): number => trips.tripBetween(leader, nodeId) ?? NaN;
-  const majorityMs = voters.map(tripMs).toSorted((a, b) => a - b)[voters.length >> 1];
+  const majorityMs = voters.map(tripMs).toSorted((a, b) => a - b)[majorityOf(voters.length) - 1];
   let [sum, count] = [0, 0];
   for (const [origin, times] of writes) {
     const isSecond =

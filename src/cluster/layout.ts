@@ -7,6 +7,7 @@
 // Promise: pure. Never two on one machine, never one outside placement.only. Among right sets choose() keeps the voters that
 // there are, so what it chose once it chooses again. Left to others: load and silence (placement.ts, voters.ts).
 
+import { majorityOf } from "../majority.ts";
 import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
 import { isEvacuated } from "./node-registry.ts";
 import { allows, rulesOf, type PlacementRules } from "./placement-rules.ts";
@@ -183,7 +184,7 @@ export function countIn(nodes: readonly NodeState[], label: string | null): numb
 
 /** Whether more than half of the nodes are heard. */
 export function hasMajority(nodeIds: readonly number[], silent: ReadonlySet<number>): boolean {
-  return nodeIds.filter((nodeId) => silent.has(nodeId)).length * 2 < nodeIds.length;
+  return nodeIds.filter((nodeId) => !silent.has(nodeId)).length >= majorityOf(nodeIds.length);
 }
 
 function rankIn(regions: readonly string[], label: string | null): number {

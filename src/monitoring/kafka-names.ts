@@ -8,6 +8,7 @@
 
 import type { MetricRow } from "../../edge/contract/metric-rows.ts";
 import type { TopicTraffic } from "../broker/topic-traffic.ts";
+import { majorityOf } from "../majority.ts";
 import type { KafkaSurvey, Place, Subjects, ToldPartition } from "./kafka-survey.ts";
 import type { Labels, Sample } from "./samples.ts";
 
@@ -55,7 +56,7 @@ function tiered({ topic, partition }: Place): number {
 
 /** Replicas in sync beyond those that a write needs: a majority, or min.insync.replicas if that is more. */
 function spare({ topic, replicas, inSync }: ToldPartition): number {
-  return inSync - Math.max(topic.settings.minInsyncReplicas, Math.floor(replicas.length / 2) + 1);
+  return inSync - Math.max(topic.settings.minInsyncReplicas, majorityOf(replicas.length));
 }
 
 type Counter = Exclude<keyof TopicTraffic, "appended">;

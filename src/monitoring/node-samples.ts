@@ -5,6 +5,7 @@
 
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Topic, Topics } from "../broker/topics.ts";
+import { majorityOf } from "../majority.ts";
 import { histogramOf, samplesOf, type Sample } from "./samples.ts";
 
 /** Topics with series of their own: the busiest. The counters without labels have all. */
@@ -61,7 +62,7 @@ function reachesMajority(
   { cluster }: LocalBroker,
   voters: readonly { readonly nodeId: number }[],
 ): boolean {
-  return 2 * voters.filter(({ nodeId }) => cluster.reaches(nodeId)).length > voters.length;
+  return voters.filter(({ nodeId }) => cluster.reaches(nodeId)).length >= majorityOf(voters.length);
 }
 
 function peerSamples(broker: LocalBroker): readonly Sample[] {

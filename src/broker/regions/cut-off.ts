@@ -5,6 +5,7 @@
 
 import type { Replica, ReplicaHost } from "../../consensus/replica.ts";
 import { refuse, type Refusal } from "../../errors.ts";
+import { majorityOf } from "../../majority.ts";
 import type { Timer, World } from "../../world.ts";
 import type { RegionMap } from "./region-map.ts";
 
@@ -75,7 +76,7 @@ export class CutOff {
     const leading = map.of(leaderId) ?? map.own;
     if (leading !== map.own && !this.#lost.has(leading)) return null;
     const lost = voters.map(({ nodeId }) => map.of(nodeId)).filter((one) => this.#lost.has(one));
-    if (lost.length === 0 || 2 * lost.length < voters.length) return null;
+    if (lost.length === 0 || voters.length - lost.length >= majorityOf(voters.length)) return null;
     const sinceMs = Math.round(Math.min(...lost.map((region) => this.#lost.get(region)!)));
     const names = [...new Set(lost.map(String))].sort().join(" and ");
     // Silence does not tell a cut from a death, nor whether the other side goes on.

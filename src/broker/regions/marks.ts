@@ -13,6 +13,7 @@ import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import type { Controller } from "../../cluster/controller.ts";
 import { raftIdOf } from "../../consensus/identity.ts";
 import type { Replica, ReplicaHost } from "../../consensus/replica.ts";
+import { majorityOf } from "../../majority.ts";
 import type { CallResult, Calls, IncomingCall } from "../../transport/calls.ts";
 import type { Timer, World } from "../../world.ts";
 import { flag, list, nullable, number, pair, shape, text } from "../call-fields.ts";
@@ -271,5 +272,5 @@ function vouches(
   if (voters.length === 1) return raftIdOf(voters[0]) === raftIdOf(identity);
   let heard = 0;
   for (const { nodeId } of voters) if (steady.includes(nodeId)) heard += 1;
-  return ready && (joint ? heard === voters.length : 2 * heard > voters.length);
+  return ready && (joint ? heard === voters.length : heard >= majorityOf(voters.length));
 }
