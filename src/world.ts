@@ -132,8 +132,8 @@ export const systemWorld: World = {
   random: () => Math.random(),
   randomBytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   setTimer(delayMs, fn) {
-    // A deadline may have passed already, and the runtime warns of a negative delay.
-    const handle = setTimeout(fn, Math.max(0, delayMs));
+    // A deadline may have passed already, and the runtime warns of a negative delay. One beyond 31 bits it takes for 1 ms.
+    const handle = setTimeout(fn, Math.min(Math.max(0, delayMs), 2 ** 31 - 1));
     if (typeof handle === "object" && "unref" in handle) handle.unref();
     return { cancel: () => clearTimeout(handle) };
   },
