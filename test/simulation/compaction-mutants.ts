@@ -20,8 +20,8 @@ export const compactionMutants: readonly Mutant[] = [
   {
     id: "retention waits for a partition without a majority",
     file: "src/broker/retention.ts",
-    find: "(await within(world, cutWaitMsMax, cutting))",
-    replace: "(await cutting)",
+    find: "within(world, cutWaitMsMax, this.#cutAndCount(candidate))",
+    replace: "this.#cutAndCount(candidate)",
     test: "test/broker/stale-configs.test.ts",
   },
   {

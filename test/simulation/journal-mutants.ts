@@ -390,8 +390,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "a dead segment that must stay is merged for ever",
     file: "src/journal/segment-keeper.ts",
-    find: ", ...this.#catalogue.deadFiles()]",
-    replace: "]",
+    find: "new Set(this.#catalogue.deadFiles())",
+    replace: "new Set<string>()",
     test: "test/journal/journal-faults.test.ts",
   },
   {
