@@ -88,6 +88,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   consistency: ReadConsistency | undefined;
   /** Of `bounded`: how old a local answer may be, ms. session.ts makes a consistency of it. */
   readonly ageMsMax: number | undefined;
+  /** Of forbiddenThroughout(). */
+  #named: Resource | null = null;
   #keptBytes = 0;
   /** It is answered by readConfirmed(); session.ts decides. */
   confirmsMetadata = false;
@@ -127,6 +129,12 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return this.denial(action, resource);
   }
 
+  /** forbidden() of the route's action, for a handler that finds the resource in the path by itself. lapsed() asks again. */
+  forbiddenThroughout(resource: Resource): Refusal | null {
+    this.#named = resource;
+    return this.forbidden(this.route.action, resource);
+  }
+
   /** The refusal for the first of the topics on which the caller may not. */
   forbiddenTopics(action: Action, names: Iterable<string>): Refusal | null {
     for (const name of names) {
@@ -153,8 +161,9 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     const { action, resource: type, of } = this.route;
     const ended = security.ended(this.caller);
     if (type === "public") return null;
-    if (ended !== null || type === "named_in_body" || of !== undefined) return ended;
-    const resource = resourceOf(type, this);
+    const resource =
+      type === "named_in_body" || of !== undefined ? this.#named : resourceOf(type, this);
+    if (ended !== null || resource === null) return ended;
     return this.may(action, resource) ? null : this.forbidden(action, resource);
   }
 

@@ -24,8 +24,10 @@ export async function handleThrottled(
   const ms = delayOf(call, ["request_percentage", rate]);
   if (typeof ms !== "number") return call.refuse(ms);
   quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
-  if (ms > 0) await sleep(call.services.world, ms);
-  return await handle(call);
+  if (ms === 0) return await handle(call);
+  await sleep(call.services.world, ms);
+  const lapsed = call.lapsed() ?? call.lostTopic();
+  return lapsed === null ? await handle(call) : call.refuse(lapsed);
 }
 
 /** For a rate of which only the body tells that the request uses it. null: it has waited, and may go on. */

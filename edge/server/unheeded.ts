@@ -27,14 +27,21 @@ export function refusedCondition({
   );
 }
 
+const strayBody = refuse(
+  "invalid_request",
+  "A DELETE takes no body: its path and query alone say what goes; nothing was deleted",
+);
+
 /** Reads the body of a DELETE: behind a proxy, one that is announced may be empty. */
 export async function refusedDeleteBody(call: RouteContext): Promise<Refusal | null> {
-  const body = await call.body();
-  if ("ok" in body) return body;
-  if (body.length <= blankBytesMax && blank.test(new TextDecoder().decode(body).trim()))
-    return null;
-  return refuse(
-    "invalid_request",
-    "A DELETE takes no body: its path and query alone say what goes; nothing was deleted",
-  );
+  const { request, headers } = call.context;
+  // Clients name a Content-Type for every request, with a body or without.
+  if (request.body === null) return null;
+  // Anybody may log out, so nothing is unpacked, and little is read.
+  if ("content-encoding" in headers) return strayBody;
+  const body = await call.body(blankBytesMax);
+  if ("ok" in body) return body.code === "body_too_large" ? strayBody : body;
+  if (!blank.test(new TextDecoder().decode(body).trim())) return strayBody;
+  // The caller chose how long the body took.
+  return call.lapsed() ?? call.lostTopic();
 }

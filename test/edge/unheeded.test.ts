@@ -2,6 +2,8 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { startBroker } from "../../src/testing/index.ts";
+import { openDoor } from "./harness.ts";
+import { heldBody } from "./held-body.ts";
 
 const broker = await startBroker();
 afterAll(() => broker[Symbol.asyncDispose]());
@@ -14,6 +16,7 @@ const chunked = (text: string) => new Blob([text]).stream().pipeThrough(new Tran
 test.each<[string, RequestInit, number, number]>([
   ["body", { body }, 400, 200],
   ["chunks", { body: chunked(body) }, 400, 200],
+  ["gzip", { body: Bun.gzipSync("{}"), headers: { "content-encoding": "gzip" } }, 400, 200],
   ["if-match", { headers: { "if-match": '"other"' } }, 400, 200],
   [
     "if-unmodified-since",
@@ -44,3 +47,27 @@ test("other products' deletions of many things take no body either", async () =>
     expect(await answer.text()).toContain("takes no body");
   }
 }, 30_000);
+
+test("a Content-Type alone is no body", async () => {
+  const door = await openDoor();
+  const acls = `/compat/rest-proxy/v3/clusters/${door.broker.status().clusterId}/acls`;
+  const headers = { "content-type": "application/json" };
+  const answer = await door.send(`DELETE ${acls}`, { headers });
+  expect(await answer.text()).toContain("resource_type");
+  await door.close();
+}, 30_000);
+
+test("a DELETE by id spares a topic that took the name while the body came", async () => {
+  const door = await openDoor();
+  const { json } = await door.ask("POST /v1/topics", { name: "t" });
+  const { body, asked, release } = heldBody("{}");
+  const path = `/v1/topic-ids/${String(json["topicId"])}/partitions/0/records?before=1`;
+  const answer = door.send(`DELETE ${path}`, { body });
+  await asked;
+  await door.ask("DELETE /v1/topics/t");
+  await door.ask("POST /v1/topics/t/records", { records: [{ value: "new", partition: 0 }] });
+  release();
+  expect((await answer).status).toBe(404);
+  expect((await door.ask("GET /v1/topics/t/records")).json.records).toHaveLength(1);
+  await door.close();
+});

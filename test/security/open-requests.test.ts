@@ -5,8 +5,10 @@ import { mediaTypes } from "../../edge/contract/names.ts";
 import { addAcls, removeAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey, rotateApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
+import { alterQuota } from "../../src/security/quota-table.ts";
 import { Security } from "../../src/security/security.ts";
 import { openDoor, type DoorUnderTest } from "../edge/harness.ts";
+import { heldBody } from "../edge/held-body.ts";
 import { until } from "../world/real-time.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 import { aclOf } from "./secure-node.ts";
@@ -20,7 +22,8 @@ let made: { readonly id: string; readonly key: string };
 beforeEach(async () => {
   world = new StillWorld();
   security = new Security({ world, auth: { mode: "on" } });
-  door = await openDoor({ security });
+  // No request gets as far as the streams.
+  door = await openDoor({ security, durableStreams: () => Promise.resolve({} as never) });
   await door.broker.topics.create({ name: "t" });
   await addAcls(security, theNode, [...onTopic, aclOf("u", "read", "group", "g")]);
   const added = await addApiKey(security, theNode, { principal: "User:u", ttlMs: 60_000 });
@@ -79,6 +82,59 @@ for (const [how, code, end] of endings) {
     expect(door.broker.records.bounds("t")).toMatchObject([{ highWatermark: 1 }]);
   }, 25_000);
 }
+
+const changes = [
+  ["DELETE /v1/topics/t", "{}", aclOf("u", "delete", "topic", "t")],
+  ["DELETE /v1/users/other", "{}", aclOf("u", "alter", "cluster")],
+  ["PUT /compat/registry/mode", '{"mode":"READONLY"}', aclOf("u", "alter_configs", "cluster")],
+  [
+    "PUT /compat/registry/config/t-value",
+    '{"compatibility":"NONE"}',
+    aclOf("u", "alter_configs", "topic", "t"),
+  ],
+  [
+    "POST /compat/durable-streams/v1/stream/__ds/subscriptions/s/claim",
+    "{}",
+    aclOf("u", "read", "group", "s"),
+  ],
+] as const;
+
+for (const [line, text, acl] of changes)
+  test.each([
+    ["key", 401],
+    ["ACL", 403],
+  ])(
+    `${line} is refused when its %s goes while its body is held back`,
+    async (what, status) => {
+      await addAcls(security, theNode, [acl]);
+      const { body, asked, release } = heldBody(text);
+      const answer = send(line, body);
+      await asked;
+      if (what === "key") await revokeApiKey(security, theNode, made.id);
+      else await removeAcls(security, theNode, [acl]);
+      release();
+      expect((await answer).status).toBe(status);
+    },
+    25_000,
+  );
+
+test("a DELETE by id that waits for its quota spares a topic that took the name", async () => {
+  const { topics } = door.broker;
+  await addAcls(security, theNode, [aclOf("u", "delete", "topic", "t")]);
+  await alterQuota(security, theNode, { user: "u", rates: { request_percentage: 1 } });
+  security.quotas.charge({ principal: "User:u", clientId: "" }, "request_percentage", 1.5);
+  const { throttledSeconds } = security.quotas;
+  const answer = send(
+    `DELETE /v1/topic-ids/${topics.named("t")!.topicId}/partitions/0/records?before=1`,
+  );
+  await until(() => security.quotas.throttledSeconds > throttledSeconds, "the wait");
+  await topics.delete("t");
+  await topics.create({ name: "t" });
+  world.advance(1_000);
+  expect((await send("POST /v1/topics/t/records", '{"records":[{"value":"a"}]}')).status).toBe(200);
+  door.world.advance(1_000);
+  expect(await (await answer).json()).toMatchObject({ code: "unknown_topic_id" });
+});
 
 const creating: readonly Parameters<typeof send>[] = [
   ["POST /v1/topics/t2/records", '{"records":[{"value":"a"}]}'],

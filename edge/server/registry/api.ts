@@ -5,7 +5,7 @@
 // Its operations are not rows of the door's own table: their errors, media types and leniency are Confluent's.
 // Every path may also stand behind /contexts/{context}.
 
-import { codes, Fault } from "../../../src/errors.ts";
+import { codes, Fault, granted } from "../../../src/errors.ts";
 import { fail, RegistryError } from "../../../src/registry/errors.ts";
 import { changesSomething } from "../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../http/message.ts";
@@ -15,6 +15,7 @@ import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method, Route } from "../route.ts";
 import type { Services } from "../services.ts";
+import { resourceOf } from "../subject-rights.ts";
 import { RegistryCall, type Operation } from "./call.ts";
 import { registryPath } from "./path.ts";
 import { schemaOperations } from "./schemas.ts";
@@ -86,7 +87,7 @@ async function perform(
     await services.broker.schemas(),
     paramsOf(context.path, pattern),
   );
-  if (on === "subject") call.authorize(action, call.scope);
+  if (on === "subject") granted(http.forbiddenThroughout(resourceOf(call.scope)) ?? {});
   const value = await handle(call);
   if (changesSomething(action)) call.auditChange();
   if (value === null) return respond(context, { status: 204, type: null }, null);

@@ -118,7 +118,7 @@ export class RegistryCall {
         "Content-Type must be application/vnd.schemaregistry.v1+json or application/json",
       );
     const bytes = granted(await http.body());
-    granted(http.services.security.ended(http.caller) ?? {});
+    granted(http.lapsed() ?? {});
     if (bytes.length === 0) fail("unprocessable", "The request needs a body");
     if (bytes.length > bodyBytesMax)
       fail("too_large", `A body may have ${bodyBytesMax} bytes, got ${bytes.length}`);

@@ -104,7 +104,7 @@ async function run(http: RouteContext, [line, right, handle]: Operation, pattern
   const id = named["id"] === undefined ? "" : subscriptions.checkedId(decoded(named["id"]));
   if (right !== "public" && right !== "token") {
     const type = id === "" ? "topic" : "group";
-    granted(http.forbidden(right, { type, name: id === "" ? topicOf(path) : id }) ?? {});
+    granted(http.forbiddenThroughout({ type, name: id === "" ? topicOf(path) : id }) ?? {});
   }
   granted(broker.levels.refusal("Durable Streams", 3) ?? {});
   if (options.durableStreams === undefined)
