@@ -46,6 +46,7 @@ export interface BodyTypes
     readonly offset: number;
     readonly outcome: "commit" | "abort";
   };
+  readonly ClearFence: { readonly token?: string | null; readonly expected?: string | null };
   readonly SetFence: { readonly token: string; readonly expected?: string | null };
   readonly TransferLeadership: {
     readonly controller?: boolean;

@@ -439,6 +439,14 @@ export const shapes = {
     producerId: offsetSchema,
     epoch: { type: "integer", minimum: 0, maximum: 32_767 },
   }),
+  ClearFence: {
+    type: "object",
+    properties: {
+      token: { type: ["string", "null"], description: "As expected, where that is left out" },
+      expected: { type: ["string", "null"], description: "Clear it only while this one is set" },
+    },
+    additionalProperties: false,
+  },
   SetFence: {
     type: "object",
     properties: {

@@ -440,7 +440,9 @@ function runIfMeant(call: RouteContext): Answering {
   const run = (refused: Refusal | null) =>
     refused === null ? runInTurn(call) : call.refuse(refused);
   const refused = refusedCondition(call);
-  const hasStrayBody = call.route.method === "DELETE" && call.context.request.body !== null;
+  const { method, bodies } = call.route;
+  const hasStrayBody =
+    method === "DELETE" && bodies === undefined && call.context.request.body !== null;
   return refused === null && hasStrayBody ? refusedDeleteBody(call).then(run) : run(refused);
 }
 

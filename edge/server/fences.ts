@@ -15,7 +15,7 @@ const answers: Readonly<Record<number, Answer>> = {
 
 const clearHeaders = {
   [headerNames.fence]: {
-    schema: { ...fenceSchema, description: "Clear it only while this token is the one set" },
+    schema: { ...fenceSchema, description: "As expected, where the body names no token" },
   },
 } as const satisfies Fields;
 
@@ -48,9 +48,13 @@ export const fenceRoutes: readonly Route[] = [
     query: {},
     headers: clearHeaders,
     redirects: true,
+    bodies: { "application/json": "ClearFence" },
+    optionalBody: true,
     answers,
-    handle(call) {
-      const expected = call.header[headerNames.fence];
+    async handle(call) {
+      const body = await call.optionalJsonBody("ClearFence");
+      if (!body.ok) return call.refuse(body);
+      const { token, expected = token ?? call.header[headerNames.fence] } = body.value;
       const wanted = expected === undefined ? { token: null } : { token: null, expected };
       return change(call as unknown as RouteContext, wanted);
     },

@@ -349,10 +349,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   }
 
   /** No body is an empty object, also under the type that a library puts on all its requests. */
-  async optionalJsonBody<S extends "EnsureTopic" | "RotateSecret">(
+  async optionalJsonBody<S extends "ClearFence" | "EnsureTopic" | "RotateSecret">(
     shape: S,
   ): Promise<{ readonly ok: true; readonly value: BodyTypes[S] } | Refusal> {
-    const { headers } = this.context;
+    const { headers, request } = this.context;
+    if (request.body === null) return { ok: true, value: {} };
     const length = headers["content-length"];
     const bare = length === undefined ? this.mediaType === "" : Number(length) === 0;
     if (bare && headers["transfer-encoding"] === undefined) return { ok: true, value: {} };

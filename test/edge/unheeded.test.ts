@@ -34,6 +34,25 @@ test.each<[string, RequestInit, number, number]>([
   expect((await ask(`/v1/topics/${name}`, { method: "GET" })).status).toBe(after);
 });
 
+test.each(["token", "expected"])(
+  "a fence is cleared only if the body's %s is set",
+  async (name) => {
+    await broker.createTopic(name);
+    const status = async (method: string, value: object) => {
+      const init = {
+        method,
+        body: JSON.stringify(value),
+        headers: { "content-type": "application/json" },
+      };
+      return (await ask(`/v1/topics/${name}/partitions/0/fence`, init)).status;
+    };
+    expect(await status("PUT", { token: "new" })).toBe(200);
+    expect(await status("DELETE", { [name]: "old" })).toBe(412);
+    expect(await status("DELETE", { [name]: "new" })).toBe(200);
+    expect(await status("PUT", { token: "next", expected: null })).toBe(200);
+  },
+);
+
 test("other products' deletions of many things take no body either", async () => {
   const clusters = "/compat/rest-proxy/v3/clusters";
   const { data } = (await (await ask(clusters, { method: "GET" })).json()) as {
