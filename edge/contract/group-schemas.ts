@@ -49,9 +49,8 @@ const joinFields = {
   from: {
     type: "string",
     enum: ["earliest", "latest", "none"],
-    default: "earliest",
     description:
-      "Where the group begins in a partition for which it has committed nothing; none: no_committed_offset",
+      "Where the group begins in a partition for which it has committed nothing; none: no_committed_offset. Left out: what the member joined with, else earliest",
   },
   sessionTimeoutMs: {
     type: "integer",
@@ -194,7 +193,7 @@ export const groupShapes = {
             description: "ms since the epoch, or RFC 3339",
           },
           offset: offsetSchema,
-          shiftBy: { type: "integer", description: "Within the log" },
+          shiftBy: { type: "integer", description: "Offsets, within the log; a transaction's marker counts as one" },
           group: { type: "string", description: "Where this group stands" },
         },
         additionalProperties: false,

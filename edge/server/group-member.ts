@@ -24,6 +24,10 @@ import { keyOf, readToken, tokenText, type InHand } from "./group-token.ts";
 import type { RouteContext } from "./route-context.ts";
 
 type Wants = BodyTypes["GroupJoin"];
+export type From = NonNullable<Wants["from"]>;
+
+/** A member's id ends with the `from` of its join: so every token keeps it, whichever version of a node makes the next. */
+const idEndings = { earliest: "", latest: "-latest", none: "-none" };
 
 /** How long a member may go on with records of a partition that another one is to have: Kafka's max.poll.interval.ms. */
 const rebalanceTimeoutMs = 300_000;
@@ -81,7 +85,8 @@ export class GroupMember {
     if (typeof wants.token !== "string") {
       const fault = subscriptionFault(call, wants);
       const id = Buffer.from(services.world.randomBytes(16)).toString("hex");
-      return fault ?? new GroupMember(call, wants, { memberId: `fetch-${id}`, epoch: 0, held: [] });
+      const memberId = `fetch-${id}${idEndings[wants.from ?? "earliest"]}`;
+      return fault ?? new GroupMember(call, wants, { memberId, epoch: 0, held: [] });
     }
     const token = readToken(wants.token, { group, principal: ownerOf(caller) });
     if (token === null) {
@@ -112,6 +117,12 @@ export class GroupMember {
   /** Partitions whose position is known, in the order of the assignment. */
   get held(): readonly Held[] {
     return this.#held;
+  }
+
+  /** Where it begins without an offset. Its partitions may come with any request after the one that joined. */
+  get from(): From {
+    const ofJoin = (["latest", "none"] as const).find((one) => this.#memberId.endsWith(idEndings[one]));
+    return this.#wants.from ?? ofJoin ?? "earliest";
   }
 
   /** 0: it has not joined yet. */

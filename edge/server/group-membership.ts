@@ -12,8 +12,7 @@ export async function handleJoin(call: RouteContext): Promise<HttpAnswer> {
   if (!body.ok) return call.refuse(body);
   const member = await memberOf(call, body.value);
   if ("ok" in member) return call.refuse(member);
-  const { from = "earliest" } = body.value;
-  const refusal = (await member.speak()) ?? (await placeNew(call, member, from));
+  const refusal = (await member.speak()) ?? (await placeNew(call, member));
   await member.leaveIfUntold(refusal);
   if (refusal !== null) return call.refuse(refusal);
   const { token, assignment, heartbeatMs, held } = member;

@@ -120,7 +120,7 @@ class GroupPolling {
   }
 
   #place(): Promise<Refusal | null> {
-    return placeNew(this.#call, this.#member, this.#poll.from ?? "earliest");
+    return placeNew(this.#call, this.#member);
   }
 
   /** Pages until there is enough; for the first record it waits, at most until the member has to be heard again. */
@@ -174,7 +174,6 @@ class GroupPolling {
 
   /** What cannot be read now is tried again while there is time; the caller hears of it when nothing else has come. */
   async #mend(page: GroupPage, before: readonly Held[]): Promise<Refusal | "placed" | null> {
-    const { from = "earliest" } = this.#poll;
     const { topics } = this.#call.services.broker;
     const isDeleted = (topicId: string): boolean => topics.withId(topicId) === null;
     for (const topicId of new Set(page.refused.map(({ held }) => held.topicId)))
@@ -183,7 +182,7 @@ class GroupPolling {
     const gapsBefore = this.#member.gaps.length;
     for (const { held, refusal } of refused) {
       if (refusal.code !== "offset_out_of_range") continue;
-      const failed = await placeAgain(this.#call, this.#member, { held, refusal, from });
+      const failed = await placeAgain(this.#call, this.#member, { held, refusal });
       if (failed !== null) return failed;
     }
     const other = refused.find(({ refusal }) => refusal.code !== "offset_out_of_range");

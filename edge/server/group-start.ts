@@ -9,22 +9,18 @@ import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
-import type { BodyTypes } from "../contract/schemas.ts";
-import type { GroupMember, Held } from "./group-member.ts";
+import type { From, GroupMember, Held } from "./group-member.ts";
 import { fetchOffsets } from "./group-requests.ts";
 import { logStartBehind } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
-
-type From = NonNullable<BodyTypes["GroupJoin"]["from"]>;
 
 /** Gives positions to partitions that have none. Those whose leader does not answer, or whose offset a transaction
  *  has yet to decide, stay without for now. */
 export async function placeNew(
   call: RouteContext,
   member: GroupMember,
-  from: From,
 ): Promise<Refusal | null> {
-  const { missing } = member;
+  const { missing, from } = member;
   if (missing.length === 0) return null;
   const told = await fetchOffsets(call, missing);
   if (!told.ok) return told;
@@ -76,9 +72,10 @@ const edgeOf = ({ logStartOffset, lastStableOffset }: PartitionBounds, from: Fro
 export async function placeAgain(
   { services }: RouteContext,
   member: GroupMember,
-  of: { readonly held: Held; readonly refusal: Refusal; readonly from: From },
+  of: { readonly held: Held; readonly refusal: Refusal },
 ): Promise<Refusal | null> {
-  const { held, refusal, from } = of;
+  const { held, refusal } = of;
+  const { from } = member;
   const { topic, partition, next: wanted } = held;
   if (from === "none") return refusal;
   let offset = logStartBehind(refusal, wanted);

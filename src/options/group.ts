@@ -17,7 +17,7 @@ export const groupOptions = {
     kind: "text",
     default: null,
     unit: "WHERE",
-    why: "earliest, latest, an offset, +N or -N records from where the group stands, or a time as RFC 3339",
+    why: "earliest, latest, an offset, +N or -N offsets from where the group stands, or a time as RFC 3339",
   },
   dryRun: {
     flag: "dry-run",

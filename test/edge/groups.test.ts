@@ -103,6 +103,22 @@ describe("a member of which one topic is deleted", () => {
   });
 });
 
+test.each([
+  ["poll", "latest", {}, { records: [] }],
+  ["poll", "none", {}, { code: "no_committed_offset" }],
+  ["join", "none", {}, { code: "no_committed_offset" }],
+  ["poll", "none", { from: "earliest" }, { records: [{ value: "old" }] }],
+])("a later %s of who joined from %s, with %j, gets %j", async (verb, from, more, expected) => {
+  await node.ask("PATCH /v1/groups/billing/offsets", { topic: "orders", to: "earliest" });
+  await writeOther("old");
+  const { token } = await ask("heartbeat", { token: (await join({ from })).token });
+  const answer = await until(
+    () => ask(verb, { token, topics: ["other"], ...more }),
+    (found) => JSON.stringify(found).includes('"topic":"other"'),
+  );
+  expect(answer).toMatchObject(expected);
+});
+
 test("a pattern takes the place of a member's topics, and topics that of its pattern", async () => {
   const member = await join();
   const readAfter = async (wants: object) => {

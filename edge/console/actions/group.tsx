@@ -42,8 +42,8 @@ const targets: Readonly<Record<string, Target>> = {
     to: (value) => ({ offset: Number(value) }),
   },
   shift: {
-    text: "some records on or back",
-    field: { label: "Records (negative: back)", type: "number" },
+    text: "some offsets on or back",
+    field: { label: "Offsets (negative: back)", type: "number" },
     to: (value) => ({ shiftBy: Number(value) }),
   },
   group: {

@@ -153,7 +153,7 @@ test("offsets move to exactly what the preview showed, once the group is empty",
     [{ "Move to": "the first record" }, "read 20 records again", [0, 0]],
     [{ "Move to": "a time", "Local time": "2024-05-01T12:07" }, "skip 7 records", [4, 3]],
     [
-      { "Move to": "some records on or back", "Records (negative: back)": "-2" },
+      { "Move to": "some offsets on or back", "Offsets (negative: back)": "-2" },
       "read 4 records again",
       [2, 1],
     ],

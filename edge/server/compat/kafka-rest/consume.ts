@@ -168,9 +168,10 @@ class Polling {
     const pattern = reads.kind === "pattern" ? reads.pattern : "";
     granted(http.forbiddenTopics("read", topics) ?? {});
     const token = this.#consumer.tokenOf(standing);
-    const wants = { token, topics, pattern, sessionTimeoutMs: settings.idleMsMax };
+    const { from, idleMsMax: sessionTimeoutMs } = settings;
+    const wants = { token, topics, pattern, from, sessionTimeoutMs };
     const member = granted(await GroupMember.of(http, wants));
-    const refusal = (await member.speak()) ?? (await placeNew(http, member, settings.from));
+    const refusal = (await member.speak()) ?? (await placeNew(http, member));
     if (refusal?.code === "fenced_member_epoch" && standing.epoch > 0)
       return await this.#asMember(instance, nowhere);
     // It may have joined, and must be able to leave.
