@@ -57,15 +57,14 @@ interface Answered {
 }
 
 const pollMs = 20_000;
-/** Pages double while they take under a quarter of the session. No heartbeat is sent while one arrives: after a page that outlasts
- *  the session nothing can be committed, and the same records would come for ever. */
+/** Pages double while they and the commit before them take under a quarter of the session. No heartbeat is sent meanwhile: if either
+ *  outlasts the session nothing can be committed, and the same records would come for ever. */
 const pageBytesMin = 65_536;
 const pageBytesMax = 1024 * 1024;
 /** A heartbeat that is not answered so long after it was due gives way to a poll. */
 const lateMs = 1_000;
-/** So much output is committed without waiting for the rest of the poll; each record counts 200 more. */
-const outputCharsMax = 2_000_000;
-/** So is output to so many topics: a commit may have 100, and the next record may add some. */
+/** Output of twice a page is committed without waiting for the rest of the poll; each record counts 200 more.
+ *  So is output to so many topics: a commit may have 100, and the next record may add some. */
 const outputTopicsMax = 50;
 
 export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefined> {
@@ -157,7 +156,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       this.#outputChars += one.text.length + 200;
       this.#outputTopics.add(one.topic);
     }
-    if (this.#outputChars > outputCharsMax || this.#outputTopics.size >= outputTopicsMax)
+    if (this.#outputChars > 2 * this.#maxBytes || this.#outputTopics.size >= outputTopicsMax)
       this.#giveBack();
   }
 
@@ -215,8 +214,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     const maxBytes = this.#maxBytes;
     this.#maxBytes = pageBytesMin;
     try {
-      await this.#commitOutput();
       const begun = this.#now;
+      await this.#commitOutput();
       const answer = await this.#ask("poll", { ...this.#wants, ...said, waitMs, maxBytes }, signal);
       if (this.#now - begun < this.#wants.sessionTimeoutMs / 4)
         this.#maxBytes = Math.min(2 * maxBytes, pageBytesMax);
@@ -298,7 +297,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       const answer = await this.#ask("heartbeat", { token: this.#token, done });
       this.#token = answer.token;
       nextMs = answer.heartbeatMs;
-      if (hasOutput || (answer.wantedBack ?? []).length > 0) this.#giveBack();
+      if (hasOutput || answer.wantedBack?.length) this.#giveBack();
     } catch (thrown) {
       if (isFenced(thrown)) return this.#takeAnew(undefined);
     }
@@ -317,10 +316,9 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     this.#life.release();
     await this.#commitOutput().catch(unlessFenced);
     const said = this.#said;
-    const isMember = this.#token !== undefined;
     this.#takeAnew(undefined);
     this.#current = null;
-    if (isMember) await this.#ask("leave", said).catch(unlessFenced);
+    if (said.token !== undefined) await this.#ask("leave", said).catch(unlessFenced);
     return over;
   }
 

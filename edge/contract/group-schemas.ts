@@ -193,7 +193,10 @@ export const groupShapes = {
             description: "ms since the epoch, or RFC 3339",
           },
           offset: offsetSchema,
-          shiftBy: { type: "integer", description: "Offsets, within the log; a transaction's marker counts as one" },
+          shiftBy: {
+            type: "integer",
+            description: "Offsets, within the log; a transaction's marker counts as one",
+          },
           group: { type: "string", description: "Where this group stands" },
         },
         additionalProperties: false,

@@ -121,7 +121,9 @@ export class GroupMember {
 
   /** Where it begins without an offset. Its partitions may come with any request after the one that joined. */
   get from(): From {
-    const ofJoin = (["latest", "none"] as const).find((one) => this.#memberId.endsWith(idEndings[one]));
+    const ofJoin = (["latest", "none"] as const).find((one) =>
+      this.#memberId.endsWith(idEndings[one]),
+    );
     return this.#wants.from ?? ofJoin ?? "earliest";
   }
 

@@ -16,10 +16,7 @@ import type { RouteContext } from "./route-context.ts";
 
 /** Gives positions to partitions that have none. Those whose leader does not answer, or whose offset a transaction
  *  has yet to decide, stay without for now. */
-export async function placeNew(
-  call: RouteContext,
-  member: GroupMember,
-): Promise<Refusal | null> {
+export async function placeNew(call: RouteContext, member: GroupMember): Promise<Refusal | null> {
   const { missing, from } = member;
   if (missing.length === 0) return null;
   const told = await fetchOffsets(call, missing);

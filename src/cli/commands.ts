@@ -313,7 +313,10 @@ const rows: readonly Command[] = [
     examples: [
       ["rivulet groups reset billing --topic orders --to earliest --dry-run", "see it first"],
       ["rivulet groups reset billing --topic orders --to 2026-01-31T12:00:00Z", "since that time"],
-      ["rivulet groups reset billing --topic orders --partition 0 --to +1", "skip an offset: a record, or a transaction's marker"],
+      [
+        "rivulet groups reset billing --topic orders --partition 0 --to +1",
+        "skip an offset: a record, or a transaction's marker",
+      ],
     ],
     load: async () => (await import("./groups.ts")).resetGroup,
   },

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Client, connect, type GroupRecord } from "../../../edge/client/client.ts";
 import { defaultEnvironment } from "../../../edge/client/environment.ts";
 import { startBroker, type TestBroker } from "../../../src/testing/index.ts";
-import { json, problem, scripted } from "./scripted-node.ts";
+import { json, problem, receipts, scripted } from "./scripted-node.ts";
 
 let broker: TestBroker;
 let client: Client;
@@ -259,4 +259,29 @@ test.each([10, 35, 100_000])("pages fit into a session at %d KB/s", async (bytes
   await member.return();
   expect(largest / bytesPerMs).toBeLessThanOrEqual(7_500);
   expect(largest).toBeGreaterThanOrEqual(Math.min(2 ** 20, 3_750 * bytesPerMs));
+});
+
+test.each([35, 100, 100_000])("output fits into a session at %d KB/s", async (bytesPerMs) => {
+  let now = 0;
+  const commits: number[] = [];
+  const stop = new AbortController();
+  const fetch = (url: string, init: RequestInit) => {
+    if (!url.endsWith("/transactions")) return Promise.resolve(polled(upTo(100)));
+    const body = init.body as string;
+    if (commits.push(body.length) === 6) stop.abort();
+    now += body.length / bytesPerMs;
+    return Promise.resolve(receipts(0)({ url, method: "POST", headers: {}, body }));
+  };
+  const environment = {
+    ...defaultEnvironment,
+    monotonic: () => now,
+    setTimer: () => () => undefined,
+  };
+  const group = new Client([broker.url], { fetch }, environment).group("g");
+  const value = "x".repeat(30_000);
+  const options = { exactlyOnce: true, signal: stop.signal } as const;
+  await group.consume("t", (_, output) => output.send("out", { value }), options);
+  const largest = Math.max(...commits);
+  expect(largest / bytesPerMs).toBeLessThan(10_000);
+  expect(largest).toBeGreaterThanOrEqual(Math.min(2e6, 3_750 * bytesPerMs));
 });
