@@ -7,8 +7,8 @@ import type { Call } from "./api.ts";
 const guesses: Readonly<Record<string, (call: Call) => boolean>> = {
   Produce: (call) => call.version === 7 && isNameless(call),
   Fetch: (call) => call.version === 11 && isNameless(call),
-  // It asks in version 6. All without leader epochs are answered alike.
-  Metadata: (call) => call.version <= 6,
+  // No earlier version: ruby-kafka and sarama know an offline partition only by its error.
+  Metadata: (call) => call.version === 6,
 };
 
 /** Of a Produce, a Fetch or a Metadata. */

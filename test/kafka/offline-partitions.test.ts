@@ -84,6 +84,8 @@ describe.each<[string, Ways]>([
     cluster.node(3).crash();
     expect(await led()).toEqual([false, false, false, true]);
     for (const [version, errorCode] of [
+      [1, 5],
+      [5, 5],
       [6, 0],
       [7, 5],
     ]) {
