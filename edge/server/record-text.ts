@@ -77,7 +77,13 @@ export function recordTextOrBytes(cursor: RecordView, source: Source, as: ShownA
 /** as=json puts a stored text in as it is, and JSON may hold line ends between its tokens: there any white space means
  *  the same, and inside a string there can be none. */
 export function oneLine(record: string): string {
-  return /[\r\n]/.test(record) ? record.replaceAll(/[\r\n]+/g, " ") : record;
+  if (!/[\r\n]/.test(record)) return record;
+  if (record.length < largeValueBytesMin) return record.replaceAll(/[\r\n]+/g, " ");
+  // Two million matches would hold the thread for a third of a second.
+  const bytes = Buffer.from(record);
+  for (let i = 0; i < bytes.length; i++)
+    if (bytes[i] === 0x0a || bytes[i] === 0x0d) bytes[i] = 0x20;
+  return bytes.toString();
 }
 
 function beforeValue(cursor: RecordView, { topic, partition }: Source, as: Form): string {

@@ -36,6 +36,8 @@ import { decodeAhead } from "./decode-ahead.ts";
 const readBytes = 65_536;
 /** Events behind this many characters wait for the next read: in UTF-8 a character may take three bytes. */
 const eventCharsMax = limits.tailBufferBytesMax / 4;
+/** Of a record that keeps its line ends. */
+const linedCharsMax = 65_536;
 
 /** What is followed, and how it is shown. */
 export interface TailSubject {
@@ -313,9 +315,10 @@ export class TailReader {
 }
 
 /** A line end inside a stored JSON text would end the field: each line gets its own, and the reader's parser joins
- *  them. */
+ *  them. Not in a long text: four million lines took seconds and 300 MB, for each tail. */
 function dataLines(text: string): string {
   if (!/[\r\n]/.test(text)) return `data: ${text}\n`;
+  if (text.length > linedCharsMax) return `data: ${oneLine(text)}\n`;
   return text
     .split(/\r\n|\r|\n/)
     .map((line) => `data: ${line}\n`)

@@ -8,6 +8,7 @@ import type { TailEvent } from "../../src/views/tail.ts";
 import { pause } from "../../src/world.ts";
 import { retryLine, tailTimes } from "../contract/names.ts";
 import type { LiveBody } from "../http/message.ts";
+import { oneLine } from "./record-text.ts";
 import { problemOf } from "./problem.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -60,11 +61,7 @@ export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
 }
 
 function textOf({ kind, rows, more, asOf, cursor }: TailEvent): string {
-  // JSON has line breaks only where a space does as well; here one would end the event.
-  const list = rows
-    .map(({ id, json }) => `{"id":"${id}","row":${json}}`)
-    .join(",")
-    .replaceAll(/[\r\n]/g, " ");
+  const list = oneLine(rows.map(({ id, json }) => `{"id":"${id}","row":${json}}`).join(","));
   const data = `{"rows":[${list}],"more":${more},"asOf":${JSON.stringify(asOf)}}`;
   return `event: ${kind}\n${cursor === undefined ? "" : `id: ${cursor}\n`}data: ${data}\n\n`;
 }

@@ -166,6 +166,15 @@ describe("GET .../tail", () => {
     expect((await events.record()).json["valueJson"]).toEqual({ a: 1 });
   });
 
+  test("a long JSON text does not get a field for each of its lines", async () => {
+    await write(0, `["é\\n",${"\r \n".repeat(30_000)}1]`);
+    const events = await tail("?from=earliest&as=json");
+    await events.next();
+    const { data } = (await events.next())!;
+    expect(data.split("\n").length).toBe(1);
+    expect(JSON.parse(data)).toMatchObject({ valueJson: ["é\n", 1] });
+  });
+
   test("a record is encoded once for all tailers", async () => {
     const tails = await Promise.all(Array.from({ length: 5 }, () => tail()));
     for (const events of tails) await events.next();
