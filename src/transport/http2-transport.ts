@@ -105,6 +105,7 @@ class Http2Transport implements Transport {
     this.#options = options;
     this.#tls = tls;
     const auth = new PeerAuth(options, () => world.now());
+    auth.members.onWithdrawn = (other) => this.#reconnect(other);
     const timings = { ...defaultTimings, ...options.timings };
     const protocol = options.protocol ?? "auto";
     const pool = new ChunkPool();
@@ -254,6 +255,15 @@ class Http2Transport implements Transport {
       },
       onBroken: (lanes) => this.#broken(nodeId, lanes),
     });
+  }
+
+  /** Both directions must prove their keys again. */
+  #reconnect(nodeId: number): void {
+    const link = this.#links.get(nodeId);
+    if (link === undefined) return;
+    this.#leave(nodeId, link);
+    this.#links.set(nodeId, this.#newLink(link.peer));
+    this.#door.endFrom(nodeId, null);
   }
 
   /** Not from within setPeers(): its caller does not expect to be called back. */

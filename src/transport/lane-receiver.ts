@@ -110,7 +110,7 @@ export class LaneReceiver {
 
   #take(chunk: Uint8Array): Refusal | null {
     let at = 0;
-    while (at < chunk.length || this.#coming?.left === 0) {
+    while (this.#broken === null && (at < chunk.length || this.#coming?.left === 0)) {
       if (this.#coming !== null) {
         at += this.#fill(this.#coming, chunk, at);
         const wrong = this.#coming.left === 0 ? this.#came(this.#coming) : null;

@@ -6,6 +6,8 @@
 import type { Peer } from "./transport.ts";
 
 export class MemberKeys {
+  /** A key of accept() counts no more. Set by the transport, which ends what that key may have opened. */
+  onWithdrawn: ((nodeId: number) => void) | null = null;
   #peers = new Map<number, Peer>();
   /** Keys that were accepted here and that the metadata does not have yet. */
   readonly #pending = new Map<number, string>();
@@ -29,12 +31,13 @@ export class MemberKeys {
 
   /** A member that lost its key may use this one until the metadata names a new key: committing that can need its vote. */
   accept(nodeId: number, key: string): void {
+    if (this.#pending.get(nodeId) !== key) this.withdraw(nodeId);
     this.#pending.set(nodeId, key);
   }
 
   /** The metadata will not name the key of accept(). */
   withdraw(nodeId: number): void {
-    this.#pending.delete(nodeId);
+    if (this.#pending.delete(nodeId)) this.onWithdrawn?.(nodeId);
   }
 
   /** keyless: the member has not started since nodes have keys. */

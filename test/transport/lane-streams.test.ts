@@ -82,6 +82,17 @@ function wire(packets: readonly OutPacket[]): Uint8Array {
 }
 
 describe("a lane", () => {
+  test("hands on nothing behind the packet that has closed it", () => {
+    let packets = 0;
+    const onPacket = (): void => {
+      packets += 1;
+      one.close();
+    };
+    const one = new LaneReceiver({ name: "x", seed, onPacket });
+    one.push(wire([1, 2].map((length) => ({ head: pattern(length), body: [] }))));
+    expect(packets).toBe(1);
+  });
+
   test("carries packets of any sizes, however the bytes are cut on their way", () => {
     const packets = fc.array(
       fc.record({

@@ -76,6 +76,29 @@ test("a member whose row has no key yet is known by the secret", async () => {
   expect(await refusalFor(2, peer(a, one), { key: thief })).toContain("secret");
 }, 30_000);
 
+test.each([
+  ["withdrawn", (members: MemberKeys) => members.withdraw(2)],
+  ["followed by another", (members: MemberKeys) => members.accept(2, newNodeKey().publicKey)],
+])(
+  "the lanes of an accepted key end when it is %s",
+  async (_, end) => {
+    const members = new MemberKeys();
+    const a = await node(1, { secret, key: one, members });
+    const b = await node(2, { secret, key: thief });
+    members.accept(2, thief.publicKey);
+    a.transport.setPeers([peer(b, two)]);
+    b.transport.setPeers([peer(a, one)]);
+    await until("both", async () => isUp(a) && isUp(b));
+    members.accept(2, thief.publicKey);
+    expect(isUp(a)).toBe(true);
+    end(members);
+    expect(a.transport.metrics()).toMatchObject({ lanes_inbound: 0, links_connected: 0 });
+    members.accept(2, thief.publicKey);
+    await until("both again", async () => isUp(a) && isUp(b));
+  },
+  30_000,
+);
+
 test("an older key does not replace a newer one", () => {
   const keys = new MemberKeys();
   const set = (key: string, keySince: number) =>
