@@ -106,6 +106,8 @@ export interface SalvageParts {
   readonly onBareCopy?: (logId: string) => void;
   /** Told how many records of a replica are given up, because nothing tells which log it is of. */
   readonly onUnnamed?: (replica: number, records: number) => void;
+  /** Told of each segment that has no whole head, and of which the last catalogue knows nothing. */
+  readonly onUnknownSegment?: (name: string) => void;
 }
 
 /** The journal is not open. Answers the offset behind the last record that is left, by log id. Rejects with
@@ -114,6 +116,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   const { world, disk, files, metadataLogId } = parts;
   const names = (await disk.list()).map(({ name }) => name);
   const flat = names.filter((name) => walNumber(name) !== null);
+  rewriteHeadless(parts);
   const left = new FlatRemains({
     ...parts,
     flat,
@@ -199,6 +202,55 @@ function restoreState(
 
 const headsOf = (files: SegmentFiles): SegmentHead[] =>
   files.list().flatMap((name) => wholeHead(files, name) ?? []);
+
+/** A segment whose head is damaged is read by the catalogue alone, which is about to go: what lives in it gets a new file. */
+function rewriteHeadless({ files, lastCatalogue: last, onUnknownSegment }: SalvageParts): void {
+  const known = new Set(last?.files().map(({ name }) => name));
+  const headless = files.list().filter((name) => wholeHead(files, name) === null);
+  for (const name of headless) if (!known.has(name)) onUnknownSegment?.(name);
+  const names = headless.filter((name) => known.has(name));
+  if (last === undefined || names.length === 0) return;
+  // The last one may not know of later jobs, whose entries must stay on top.
+  const catalogue = catalogueOf(openSqlite(":memory:", "rw"));
+  try {
+    catalogue.enter([...headsOf(files), ...names.map((name) => rememberedHead(name, last))]);
+    for (const name of names) writeNow(files, readableIn(name, { files, catalogue }));
+  } finally {
+    catalogue.close();
+  }
+}
+
+function rememberedHead(name: string, last: Catalogue): SegmentHead {
+  const { spans, states } = last.contents(name);
+  // A state names its log by a span, in which no entry need live.
+  const run = { firstIndex: 1, lastIndex: 0, firstOffset: 0, nextOffset: 0, maxTimestamp: -1 };
+  const empty = states.map(({ span: id, log }) => ({ ...run, id, log, lastTerm: 0, bytes: 0 }));
+  const named = [...spans, ...empty].map((span) => ({ ...span, logId: last.logId(span.log) }));
+  return { name, merges: 0, spans: named, states };
+}
+
+function readableIn(name: string, sealed: SealedRemains): LogSource[] {
+  const { spans, states } = sealed.catalogue.contents(name);
+  return [...Map.groupBy([...spans, ...states], ({ log }) => log)].map(([log, living]) => {
+    const logId = sealed.catalogue.logId(log);
+    return {
+      log,
+      logId,
+      bytes: living.reduce((sum, { bytes }) => sum + bytes, 0),
+      *blocks() {
+        for (const span of living.filter((one) => "firstIndex" in one))
+          for (const item of blocksOf(sealed.files, { ...span, logId }, { index: span.firstIndex }))
+            if (!isDamage(item)) yield item;
+      },
+      *parts() {
+        for (const { index } of living.filter((one) => "index" in one)) {
+          const all = wholeParts({ replica: log, logId }, index, sealed) ?? [];
+          yield* all.map((bytes, part) => ({ index, part, last: part === all.length - 1, bytes }));
+        }
+      },
+    };
+  });
+}
 
 /** All logs that segments hold. What is missing between their entries is named as damage when the journal opens. */
 async function tableOf(parts: SalvageParts, left: FlatRemains): Promise<LogTable> {
@@ -434,12 +486,14 @@ async function receiversState(
       const parts = await Array.fromAsync(left.stateFiles.read(log, index, replica));
       if (parts[0].bytes.length > 0) return { index, parts };
     } catch (error) {
-      const isDamaged = error instanceof Fault && error.code === "storage_damaged";
-      if (!isDamaged && !isIoError(error)) throw error;
+      if (!isDamaged(error) && !isIoError(error)) throw error;
     }
   }
   return null;
 }
+
+const isDamaged = (error: unknown): boolean =>
+  error instanceof Fault && error.code === "storage_damaged";
 
 /** Each from the newest file that has it, as readers take it. Null: one is lost. */
 function wholeParts(
@@ -449,13 +503,18 @@ function wholeParts(
 ): Uint8Array[] | null {
   const whole = new Map<number, Uint8Array>();
   let count = -1;
-  for (const { file, span } of catalogue.stateFiles(replica, index))
-    for (const part of files.open(file)!.parts(span, index)) {
-      if (partSum(seedOf(logId), part) !== part.sum) return null;
-      if (whole.has(part.part)) continue;
-      whole.set(part.part, new Uint8Array(part.bytes));
-      if (part.last && count < 0) count = part.part + 1;
-    }
+  try {
+    for (const { file, span } of catalogue.stateFiles(replica, index))
+      for (const part of files.open(file)!.parts(span, index)) {
+        if (partSum(seedOf(logId), part) !== part.sum) return null;
+        if (whole.has(part.part)) continue;
+        whole.set(part.part, new Uint8Array(part.bytes));
+        if (part.last && count < 0) count = part.part + 1;
+      }
+  } catch (error) {
+    if (isDamaged(error)) return null;
+    throw error;
+  }
   const parts = Array.from({ length: Math.max(count, 1) }, (_, number) => whole.get(number));
   return count > 0 && parts.every((part) => part !== undefined) ? parts : null;
 }

@@ -85,6 +85,8 @@ const copyInDoubt =
   "What is left of this compacted partition may be an unfinished copy. Keys that were written again behind its end are missing altogether";
 const recordsUnnamed =
   "Records are given up: nothing that is left tells which partition they are of";
+const segmentUnknown =
+  "A segment is given up: nothing tells what it holds. Unless a crash had left it unfinished, older records are lost with it";
 const outcomeUnknown = "How a transaction ended cannot be known: check its records";
 const stepRefused =
   "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";
@@ -269,6 +271,7 @@ async function salvageLogs(
     },
     onBareCopy: (logId) => log.write("error", copyInDoubt, { partition: partitionOf(logId) }),
     onUnnamed: (replica, records) => log.write("error", recordsUnnamed, { replica, records }),
+    onUnknownSegment: (segment) => log.write("error", segmentUnknown, { segment }),
     ...parts,
   });
   for (const [logId, end] of ends) {

@@ -1,5 +1,6 @@
 // A node that runs alone loses the flat file which tells why older entries are gone: they were deleted, or tiered.
 
+import { Database } from "bun:sqlite";
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -9,6 +10,7 @@ import { rowKinds } from "../../src/journal/control-rows.ts";
 import { openFlatFile } from "../../src/journal/flat-file.ts";
 import { eachHead } from "../../src/journal/flat-source.ts";
 import { offsetsSkipped } from "../../src/journal/journal.ts";
+import { pageBytes } from "../../src/journal/page-reader.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
@@ -167,6 +169,59 @@ test("the records before a segment that is lost are not taken for deleted", asyn
   await site.live(async (node) => expect(await read(node)).toEqual([0, 1, "storage_damaged"]), {
     acceptLoss: true,
   });
+});
+
+/** Offsets 1 to 3 and the state lie in a segment that `harm` gets, 4 in the next one. */
+async function withHarmedSegment(harm: (path: string) => void): Promise<Site> {
+  const site = new Site();
+  await site.live(({ broker }) => broker.topics.create({ name: "t", partitions: 1 }));
+  await site.live(async (node) => {
+    await write(node, 4);
+    await node.broker.records.deleteRecords("t", 0, 1);
+  });
+  await site.live((node) => write(node, 1));
+  await site.live(() => Promise.resolve());
+  harm(join(site.journal, "segments", "0000000002-0.db"));
+  site.loseNewest();
+  return site;
+}
+
+/** Zeroes the first sector of the page whose number the query gives. */
+const zeroPage =
+  (query: string, change = "SELECT 1") =>
+  (path: string): void => {
+    using db = new Database(path);
+    db.run(change);
+    const at = (Number(db.query(query).values()[0][0]) - 1) * pageBytes;
+    writeFileSync(path, readFileSync(path).fill(0, at, at + 512));
+  };
+const zeroTable = (name: string) =>
+  zeroPage(`SELECT rootpage FROM sqlite_schema WHERE name = '${name}'`);
+
+test.each([
+  ["head", zeroTable("head")],
+  ["table of states", zeroTable("state")],
+  [
+    "long state",
+    zeroPage(
+      "SELECT page_count - 2 FROM pragma_page_count",
+      "UPDATE state SET bytes = zeroblob(100000)",
+    ),
+  ],
+])("a segment with a damaged %s keeps its records", async (_, harm) => {
+  const site = await withHarmedSegment(harm);
+  for (const acceptLoss of [true, false])
+    await site.live(async (node) => expect(await read(node)).toEqual(upTo(5, 1)), { acceptLoss });
+});
+
+test("a segment with a damaged head is named where the catalogue is lost too", async () => {
+  const site = await threeSegments();
+  zeroTable("head")(site.ownSegments()[0]);
+  site.loseNewest();
+  for (const end of ["", "-wal", "-shm"])
+    rmSync(join(site.journal, `catalogue.db${end}`), { force: true });
+  await site.live(read, { acceptLoss: true });
+  expect(site.errors.join()).toMatch(/A segment is given up[^{]*\{"segment":"0000000002-1"/);
 });
 
 test.each([
