@@ -27,7 +27,7 @@ export class ReadRecord {
   declare readonly offset: number;
   /** ms since the Unix epoch; -1: the record has none. */
   declare readonly timestamp: number;
-  /** Text, or bytes that are no UTF-8, or null. */
+  /** Text, or bytes that came in base64, or null. */
   declare readonly key: string | Uint8Array | null;
   /** Owned by the caller; null is a tombstone. */
   declare readonly value: Uint8Array | null;

@@ -1,6 +1,11 @@
 // UTF-8 as the inside of a JSON string, from bytes to bytes. Promise: the same as JSON.stringify() gives.
+// And which texts are too dear to be escaped.
 
-import { encodeUtf8 } from "../../src/bytes/unicode.ts";
+import { freeBytes } from "../../src/bytes/free.ts";
+import { decodeUtf8Lenient, encodeUtf8, type Utf8Text } from "../../src/bytes/unicode.ts";
+
+/** All that the default max.message.bytes lets in without compression. */
+const alwaysEscapedBytesMax = 1_048_576;
 
 /** What stands for each byte up to the backslash; those above it stand for themselves. */
 const escapes = Array.from({ length: 0x5d }, (_, byte) =>
@@ -35,4 +40,29 @@ export function escapeInto(text: Uint8Array, target: Uint8Array): void {
       target[at - 1] = lasts[byte];
     }
   }
+}
+
+/** Over a MiB, and more than twice as long when escaped: 600 compressed bytes would be 100 MB of JSON. `among`: the length
+ *  of all that counts together with it. */
+export function swells(text: Uint8Array, among = text.length): boolean {
+  return among > alwaysEscapedBytesMax && escapedLength(text) > 2 * text.length;
+}
+
+/** The `among` of each name and value: a thousand headers must not do what one may not. */
+export function headersLength(headers: readonly (readonly [string, Utf8Text | null])[]): number {
+  let length = 0;
+  for (const header of headers) length += header[0].length + (header[1]?.length ?? 0);
+  return length;
+}
+
+/** For where base64 cannot stand: U+FFFD for what is not UTF-8, and in a text that swells "?" for each \u00XX. */
+export function lenientText(text: Utf8Text, among = text.length): string {
+  if (typeof text === "string")
+    return among <= alwaysEscapedBytesMax ? text : lenientText(encodeUtf8(text), among);
+  if (!swells(text, among)) return decodeUtf8Lenient(text);
+  const plain = new Uint8Array(text);
+  for (let i = 0; i < plain.length; i++) if (lengths[plain[i]] === 6) plain[i] = 0x3f;
+  const shown = decodeUtf8Lenient(plain);
+  freeBytes(plain);
+  return shown;
 }

@@ -55,7 +55,7 @@ export const readFields = {
       enum: ["auto", "base64", "json", "preview"],
       default: "auto",
       description:
-        "auto: UTF-8 as text, else base64; json: the stored text as valueJson if it is JSON; preview: as auto, but values are cut at 200,000 bytes",
+        "auto: UTF-8 as text, else base64 (also over 1 MiB of text that escapes would more than double); json: the stored text as valueJson if it is JSON; preview: as auto, but values are cut at 200,000 bytes",
     },
   },
   partition: { schema: partitionSchema, repeated: true },

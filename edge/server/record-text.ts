@@ -1,14 +1,21 @@
 // A record as JSON text, straight from the batch that it lies in.
 //
 // Promise: what was written comes back: text that is valid UTF-8 as text (a byte order mark stays), everything else in
-// base64; as=json gives the stored text itself, digit for digit. Cost: about five strings a record.
+// base64; as=json gives the stored text itself, digit for digit. Text that swells (json-escape.ts) comes in base64 too,
+// or, as a header's name, without its control characters. Cost: about five strings a record.
 
 import { Buffer, isUtf8 } from "node:buffer";
-import { cutUtf8, decodeUtf8, encodeUtf8, type Utf8Text } from "../../src/bytes/unicode.ts";
+import {
+  cutUtf8,
+  decodeUtf8,
+  decodeUtf8Lenient,
+  encodeUtf8,
+  type Utf8Text,
+} from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { RecordView } from "../../src/records/record-iterator.ts";
-import { escapedLength, escapeInto } from "./json-escape.ts";
+import { escapedLength, escapeInto, headersLength, lenientText, swells } from "./json-escape.ts";
 import { isJson } from "./json-reader.ts";
 import { parseProjection, type Projection } from "./projection.ts";
 
@@ -66,8 +73,11 @@ export function recordTextOrBytes(cursor: RecordView, source: Source, as: ShownA
   const [before, after] = [beforeValue(cursor, source, as), afterValue(cursor)];
   if (as !== "auto" || value === null || value.length < largeValueBytesMin || !isUtf8(value))
     return before + valueMember(value, as) + after;
+  const length = escapedLength(value);
+  if (length > 2 * value.length && swells(value))
+    return before + valueMember(value, "base64") + after;
   const [head, tail] = [encodeUtf8(`${before}"value":"`), encodeUtf8(`"${after}`)];
-  const bytes = new Uint8Array(head.length + escapedLength(value) + tail.length);
+  const bytes = new Uint8Array(head.length + length + tail.length);
   bytes.set(head);
   escapeInto(value, bytes.subarray(head.length, -tail.length));
   bytes.set(tail, bytes.length - tail.length);
@@ -147,9 +157,14 @@ function valueMember(bytes: Uint8Array | null, as: Form): string {
 function bytesMember(name: "key" | "value", bytes: Uint8Array | null, as: Form): string {
   if (as === "base64") return `"${name}Base64":${bytes === null ? "null" : base64Text(bytes)}`;
   if (bytes === null) return `"${name}":null`;
-  const text = decodeUtf8(bytes);
+  const text = textOf(bytes, bytes.length);
   if (text === null) return `"${name}Base64":${base64Text(bytes)}`;
   return `"${name}":${JSON.stringify(text)}`;
+}
+
+/** null: it comes in base64. */
+function textOf(bytes: Uint8Array, among: number): string | null {
+  return isUtf8(bytes) && !swells(bytes, among) ? decodeUtf8Lenient(bytes) : null;
 }
 
 function base64Text(bytes: Uint8Array): string {
@@ -157,9 +172,12 @@ function base64Text(bytes: Uint8Array): string {
 }
 
 function headersText(cursor: RecordView): string {
-  const texts = cursor.headers().map(([name, value]) => {
+  const headers = cursor.headers();
+  const among = headersLength(headers);
+  const texts = headers.map(([stored, value]) => {
+    const name = lenientText(stored, among);
     if (value === null) return `[${JSON.stringify(name)},null]`;
-    const text = decodeUtf8(value);
+    const text = textOf(value, among);
     const shown = text === null ? `{"base64":${base64Text(value)}}` : JSON.stringify(text);
     return `[${JSON.stringify(name)},${shown}]`;
   });

@@ -12,6 +12,7 @@ import { streamLimits } from "../../../../src/durable-streams/limits.ts";
 import { isJsonType, mediaTypeOf } from "../../../../src/durable-streams/names.ts";
 import { invalid, Rejection } from "../../../../src/durable-streams/rejection.ts";
 import { granted } from "../../../../src/errors.ts";
+import { lenientText } from "../../json-escape.ts";
 import { isJson, JsonFault, JsonReader } from "../../json-reader.ts";
 import { takeObjectTurn, weighObjects } from "../../object-turn.ts";
 import type { RouteContext } from "../../route-context.ts";
@@ -87,7 +88,7 @@ function itemTexts() {
     let items = "";
     for (const value of values) {
       const text = decodeUtf8Lenient(value);
-      items += separator + (isJson(text) ? text : JSON.stringify(text));
+      items += separator + (isJson(text) ? text : JSON.stringify(lenientText(value)));
       separator = ",";
       if (items.length < pieceChars) continue;
       yield items;

@@ -13,6 +13,7 @@ import type { ReadBatch } from "../../../../src/s2/reading.ts";
 import { batchLimits, checkHeaderCount, headersMax } from "../../../../src/s2/records.ts";
 import type { AppendAck, AppendInput, Header, Position } from "../../../../src/s2/records.ts";
 import { decode } from "../../content-encoding.ts";
+import { headersLength, lenientText } from "../../json-escape.ts";
 import type { AppendJson } from "./shapes.ts";
 
 /** How JSON holds bytes: the header s2-format. */
@@ -42,11 +43,14 @@ export function inputOfJson(json: AppendJson, format: Format): AppendInput {
 }
 
 export function batchAsJson({ records, tail }: ReadBatch, format: Format): string {
-  const textOf = (bytes: Uint8Array | string): string => Buffer.from(bytes).toString(format);
+  const textOf = (bytes: Uint8Array | string, among?: number): string =>
+    format === "utf8" ? lenientText(bytes, among) : Buffer.from(bytes).toString(format);
+  const textsOf = (headers: readonly Header[], among: number): string[][] =>
+    headers.map((header) => header.map((part) => textOf(part, among)));
   const shown = records.map(({ seq_num, timestamp, headers, body }) => ({
     seq_num,
     timestamp,
-    headers: headers.length === 0 ? undefined : headers.map((header) => header.map(textOf)),
+    headers: headers.length === 0 ? undefined : textsOf(headers, headersLength(headers)),
     body: body.length === 0 ? undefined : textOf(body),
   }));
   return JSON.stringify({ records: shown, tail });

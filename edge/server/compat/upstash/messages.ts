@@ -1,26 +1,33 @@
 // Records as Upstash shows them, and what its requests for them have in common.
 
-import { decodeUtf8Lenient } from "../../../../src/bytes/unicode.ts";
 import type { Reader } from "../../../../src/registry/json-fields.ts";
+import { headersLength, lenientText } from "../../json-escape.ts";
 import { listUpTo, natural, placesMax, smallBody } from "../kafka-rest/json-body.ts";
 import type { RestCall } from "../kafka-rest/operation.ts";
 import type { RecordForm } from "../kafka-rest/record-page.ts";
 
-const textOrNull = (bytes: Uint8Array | null): string | null => bytes && decodeUtf8Lenient(bytes);
+const textOrNull = (bytes: Uint8Array | null, among?: number): string | null =>
+  bytes && lenientText(bytes, among);
 
 /** Everything is text: what has a schema is shown as its JSON, and bytes that are not UTF-8 as U+FFFD. */
 export const messageForm: RecordForm = {
   decode: true,
-  textOf: (record, { topic, partition }) =>
-    JSON.stringify({
+  textOf(record, { topic, partition }) {
+    const headers = record.headers();
+    const among = headersLength(headers);
+    return JSON.stringify({
       topic,
       partition,
       offset: record.offset,
       timestamp: record.timestamp,
       key: record.decoded?.key?.json ?? textOrNull(record.key) ?? "",
       value: record.decoded?.value?.json ?? textOrNull(record.value),
-      headers: record.headers().map(([key, value]) => ({ key, value: textOrNull(value) })),
-    }),
+      headers: headers.map(([key, value]) => ({
+        key: lenientText(key, among),
+        value: textOrNull(value, among),
+      })),
+    });
+  },
 };
 
 /** How long to wait for a message, ms: by the body, else by the query. */
