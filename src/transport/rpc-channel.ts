@@ -80,11 +80,13 @@ interface Outgoing {
 /** A question under way here. Few handlers wait, so its signal is made when one asks for it. */
 class Incoming implements IncomingCall {
   readonly from: number;
+  readonly verb: string;
   readonly head: unknown;
   readonly body: Uint8Array;
   #controller: AbortController | null = null;
 
-  constructor(from: number, head: unknown, body: Uint8Array) {
+  constructor(from: number, verb: string, head: unknown, body: Uint8Array) {
+    this.verb = verb;
     this.from = from;
     this.head = head;
     this.body = body;
@@ -109,6 +111,9 @@ class LaneCalls implements RpcChannel {
   readonly #handlers = new Map<string, CallHandler>();
   readonly #outgoing = new Map<number, Outgoing>();
   readonly #incoming = new Map<string, Incoming>();
+  /** Those whose askers have given up, by verb. They take places from that verb alone: a handler may wait for ever, as
+   *  for followers whose disks hang. Their bytes still count for all. */
+  readonly #abandoned = new Map<string, Set<Incoming>>();
   /** Nodes that have yet to be told that something to them was lost. */
   readonly #untold = new Set<number>();
   readonly #counts = { calls_made: 0, calls_failed: 0, calls_served: 0, calls_refused: 0 };
@@ -135,6 +140,7 @@ class LaneCalls implements RpcChannel {
     assert(/^[a-z-]+$/.test(verb), `A verb is of a-z and -, got ${verb}`);
     assert(!this.#handlers.has(verb), `Cannot serve ${verb}: it has a handler`);
     this.#handlers.set(verb, handler);
+    this.#abandoned.set(verb, new Set());
   }
 
   call(request: CallRequest): Promise<CallAnswer> {
@@ -177,7 +183,7 @@ class LaneCalls implements RpcChannel {
         this.#failed(packet.from, message.id, decodeFault(packet.body));
         break;
       case "cancel":
-        this.#incoming.get(keyOf(packet.from, message.id))?.abort();
+        this.#abandon(keyOf(packet.from, message.id));
         break;
       case "lost":
         this.#connectionLost(packet.from, "The other node lost packets of the call lane");
@@ -224,7 +230,9 @@ class LaneCalls implements RpcChannel {
     return {
       ...this.#counts,
       calls_outgoing: this.#outgoing.size,
-      calls_incoming: this.#incoming.size,
+      calls_incoming: this.#abandoned
+        .values()
+        .reduce((sum, { size }) => sum + size, this.#incoming.size),
       calls_outgoing_bytes: this.#outgoingBytes,
       calls_incoming_bytes: this.#incomingBytes,
     };
@@ -327,15 +335,15 @@ class LaneCalls implements RpcChannel {
   #serve(packet: InPacket, { id, verb, headLength }: CallMessage): void {
     const { from, body } = packet;
     const handler = this.#handlers.get(verb);
-    const full =
-      this.#incoming.size >= this.#callsMax || this.#incomingBytes + body.length > this.#bytesMax;
+    const taken = this.#incoming.size + (this.#abandoned.get(verb)?.size ?? 0);
+    const full = taken >= this.#callsMax || this.#incomingBytes + body.length > this.#bytesMax;
     if (full) return this.#refuse(packet, id, new Fault("overloaded", busy(this.#nodeId, verb)));
     const owned = new Uint8Array(body);
     const head = unpackFromPeer(owned.subarray(0, headLength));
     if (handler === undefined || !head.ok)
       return this.#refuse(packet, id, new Fault("invalid_request", unknown(this.#nodeId, verb)));
     this.#counts.calls_served += 1;
-    const call = new Incoming(from, head.value, owned.subarray(headLength));
+    const call = new Incoming(from, verb, head.value, owned.subarray(headLength));
     void this.#run(handler, call, { id, bytes: body.length });
   }
 
@@ -355,8 +363,17 @@ class LaneCalls implements RpcChannel {
       this.#sendFault(from, id, thrown);
     } finally {
       this.#incoming.delete(key);
+      this.#abandoned.get(call.verb)!.delete(call);
       this.#incomingBytes -= bytes;
     }
+  }
+
+  #abandon(key: string): void {
+    const call = this.#incoming.get(key);
+    if (call === undefined) return;
+    this.#incoming.delete(key);
+    this.#abandoned.get(call.verb)!.add(call);
+    call.abort();
   }
 
   #answer(
@@ -423,7 +440,7 @@ class LaneCalls implements RpcChannel {
 
   #connectionLost(nodeId: number, why: string): void {
     this.#failAll(nodeId, why);
-    for (const call of this.#incoming.values()) if (call.from === nodeId) call.abort();
+    for (const [key, { from }] of this.#incoming) if (from === nodeId) this.#abandon(key);
   }
 
   #failAll(nodeId: number, why: string): void {

@@ -353,3 +353,23 @@ describe("calls", () => {
     expect(await outcome(a.call(ask("hold")))).toBe("shutting_down, side effects none");
   });
 });
+
+test("calls that were given up and never end take places from their own verb alone", async () => {
+  const { a, b } = await pair({ callsMax: 2 });
+  const held = holding(b, "hang");
+  b.serve("echo", () => Promise.resolve({ head: "here" }));
+  const asker = new AbortController();
+  for (let i = 0; i < 2; i++) void outcome(a.call(ask("hang", { signal: asker.signal })));
+  await settle();
+  asker.abort();
+  await settle();
+  expect(await outcome(a.call(ask("echo")))).toBe("here");
+  expect(await outcome(a.call(ask("hang")))).toBe("overloaded, side effects none");
+  expect(b.metrics()["calls_incoming"]).toBe(2);
+  for (const call of held) call.answer("late");
+  await settle();
+  expect(b.metrics()).toMatchObject({ calls_incoming: 0, calls_incoming_bytes: 0 });
+  void outcome(a.call(ask("hang")));
+  await settle();
+  expect(held.length).toBe(3);
+});
