@@ -49,9 +49,10 @@ test.each(Object.keys(forms))("%s: up to a MiB, and large texts, come as they ar
   }
 });
 
+const read = (name: keyof typeof records) =>
+  new ReadRecord(JSON.parse(recordText(records[name], place, "auto")) as RecordJson);
+
 test("where there is base64, every byte comes back", () => {
-  const read = (name: keyof typeof records) =>
-    new ReadRecord(JSON.parse(recordText(records[name], place, "auto")) as RecordJson);
   expect(read("value").text() === "\x01".repeat(size)).toBe(true);
   expect(controls(size).equals(read("key").key as Uint8Array)).toBe(true);
   expect(controls(size / 100).equals(read("headerValues").headers[99][1] as Uint8Array)).toBe(true);
