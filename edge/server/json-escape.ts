@@ -6,6 +6,8 @@ import { decodeUtf8Lenient, encodeUtf8, type Utf8Text } from "../../src/bytes/un
 
 /** All that the default max.message.bytes lets in without compression. */
 const alwaysEscapedBytesMax = 1_048_576;
+/** Of each name, among headers that have more than that. */
+const nameCharsMax = 1_024;
 
 /** What stands for each byte up to the backslash; those above it stand for themselves. */
 const escapes = Array.from({ length: 0x5d }, (_, byte) =>
@@ -55,10 +57,11 @@ export function headersLength(headers: readonly (readonly [string, Utf8Text | nu
   return length;
 }
 
-/** For where base64 cannot stand: U+FFFD for what is not UTF-8, and in a text that swells "?" for each \u00XX. */
+/** For where base64 cannot stand: U+FFFD for what is not UTF-8, and in a text that swells "?" for each \u00XX. A string
+ *  is a header's name, and is cut instead. */
 export function lenientText(text: Utf8Text, among = text.length): string {
   if (typeof text === "string")
-    return among <= alwaysEscapedBytesMax ? text : lenientText(encodeUtf8(text), among);
+    return among <= alwaysEscapedBytesMax ? text : text.slice(0, nameCharsMax).toWellFormed();
   if (!swells(text, among)) return decodeUtf8Lenient(text);
   const plain = new Uint8Array(text);
   for (let i = 0; i < plain.length; i++) if (lengths[plain[i]] === 6) plain[i] = 0x3f;

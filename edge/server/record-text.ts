@@ -2,7 +2,7 @@
 //
 // Promise: what was written comes back: text that is valid UTF-8 as text (a byte order mark stays), everything else in
 // base64; as=json gives the stored text itself, digit for digit. Text that swells (json-escape.ts) comes in base64 too,
-// or, as a header's name, without its control characters. Cost: about five strings a record.
+// and long names among over a MiB of headers are cut. Cost: about five strings a record.
 
 import { Buffer, isUtf8 } from "node:buffer";
 import {

@@ -24,6 +24,7 @@ const records = {
   value: recordOf({ value: controls(size) }),
   key: recordOf({ key: controls(size) }),
   headerValues: many(["a", controls(size / 100)]),
+  brokenNames: many(["\ufffd".repeat(size / 100), controls(1)]),
   headerNames: many([controls(size / 100).toString(), controls(1)]),
 };
 
@@ -38,7 +39,7 @@ const forms: Record<string, (record: ReturnType<typeof recordOf>) => Utf8Text> =
 
 test.each(Object.keys(forms))("%s: no large part of a record more than doubles", (form) => {
   for (const record of Object.values(records))
-    expect(forms[form](record).length).toBeLessThan(2 * size);
+    expect(Buffer.byteLength(forms[form](record))).toBeLessThan(2 * size);
   expect(records.value.value.equals(controls(size))).toBe(true);
 });
 
