@@ -242,3 +242,15 @@ test.each([
   },
   60_000,
 );
+
+test("a read by id that waits for its turn shows nothing of a topic that took the name", async () => {
+  const { topics } = node.broker;
+  const path = `/v1/topic-ids/${topics.named("narrow")!.topicId}/records?before=latest`;
+  const reads = Array.from({ length: 8 }, () => node.ask(`GET ${path}`));
+  while (!hasBegun()) await turn();
+  await topics.delete("narrow");
+  await topics.create({ name: "narrow", partitions: 1 });
+  stuck.resolve();
+  const answers = await whenDone(Promise.all(reads));
+  expect(answers.at(-1)?.json).toMatchObject({ code: "unknown_topic_id" });
+});
