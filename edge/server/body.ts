@@ -20,6 +20,13 @@ import { largeBytesMin } from "./turns.ts";
 
 const empty = new Uint8Array(0);
 
+/** What libraries send for no body. */
+const blank = /^(?:\{\s*\}|null|"")?$/;
+export const blankBytesMax = 16;
+
+export const meansNoBody = (body: Uint8Array): boolean =>
+  body.length <= blankBytesMax && blank.test(new TextDecoder().decode(body).trim());
+
 /** The whole body, owned by the caller. `bytesMax`: of one that is not encoded. */
 export function readBody(
   services: Services,

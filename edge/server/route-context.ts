@@ -26,7 +26,7 @@ import { faultsOf } from "./validate.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import { nodeIdSchema, partitionSchema, shapes, type BodyTypes } from "../contract/schemas.ts";
 import { respond } from "./response-headers.ts";
-import { crowded, readBody } from "./body.ts";
+import { crowded, meansNoBody, readBody } from "./body.ts";
 import { asUtf8 } from "./charset.ts";
 import { parseHeaders, parseQuery, type Values } from "./query-and-headers.ts";
 import { JsonFault, parseStrictJson } from "./json-reader.ts";
@@ -311,14 +311,15 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.context.request.body?.keep(this.#keptBytes);
   }
 
-  /** A small JSON body of the shape, or what is wrong with it. */
+  /** A small JSON body of the shape, or what is wrong with it. `read`: what body() has returned already. */
   async jsonBody<S extends keyof BodyTypes>(
     shape: S,
+    read?: Uint8Array,
   ): Promise<{ readonly ok: true; readonly value: BodyTypes[S] } | Refusal> {
     // Without a type it can be nothing else here.
     if (this.mediaType !== mediaTypes.json && this.mediaType !== "")
       return wrongMediaType(this.mediaType, this.route);
-    const bytes = await this.body();
+    const bytes = read ?? (await this.body());
     if (!(bytes instanceof Uint8Array)) return bytes;
     if (bytes.length > limits.adminBodyBytesMax) {
       const detail = `A body of this route may have ${limits.adminBodyBytesMax} bytes, got ${bytes.length}`;
@@ -353,11 +354,13 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     shape: S,
   ): Promise<{ readonly ok: true; readonly value: BodyTypes[S] } | Refusal> {
     const { headers, request } = this.context;
-    if (request.body === null) return { ok: true, value: {} };
-    const length = headers["content-length"];
-    const bare = length === undefined ? this.mediaType === "" : Number(length) === 0;
-    if (bare && headers["transfer-encoding"] === undefined) return { ok: true, value: {} };
-    return await this.jsonBody(shape);
+    const none = { ok: true, value: {} } as const;
+    if (request.body === null || headers["content-length"] === "0") return none;
+    // Only the bytes tell: a proxy may send no body in chunks, and a web Request has one without a header.
+    const bytes = await this.body();
+    if ("ok" in bytes) return bytes;
+    const isNone = request.method === "DELETE" ? meansNoBody(bytes) : bytes.length === 0;
+    return isNone ? (this.lapsed() ?? this.lostTopic() ?? none) : await this.jsonBody(shape, bytes);
   }
 }
 

@@ -3,12 +3,10 @@
 // Promise: such a request is refused, because it would destroy more than was meant.
 
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { blankBytesMax, meansNoBody } from "./body.ts";
 import type { RouteContext } from "./route-context.ts";
 
 const conditions = ["if-match", "if-none-match", "if-unmodified-since"];
-/** What libraries send for no body. */
-const blank = /^(?:\{\s*\}|null|"")?$/;
-const blankBytesMax = 16;
 
 /** Not of a POST: the senders of webhooks choose their own headers. */
 export function refusedCondition({
@@ -41,7 +39,7 @@ export async function refusedDeleteBody(call: RouteContext): Promise<Refusal | n
   if ("content-encoding" in headers) return strayBody;
   const body = await call.body(blankBytesMax);
   if ("ok" in body) return body.code === "body_too_large" ? strayBody : body;
-  if (!blank.test(new TextDecoder().decode(body).trim())) return strayBody;
+  if (!meansNoBody(body)) return strayBody;
   // The caller chose how long the body took.
   return call.lapsed() ?? call.lostTopic();
 }

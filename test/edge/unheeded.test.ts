@@ -90,3 +90,22 @@ test("a DELETE by id spares a topic that took the name while the body came", asy
   expect((await door.ask("GET /v1/topics/t/records")).json.records).toHaveLength(1);
   await door.close();
 });
+
+test("an optional body counts without a type and a length, as a web Request may bring it", async () => {
+  const door = await openDoor();
+  const fence = "/v1/topics/t/partitions/0/fence";
+  await door.send("PUT /v1/topics/t", { body: chunked('{"partitions":7}') });
+  await door.ask(`PUT ${fence}`, { token: "new" });
+  const { status } = await door.send(`DELETE ${fence}`, { body: chunked('{"expected":"old"}') });
+  expect([door.broker.topics.named("t")?.partitions, status]).toEqual([7, 412]);
+  await door.close();
+});
+
+test.each(["", "null", '""', "{}"])("a fence's DELETE takes '%s' for no body", async (text) => {
+  const door = await openDoor();
+  const headers = { "content-type": "text/plain" };
+  expect((await door.ask("PUT /v1/topics/t", "", headers)).status).toBe(201);
+  const answer = await door.ask("DELETE /v1/topics/t/partitions/0/fence", text, headers);
+  expect(answer.status).toBe(200);
+  await door.close();
+});
