@@ -22,6 +22,7 @@ import {
 } from "./group-requests.ts";
 import { keyOf, readToken, tokenText, type InHand } from "./group-token.ts";
 import type { RouteContext } from "./route-context.ts";
+import { partitionsPerStep } from "./steps.ts";
 
 type Wants = BodyTypes["GroupJoin"];
 export type From = NonNullable<Wants["from"]>;
@@ -443,19 +444,38 @@ function mayRead(call: RouteContext, name: string): boolean {
   return call.forbidden("read", { type: "topic", name }) === null;
 }
 
-/** An offset that the partition's log cannot have. */
+type Position = Pick<Held, "topic" | "partition" | "next">;
+
+/** An offset that the partition's log cannot have. Many are asked at once: a far trip for each would outlast a member's session. */
 export async function offsetFault(
-  { services }: RouteContext,
-  wanted: readonly { readonly topic: string; readonly partition: number; readonly next: number }[],
+  call: RouteContext,
+  wanted: readonly Position[],
 ): Promise<Refusal | null> {
-  for (const { topic, partition, next } of wanted) {
-    // The member may have read it at a replica that is ahead of the leader's word.
-    const seen = new Map([[partition, next]]);
-    const bounds = await services.broker.records.currentBounds(topic, [partition], "leader", seen);
-    if ("ok" in bounds) return bounds;
-    if (bounds.length === 0)
+  for (let at = 0; at < wanted.length; at += partitionsPerStep) {
+    const some = Map.groupBy(wanted.slice(at, at + partitionsPerStep), ({ topic }) => topic);
+    const faults = await Promise.all(Array.from(some.values(), (own) => faultInTopic(call, own)));
+    const fault = faults.find((one) => one !== null);
+    if (fault !== undefined) return fault;
+  }
+  return null;
+}
+
+async function faultInTopic(
+  { services }: RouteContext,
+  wanted: readonly Position[],
+): Promise<Refusal | null> {
+  const [{ topic }] = wanted;
+  // The member may have read them at a replica that is ahead of the leader's word.
+  const seen = new Map<number, number>();
+  for (const { partition, next } of wanted)
+    seen.set(partition, Math.max(next, seen.get(partition) ?? 0));
+  const all = await services.broker.records.currentBounds(topic, [...seen.keys()], "leader", seen);
+  if ("ok" in all) return all;
+  for (const [partition, next] of seen) {
+    const bounds = all.find((one) => one.partition === partition);
+    if (bounds === undefined)
       return refuse("unknown_topic_or_partition", `Topic ${topic} has no partition ${partition}`);
-    const [{ logStartOffset, highWatermark }] = bounds;
+    const { logStartOffset, highWatermark } = bounds;
     if (next <= highWatermark) continue;
     const detail = `Cannot commit offset ${next} for ${topic}-${partition}: its log ends at ${highWatermark}`;
     const members = { topic, partition, logStartOffset, highWatermark };
