@@ -184,17 +184,19 @@ async function readCommitted(brokers: string[]): Promise<string[][]> {
     maxWaitTimeInMs: 50,
   });
   const topics = ["a", "b"];
-  const read = topics.map((): string[] => []);
+  // By offset: a reader that rejoins may read again, which says nothing of the log.
+  const read = topics.map(() => new Map<string, string>());
+  const values = () => read.map((one) => [...one.values()]);
   const ended = Promise.withResolvers<void>();
   await consumer.subscribe({ topics, fromBeginning: true });
   await consumer.run({
-    eachMessage({ topic, message }) {
-      read[topics.indexOf(topic)].push(String(message.value));
-      if (read.every((values) => values.at(-1) === "end")) ended.resolve();
+    eachMessage({ topic, partition, message }) {
+      read[topics.indexOf(topic)].set(`${partition}/${message.offset}`, String(message.value));
+      if (values().every((one) => one.at(-1) === "end")) ended.resolve();
       return Promise.resolve();
     },
   });
   await ended.promise;
   await consumer.disconnect();
-  return read;
+  return values();
 }
