@@ -2,6 +2,7 @@
 //
 // Left to others: handing over (cluster/leaderships.ts), moving replicas (cluster/planner.ts, cluster/rebalancer.ts).
 
+import { silentForMoves } from "../cluster/absences.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import type { Maintenance } from "../cluster/commands.ts";
 import { hasMajority, idsOf, Layout } from "../cluster/layout.ts";
@@ -24,6 +25,9 @@ export interface MaintenanceVerbs {
   /** Moves that have begun go on. */
   alterRebalance(wanted: { readonly paused: boolean }): Promise<RebalancePlan | Refusal>;
 }
+
+/** As the planner sees them: a drain must not wait for a move that it will not begin. */
+type NodesView = Readonly<Record<"silent" | "unfit", ReadonlySet<number>>>;
 
 export function maintenanceVerbs(parts: BrokerParts): MaintenanceVerbs {
   const { controller, rebalancer } = parts;
@@ -58,7 +62,9 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   const unable = [...state.nodes.keys()].filter((id) => id !== nodeId && takesNoRecords(parts, id));
   const gone = [...silent, ...quarantined, ...state.removedNodes.keys()];
   const without = new Set([...gone, ...unable, ...drainedWith(state, nodeId), nodeId]);
-  const held = [...holdingsOf(state, nodeId, silent)];
+  const unfit = new Set([...state.nodes.keys()].filter((id) => parts.host.isUnfit(id)));
+  const view = { silent: silentForMoves(state.nodes.values(), silent, unfit), unfit };
+  const held = [...holdingsOf(state, nodeId, view)];
   const leaving = mode === "drain" ? held.filter(({ isMoving }) => isMoving).length : 0;
   const metadata = {
     topic: null,
@@ -80,7 +86,7 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   const staying = held
     .filter(({ isMoving }) => mode === "drain" && !isMoving)
     .map(({ topic, partition, quorums: [voters] }) => {
-      const detail = whyStaying(state, { nodeId, configs: topic.configs, voters }, silent);
+      const detail = whyStaying(state, { nodeId, configs: topic.configs, voters }, view);
       return { topic, partition, kind: "stays" as const, detail };
     });
   const alike = Map.groupBy([...staying, ...needed], (one) => `${one.topic?.name}/${one.detail}`);
@@ -139,7 +145,7 @@ function whyStaying(
     configs,
     voters,
   }: Pick<TopicState, "configs"> & { readonly nodeId: number; readonly voters: readonly number[] },
-  silent: ReadonlySet<number>,
+  { silent, unfit }: NodesView,
 ): string {
   const layout = Layout.of(state, configs);
   const taken = layout.among(voters.filter((id) => id !== nodeId)).map(machineOf);
@@ -151,15 +157,17 @@ function whyStaying(
   if (free.length === 0) return `no machine in service${within} is without a replica; add one`;
   if (free.every((node) => silent.has(node.nodeId)))
     return `node ${idsOf(free).join(" or ")} could take it, but does not answer`;
+  if (free.every((node) => silent.has(node.nodeId) || unfit.has(node.nodeId)))
+    return `node ${idsOf(free).join(" or ")} could take it, but takes no records`;
   return hasMajority(voters, silent)
     ? "see rivulet cluster placement"
     : "a move needs a majority of its replicas, and too few answer";
 }
 
 /** The node's replicas. quorums: the wanted voters, and those that may be the voters now. */
-function* holdingsOf(state: ClusterState, nodeId: number, silent: ReadonlySet<number>) {
+function* holdingsOf(state: ClusterState, nodeId: number, view: NodesView) {
   const planned = new Set(
-    reassignments(state, Infinity, { silent }).flatMap(({ topicId, changes }) =>
+    reassignments(state, Infinity, view).flatMap(({ topicId, changes }) =>
       changes.map(({ partition }) => `${topicId}/${partition}`),
     ),
   );

@@ -22,6 +22,18 @@ interface Period {
   readonly since: number;
 }
 
+/** With the unfit nodes that are absent. No move that needs one begins, unless an operator drains it: it might never end. */
+export function silentForMoves(
+  nodes: Iterable<NodeState>,
+  silent: Iterable<number>,
+  unfit: ReadonlySet<number>,
+): ReadonlySet<number> {
+  const all = new Set(silent);
+  for (const { nodeId, absent, maintenance } of nodes)
+    if (absent && unfit.has(nodeId) && maintenance !== "drain") all.add(nodeId);
+  return all;
+}
+
 export class Absences {
   /** By node id. A region's return begins a new period, so that the last of its nodes to start is not replaced at once. */
   #periods = new Map<number, Period>();

@@ -34,7 +34,7 @@ export interface PlacementView {
   readonly silent?: ReadonlySet<number> | undefined;
   /** Not heard for long, and silent too: they are counted on for nothing. */
   readonly down?: ReadonlySet<number>;
-  /** Heard, but their disks or lanes are stuck: the last choice for a replica that moves. */
+  /** Heard, but their disks or lanes are stuck: no replica moves to them. */
   readonly unfit?: ReadonlySet<number>;
   /** Round trip between two nodes, ms; null: not measured. */
   readonly tripMs?: ((from: number, to: number) => number | null) | undefined;
@@ -150,6 +150,10 @@ class Plan {
   readonly #view: PlacementView;
   readonly #silent: ReadonlySet<number>;
   readonly #down: ReadonlySet<number>;
+  /** No replica moves to these now. */
+  readonly #unable: ReadonlySet<number>;
+  /** Those of them for which no removal waits. */
+  readonly #givenUp: ReadonlySet<number>;
   readonly #loads = new Map<number, NodeLoad>();
   /** Node ids, one for each replica that this plan has to be copied. */
   readonly #copies: number[] = [];
@@ -163,6 +167,9 @@ class Plan {
     this.#view = view;
     this.#silent = view.silent ?? nobody;
     this.#down = view.down ?? nobody;
+    const unfit = [...(view.unfit ?? [])];
+    this.#unable = new Set([...this.#silent, ...unfit]);
+    this.#givenUp = new Set([...this.#down, ...unfit.filter((id) => state.nodes.get(id)?.absent)]);
   }
 
   /** Node ids of a new partition's voters. */
@@ -281,7 +288,7 @@ class Plan {
     const standsIn =
       !loses && staying.some(({ absent, maintenance }) => absent && maintenance !== "drain");
     const among = without(
-      standsIn ? new Set([...this.#silent, ...(this.#view.full ?? [])]) : this.#silent,
+      standsIn ? new Set([...this.#unable, ...(this.#view.full ?? [])]) : this.#unable,
     );
     const wanted = layout.factor(factor);
     const size = Math.min(wanted, machinesIn(among));
@@ -291,8 +298,8 @@ class Plan {
       size < Math.min(voters.length, factor ?? defaultFactorMax)
     )
       return null;
-    // The silent node that could take the place will be up soon, or down for good.
-    if (size === 0 || (loses && size < Math.min(wanted, machinesIn(without(this.#down)))))
+    // The silent or unfit node that could take the place will be back, or given up.
+    if (size === 0 || (loses && size < Math.min(wanted, machinesIn(without(this.#givenUp)))))
       return null;
     const isAnyLost = staying.some((node) => isEvacuated(node) && this.#silent.has(node.nodeId));
     // Without a majority the move could not end, and the metadata would no longer say where the records are.
@@ -330,7 +337,7 @@ class Plan {
           (node) =>
             regionOf(node.region) === region && !taken.map(machineOf).includes(machineOf(node)),
         )
-        .filter(({ nodeId }) => !isNew(nodeId) || (mayAdd && !this.#silent.has(nodeId)));
+        .filter(({ nodeId }) => !isNew(nodeId) || (mayAdd && !this.#unable.has(nodeId)));
       if (able.length > 0 && countIn(taken, region) === 0)
         taken.push(
           least(able, ({ nodeId }) => [Number(isNew(nodeId)), this.#load(nodeId).replicas]),

@@ -10,7 +10,7 @@
 // them out (reconciler.ts).
 
 import type { Timer, World } from "../world.ts";
-import { Absences } from "./absences.ts";
+import { Absences, silentForMoves } from "./absences.ts";
 import type { BrokerSettings } from "./broker-settings.ts";
 import type { Change, ClusterState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
@@ -111,17 +111,16 @@ export class Planner {
     const { state } = controller;
     const leader = controller.replica.identity.nodeId;
     const nodes = [...state.nodes.values()];
-    const silent = new Set(this.#silentSince.keys());
+    const unheard = new Set(this.#silentSince.keys());
     const unfit = new Set(
       controller.replica.progress().flatMap((one) => (one.unfit ? one.identity.nodeId : [])),
     );
-    const verdict = this.#absences.observe(nodes, silent.union(unfit), world.monotonic());
+    const verdict = this.#absences.observe(nodes, unheard.union(unfit), world.monotonic());
     if (verdict !== null) return verdict;
-    // No move that needs such a node begins, unless an operator asks for it: it might never end.
-    for (const { nodeId, absent, maintenance } of nodes)
-      if (absent && unfit.has(nodeId) && maintenance !== "drain") silent.add(nodeId);
+    const silent = silentForMoves(nodes, unheard, unfit);
     const down = this.#down();
-    const voters = votersPlan(state, { down, silent, leader });
+    const unfitSpares = unfit.difference(new Set(state.controllerVoters));
+    const voters = votersPlan(state, { down, silent: silent.union(unfitSpares), leader });
     if (voters !== null)
       return { kind: "setControllerVoters", voters, expected: state.controllerVoters };
     const view = {

@@ -141,3 +141,45 @@ test.each(["has failed", "hangs"])(
     expect(await cluster.until(values)).toEqual([["a", "b"], ["a"], ["a"]]);
   },
 );
+
+/** Four nodes. Node 3 has no vote in the controller, its disk has just failed, and in 10 s it is absent. */
+async function withBadSpare(replicas: readonly number[]) {
+  const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "10000" } });
+  const { topics, controller, cluster: verbs } = cluster.node(1).broker;
+  expect(controller.state.controllerVoters).toEqual([1, 2, 4]);
+  must(await cluster.until(topics.create({ name: "t", replicas: [replicas] })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  cluster.node(3).store.disk.failNext("append", "storage_failed");
+  must(await cluster.until(topics.alterConfigs("t", { "retention.ms": "-1" })));
+  await cluster.world.run(2_000);
+  return { cluster, verbs, state: controller.state };
+}
+
+test.each([
+  ["none", 0],
+  ["none", 20_000],
+  ["drain", 20_000],
+] as const)(
+  "a removal ends though the only spare has a failed disk: maintenance %s, after %d ms",
+  async (mode, waitMs) => {
+    const { cluster, verbs, state } = await withBadSpare([1, 2, 4]);
+    must(await cluster.until(verbs.setMaintenance(3, mode)));
+    await cluster.world.run(waitMs);
+    must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
+    await cluster.world.run(25_000 - waitMs);
+    expect([[...state.nodes.keys()], state.unsettled]).toEqual([[1, 2, 3], 0]);
+    expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a"]);
+  },
+);
+
+test.each([
+  [[1, 2, 4], 0, "node 3 could take it, but takes no records"],
+  [[4, 3], 20_000, "a move needs a majority of its replicas, and too few answer"],
+])("a drain that a failed disk hinders ends, and says why: %j", async (replicas, waitMs, why) => {
+  const { cluster, verbs, state } = await withBadSpare(replicas);
+  await cluster.world.run(waitMs);
+  must(await cluster.until(verbs.setMaintenance(4, "drain")));
+  await cluster.world.run(5_000);
+  const { pending, obstacles } = granted(await cluster.until(verbs.maintenance(4)));
+  expect([pending, obstacles[0]?.detail, state.controllerVoters]).toEqual([0, why, [1, 2, 4]]);
+});
