@@ -102,6 +102,8 @@ export interface SalvageParts {
   readonly onRead?: (logs: () => Iterable<readonly [string, Iterable<LogEntry>]>) => void;
   /** Told of each log that lacks entries between its newest whole state and its end. */
   readonly onHole?: (logId: string) => void;
+  /** Told of each log that now begins behind records which are damaged, or whose segment the last catalogue misses. */
+  readonly onLostStart?: (logId: string, fromOffset: number, nextOffset: number) => void;
   /** Told of each compacted log that goes on with what may be the first part of a copy. */
   readonly onBareCopy?: (logId: string) => void;
   /** Told how many records of a replica are given up, because nothing tells which log it is of. */
@@ -301,6 +303,7 @@ async function tableOf(parts: SalvageParts, left: FlatRemains): Promise<LogTable
       restoreState(log, metadataCopy, files);
     if (lastMissingIndex > log.snapshotIndex) onHole?.(log.logId);
     if (left.dropped.has(number)) table.logs.delete(number);
+    else tellLostStart(log, catalogue.spanAt(number, firstIndex), parts);
   }
   const logs = [...table.logs.values()];
   const known = new Set(logs.map(({ logId }) => logId));
@@ -321,6 +324,12 @@ async function tableOf(parts: SalvageParts, left: FlatRemains): Promise<LogTable
     lastCatalogue?.close();
     files.forget(files.list());
   }
+}
+
+/** No reader will meet it as damage: it looks like retention. */
+function tellLostStart(log: ReplicaLog, first: PlacedSpan | null, parts: SalvageParts): void {
+  const from = (parts.lastCatalogue?.spanAt(log.replica, 0) ?? first)?.firstOffset ?? Infinity;
+  if (from < log.logStart.offset) parts.onLostStart?.(log.logId, from, log.logStart.offset);
 }
 
 /** Returns the last index that is missing among the entries; 0: none is. */

@@ -87,6 +87,8 @@ const recordsUnnamed =
   "Records are given up: nothing that is left tells which partition they are of";
 const segmentUnknown =
   "A segment is given up: nothing tells what it holds. Unless a crash had left it unfinished, older records are lost with it";
+const startLost =
+  "The oldest records of a partition are damaged or missing. Unless they had been deleted or tiered, they are lost";
 const outcomeUnknown = "How a transaction ended cannot be known: check its records";
 const stepRefused =
   "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";
@@ -269,6 +271,8 @@ async function salvageLogs(
       tellOf(found, places.get(remains.logId)!, log);
       return found.copy;
     },
+    onLostStart: (logId, fromOffset, nextOffset) =>
+      log.write("error", startLost, { partition: partitionOf(logId), fromOffset, nextOffset }),
     onBareCopy: (logId) => log.write("error", copyInDoubt, { partition: partitionOf(logId) }),
     onUnnamed: (replica, records) => log.write("error", recordsUnnamed, { replica, records }),
     onUnknownSegment: (segment) => log.write("error", segmentUnknown, { segment }),

@@ -159,6 +159,7 @@ test("a deletion that is lost leaves no hole", async () => {
   site.loseNewest();
   await site.live(async (node) => expect(await read(node)).toEqual([12, 13]), { acceptLoss: true });
   expect(verifyFolder(site.dir)).toMatchObject({ damage: [] });
+  expect(site.errors).toEqual([]);
 });
 
 test("the records before a segment that is lost are not taken for deleted", async () => {
@@ -212,6 +213,15 @@ test.each([
   const site = await withHarmedSegment(harm);
   for (const acceptLoss of [true, false])
     await site.live(async (node) => expect(await read(node)).toEqual(upTo(5, 1)), { acceptLoss });
+});
+
+test.each([
+  ["damaged", zeroTable("block")],
+  ["lost", (path: string) => rmSync(path)],
+])("a partition is named whose oldest records are %s", async (_, harm) => {
+  const site = await withHarmedSegment(harm);
+  await site.live(async (node) => expect(await read(node)).toEqual([4]), { acceptLoss: true });
+  expect(site.errors.join()).toMatch(/oldest records[^{]*\{"partition":"t-0",[^}]*"nextOffset":4/);
 });
 
 test("a segment with a damaged head is named where the catalogue is lost too", async () => {
