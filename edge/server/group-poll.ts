@@ -21,6 +21,7 @@ import { LongPoll } from "./long-poll.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import { shownAs, type ShownAs } from "./record-text.ts";
+import { throttle } from "./throttling.ts";
 
 type Poll = Omit<BodyTypes["GroupPoll"], "as"> & { readonly as: ShownAs };
 
@@ -50,10 +51,12 @@ export async function memberOf(
 }
 
 export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
+  const throttled = await throttle(call, "consumer_byte_rate");
   const body = await call.jsonBody("GroupPoll");
   if (!body.ok) return call.refuse(body);
   const shown = shownAs(body.value);
   if (!shown.ok) return call.refuse(shown);
+  if (throttled !== null && typeof body.value.token !== "string") return call.refuse(throttled);
   const member = await memberOf(call, body.value);
   if ("ok" in member) return call.refuse(member);
   const poll = new GroupPolling(call, { ...body.value, as: shown.as }, member);
@@ -67,11 +70,18 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
     : weightOfPartitions(member.held.length);
   const refusal =
     (await takeGroupTurn(call, bytes)) ??
+    (throttled && (await commitInDebt(member, throttled))) ??
     (await poll.wait.during(() => poll.run(), unreadable)) ??
     call.lapsed() ??
     unreadable();
   await member.leaveIfUntold(refusal);
   return refusal === null ? call.text(200, poll.answer()) : call.refuse(refusal);
+}
+
+/** A debt may outlast the session: without this commit the same records would come, and be paid for, for ever. */
+async function commitInDebt(member: GroupMember, throttled: Refusal): Promise<Refusal> {
+  const kept = await member.keepAlive(member.held.map((one) => ({ ...one, offset: one.next })));
+  return "ok" in kept ? kept : { ...throttled, sideEffects: "unknown" };
 }
 
 class GroupPolling {

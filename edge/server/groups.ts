@@ -62,7 +62,6 @@ export const groupRoutes: readonly Route[] = [
     id: "pollGroup",
     path: "/v1/groups/{group}/poll",
     summary: "Consume together: commit what is done, stay a member, get the next records",
-    quota: "consumer_byte_rate",
     bodies: { "application/json": "GroupPoll" },
     answers: {
       200: { description: "The next records, and the token to go on with", shape: "GroupRecords" },

@@ -18,6 +18,7 @@ import { endTurn } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+import { throttle } from "./throttling.ts";
 
 type Settling = Pick<BodyTypes["Lease"], "ack" | "nack" | "extend">;
 
@@ -57,7 +58,6 @@ export const leaseRoutes: readonly Route[] = [
     id: "leaseRecords",
     path: "/v1/groups/{group}/lease",
     summary: "Take records for a while; what is not acknowledged in time comes again",
-    quota: "consumer_byte_rate",
     bodies: { "application/json": "Lease" },
     answers: { 200: { description: "The records, perhaps none", shape: "LeasedRecords" } },
     handle: handleLease,
@@ -71,6 +71,7 @@ export const leaseRoutes: readonly Route[] = [
 const leaseWeight = 3;
 
 async function handleLease(call: RouteContext): Promise<HttpAnswer> {
+  const throttled = await throttle(call, "consumer_byte_rate");
   const body = await call.jsonBody("Lease");
   if (!body.ok) return call.refuse(body);
   const {
@@ -89,6 +90,8 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     (await takeGroupTurn(call, weightOfTopics(call, topics, leaseWeight))) ??
     (await settle(call, body.value));
   if ("ok" in failed) return call.refuse(failed);
+  // Only now: a debt may outlast the leases that it came to settle.
+  if (throttled !== null) return call.refuse({ ...throttled, sideEffects: "unknown" });
   const wait = new LongPoll(call, waitMs);
   const request = {
     groupId: call.group,

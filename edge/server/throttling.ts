@@ -1,6 +1,6 @@
 // Quotas at the HTTP door: a caller in debt waits up to a second, and is refused beyond that; an open stream slows down.
 //
-// Promise: nothing of a refused request was applied. Left to others: the buckets (src/security/quotas.ts), charging bytes
+// Promise: handleThrottled() applies nothing of what it refuses. Left to others: the buckets (src/security/quotas.ts), charging bytes
 // (wherever they are known).
 
 import { refuse, type Refusal } from "../../src/errors.ts";

@@ -93,6 +93,39 @@ test.each<[string, string, object?, object?]>([
   expect(Number(refused.headers.get("retry-after"))).toBeGreaterThan(1);
 });
 
+/** Posts to a group of this name, as a user whom its first records put into debt. */
+async function debtor(group: string) {
+  const { key, lift } = await limited("consumer_byte_rate");
+  await node.send(node.admin, `POST /v1/topics/${group}/records`, { records: [{ value: "v" }] });
+  const post = async (verb: string, body: object) =>
+    (await (await node.send(key, `POST /v1/groups/${group}/${verb}`, body)).json()) as {
+      token: string;
+      records: { lease: string }[];
+    };
+  return { post, lift };
+}
+
+test.each([true, false])("a poll that is refused in debt heeds done: %p", async (done) => {
+  const group = `polled-${done}`;
+  const { post, lift } = await debtor(group);
+  const { token } = await post("poll", { topics: [group], waitMs: 20_000 });
+  expect(await post("poll", { token, done })).toMatchObject({ status: 429 });
+  const offsets = await node.send(node.admin, `GET /v1/groups/${group}/offsets`);
+  expect(await offsets.text()).toContain(`"offset":${done ? 1 : 0}`);
+  await lift();
+  expect((await post("poll", { token, done })).records).toHaveLength(done ? 0 : 1);
+});
+
+test("a lease that is refused in debt settles what it brings", async () => {
+  const topics = ["leased"];
+  const { post, lift } = await debtor("leased");
+  const [{ lease }] = (await post("lease", { topics, waitMs: 20_000 })).records;
+  expect(await post("lease", { topics, ack: [lease] })).toMatchObject({ status: 429 });
+  expect(await post("extend", { leases: [lease] })).toMatchObject({ settled: 0 });
+  await lift();
+  expect(await post("lease", { topics, ack: [lease] })).toMatchObject({ records: [], failed: [{ lease }] });
+});
+
 /** It is still unsettled after others have been answered. */
 async function expectHeld(work: Promise<unknown>): Promise<void> {
   for (let n = 0; n < 5; n += 1)
