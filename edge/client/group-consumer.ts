@@ -57,8 +57,8 @@ interface Answered {
 }
 
 const pollMs = 20_000;
-/** Pages double while they and the commit before them take under a quarter of the session. No heartbeat is sent meanwhile: if either
- *  outlasts the session nothing can be committed, and the same records would come for ever. */
+/** Pages double while they and the commit before them take under a quarter of the session. No heartbeat is sent while a page comes:
+ *  if it outlasts the session nothing can be committed, and the same records would come for ever. */
 const pageBytesMin = 65_536;
 const pageBytesMax = 1024 * 1024;
 /** A heartbeat that is not answered so long after it was due gives way to a poll. */
@@ -111,9 +111,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     options: GroupOptions,
   ) {
     const { from, maxRecords, sessionTimeoutMs = 15_000, signal } = options;
-    const isPattern = typeof topics === "object" && "pattern" in topics;
     this.#wants = {
-      ...(isPattern ? topics : { topics: [topics].flat() }),
+      ...(typeof topics === "object" && "pattern" in topics ? topics : { topics: [topics].flat() }),
       from,
       maxRecords,
       isolation: options.isolation,
@@ -189,7 +188,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
 
   /** The token, and what of its records is done: all, unless it says more. */
   get #said(): { readonly token: string | undefined; readonly done?: readonly Done[] } {
-    return { token: this.#token, ...(this.#isAllDone ? {} : { done: [...this.#done.values()] }) };
+    return { token: this.#token, done: this.#isAllDone ? undefined : [...this.#done.values()] };
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -232,13 +231,16 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
 
   /** If it fails the member leaves, and the next one reads on where the group stands: that tells whether it counted. */
   async #commitOutput(): Promise<void> {
-    const output = this.#output.splice(0);
     const { token, done } = this.#said;
-    if (output.length === 0 || token === undefined) return;
+    if (this.#output.length === 0 || token === undefined) return;
+    // A quota may hold it for longer than the session, each time anew.
+    this.#beatIn(lateMs);
     try {
-      await commit(this.#transport, output, {
+      await commit(this.#transport, this.#output, {
         offsets: { group: this.#group, token, offsets: done },
-      });
+        // oxlint-disable-next-line typescript/no-misused-promises -- finally() waits for it
+      }).finally(() => this.#rest());
+      this.#output = [];
       this.#failedCommits = 0;
     } catch (thrown) {
       this.#failedCommits++;
@@ -324,12 +326,13 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
 
   #ask(
     verb: "poll" | "heartbeat" | "leave",
-    wants: Readonly<Record<string, unknown>>,
+    wants: { readonly waitMs?: number; readonly [field: string]: unknown },
     signal?: AbortSignal,
   ): Promise<Answered> {
-    const path = this.#path + verb;
-    const waitMs = Number(wants["waitMs"] ?? 0);
-    return this.#transport.json({ method: "POST", path, repeatable: true, signal, waitMs }, wants);
+    return this.#transport.json(
+      { method: "POST", path: this.#path + verb, repeatable: true, signal, waitMs: wants.waitMs },
+      wants,
+    );
   }
 }
 

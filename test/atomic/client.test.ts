@@ -143,6 +143,26 @@ test("a heartbeat commits no progress whose output is not committed", async () =
   expect(valuesOf(await broker.read("a"))).toEqual(numbers(2));
 });
 
+test("a member is heard while its commit waits, and tells of no progress meanwhile", async () => {
+  await using broker = await startBroker();
+  await broker.send("in", recordsOf(2));
+  let beaten = Promise.withResolvers<void>();
+  const lags: unknown[] = [];
+  const holding: Fetch = async (url, init) => {
+    if (url.endsWith("/transactions")) {
+      beaten = Promise.withResolvers();
+      await beaten.promise;
+      lags.push(await broker.lagOf("g"));
+    }
+    const answer = await fetch(url, init);
+    if (url.endsWith("/heartbeat")) beaten.resolve();
+    return answer;
+  };
+  await connect(broker.url, { fetch: holding }).group("g").consume("in", copy, once);
+  expect([...lags, await broker.lagOf("g")]).toEqual([2, 0]);
+  expect(valuesOf(await broker.read("a"))).toEqual(numbers(2));
+});
+
 test("two members copy each record once while every node dies in turn, as read_committed sees it", async () => {
   await using cluster = await startCluster();
   await cluster.createTopic("in", { partitions: 4 });

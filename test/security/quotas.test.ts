@@ -123,7 +123,10 @@ test("a lease that is refused in debt settles what it brings", async () => {
   expect(await post("lease", { topics, ack: [lease] })).toMatchObject({ status: 429 });
   expect(await post("extend", { leases: [lease] })).toMatchObject({ settled: 0 });
   await lift();
-  expect(await post("lease", { topics, ack: [lease] })).toMatchObject({ records: [], failed: [{ lease }] });
+  expect(await post("lease", { topics, ack: [lease] })).toMatchObject({
+    records: [],
+    failed: [{ lease }],
+  });
 });
 
 /** It is still unsettled after others have been answered. */
