@@ -2,10 +2,12 @@
 //
 // Java and librdkafka need such a batch to reach the end of a log. kafkajs never moves past one, and asks for it again at once.
 // kafka-go panics at two in a row, and after an answer with nothing else it reads the partition again from offset 1.
-// Promise: a fetch reads and waits behind them, as if it had been asked for the offset there. Left to others: reading (reading.ts).
+// brod takes any answer without batches for a hole if the log goes on, and skips an offset.
+// Promise: a fetch reads and waits behind them, as if it had been asked for the offset there. An answer without any batch
+// hides no record before the ends that it names. Left to others: reading (reading.ts).
 
 import type { FetchRequest, FetchResponse } from "../broker/broker.ts";
-import type { Refusal } from "../errors.ts";
+import { refuse, type Refusal } from "../errors.ts";
 import { nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import type { Call } from "./api.ts";
 import { stepsPerCall } from "./budget.ts";
@@ -17,7 +19,9 @@ type Partition = FetchResponse["partitions"][number];
 /** Earlier versions of Fetch get no empty batch: kafka-go's Reader asks in version 10. */
 const emptyBatchVersionMin = 11;
 
-/** Reads once, and again wherever it met only empty batches. The caller releases the answer. */
+const unread = refuse("not_leader_or_follower", "The records cannot be read here now");
+
+/** Reads once, and again where it met only empty batches or has just missed a record. The caller releases the answer. */
 export async function readPastEmpty(
   asked: Asked,
   call: Call,
@@ -28,11 +32,27 @@ export async function readPastEmpty(
   /** By position: a copy of the last batch that was passed over. */
   const passed = new Map<number, Uint8Array>();
   let { positions, maxWaitMs } = asked;
+  let hasMissed = false;
+
+  const end = asked.isolation === "uncommitted" ? "highWatermark" : "lastStableOffset";
+  const isBehind = (one: Partition, at: number): boolean =>
+    one.ok && positions[at].offset < one[end];
 
   /** null: it must be read again. A function of its own, so that the next wait keeps no records. */
   function settle(fetched: Fetched): Fetched | null {
     if ("ok" in fetched) return fetched;
-    const { partitions } = fetched;
+    let { partitions } = fetched;
+    if (!partitions.some(hasBatches) && partitions.some(isBehind)) {
+      if (!hasMissed && !call.signal.aborted) {
+        hasMissed = true;
+        maxWaitMs = 0;
+        fetched.release();
+        return null;
+      }
+      partitions = partitions.map((one, at) =>
+        isBehind(one, at) ? { ...unread, partition: one.partition } : one,
+      );
+    }
     maxWaitMs = Math.max(0, Math.ceil(dueAt - world.monotonic()));
     if (call.signal.aborted || !readsOn(partitions, maxWaitMs))
       return {
@@ -73,5 +93,7 @@ function shown(one: Partition, passed: Uint8Array | undefined, version: number):
 
 const lastIfAllEmpty = (one: Partition): Uint8Array | undefined =>
   one.ok && !one.batches.some(hasRecords) ? one.batches.at(-1) : undefined;
+
+const hasBatches = (one: Partition): boolean => one.ok && one.batches.length > 0;
 
 const hasRecords = (batch: Uint8Array): boolean => recordCountAt(batch, 0) > 0;
