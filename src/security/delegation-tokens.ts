@@ -10,6 +10,7 @@ import { hash } from "node:crypto";
 import type { Caller } from "../authorize.ts";
 import { table } from "../cluster/security-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { FairQueue } from "../registry/fair-queue.ts";
 import { apiKeyCredential } from "./api-keys.ts";
 import { userNameFault } from "./principals.ts";
 import type { ScramCredential, ScramMechanism } from "./scram.ts";
@@ -42,6 +43,8 @@ const periodMsMax = 24 * 3_600_000;
 const lifetimeMsMax = 7 * periodMsMax;
 /** Any user may ask, so one must not be able to fill the table. */
 const tokensPerRequesterMax = 200;
+/** Nor the thread pool of the process, in which the journal reads its files too. */
+const hashing = new FairQueue();
 
 /** Why the caller may have nothing to do with tokens; null: it may. */
 export function refuseTokenRequest(security: Security, caller: Caller): Refusal | null {
@@ -71,8 +74,10 @@ export async function createToken(
     );
   const { world } = security;
   const hmac = Buffer.from(world.randomBytes(64));
-  const credentials = await credentialsOfPassword(hmac.toString("base64"), world);
   const { principal: requester } = caller;
+  const credentials = await hashing.run(requester, () =>
+    credentialsOfPassword(hmac.toString("base64"), world),
+  );
   if (
     liveTokens(security).filter((one) => one.requester === requester).length >=
     tokensPerRequesterMax

@@ -1,6 +1,6 @@
 // The states of a login, in virtual time.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { anonymous } from "../../src/authorize.ts";
 import { Logins } from "../../src/kafka/sasl/logins.ts";
@@ -86,6 +86,20 @@ test("a certificate's expiry ends its connection, its resumed sessions and its d
   expect(session.isOver).toBe(true);
   expect(() => session.admit(apiNamed("Metadata"))).toThrow("expired");
   expect(connect().isStranger).toBe(true);
+});
+
+test("one user's many requests for delegation tokens neither fill the thread pool nor hold up another's", async () => {
+  const { world, security } = open();
+  const random = spyOn(world, "randomBytes");
+  const create = (owner: string) => {
+    const caller = { ...anonymous, principal: owner, mechanism: "certificate" };
+    return createToken(security, caller, { owner, renewers: [], lifetimeMs: -1 });
+  };
+  const flood = Array.from({ length: 10 }, () => create("User:eve"));
+  expect(await create("User:ann")).toMatchObject({ ok: true });
+  // Each PBKDF2 begins with a salt, and a token has two.
+  expect(random.mock.calls.filter(([bytes]) => bytes === 17).length).toBeWithin(4, 7);
+  for (const made of await Promise.all(flood)) expect(made.ok).toBe(true);
 });
 
 test("a stranger has a short time to log in", async () => {
