@@ -10,7 +10,7 @@ import { fail } from "./errors.ts";
 import type { FormatVerbs } from "./format-verbs.ts";
 import { jobMibMax, watchJob } from "./job-watch.ts";
 import { registryLimits } from "./limits.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { FairQueue } from "../fair-queue.ts";
 
 export type FormatPort = Pick<WorkerPort<FormatVerbs>, "call" | "dead" | "terminate">;
 export type Formats = Pick<FormatPort, "call">;

@@ -10,7 +10,7 @@ import type { Timer, World } from "../world.ts";
 import { Backlog } from "./backlog.ts";
 import { CodecPort, type Ask, type Datum, type Overdue } from "./codec-port.ts";
 import type { Decoded, Misfit } from "./codec-worker.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { FairQueue } from "../fair-queue.ts";
 import { jobMibMax } from "./job-watch.ts";
 
 export const codecLimits = {

@@ -10,7 +10,7 @@ import { hash } from "node:crypto";
 import type { Caller } from "../authorize.ts";
 import { table } from "../cluster/security-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
-import { FairQueue } from "../registry/fair-queue.ts";
+import { FairQueue } from "../fair-queue.ts";
 import { apiKeyCredential } from "./api-keys.ts";
 import { userNameFault } from "./principals.ts";
 import type { ScramCredential, ScramMechanism } from "./scram.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { FairQueue } from "../../src/registry/fair-queue.ts";
+import { FairQueue } from "../../src/fair-queue.ts";
 import { FormatJobs } from "../../src/registry/format-jobs.ts";
 import { watchJob } from "../../src/registry/job-watch.ts";
 import { registryLimits } from "../../src/registry/limits.ts";

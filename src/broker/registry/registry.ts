@@ -22,7 +22,7 @@ import { maxIdRecord, type Decision } from "../../registry/records.ts";
 import { sourceOf } from "../../registry/references.ts";
 import { register, retag } from "../../registry/register.ts";
 import { resolveAlias } from "../../registry/scopes.ts";
-import { FairQueue } from "../../registry/fair-queue.ts";
+import { FairQueue } from "../../fair-queue.ts";
 import type { RegistryState } from "../../registry/state.ts";
 import { qualify, splitSubject } from "../../registry/subject-names.ts";
 import { schemasTopic, writerConfig, type Writer } from "../../registry/topic.ts";

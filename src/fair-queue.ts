@@ -1,6 +1,6 @@
 // Asynchronous work, one piece after the other. Owners take turns, so a piece waits for one piece of each other owner.
 
-import { Fault } from "../errors.ts";
+import { Fault } from "./errors.ts";
 
 export class FairQueue {
   readonly #waitingMax: number;
@@ -18,7 +18,7 @@ export class FairQueue {
   async run<T>(owner: string, work: () => Promise<T>, unwanted?: Promise<never>): Promise<T> {
     const own = this.#owners.get(owner) ?? { last: Promise.resolve(), waiting: 0 };
     if (own.waiting >= this.#waitingMax)
-      throw new Fault("overloaded", `${own.waiting} requests wait for the schema registry`);
+      throw new Fault("overloaded", `${own.waiting} requests of this caller wait for their turn`);
     this.#owners.set(owner, own);
     own.waiting += 1;
     const { promise, resolve, reject } = Promise.withResolvers<T>();
