@@ -70,7 +70,6 @@ const outputTopicsMax = 50;
 export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefined> {
   readonly #transport: Transport;
   readonly #group: string;
-  readonly #path: string;
   readonly #options: GroupOptions;
   readonly #wants: {
     from: GroupOptions["from"];
@@ -121,7 +120,6 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     };
     this.#transport = transport;
     this.#group = group;
-    this.#path = `/v1/groups/${segment(group)}/`;
     this.#options = options;
     this.#life = transport.linked(signal);
   }
@@ -141,7 +139,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
           return { done: false, value: record };
         }
         await this.#poll();
-        if (this.#token !== undefined && this.#isAllDone && this.#idleIn <= 0) break;
+        if (this.#token && this.#isAllDone && this.#idleIn <= 0) break;
       }
       return await this.#leave();
     });
@@ -183,7 +181,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   }
 
   get #isAllDone(): boolean {
-    return this.#records.length === 0 && this.#current === null && !this.#isPartial;
+    return this.#records.length === 0 && !this.#current && !this.#isPartial;
   }
 
   /** The token, and what of its records is done: all, unless it says more. */
@@ -198,7 +196,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   }
 
   #finish(): void {
-    if (this.#current === null) return;
+    if (!this.#current) return;
     const { topic, partition, offset } = this.#current;
     this.#done.set(`${topic}/${partition}`, { topic, partition, offset: offset + 1 });
     this.#current = null;
@@ -209,7 +207,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     await this.#rest();
     const { signal } = this.#life;
     const waitMs = Math.ceil(Math.min(pollMs, Math.max(0, this.#idleIn)));
-    const said = this.#token === undefined ? {} : this.#said;
+    const said = this.#token && this.#said;
     const maxBytes = this.#maxBytes;
     this.#maxBytes = pageBytesMin;
     try {
@@ -232,7 +230,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   /** If it fails the member leaves, and the next one reads on where the group stands: that tells whether it counted. */
   async #commitOutput(): Promise<void> {
     const { token, done } = this.#said;
-    if (this.#output.length === 0 || token === undefined) return;
+    if (this.#output.length === 0 || !token) return;
     // A quota may hold it for longer than the session, each time anew.
     this.#beatIn(lateMs);
     try {
@@ -257,7 +255,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   }
 
   async #recover(thrown: unknown): Promise<void> {
-    if (isFenced(thrown)) return this.#takeAnew(undefined);
+    if (warnIfFenced(thrown)) return this.#takeAnew(undefined);
     if (!(thrown instanceof RivuletError)) throw thrown;
     // Its topics are not there yet, so all that they will hold is new.
     const isAwaited = thrown.code === "unknown_topic_or_partition" && this.#beatAt === 0;
@@ -286,7 +284,9 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     this.#beatAt = this.#now + delayMs;
     this.#cancelHeartbeat = this.#transport.environment.setTimer(delayMs, () => {
       const { workMsMax = 300_000 } = this.#options;
-      if (this.#now - this.#activeAt < workMsMax) this.#heartbeat = this.#beat(delayMs);
+      // Without a record in hand it waits for its commit, which is no work.
+      if (!this.#current || this.#now - this.#activeAt < workMsMax)
+        this.#heartbeat = this.#beat(delayMs);
     });
   }
 
@@ -301,7 +301,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       nextMs = answer.heartbeatMs;
       if (hasOutput || answer.wantedBack?.length) this.#giveBack();
     } catch (thrown) {
-      if (isFenced(thrown)) return this.#takeAnew(undefined);
+      if (warnIfFenced(thrown)) return this.#takeAnew(undefined);
     }
     this.#beatIn(nextMs);
   }
@@ -320,7 +320,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     const said = this.#said;
     this.#takeAnew(undefined);
     this.#current = null;
-    if (said.token !== undefined) await this.#ask("leave", said).catch(unlessFenced);
+    if (said.token) await this.#ask("leave", said).catch(unlessFenced);
     return over;
   }
 
@@ -330,7 +330,13 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     signal?: AbortSignal,
   ): Promise<Answered> {
     return this.#transport.json(
-      { method: "POST", path: this.#path + verb, repeatable: true, signal, waitMs: wants.waitMs },
+      {
+        method: "POST",
+        path: `/v1/groups/${segment(this.#group)}/${verb}`,
+        repeatable: true,
+        signal,
+        waitMs: wants.waitMs,
+      },
       wants,
     );
   }
@@ -338,8 +344,12 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
 
 /** For a member that leaves: if it is fenced, others have its partitions already. */
 function unlessFenced(thrown: unknown): void {
-  if (!isFenced(thrown)) throw thrown;
+  if (!warnIfFenced(thrown)) throw thrown;
 }
 
-const isFenced = (thrown: unknown): boolean =>
-  thrown instanceof RivuletError && thrown.code === "fenced_member_epoch";
+/** Never in silence: who is dropped before each commit works on the same records for ever. */
+function warnIfFenced(thrown: unknown): boolean {
+  const isFenced = thrown instanceof RivuletError && thrown.code === "fenced_member_epoch";
+  if (isFenced) console.warn(`Rivulet: records may come again: ${thrown.message}`);
+  return isFenced;
+}

@@ -1,0 +1,56 @@
+// A member that is dropped before each commit works on the same records for ever.
+
+import { expect, spyOn, test } from "bun:test";
+import { Client, type Output } from "../../../edge/client/client.ts";
+import { defaultEnvironment } from "../../../edge/client/environment.ts";
+import { json, problem } from "./scripted-node.ts";
+
+const records = [{ topic: "t", partition: 0, offset: 0, headers: [] }];
+const receipts = [{ partition: 0, offset: 0, timestamp: 1 }];
+
+/** Works on one record, for two seconds. `meet` sees each request after the join, and may answer it. */
+async function work(meet: (verb: string, pass: (ms: number) => Promise<void>) => unknown) {
+  let now = 0;
+  const timers = new Map<() => void, number>();
+  const setTimer = (ms: number, fire: () => void) => {
+    timers.set(fire, now + ms);
+    return () => void timers.delete(fire);
+  };
+  const pass = async (ms: number): Promise<void> => {
+    for (const end = now + ms; now < end; await new Promise(setImmediate)) {
+      now += 1_000;
+      for (const [fire, at] of timers) if (at <= now && timers.delete(fire)) fire();
+    }
+  };
+  const fetch = async (url: string): Promise<Response> => {
+    const usual = { token: "t", heartbeatMs: 2_000, receipts };
+    if (now === 0) return json(200, { ...usual, records });
+    const own = await meet(url.split("/").at(-1)!, pass);
+    return own instanceof Response ? own : json(200, usual);
+  };
+  const copy = (_: unknown, output: Output): Promise<void> => {
+    output.send("out", { value: "x" });
+    return pass(2_000);
+  };
+  const environment = { ...defaultEnvironment, monotonic: () => now, setTimer };
+  const group = new Client(["http://one"], { fetch }, environment).group("g");
+  await group.consume("t", copy, { exactlyOnce: true, idleMs: 0, workMsMax: 3_000 });
+}
+
+test.each(["heartbeat", "transactions", "poll", "leave"])("a fenced %s is told", async (fenced) => {
+  using warn = spyOn(console, "warn").mockReturnValue();
+  const answers = [
+    problem({ code: "fenced_member_epoch", status: 409, retryable: false, sideEffects: "none" }),
+  ];
+  await work((verb) => verb === fenced && answers.pop());
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("as scripted")]]);
+});
+
+test("workMsMax does not end the heartbeats of a commit that waits", async () => {
+  let beats = 0;
+  await work(async (verb, pass) => {
+    if (verb === "heartbeat") beats += 1;
+    if (verb === "transactions") await pass(20_000);
+  });
+  expect(beats).toBe(11);
+});
