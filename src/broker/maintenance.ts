@@ -85,8 +85,11 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   });
   const staying = held
     .filter(({ isMoving }) => mode === "drain" && !isMoving)
-    .map(({ topic, partition, quorums: [voters] }) => {
-      const detail = whyStaying(state, { nodeId, configs: topic.configs, voters }, view);
+    .map(({ topic, partition, quorums: [voters], lostTarget }) => {
+      const detail =
+        lostTarget !== null
+          ? `its move waits for node ${lostTarget}, which is absent; bring that back, or add a node`
+          : whyStaying(state, { nodeId, configs: topic.configs, voters }, view);
       return { topic, partition, kind: "stays" as const, detail };
     });
   const alike = Map.groupBy([...staying, ...needed], (one) => `${one.topic?.name}/${one.detail}`);
@@ -180,11 +183,14 @@ function* holdingsOf(state: ClusterState, nodeId: number, view: NodesView) {
       // Until the move has ended the newest replica may be a learner, and a former one on its node lost.
       const newest = assignment.reduce((a, b) => (b.incarnation > a.incarnation ? b : a));
       const learner = settled || newest.incarnation === 1 ? null : newest.nodeId;
+      const isLost =
+        learner !== null && view.silent.has(learner) && state.nodes.get(learner)?.absent === true;
       yield {
         topic,
         partition,
         quorums: [idsOf(assignment), voting.filter((id) => id !== learner)],
-        isMoving: !settled || planned.has(`${topic.topicId}/${partition}`),
+        lostTarget: isLost ? learner : null,
+        isMoving: (!settled && !isLost) || planned.has(`${topic.topicId}/${partition}`),
       };
     }
   }

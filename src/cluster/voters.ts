@@ -63,12 +63,20 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
   const best = idsOf(choices.find((voters) => layout.fatalRegion(voters) === null) ?? choices[0]);
   const allStay = layout.among(current).length === current.length;
   // Voters that turn out to share a machine are still better than a single one.
-  if (allStay && best.length === 1 && current.length > 1) return null;
+  if (best.length === 1 && current.length > 1 && (allStay || awaitsSpare(state, view))) return null;
   const isAble = hasMajority(best, view.silent);
   // One that leaves cannot wait: after a recovery most voters are silent for good.
   if (!isAble && allStay) return null;
   const voters = isAble ? best : idsOf(choose({ avoid: view.silent }));
   return voters.length === 0 || sameNumbers(voters, current) ? null : voters.sort((a, b) => a - b);
+}
+
+/** The voters that leave can vote a while longer, and there are machines for three unless a silent one is given up. */
+function awaitsSpare(state: ClusterState, { silent, down }: VotersView): boolean {
+  const { nodes } = layoutOf(state);
+  const leaving = state.controllerVoters.filter((nodeId) => !idsOf(nodes).includes(nodeId));
+  const expected = nodes.filter(({ nodeId, absent }) => !absent && !down.has(nodeId));
+  return !leaving.some((nodeId) => silent.has(nodeId)) && votersWanted(machinesIn(expected)) > 1;
 }
 
 /** Whether these members of the controller's log are right, given that all nodes are up. */

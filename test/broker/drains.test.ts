@@ -183,3 +183,35 @@ test.each([
   const { pending, obstacles } = granted(await cluster.until(verbs.maintenance(4)));
   expect([pending, obstacles[0]?.detail, state.controllerVoters]).toEqual([0, why, [1, 2, 4]]);
 });
+
+test("a removal leaves the controller three voters while the only spare restarts", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const { controller, cluster: verbs } = cluster.node(1).broker;
+  cluster.node(3).crash();
+  await cluster.world.run(2_000);
+  must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
+  expect(controller.state.controllerVoters).toEqual([1, 2, 4]);
+  await cluster.until(cluster.node(3).start());
+  await cluster.eventually("the removal", () => controller.state.removedNodes.has(4));
+  expect(controller.state.controllerVoters).toEqual([1, 2, 3]);
+});
+
+test("a drain whose only target dies on the way ends, and says why", async () => {
+  const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "10000" } });
+  const { topics, controller, cluster: verbs } = cluster.node(1).broker;
+  must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 4]] })));
+  const end = controller.onChange(({ kind }) => {
+    if (kind !== "topicChanged") return;
+    end();
+    cluster.node(3).crash();
+  });
+  must(await cluster.until(verbs.setMaintenance(4, "drain")));
+  await cluster.world.run(20_000);
+  const { pending, obstacles } = granted(await cluster.until(verbs.maintenance(4)));
+  expect([pending, obstacles[0]?.detail]).toEqual([
+    0,
+    "its move waits for node 3, which is absent; bring that back, or add a node",
+  ]);
+  await cluster.join();
+  await cluster.eventually("the move's end", () => controller.state.unsettled === 0);
+});
