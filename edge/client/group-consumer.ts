@@ -119,6 +119,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       sessionTimeoutMs,
     };
     this.#transport = transport;
+    // Refuses a bad name now, not at the first poll.
+    segment(group);
     this.#group = group;
     this.#options = options;
     this.#life = transport.linked(signal);
@@ -133,7 +135,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       if (this.#records.length > 0 && this.#now > this.#beatAt + lateMs) this.#giveBack();
       while (!this.#life.signal.aborted) {
         const record = this.#records.shift();
-        if (record !== undefined) {
+        if (record) {
           this.#current = record;
           this.#activeAt = this.#now;
           return { done: false, value: record };

@@ -47,7 +47,7 @@ export class TopicPlacement {
     const known =
       this.#transport.environment.monotonic() < this.#knownUntil &&
       this.#topicId === this.#transport.sessions.topicId(this.#topic) &&
-      this.#asking === null;
+      !this.#asking;
     if (known) return record.placed(this.#partitionOf(record.key));
     this.#waiting.push(record);
     this.#asking ??= this.#ask();
@@ -70,7 +70,7 @@ export class TopicPlacement {
 
   #partitionOf(key: Uint8Array | null): number {
     const partitions = this.#partitions;
-    if (key !== null) return partitionForKey(key, partitions);
+    if (key) return partitionForKey(key, partitions);
     const bits = this.#transport.sessions.online.get(this.#topic)?.split(";")[1];
     if (bits)
       for (let left = partitions; left > 0 && !isSet(bits, this.#sticky % partitions); left--)
