@@ -43,8 +43,8 @@ export const electLeaders = api({
       topicPartitions ??
       services.broker.topics.names().map((topic) => ({ topic, partitions: null }));
     const topics = await distinct(asked, ({ topic }) => topic, call.budget);
-    if (caughtUp.ok) await services.broker.topics.learnLeaders(topics.map(({ topic }) => topic));
     const replicaElectionResults = await call.budget.each(topics, async ({ topic, partitions }) => {
+      if (caughtUp.ok) await services.broker.topics.learnLeaders([topic]);
       const known = services.realLeaders(topic);
       const wanted = partitions ?? known.map(({ partition }) => partition);
       const results = await call.budget.each(wanted, async (partitionId) => ({
