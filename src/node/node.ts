@@ -190,7 +190,10 @@ export async function startNode(
     try {
       return await startOnce(options, missed.length === 0 ? lost : null);
     } catch (fault) {
-      const isOvertaken = fault instanceof Fault && fault.members["isOvertaken"] === true;
+      if (!(fault instanceof Fault) || fault.members["port"] !== "kafka") throw fault;
+      const isTaken = (fault.cause as NodeJS.ErrnoException | undefined)?.code === "EADDRINUSE";
+      const isOvertaken =
+        known?.listen.port === 0 ? isTaken : fault.members["isOvertaken"] === true;
       if (!isOvertaken || missed.length === kafkaPortsTried) throw fault;
       missed.push(options.kafka!.listen.port);
     }

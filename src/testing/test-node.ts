@@ -93,7 +93,7 @@ export class TestNode extends TestClient {
     const life = new Life();
     this.#life = life;
     // A member tells others its URL before its door is open: the port is bound first, so that nobody else takes it.
-    const port = this.#port === 0 ? await Port.bind(this.#parts.port) : null;
+    let port = this.#port === 0 ? await Port.bind(this.#parts.port) : null;
     this.#port = port?.port ?? this.#port;
     const network = meeting.at(place);
     const started = await startNode({
@@ -108,7 +108,10 @@ export class TestNode extends TestClient {
       network: { ...network, transport: (self) => transportOf(life, network.transport(self)) },
       serve: (options) => {
         const door = doorOf(life, options.door);
-        return port === null ? serve({ ...options, door }) : port.open({ ...options, door });
+        // A start that is repeated has closed it.
+        const bound = port;
+        port = null;
+        return bound === null ? serve({ ...options, door }) : bound.open({ ...options, door });
       },
       version,
       settings,
