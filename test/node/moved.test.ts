@@ -93,7 +93,7 @@ test.each([
       onAnswer: asked.resolve,
     });
     world.advance(3_000);
-    expect<unknown>((await asked.promise).registeredAt).toBe(registeredAt);
+    expect((await asked.promise).registeredAt).toBe(registeredAt);
   },
 );
 
