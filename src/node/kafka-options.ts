@@ -1,6 +1,7 @@
 // Where a node speaks Kafka's protocol, and what it tells others of that.
 
 import { addressText, isWildcard } from "../address.ts";
+import { Fault } from "../errors.ts";
 
 export interface KafkaOptions {
   /** Port 0: any free one. */
@@ -20,6 +21,13 @@ export interface KafkaOptions {
 
 /** How many ports are tried, the first one among them. */
 export const kafkaPortsTried = 100;
+
+/** A start failed because the port that it had chosen was taken meanwhile, and another start may choose another. */
+export function wasOvertaken(fault: unknown, asked: KafkaOptions | null): boolean {
+  if (!(fault instanceof Fault) || fault.members["port"] !== "kafka") return false;
+  if (asked?.listen.port !== 0) return fault.members["isOvertaken"] === true;
+  return (fault.cause as NodeJS.ErrnoException | undefined)?.code === "EADDRINUSE";
+}
 
 /** "host:port" that the other nodes of a cluster tell their clients; of "every address" the host of the peer port. */
 export function advertisedKafka({ listen, advertise }: KafkaOptions, peerHost: string): string {

@@ -65,7 +65,8 @@ import { metadataCopyIn } from "./metadata-copy.ts";
 import { MetadataLoss } from "./metadata-loss.ts";
 import { handOver } from "./handover.ts";
 import type { JobOptions } from "./jobs.ts";
-import { advertisedKafka, kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
+import { advertisedKafka, kafkaPortsTried, wasOvertaken } from "./kafka-options.ts";
+import type { KafkaOptions } from "./kafka-options.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { withKnownPort } from "./known-kafka-port.ts";
 import { followFolder, writeLevel } from "./known-level.ts";
@@ -190,11 +191,7 @@ export async function startNode(
     try {
       return await startOnce(options, missed.length === 0 ? lost : null);
     } catch (fault) {
-      if (!(fault instanceof Fault) || fault.members["port"] !== "kafka") throw fault;
-      const isTaken = (fault.cause as NodeJS.ErrnoException | undefined)?.code === "EADDRINUSE";
-      const isOvertaken =
-        known?.listen.port === 0 ? isTaken : fault.members["isOvertaken"] === true;
-      if (!isOvertaken || missed.length === kafkaPortsTried) throw fault;
+      if (!wasOvertaken(fault, known) || missed.length === kafkaPortsTried) throw fault;
       missed.push(options.kafka!.listen.port);
     }
   }
