@@ -12,7 +12,9 @@ import { fetchFrom, realTime } from "./surroundings.ts";
 import { readTopic, type ReadOptions, type TestRecord } from "./records.ts";
 
 /** Between two looks at a lag. */
-const lookMs = 10;
+const lookMs = 25;
+/** On a busy machine an app took more than 5 s to start. */
+const timeoutMsDefault = 15_000;
 
 export abstract class TestClient {
   /** "http://127.0.0.1:40123" */
@@ -43,7 +45,7 @@ export abstract class TestClient {
   }
 
   /** Waits until the topic, read from its beginning, holds `wanted` records or satisfies `wanted`, and returns them.
-   *  The topic may be created meanwhile. Rejects after timeoutMs (5 s) and says what was there. */
+   *  The topic may be created meanwhile. Rejects after timeoutMs (15 s) and says what was there. */
   async waitFor(
     topic: string,
     wanted: number | ((records: readonly TestRecord[]) => boolean),
@@ -53,7 +55,7 @@ export abstract class TestClient {
       typeof wanted === "number"
         ? (records: readonly TestRecord[]) => records.length >= wanted
         : wanted;
-    const { timeoutMs = 5_000 } = options;
+    const { timeoutMs = timeoutMsDefault } = options;
     const records = await readTopic(this.url, topic, { ...options, enough, waitMsMax: timeoutMs });
     if (enough(records)) return records;
     const sought =
@@ -75,12 +77,12 @@ export abstract class TestClient {
     return answer.lag;
   }
 
-  /** Waits until a consumer group is there and has at most `lag` records left. Rejects after timeoutMs (5 s) and says how many
+  /** Waits until a consumer group is there and has at most `lag` records left. Rejects after timeoutMs (15 s) and says how many
    *  there were. */
   async waitForLag(
     group: string,
     lag = 0,
-    { timeoutMs = 5_000 }: { readonly timeoutMs?: number } = {},
+    { timeoutMs = timeoutMsDefault }: { readonly timeoutMs?: number } = {},
   ): Promise<void> {
     const until = realTime.monotonic() + timeoutMs;
     for (;;) {

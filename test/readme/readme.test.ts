@@ -145,7 +145,7 @@ for (const [i, code] of blocks("ts").entries()) {
     const file = join(root, "test/readme", `example-${process.pid}-${i}.test.ts`);
     writeFileSync(file, code);
     try {
-      const command = [process.execPath, "test", "--timeout=18000", file];
+      const command = [process.execPath, "test", "--timeout=50000", file];
       const child = Bun.spawn(command, { cwd: root, stderr: "pipe" });
       const told = await new Response(child.stderr).text();
       expect(told).toContain("1 pass");
@@ -153,7 +153,7 @@ for (const [i, code] of blocks("ts").entries()) {
     } finally {
       rmSync(file);
     }
-  }, 20_000);
+  }, 60_000);
 }
 
 test("the README's Worker is the example that the client's tests run", () => {
