@@ -126,3 +126,38 @@ test("an offline partition holds up neither the acknowledgements nor the leases 
   const inOrder = leased.toSorted((a, b) => a.partition - b.partition);
   expect(await queue.settle(inOrder, { type: "ack" })).toEqual(["not_leader_or_follower", "ok"]);
 });
+
+test("Kafka's consumers begin a topic beside an offline partition, and that one when it is back", async () => {
+  const queue = await Queue.of({ nodes: 3 });
+  const { cluster, broker } = queue;
+  const made = broker.topics.create({ name: "u", replicas: [[1], [2]] });
+  const { topicId } = must(await cluster.until(made));
+  const write = async (partition: number) =>
+    must(await cluster.until(cluster.append(3, "u", ["a"], { partition })));
+  const shares = await broker.shares();
+  async function fetch(partition: number) {
+    const sizes = { maxRecords: 10, maxBytes: 1_000, waitMs: 0, isRecordLimit: false };
+    const asked = { groupId, holder: "h", places: [{ topicId, partition }], ...sizes };
+    const { partitions } = must(await cluster.until(shares.fetch({ ...asked, where: "anywhere" })));
+    return partitions.flatMap(({ outcome }) => must(outcome).acquired);
+  }
+  async function expectOnlyNew(partition: number): Promise<void> {
+    expect(await fetch(partition)).toEqual([]);
+    await write(partition);
+    expect(await fetch(partition)).toMatchObject([{ firstOffset: 1, lastOffset: 1 }]);
+  }
+  await queue.lease({ groupId: "other" });
+  for (const partition of [0, 1]) await write(partition);
+  cluster.node(1).crash();
+  await queue.pass(4_000);
+  // A worker may not ask again for hours, and would miss what is written there until then.
+  const leased = await cluster.until(queue.asking({ topics: ["u"], from: "latest" }));
+  expect(leased).toMatchObject({ code: "not_leader_or_follower" });
+  await cluster.until(shares.setOffsets(groupId, [{ topicId, partition: 0, startOffset: 0 }]));
+  expect(await queue.progress()).toEqual([]);
+  await expectOnlyNew(1);
+  await cluster.until(cluster.node(1).start());
+  await queue.pass(4_000);
+  expect(await queue.progress()).toEqual([0, 1].map((lag) => ({ startOffset: 1, lag })));
+  await expectOnlyNew(0);
+});

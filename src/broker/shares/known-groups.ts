@@ -25,7 +25,11 @@ export interface KnownParts extends CoordinatorsParts {
   readonly offsets: Offsets;
 }
 
-type Start = NonNullable<ShareConfigs["from"]>;
+/** Beyond every log, so the leader that first opens the share partition puts its end there. */
+export const endAtFirstLease = Number.MAX_SAFE_INTEGER;
+
+/** "latestOfOnline": offline partitions are not waited for. */
+type Start = NonNullable<ShareConfigs["from"]> | "latestOfOnline";
 
 interface Known {
   configs: Promise<ShareConfigs | Refusal>;
@@ -120,17 +124,23 @@ export class KnownGroups {
         partition,
         at: spec,
       }));
-      const found = await offsets.list(wanted, { isolation: "uncommitted" });
-      return found.map((one) => granted(one).offset);
+      const skipsOffline = from === "latestOfOnline";
+      const found = await offsets.list(wanted, { isolation: "uncommitted", skipsOffline });
+      return found.map((one) => {
+        const isSkipped = skipsOffline && !one.ok && offsets.isOffline(name, one.partition);
+        return isSkipped ? endAtFirstLease : granted(one).offset;
+      });
     };
     if (from === "earliest") return Array.from({ length }, () => 0);
     const ends = await at("latest");
-    if (from === "latest") return ends;
+    if (typeof from === "string") return ends;
     const firsts = await at({ timestamp: Math.max(0, world.now() - from) });
     return firsts.map((offset, partition) => (offset < 0 ? ends[partition] : offset));
   }
 }
 
+/** Kafka's consumers ask for no start. They would hear of no refusal, and miss what the other partitions get meanwhile. */
 function startOf(asked: LeaseRequest["from"], { from }: ShareConfigs): Start {
-  return asked === "earliestUnlessSet" ? (from ?? "earliest") : (asked ?? from ?? "latest");
+  if (asked === "earliestUnlessSet") return from ?? "earliest";
+  return asked ?? (from === undefined || from === "latest" ? "latestOfOnline" : from);
 }

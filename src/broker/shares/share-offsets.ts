@@ -8,7 +8,7 @@ import type { Place, StartOffset } from "../../shares/state-machine.ts";
 import { shareStateTopic } from "../coordinators.ts";
 import type { ShareProgress, ShareVerbs } from "../shares.ts";
 import { unknownPartition } from "../unknown-names.ts";
-import type { KnownGroups, KnownParts } from "./known-groups.ts";
+import { endAtFirstLease, type KnownGroups, type KnownParts } from "./known-groups.ts";
 import { askState } from "./saved-state.ts";
 
 type Done = { readonly ok: true } | Refusal;
@@ -36,7 +36,8 @@ export async function progress(
     for (const log of await topic.describePartitions()) {
       const { partition, logStartOffset, highWatermark, leaderEpoch, inSyncReplicas } = log;
       const { startOffset: savedStart = 0, doneCount = 0 } = byPartition.get(partition) ?? {};
-      const startOffset = Math.max(savedStart, logStartOffset);
+      const startOffset =
+        savedStart === endAtFirstLease ? highWatermark : Math.max(savedStart, logStartOffset);
       const left = Math.min(highWatermark - savedStart - doneCount, highWatermark - startOffset);
       const lag = inSyncReplicas.length === 0 ? -1 : Math.max(0, left);
       const bounds = { logStartOffset, highWatermark, leaderEpoch };
@@ -59,12 +60,12 @@ export async function setOffsets(
     if (!Number.isSafeInteger(startOffset) || startOffset < 0)
       return refuse("invalid_request", `A start offset must not be negative, got ${startOffset}`);
   }
+  const within = await withinLogs(parts, offsets);
+  if ("ok" in within) return within;
   const topics = new Set(offsets.flatMap(({ topicId }) => parts.topics.byId(topicId) ?? []));
   parts.known.forget(groupId);
   const used = await parts.known.use(groupId, topics);
   if ("ok" in used) return used;
-  const within = await withinLogs(parts, offsets);
-  if ("ok" in within) return within;
   const request = { kind: "set", groupId, offsets: within } as const;
   return await whileEmpty(parts, { groupId, places: within }, () => askState(parts, request));
 }
