@@ -250,7 +250,8 @@ export function fetchOffsets(
   const isPending = pendingOf(turn.states, groupId);
   const topics = wanted.map(({ topic, topicId, partitions }) => {
     const ofTopic = stored.get(topic);
-    const isOther = isOtherTopic(ofTopic?.topicId ?? noUuid, topicId);
+    const meant = topicId === noUuid ? turn.topics.named(topic)?.topicId : topicId;
+    const isOther = meant === undefined || isOtherTopic(ofTopic?.topicId ?? noUuid, meant);
     const found = partitions.map((partition) => {
       const committed = isOther ? null : offsetOf(ofTopic, partition);
       const offset = committed === null ? none(partition) : told(committed);
@@ -275,7 +276,7 @@ function allOf(
 }
 
 function isOtherTopic(stored: string, wanted: string): boolean {
-  return stored !== noUuid && wanted !== noUuid && stored !== wanted;
+  return stored !== noUuid && stored !== wanted;
 }
 
 const none = (partition: number): PartitionOffset => ({

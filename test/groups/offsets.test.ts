@@ -51,6 +51,17 @@ describe("committed offsets", () => {
     expect(club.offsets()).toEqual({});
   });
 
+  test("of a former topic are not told to a door that knows no topic of that name", () => {
+    const club = new Club();
+    club.commit({ 0: 7 });
+    const topics = [{ topic: "orders", topicId: noUuid, partitions: [0] }];
+    const told = () => club.now("fetchOffsets", { topics }).topics[0].partitions[0].offset;
+    club.topics.delete("orders");
+    const whileDeleted = told();
+    club.topics.set("orders", 4, idOf("orders again"));
+    expect([whileDeleted, told()]).toEqual([-1, -1]);
+  });
+
   test("of a former topic do not take the new one's away, sent late or in a transaction", () => {
     const club = new Club();
     const producerId = 7;
