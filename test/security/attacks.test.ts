@@ -149,6 +149,20 @@ test("a neighbour's wrong key or password locks out no other user, and guessing 
   expect(await login("ann", "right")).toBe("too_many_failed_logins");
 }, 60_000);
 
+test("a password waits for one guess of each other network, not for all of them", async () => {
+  const world = new VirtualWorld();
+  const mechanism = plain(new Security({ world, auth: { mode: "on" } }));
+  const hosts = [...Array.from({ length: 30 }, (_, i) => `2001:db8:${i % 3}::${i}`), "192.0.2.1"];
+  const answered: string[] = [];
+  await Promise.all(
+    hosts.map(async (host) => {
+      await mechanism.begin(Buffer.from("\0ann\0guess"), host);
+      answered.push(host);
+    }),
+  );
+  expect(answered.indexOf("192.0.2.1")).toBe(3);
+});
+
 test("commits from outside a group make few audit lines, and all are counted", async () => {
   const offsets = [{ topic: "orders", partition: 0, offset: 0 }];
   const commit = () => shop.ask(shop.admin, "POST /v1/groups/outside/offsets", { offsets });

@@ -1,10 +1,12 @@
 // PLAIN (RFC 4616): an API key as the password, or the name and password of a SCRAM user.
 
 import { decodeUtf8 } from "../../bytes/unicode.ts";
+import { networkOf } from "../../hosts.ts";
 import { isKeyText } from "../../security/api-keys.ts";
 import { decoyCredential, isPasswordOf } from "../../security/scram.ts";
 import { userAccount } from "../../security/scram-users.ts";
 import type { Security } from "../../security/security.ts";
+import { Semaphore } from "../../semaphore.ts";
 import { failedLogin, noReply, type SaslMechanism, type SaslStep } from "./mechanism.ts";
 
 const mechanism = "PLAIN";
@@ -17,7 +19,20 @@ interface Login {
 
 export function plain(security: Security): SaslMechanism {
   // One PBKDF2 at a time: a thousand guesses sent at once must not fill the thread pool before the first has failed.
-  let queue: Promise<unknown> = Promise.resolve();
+  const checks = new Semaphore(1);
+  // Only the first of each network stands in line for it, so a crowd of guesses mostly waits for itself.
+  const lastOf = new Map<string, Promise<unknown>>();
+  async function inTurn(login: Login): Promise<SaslStep> {
+    const network = networkOf(login.host);
+    const check = () => checks.run(() => byPassword(security, login));
+    const step = lastOf.get(network)?.then(check, check) ?? check();
+    lastOf.set(network, step);
+    try {
+      return await step;
+    } finally {
+      if (lastOf.get(network) === step) lastOf.delete(network);
+    }
+  }
   function begin(message: Uint8Array, host: string): SaslStep | Promise<SaslStep> {
     const parts = (decodeUtf8(message) ?? "").split("\0", 4);
     const [actsAs, user, password] = parts;
@@ -27,10 +42,8 @@ export function plain(security: Security): SaslMechanism {
         { host, mechanism },
         "PLAIN takes a user and a password, and no other user to act as",
       );
-    if (isKeyText(password)) return byKey(security, { user, password, host });
-    const step = queue.then(() => byPassword(security, { user, password, host }));
-    queue = step.catch(() => undefined);
-    return step;
+    const login = { user, password, host };
+    return isKeyText(password) ? byKey(security, login) : inTurn(login);
   }
   return { name: mechanism, needsTls: true, begin };
 }
