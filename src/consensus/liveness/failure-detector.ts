@@ -22,6 +22,8 @@ export const heartbeatMs = 150;
 export const silentMs = timeoutMs("silence");
 /** A tick that comes later than this has been a stall of our own; the rest of it counts for nothing. */
 const wakingMsMax = 2 * heartbeatMs;
+/** Longer than any silence that is waited out, shorter than clocks may differ. */
+const backlogMsMin = 30_000;
 /** Differing sums must last this many heartbeats before they are asked about: leaders change while heartbeats travel.
  *  */
 const differingBeatsMin = 2;
@@ -231,6 +233,11 @@ export class FailureDetector {
     const peer = this.#peers.get(node);
     if (peer === undefined || !peer.live) return false;
     return this.#awakeAt(nowMs) - peer.hearsUsSince < this.#silenceMs(node);
+  }
+
+  /** Its newest heartbeat may have waited while this node stood still: what it echoes is recent in waking time alone. */
+  isBacklog(node: number, nowMs: number): boolean {
+    return this.active(node, nowMs) && nowMs - this.#peers.get(node)!.hearsUsSinceMs > backlogMsMin;
   }
 
   /** Lives and says that it can lead. */

@@ -275,7 +275,8 @@ export class NodeHeartbeats {
     this.#perform(this.#detector.hear(from, heartbeat, { believed, nowMs }));
     if (!this.live(from)) return;
     this.fullDisks.hear(from, heartbeat);
-    if (heartbeat.time !== null) this.#options.clock.hear(from, heartbeat.time);
+    if (heartbeat.time !== null && !this.#detector.isBacklog(from, nowMs))
+      this.#options.clock.hear(from, heartbeat.time);
   }
 
   #onQuestion({ from, head, body }: InPacket): void {

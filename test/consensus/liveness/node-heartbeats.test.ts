@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 
 import { AgreedClock } from "../../../src/consensus/liveness/agreed-clock.ts";
 import type { Leadership } from "../../../src/consensus/liveness/leader-table.ts";
@@ -16,6 +16,7 @@ const peers = nodes.map((nodeId) => ({ nodeId, host: "memory", port: nodeId }));
 /** A node without replicas, which believes what it is told. */
 class Node {
   readonly nodeId: number;
+  readonly clock: AgreedClock;
   readonly watch: NodeHeartbeats;
   readonly transport: MemoryTransport;
   readonly gone: string[] = [];
@@ -29,11 +30,13 @@ class Node {
   constructor(world: VirtualWorld, network: MemoryNetwork, nodeId: number) {
     this.nodeId = nodeId;
     this.transport = network.transport(nodeId);
+    this.clock = new AgreedClock({ world });
+    this.clock.countBy(String);
     this.watch = new NodeHeartbeats({
       nodeId,
       world,
       transport: this.transport,
-      clock: new AgreedClock({ world }),
+      clock: this.clock,
       health: () => ({ state: "ok", oldestFlushMs: this.oldestFlushMs }),
       events: {
         onLeaderGone: (logIds) => void this.gone.push(...logIds),
@@ -104,6 +107,21 @@ describe("nodes that watch one another", () => {
     expect(at(2).told.length).toBe(1_000);
     expect(at(3).told.length).toBe(1_000);
     expect(at(2).watch.leaders.believedOf(1)).toEqual(at(1).watch.leaders.ledToward(2));
+  });
+
+  test("do not take the time from heartbeats that waited while they stood still", async () => {
+    const { world, at } = await cluster();
+    const waiting: InPacket[] = [];
+    const deaf = spyOn(at(1).watch, "onPacket").mockImplementation(
+      (one) => waiting.push(structuredClone(one)) > 0,
+    );
+    await world.run(2 * heartbeatMs);
+    deaf.mockRestore();
+    const [now, monotonic] = [world.now() + 3_600_000, world.monotonic() + 3_600_000];
+    spyOn(world, "now").mockReturnValue(now);
+    spyOn(world, "monotonic").mockReturnValue(monotonic);
+    for (const packet of waiting) at(1).watch.onPacket(packet);
+    expect([now - at(1).clock.wall(), at(1).clock.fault]).toEqual([0, null]);
   });
 
   test("learn that a leader is none any more, and of its successor", async () => {
