@@ -78,7 +78,9 @@ export class Connection {
 
   /** Runs statements that return nothing. For schema, PRAGMA and transactions; no values. */
   exec(sql: string): void {
-    guarded(`run ${sql} on ${this.path}`, () => this.#db.exec(sql));
+    // A whole schema would bury the cause.
+    const [firstLine] = sql.trim().split("\n");
+    guarded(`run ${firstLine} on ${this.path}`, () => this.#db.exec(sql));
   }
 
   /** Ends the transaction, unless SQLite has done so by itself, as it does on a full disk. */

@@ -32,6 +32,14 @@ const caught = (work: () => unknown): unknown => {
 
 const code = (work: () => unknown): unknown => (caught(work) as Fault).code;
 
+test("a script that fails is not quoted whole", () => {
+  const db = openSqlite(join(root, "script.db"), "rw");
+  expect(String(caught(() => db.exec("BEGIN;\nCREATE TABLE lengthy(a);\nnonsense")))).not.toContain(
+    "lengthy",
+  );
+  db.close();
+});
+
 test("the native code aborts the process when one object that is no array is bound", async () => {
   const script = `
     import Database from "libsql";
