@@ -37,6 +37,7 @@ import {
   type StartingNode,
   type FolderCheck,
 } from "../cluster/older-metadata.ts";
+import { PlannerView } from "../cluster/planner-view.ts";
 import { Rebalancer } from "../cluster/rebalancer.ts";
 import { Recovery, type Survivor } from "../cluster/recovery.ts";
 import { Reconciler } from "../cluster/reconciler.ts";
@@ -449,6 +450,7 @@ function servicesOf(
   return {
     room,
     reads,
+    plannerView: new PlannerView(controller, calls, options.nodeId),
     rebalancer: new Rebalancer({ ...needs, calls, nodeId: options.nodeId }),
     large,
     admin,
@@ -465,7 +467,11 @@ function servicesOf(
 /** What brings about the level and the placement that the metadata wants; a node alone has nothing to move. */
 function moversOf(
   needs: BuildNeeds,
-  { reads, rebalancer }: { reads: ReadSurvey; rebalancer: Rebalancer },
+  {
+    reads,
+    rebalancer,
+    plannerView,
+  }: { reads: ReadSurvey; rebalancer: Rebalancer; plannerView: PlannerView },
 ) {
   const { world, controller, host, journal, options, logs, quarantine } = needs;
   const rise = new LevelRise({ world, controller, clock: host.clock });
@@ -482,6 +488,7 @@ function moversOf(
     absentMs: needs.settings.absentMs,
     tripMs: (from, to) => host.tripBetween(from, to),
   });
+  plannerView.planner = planner;
   return [rise, reads, quarantine, planner, new Reconciler(reconciled), new WriterFollowing(needs)];
 }
 

@@ -10,6 +10,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import type { MemberService } from "../cluster/member-service.ts";
+import type { PlannerView } from "../cluster/planner-view.ts";
 import type { Rebalancer } from "../cluster/rebalancer.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import type { Recovery } from "../cluster/recovery.ts";
@@ -81,6 +82,7 @@ export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"
   readonly cluster: ClusterView;
   readonly stats: Stats;
   readonly members: MemberService;
+  readonly plannerView: PlannerView;
   readonly rebalancer: Rebalancer;
   /** null: this node is alone. */
   readonly recovery: Recovery | null;

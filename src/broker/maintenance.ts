@@ -2,21 +2,19 @@
 //
 // Left to others: handing over (cluster/leaderships.ts), moving replicas (cluster/planner.ts, cluster/rebalancer.ts).
 
-import { silentForMoves } from "../cluster/absences.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import type { Maintenance } from "../cluster/commands.ts";
-import { hasMajority, idsOf, Layout } from "../cluster/layout.ts";
+import { hindrances, holdingsOf } from "../cluster/holdings.ts";
+import { hasMajority, idsOf } from "../cluster/layout.ts";
 import type { MaintenanceStatus } from "../cluster/membership.ts";
-import { isEvacuated, unknownNode } from "../cluster/node-registry.ts";
-import { reassignments } from "../cluster/placement.ts";
+import { unknownNode } from "../cluster/node-registry.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
-import { machineOf, regionOf } from "../cluster/regions.ts";
-import { readersOf, type TopicState } from "../cluster/topic-state.ts";
+import { regionOf } from "../cluster/regions.ts";
 import type { Refusal } from "../errors.ts";
 import type { BrokerParts } from "./local-broker.ts";
 
 export interface MaintenanceVerbs {
-  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and a call to that node. */
+  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and calls to that node and the controller's leader. */
   maintenance(nodeId: number): Promise<MaintenanceStatus | Refusal>;
   /** Answers once the mode is committed. It lasts over restarts. */
   setMaintenance(nodeId: number, mode: Maintenance): Promise<MaintenanceStatus | Refusal>;
@@ -25,9 +23,6 @@ export interface MaintenanceVerbs {
   /** Moves that have begun go on. */
   alterRebalance(wanted: { readonly paused: boolean }): Promise<RebalancePlan | Refusal>;
 }
-
-/** As the planner sees them: a drain must not wait for a move that it will not begin. */
-type NodesView = Readonly<Record<"silent" | "unfit", ReadonlySet<number>>>;
 
 export function maintenanceVerbs(parts: BrokerParts): MaintenanceVerbs {
   const { controller, rebalancer } = parts;
@@ -54,18 +49,22 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   const leads = cluster.reaches(nodeId)
     ? ((await rebalancer.reports.of(nodeId))?.transferable ?? 1)
     : 0;
+  const node = controller.state.nodes.get(nodeId);
+  const isEmptied = node?.maintenance === "drain" || node?.draining === true;
+  const view = isEmptied ? await parts.plannerView.ask() : null;
   const { state } = controller;
   const mode = state.nodes.get(nodeId)?.maintenance;
   if (mode === undefined) return unknownNode(nodeId, "describe");
   const silent = new Set([...state.nodes.keys()].filter((id) => !cluster.reaches(id)));
-  const quarantined = idsOf([...state.nodes.values()].filter((node) => node.quarantined));
+  const quarantined = idsOf([...state.nodes.values()].filter((one) => one.quarantined));
   const unable = [...state.nodes.keys()].filter((id) => id !== nodeId && takesNoRecords(parts, id));
   const gone = [...silent, ...quarantined, ...state.removedNodes.keys()];
   const without = new Set([...gone, ...unable, ...drainedWith(state, nodeId), nodeId]);
-  const unfit = new Set([...state.nodes.keys()].filter((id) => parts.host.isUnfit(id)));
-  const view = { silent: silentForMoves(state.nodes.values(), silent, unfit), unfit };
-  const held = [...holdingsOf(state, nodeId, view)];
-  const leaving = mode === "drain" ? held.filter(({ isMoving }) => isMoving).length : 0;
+  const held = [...holdingsOf(state, nodeId)];
+  // Without the planner's word any of them may be about to move.
+  const hindered =
+    view === null ? [] : hindrances(state, held, { ...view, refusing: new Set(unable) });
+  const leaving = mode === "drain" ? held.length - hindered.length : 0;
   const metadata = {
     topic: null,
     partition: 0,
@@ -83,15 +82,7 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
       .map((id) => `node ${id} takes no records`);
     return { topic, partition, kind: "needed" as const, detail: [detail, ...causes].join("; ") };
   });
-  const staying = held
-    .filter(({ isMoving }) => mode === "drain" && !isMoving)
-    .map(({ topic, partition, quorums: [voters], lostTarget }) => {
-      const detail =
-        lostTarget !== null
-          ? `its move waits for node ${lostTarget}, which is absent; bring that back, or add a node`
-          : whyStaying(state, { nodeId, configs: topic.configs, voters }, view);
-      return { topic, partition, kind: "stays" as const, detail };
-    });
+  const staying = hindered.map((one) => ({ ...one, kind: "stays" as const }));
   const alike = Map.groupBy([...staying, ...needed], (one) => `${one.topic?.name}/${one.detail}`);
   return {
     nodeId,
@@ -138,60 +129,4 @@ function whyNeeded(
   // One that asks for more replicas than it has takes no such writes anyway.
   const isTooFew = left < inSyncMin && inSyncMin <= voters.length;
   return isTooFew ? `${share}, and min.insync.replicas is ${inSyncMin}` : null;
-}
-
-/** Of a replica for which no move is planned. */
-function whyStaying(
-  state: ClusterState,
-  {
-    nodeId,
-    configs,
-    voters,
-  }: Pick<TopicState, "configs"> & { readonly nodeId: number; readonly voters: readonly number[] },
-  { silent, unfit }: NodesView,
-): string {
-  const layout = Layout.of(state, configs);
-  const taken = layout.among(voters.filter((id) => id !== nodeId)).map(machineOf);
-  const free = layout.nodes.filter(
-    (node) => !isEvacuated(node) && !taken.includes(machineOf(node)),
-  );
-  const { only } = layout.rules;
-  const within = only === null ? "" : ` within placement.only=${only.join()}`;
-  if (free.length === 0) return `no machine in service${within} is without a replica; add one`;
-  if (free.every((node) => silent.has(node.nodeId)))
-    return `node ${idsOf(free).join(" or ")} could take it, but does not answer`;
-  if (free.every((node) => silent.has(node.nodeId) || unfit.has(node.nodeId)))
-    return `node ${idsOf(free).join(" or ")} could take it, but takes no records`;
-  return hasMajority(voters, silent)
-    ? "see rivulet cluster placement"
-    : "a move needs a majority of its replicas, and too few answer";
-}
-
-/** The node's replicas. quorums: the wanted voters, and those that may be the voters now. */
-function* holdingsOf(state: ClusterState, nodeId: number, view: NodesView) {
-  const planned = new Set(
-    reassignments(state, Infinity, view).flatMap(({ topicId, changes }) =>
-      changes.map(({ partition }) => `${topicId}/${partition}`),
-    ),
-  );
-  for (const name of state.names) {
-    const topic = state.topic(name)!;
-    for (const [partition, assignment] of topic.assignments.entries()) {
-      const { settled = true, removing = [] } = topic.moves.get(partition) ?? {};
-      const voting = idsOf([...assignment, ...removing]);
-      if (![...voting, ...idsOf(readersOf(topic, partition))].includes(nodeId)) continue;
-      // Until the move has ended the newest replica may be a learner, and a former one on its node lost.
-      const newest = assignment.reduce((a, b) => (b.incarnation > a.incarnation ? b : a));
-      const learner = settled || newest.incarnation === 1 ? null : newest.nodeId;
-      const isLost =
-        learner !== null && view.silent.has(learner) && state.nodes.get(learner)?.absent === true;
-      yield {
-        topic,
-        partition,
-        quorums: [idsOf(assignment), voting.filter((id) => id !== learner)],
-        lostTarget: isLost ? learner : null,
-        isMoving: (!settled && !isLost) || planned.has(`${topic.topicId}/${partition}`),
-      };
-    }
-  }
 }

@@ -22,11 +22,11 @@ import {
   machinesIn,
 } from "./layout.ts";
 import { isEvacuated, sameNumbers } from "./node-registry.ts";
-import { rulesOf } from "./placement-rules.ts";
+import { allows, rulesOf } from "./placement-rules.ts";
 import type { ReadDemand } from "./read-demand.ts";
 import { machineOf, regionOf } from "./regions.ts";
 import type { ConfigValues } from "./topic-settings.ts";
-import { readersOf, type TopicState } from "./topic-state.ts";
+import { newcomersOf, readersOf, type TopicState } from "./topic-state.ts";
 
 /** What the metadata does not say of the nodes. */
 export interface PlacementView {
@@ -40,10 +40,21 @@ export interface PlacementView {
   readonly tripMs?: ((from: number, to: number) => number | null) | undefined;
   /** How many more replicas the node may begin to copy now. Left out: any number. */
   readonly room?: (nodeId: number) => number;
-  /** Their disks are nearly full: they do not stand in for an absent node, unless an operator drains that. */
+  /** Their disks are nearly full: they are the last choice, and do not stand in for an absent node, unless an operator drains that. */
   readonly full?: ReadonlySet<number> | undefined;
   /** For placement.readers=auto. Left out: the readers stay as they are. */
   readonly demand?: Pick<ReadDemand, "regionsOf"> | undefined;
+}
+
+/** The nodes as the controller's leader sees them (planner.ts). */
+export type NodesView = Readonly<Record<"silent" | "down" | "unfit" | "full", ReadonlySet<number>>>;
+
+/** Those for which no move should wait: removed, or unable to store anything and absent or drained. */
+export function lostNodes(state: ClusterState, view: PlacementView): ReadonlySet<number> {
+  const unable = [...(view.silent ?? []), ...(view.unfit ?? [])].flatMap(
+    (nodeId) => state.nodes.get(nodeId) ?? [],
+  );
+  return new Set([...state.removedNodes.keys(), ...idsOf(unable.filter(isEvacuated))]);
 }
 
 export interface PlacementWish extends Pick<PlacementView, "tripMs"> {
@@ -154,6 +165,7 @@ class Plan {
   readonly #unable: ReadonlySet<number>;
   /** Those of them for which no removal waits. */
   readonly #givenUp: ReadonlySet<number>;
+  readonly #lost: ReadonlySet<number>;
   readonly #loads = new Map<number, NodeLoad>();
   /** Node ids, one for each replica that this plan has to be copied. */
   readonly #copies: number[] = [];
@@ -167,6 +179,7 @@ class Plan {
     this.#view = view;
     this.#silent = view.silent ?? nobody;
     this.#down = view.down ?? nobody;
+    this.#lost = lostNodes(state, view);
     const unfit = [...(view.unfit ?? [])];
     this.#unable = new Set([...this.#silent, ...unfit]);
     this.#givenUp = new Set([...this.#down, ...unfit.filter((id) => state.nodes.get(id)?.absent)]);
@@ -214,9 +227,27 @@ class Plan {
       const key = `${placed.factor} ${placed.settled} ${placed.source} ${placed.sole.join()} ${placed.voters.join()} ${placed.readers.join()} ${placed.readIn.join()}`;
       const change = resting.has(key) ? null : this.#change(layout, placed);
       if (change === null) resting.add(key);
-      else changes.push({ partition, expected: placed.voters, ...change });
+      const next = change ?? this.#wayBack(topic, partition);
+      if (next !== null) changes.push({ partition, expected: placed.voters, ...next });
     }
     return changes;
+  }
+
+  /** A move whose target is lost, and that cannot go elsewhere, is cancelled. That copies nothing. */
+  #wayBack(topic: TopicState, partition: number): Pick<ReassignedPartition, "nodes"> | null {
+    const target = newcomersOf(topic, partition).find(({ nodeId }) => this.#lost.has(nodeId));
+    if (target === undefined) return null;
+    const voters = idsOf(topic.assignments[partition]);
+    // Where the move drops a replica, the newest one may have been a voter for long.
+    if (voters.length < (topic.factor ?? defaultFactorMax)) return null;
+    const { rules } = this.#layoutOf(topic).layout;
+    const source = topic.moves.get(partition)!.retained.find(({ nodeId, incarnation }) => {
+      const node = this.#state.nodes.get(nodeId);
+      if (node === undefined || this.#unable.has(nodeId)) return false;
+      return incarnation < target.incarnation && allows(rules, node.region);
+    });
+    if (source === undefined) return null;
+    return { nodes: [...voters.filter((nodeId) => nodeId !== target.nodeId), source.nodeId] };
   }
 
   #layoutOf({ configs }: TopicState) {
@@ -315,6 +346,7 @@ class Plan {
         Number(this.#view.unfit?.has(node.nodeId) === true),
         // The leader stays, and a reader has the records already.
         Number(node.nodeId !== voters[0] && !readers.includes(node.nodeId)),
+        Number(this.#view.full?.has(node.nodeId) === true),
         ...this.#weight(layout, node, others),
       ],
     });

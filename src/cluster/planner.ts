@@ -17,7 +17,7 @@ import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import { sameNumbers } from "./node-registry.ts";
 import { CopiesUnderWay } from "./copies-under-way.ts";
-import { reassignments, type PlacementView } from "./placement.ts";
+import { reassignments, type NodesView, type PlacementView } from "./placement.ts";
 import type { ReadSurvey } from "./read-survey.ts";
 import type { Rebalancer } from "./rebalancer.ts";
 import { votersPlan } from "./voters.ts";
@@ -71,6 +71,11 @@ export class Planner {
     if (!this.#planning) void this.#run();
   }
 
+  /** What it plans by; null: this node does not lead. */
+  view(): NodesView | null {
+    return this.#parts.controller.leads ? this.#view() : null;
+  }
+
   close(): void {
     this.#closed = true;
     this.#tick?.cancel();
@@ -106,19 +111,23 @@ export class Planner {
     if (outcome.ok) this.#again = true;
   }
 
-  #next(): Command | null {
-    const { world, controller, tripMs, reads, rebalancer } = this.#parts;
-    const { state } = controller;
-    const leader = controller.replica.identity.nodeId;
-    const nodes = [...state.nodes.values()];
-    const unheard = new Set(this.#silentSince.keys());
+  #view(): NodesView {
+    const { controller, rebalancer } = this.#parts;
     const unfit = new Set(
       controller.replica.progress().flatMap((one) => (one.unfit ? one.identity.nodeId : [])),
     );
-    const verdict = this.#absences.observe(nodes, unheard.union(unfit), world.monotonic());
+    const silent = silentForMoves(controller.state.nodes.values(), this.#silentSince.keys(), unfit);
+    return { silent, down: this.#down(), unfit, full: rebalancer?.full ?? new Set() };
+  }
+
+  #next(): Command | null {
+    const { world, controller, tripMs, reads } = this.#parts;
+    const { state } = controller;
+    const leader = controller.replica.identity.nodeId;
+    const nodes = [...state.nodes.values()];
+    const { silent, down, unfit, full } = this.#view();
+    const verdict = this.#absences.observe(nodes, silent.union(unfit), world.monotonic());
     if (verdict !== null) return verdict;
-    const silent = silentForMoves(nodes, unheard, unfit);
-    const down = this.#down();
     const unfitSpares = unfit.difference(new Set(state.controllerVoters));
     const voters = votersPlan(state, { down, silent: silent.union(unfitSpares), leader });
     if (voters !== null)
@@ -128,7 +137,7 @@ export class Planner {
       down,
       unfit,
       tripMs,
-      full: rebalancer?.full,
+      full,
       demand: reads?.demand,
       room: this.#copies.room(state, silent),
     };

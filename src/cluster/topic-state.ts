@@ -90,6 +90,17 @@ export function mayStay(topic: TopicState | null, partition: number): Assignment
   return [...replicasOf(topic, partition), ...(topic?.moves.get(partition)?.retained ?? [])];
 }
 
+/** The wanted voters that seem to be learners still, newest first. The metadata does not say who votes: these are the newest,
+ *  one for each older replica that leaves, or one where none does. */
+export function newcomersOf(topic: TopicState, partition: number): Assignment {
+  const { settled = true, removing = [] } = topic.moves.get(partition) ?? {};
+  if (settled) return [];
+  const former = removing.length > 0 ? removing : [{ incarnation: 1 }];
+  return topic.assignments[partition]
+    .toSorted((a, b) => b.incarnation - a.incarnation)
+    .filter((one, i) => former.filter((it) => it.incarnation < one.incarnation).length > i);
+}
+
 type Changed = { readonly ok: true; readonly topic: TopicState } | Refusal;
 type Fresh = () => number;
 

@@ -196,7 +196,7 @@ test("a removal leaves the controller three voters while the only spare restarts
   expect(controller.state.controllerVoters).toEqual([1, 2, 3]);
 });
 
-test("a drain whose only target dies on the way ends, and says why", async () => {
+test("a drain whose only target dies on the way is given up, and says why", async () => {
   const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "10000" } });
   const { topics, controller, cluster: verbs } = cluster.node(1).broker;
   must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 4]] })));
@@ -210,8 +210,50 @@ test("a drain whose only target dies on the way ends, and says why", async () =>
   const { pending, obstacles } = granted(await cluster.until(verbs.maintenance(4)));
   expect([pending, obstacles[0]?.detail]).toEqual([
     0,
-    "its move waits for node 3, which is absent; bring that back, or add a node",
+    "no machine in service is without a replica; add one",
   ]);
+  expect(controller.state.unsettled).toBe(0);
   await cluster.join();
-  await cluster.eventually("the move's end", () => controller.state.unsettled === 0);
+  await cluster.eventually(
+    "the move's end",
+    () => controller.state.unsettled === 0 && controller.state.load(4).replicas === 0,
+  );
+});
+
+test.each([[[1, 2, 4]], [[1, 4]]])(
+  "a removal ends though its target dies on the way: %j",
+  async (nodes) => {
+    const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "10000" } });
+    const { topics, controller, cluster: verbs } = cluster.node(1).broker;
+    must(await cluster.until(topics.create({ name: "t", replicas: [nodes] })));
+    must(await cluster.until(topics.create({ name: "load", replicas: [[2]] })));
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    const end = controller.onChange(({ kind }) => {
+      if (kind !== "topicChanged") return;
+      end();
+      cluster.node(3).crash();
+    });
+    must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
+    await cluster.world.run(45_000);
+    expect([[...controller.state.nodes.keys()], controller.state.unsettled]).toEqual([
+      [1, 2, 3],
+      0,
+    ]);
+    expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a"]);
+  },
+);
+
+test("every node knows that the planner spares a nearly full disk", async () => {
+  const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "15000" } });
+  using _ = spyOn(LoadReports.prototype, "all").mockImplementation(async function (
+    this: LoadReports,
+  ) {
+    return [{ ...(await this.of(2))!, bytes: 9, capacityBytes: 10 }];
+  });
+  const { topics, cluster: verbs } = cluster.broker(2);
+  must(await cluster.until(topics.create({ name: "t", replicas: [[1, 3, 4]] })));
+  cluster.node(3).crash();
+  await cluster.world.run(25_000);
+  const { pending, obstacles } = granted(await cluster.until(verbs.setMaintenance(4, "drain")));
+  expect([pending, obstacles[0]?.detail]).toEqual([0, "node 2 could take it, but is nearly full"]);
 });
