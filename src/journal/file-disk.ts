@@ -9,7 +9,7 @@
 // Promise: disk.ts. Left to others: sealed data, whose folder lies in this one (segments.ts).
 
 import * as fs from "node:fs";
-import { open, readdir, rm, stat, statfs } from "node:fs/promises";
+import { open, readdir, rm, stat, statfs, truncate } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { randomBytes } from "node:crypto";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -45,6 +45,14 @@ export interface FileDiskOptions {
  *  keeps some room, and goes when a write finds none. Votes need that room too. It grows with what there is to free. */
 const ballast = { name: ballastName, stepBytes: 1024 * 1024, worthwhile: 4 } as const;
 
+/** A quota that the volume does not show is found only by writing. So without its ballast the disk believes no more room than a
+ *  trial has found, until one finds twice the ballast: records must not take what was kept for deletions. */
+interface Doubt {
+  freeBytes: number;
+  looksUntilTrial: number;
+}
+const looksBetweenTrials = 5;
+
 export class FileDisk implements Disk {
   readonly #options: FileDiskOptions;
   readonly #writer: WorkerPort<WriteVerbs>;
@@ -53,6 +61,9 @@ export class FileDisk implements Disk {
   #ballast: Promise<unknown> = Promise.resolve();
   /** Its size when that is done. */
   #ballastBytes = 0;
+  #doubt: Doubt | null = null;
+  /** Writes wait for it, because it may take all room for a moment. */
+  #trial: Promise<unknown> | null = null;
   #closed = false;
 
   constructor(options: FileDiskOptions) {
@@ -64,6 +75,10 @@ export class FileDisk implements Disk {
     const { dir } = this.#options;
     await fs.promises.mkdir(dir, { recursive: true });
     const names = (await readdir(dir)).sort();
+    const hasLostBallast =
+      !names.includes(ballast.name) && names.some((name) => walNumber(name) !== null);
+    if (hasLostBallast && this.#ballastBytes === 0)
+      this.#doubt ??= { freeBytes: 0, looksUntilTrial: 0 };
     const sealed = names.includes("segments") ? await readdir(join(dir, "segments")) : [];
     for (const name of sealed) if (markNumber(name) !== null) names.push(`segments/${name}`);
     const sizes = await Promise.all(
@@ -73,10 +88,12 @@ export class FileDisk implements Disk {
   }
 
   async create(name: string): Promise<void> {
+    if (this.#trial !== null) await this.#trial;
     await this.#writer.call("create", name).catch((fault: unknown) => this.#refused(fault));
   }
 
   async append(append: Append): Promise<void> {
+    if (this.#trial !== null) await this.#trial;
     const body = this.#body(append);
     await this.#writer.call("append", body).catch((fault: unknown) => this.#refused(fault));
   }
@@ -84,6 +101,8 @@ export class FileDisk implements Disk {
   /** The next try finds the ballast's room. */
   async #refused(fault: unknown): Promise<never> {
     if (fault instanceof Fault && fault.code === "storage_full") {
+      // What waits to be written or sealed has the room first.
+      this.#doubt ??= { freeBytes: this.#ballastBytes, looksUntilTrial: 3 };
       this.#ballastBytes = 0;
       await this.#changeBallast(() => this.remove([ballast.name]));
     }
@@ -103,10 +122,27 @@ export class FileDisk implements Disk {
     const file = await open(path, "a");
     try {
       for (let at = kept; at < bytes && !this.#closed; at += ballast.stepBytes)
-        await file.write(randomBytes(Math.min(ballast.stepBytes, bytes - at)));
+        await file.appendFile(randomBytes(Math.min(ballast.stepBytes, bytes - at)));
     } finally {
       await file.close();
     }
+  }
+
+  /** Ends the doubt and leaves a ballast of so many bytes, or leaves none. */
+  async #tryRoom(bytes: number): Promise<void> {
+    const path = join(this.#options.dir, ballast.name);
+    try {
+      await this.#keepRoom(2 * bytes);
+      await truncate(path, Math.min(bytes, await sizeOf(path)));
+      this.#ballastBytes = bytes;
+    } catch (error) {
+      // Any other error says nothing about room.
+      if (storageFault("keep room", error).code === "storage_full") {
+        this.#doubt = { freeBytes: await sizeOrZero(path), looksUntilTrial: looksBetweenTrials };
+        return await this.remove([ballast.name]);
+      }
+    }
+    this.#doubt = null;
   }
 
   #body({ file, position, pieces, sync }: Append): AppendBody {
@@ -162,7 +198,13 @@ export class FileDisk implements Disk {
     const freeBytes = volume.bavail * volume.bsize;
     const steps = Math.min(usedBytes, limits.fileBytesMax) / ballast.worthwhile / ballast.stepBytes;
     const ballastBytes = Math.max(1, Math.floor(steps)) * ballast.stepBytes;
-    if (ballastBytes > this.#ballastBytes && freeBytes > limits.fileBytesMax) {
+    const seemsAmple = freeBytes > limits.fileBytesMax;
+    if (this.#doubt !== null && this.#doubt.looksUntilTrial-- <= 0 && seemsAmple) {
+      await (this.#trial ??= this.#changeBallast(() => this.#tryRoom(ballastBytes)));
+      this.#trial = null;
+    }
+    if (this.#doubt !== null && seemsAmple) return { freeBytes: this.#doubt.freeBytes, usedBytes };
+    if (ballastBytes > this.#ballastBytes && seemsAmple) {
       this.#ballastBytes = ballastBytes;
       void this.#changeBallast(() => this.#keepRoom(ballastBytes));
     }

@@ -153,6 +153,7 @@ class OpenJournal implements Journal {
         this.#compactor.rolled();
         void this.#space.look();
       },
+      onStopped: () => void this.#space.look(),
       onWritten: () => this.#space.onWritten(),
       onDied: (log) => this.#compactor.died(log),
       onFailed,

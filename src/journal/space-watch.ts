@@ -2,7 +2,7 @@
 //
 //   free >= 2 marks: ok      free >= mark: low (a warning)      below the mark: full (client data is refused)
 //
-// Promise: asks only at open, at a roll and a little after bytes were written or while space is short; an idle node
+// Promise: asks only at open, at a roll, at a refused write, and a little after bytes were written or while space is short; an idle node
 // sets no timer. Left to others: what is refused (open-journal.ts), ENOSPC itself (writer.ts).
 
 import type { Timer, World } from "../world.ts";

@@ -45,6 +45,8 @@ export interface WriterParts {
   readonly roomForFullFile: () => Promise<boolean>;
   /** What to await after a flush of so many bytes, so that sealing keeps up; null: nothing. */
   readonly pace: (bytes: number) => Promise<void> | null;
+  /** A write has found no room or no descriptor; it is tried again later. */
+  readonly onStopped: () => void;
   /** A file became full, or bytes were written: the compactor and the space watch look around. */
   readonly onRolled: () => void;
   readonly onWritten: () => void;
@@ -388,6 +390,7 @@ export class Writer {
     // Client data hears at once; what retention needs waits for room.
     for (const [log, writes] of this.queue.byLog)
       if (writes.some(({ entries }) => holdsData(entries))) this.#rejectQueued(log, fault);
+    this.#parts.onStopped();
     this.#parts.world.setTimer(probeMs, () => void this.#probe());
   }
 

@@ -22,6 +22,7 @@ export interface FolderSettings {
   readonly fileRowsMax?: number;
   /** ... or bytes. */
   readonly fileBytesMax?: number;
+  readonly freeBytesMin?: number;
   readonly world?: World;
   readonly onCatalogueFault?: (fault: Error) => void;
 }

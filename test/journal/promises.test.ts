@@ -251,22 +251,37 @@ test("a state counts with its last part, over files that are full and sealed, an
   expect(await rig.journal.readState(log, gone)).toBeNull();
 });
 
-test("a disk that is full while a new file begins: it goes on with room, and after a restart", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "rivulet-small-disk-"));
-  const child = `${process.execPath} ${join(import.meta.dir, "small-disk-child.ts")} ${dir}`;
-  const mounted = `mount -t tmpfs -o size=32m none ${dir} && exec ${child}`;
-  const run = Bun.spawn(["unshare", "-rm", "sh", "-c", mounted], {
-    stdout: "pipe",
-    stderr: "pipe",
-  });
-  const [out, err] = await Promise.all([
-    new Response(run.stdout).text(),
-    new Response(run.stderr).text(),
-  ]);
-  rmSync(dir, { recursive: true, force: true });
-  if (out === "" && /unshare|mount/.test(err)) {
-    console.log("skipped: this system lets nobody mount a small file system");
-    return;
-  }
-  expect({ err, told: JSON.parse(out) }).toEqual({ err: "", told: { refused: true, lost: 0 } });
-});
+test.each([
+  [
+    "a disk that is full while a new file begins: it goes on with room, and after a restart",
+    "small-disk-child.ts",
+    { refused: true, lost: 0 },
+  ],
+  [
+    "a quota that the volume does not show: records leave the ballast's room, also after a restart",
+    "quota-child.ts",
+    ["refused after 0", "refused after 0", "ballast"],
+  ],
+])(
+  "%s",
+  async (_, script, told) => {
+    const dir = mkdtempSync(join(tmpdir(), "rivulet-small-disk-"));
+    const child = `${process.execPath} ${join(import.meta.dir, script)} ${dir}`;
+    const mounted = `mount -t tmpfs -o size=32m none ${dir} && exec ${child}`;
+    const run = Bun.spawn(["unshare", "-rm", "sh", "-c", mounted], {
+      stdout: "pipe",
+      stderr: "pipe",
+    });
+    const [out, err] = await Promise.all([
+      new Response(run.stdout).text(),
+      new Response(run.stderr).text(),
+    ]);
+    rmSync(dir, { recursive: true, force: true });
+    if (out === "" && /unshare|mount/.test(err)) {
+      console.log("skipped: this system lets nobody mount a small file system");
+      return;
+    }
+    expect({ err, told: JSON.parse(out) }).toEqual({ err: "", told });
+  },
+  30_000,
+);
