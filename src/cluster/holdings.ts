@@ -78,6 +78,9 @@ function whyStuck(
   return hasMajority(wanted, lost) && hasMajority(idsOf(voting), lost) ? null : noMajority;
 }
 
+const but = (nodeIds: readonly number[], why: string): string =>
+  `node ${nodeIds.join(" or ")} could take it, but ${why}`;
+
 function whyUnplanned(
   state: ClusterState,
   { nodeId, topic, quorums: [voters] }: Holding,
@@ -91,8 +94,6 @@ function whyUnplanned(
   const { only } = layout.rules;
   const within = only === null ? "" : ` within placement.only=${only.join()}`;
   if (free.length === 0) return `no machine in service${within} is without a replica; add one`;
-  const but = (some: readonly number[], why: string) =>
-    `node ${some.join(" or ")} could take it, but ${why}`;
   if (free.every((id) => silent.has(id))) return but(free, "does not answer");
   const able = free.filter((id) => !silent.has(id) && !unfit.has(id));
   if (able.length === 0) return but(free, "takes no records");

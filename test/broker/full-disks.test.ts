@@ -5,6 +5,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { Fault } from "../../src/errors.ts";
 import { handOver } from "../../src/node/handover.ts";
 import { offset } from "../../src/quantities.ts";
+import "../../src/transactions/machine.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -311,4 +312,18 @@ test("retention goes on beside a controller's leader whose disk hangs", async ()
   await cluster.world.run(20_000);
   await cluster.until(leader.broker.runRetention());
   expect(await cluster.until(cluster.read(leader.nodeId, "u"))).toBe("offset_out_of_range");
+});
+
+test("an atomic commit does not wait out its time on full disks", async () => {
+  const { cluster, leader } = await written(3);
+  must(await cluster.until(leader.broker.topics.create({ name: "u" })));
+  const record = { partition: 0, key: null, value: null, headers: [], timestamp: -1 };
+  const records = ["t", "u"].map((topic) => ({ topic, ...record }));
+  const commit = () =>
+    cluster.until(leader.broker.atomic.commit({ records, timeoutMs: 30_000 }), 60_000);
+  must(await commit());
+  await fill(cluster, cluster.nodes);
+  const began = cluster.world.monotonic();
+  expect(await commit()).toMatchObject({ code: "storage_full", sideEffects: "none" });
+  expect(cluster.world.monotonic() - began).toBeLessThan(5_000);
 });

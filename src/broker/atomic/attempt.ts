@@ -24,6 +24,8 @@ import { about, type AtomicNeeds, type Plan, type PlannedPart } from "./plan.ts"
 /** So long a commit whose node has died holds up committed readers; a large one has a millisecond more for each KiB. */
 const transactionMs = 10_000;
 const retryMs = 50;
+/** Time for a coordinator whose disk is full to hand over to one with room. */
+const fullDiskMs = 3_000;
 
 /** What partitions and the coordinator say of a transaction that was aborted by somebody else. */
 const abortedCodes: ReadonlySet<Code> = new Set([
@@ -66,7 +68,7 @@ export class Attempt {
     // An abort leaves markers, which move the log ends that others expect: what fails already touches no partition.
     const unmet = await this.#check(conditions);
     if (unmet !== null && idempotency === undefined && fence === undefined) return nothing(unmet);
-    const begun = await this.#retry(() =>
+    const begun = await this.#retryBeginning(() =>
       this.#needs.broker.transactions.begin({
         transactionalId: this.#id,
         timeoutMs: transactionMs + Math.floor(bytes / 1_024),
@@ -167,6 +169,15 @@ export class Attempt {
     return this.#needs.broker.transactions.end({ ...who, outcome, receipts, awaitMarkers: true });
   }
 
+  /** Nothing is at stake yet, so a disk that stays full is not waited for. */
+  async #retryBeginning<A extends Answer>(ask: () => Promise<A>): Promise<A> {
+    const { world } = this.#needs;
+    const soon = Math.min(this.#deadline, world.monotonic() + fullDiskMs);
+    const answer = await retryUntil(world, soon, ask);
+    const isOver = answer.ok || answer.code === "storage_full" || isLasting(answer);
+    return isOver || world.monotonic() >= this.#deadline ? answer : await this.#retry(ask);
+  }
+
   #retry<A extends Answer>(ask: () => Promise<A>): Promise<A> {
     return retryUntil(this.#needs.world, this.#deadline, ask);
   }
@@ -195,6 +206,8 @@ const lastingCodes: ReadonlySet<Code> = new Set([
   "too_many_idempotency_keys",
 ]);
 
+const isLasting = ({ code }: Refusal): boolean => !codes[code].retryable || lastingCodes.has(code);
+
 /** Asks again while the refusal is retryable and `deadline` (monotonic ms) has not passed. If any try may have had
  *  effects, the last refusal says so. */
 export async function retryUntil<A extends Answer>(
@@ -206,8 +219,7 @@ export async function retryUntil<A extends Answer>(
     const answer = await ask();
     if (answer.ok) return answer;
     isInDoubt ||= answer.sideEffects === "unknown";
-    const isLasting = !codes[answer.code].retryable || lastingCodes.has(answer.code);
-    if (isLasting || world.monotonic() >= deadline)
+    if (isLasting(answer) || world.monotonic() >= deadline)
       return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
     await sleep(world, retryMs);
   }
