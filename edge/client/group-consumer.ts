@@ -207,7 +207,6 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   /** Says what is done and brings the next records, or waits before another attempt. */
   async #poll(): Promise<void> {
     await this.#rest();
-    const { signal } = this.#life;
     const waitMs = Math.ceil(Math.min(pollMs, Math.max(0, this.#idleIn)));
     const said = this.#token && this.#said;
     const maxBytes = this.#maxBytes;
@@ -215,7 +214,11 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     try {
       const begun = this.#now;
       await this.#commitOutput();
-      const answer = await this.#ask("poll", { ...this.#wants, ...said, waitMs, maxBytes }, signal);
+      const answer = await this.#ask(
+        "poll",
+        { ...this.#wants, ...said, waitMs, maxBytes },
+        this.#life.signal,
+      );
       if (this.#now - begun < this.#wants.sessionTimeoutMs / 4)
         this.#maxBytes = Math.min(2 * maxBytes, pageBytesMax);
       for (const { offset, ...gap } of answer.gaps ?? [])
@@ -225,7 +228,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       this.#records = (answer.records ?? []).map((record) => new GroupRecord(record));
       if (this.#records.length > 0) this.#beatIn(answer.heartbeatMs);
     } catch (thrown) {
-      if (!signal.aborted) await this.#recover(thrown);
+      if (!this.#life.signal.aborted) await this.#recover(thrown);
     }
   }
 
@@ -260,14 +263,17 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     if (warnIfFenced(thrown)) return this.#takeAnew(undefined);
     if (!(thrown instanceof RivuletError)) throw thrown;
     // Its topics are not there yet, so all that they will hold is new.
-    const isAwaited = thrown.code === "unknown_topic_or_partition" && this.#beatAt === 0;
+    const isAwaited = thrown.code === "unknown_topic_or_partition" && !this.#beatAt;
     if (isAwaited && this.#idleIn <= 0) return this.stop();
     if (isAwaited && this.#wants.from === "latest") this.#wants.from = "earliest";
-    const failed = { before: this.#failures++, repeatable: true };
     // A deleted input fails one commit. To wait for a topic of the output would run the handler again and again.
     const error = this.#failedCommits > 1 ? thrown : awaited(thrown);
-    const delayMs = this.#transport.delayAfter(error, failed);
+    const delayMs = this.#transport.delayAfter(error, {
+      before: this.#failures++,
+      repeatable: true,
+    });
     if (delayMs === null) throw thrown;
+    if (this.#failedCommits) warnOfRepeat(thrown);
     await pause(this.#transport.environment, delayMs, this.#life.signal).catch(() => undefined);
   }
 
@@ -285,20 +291,20 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   #beatIn(delayMs: number): void {
     this.#beatAt = this.#now + delayMs;
     this.#cancelHeartbeat = this.#transport.environment.setTimer(delayMs, () => {
-      const { workMsMax = 300_000 } = this.#options;
       // Without a record in hand it waits for its commit, which is no work.
-      if (!this.#current || this.#now - this.#activeAt < workMsMax)
+      if (!this.#current || this.#now - this.#activeAt < (this.#options.workMsMax ?? 300_000))
         this.#heartbeat = this.#beat(delayMs);
     });
   }
 
   /** Says how far the work has got. What others wait for is given back behind the record in hand. */
-  async #beat(delayMs: number): Promise<void> {
-    let nextMs = delayMs;
+  async #beat(nextMs: number): Promise<void> {
     try {
       const hasOutput = this.#output.length > 0;
-      const done = hasOutput ? [] : [...this.#done.values()];
-      const answer = await this.#ask("heartbeat", { token: this.#token, done });
+      const answer = await this.#ask("heartbeat", {
+        token: this.#token,
+        done: hasOutput ? [] : [...this.#done.values()],
+      });
       this.#token = answer.token;
       nextMs = answer.heartbeatMs;
       if (hasOutput || answer.wantedBack?.length) this.#giveBack();
@@ -349,9 +355,13 @@ function unlessFenced(thrown: unknown): void {
   if (!warnIfFenced(thrown)) throw thrown;
 }
 
-/** Never in silence: who is dropped before each commit works on the same records for ever. */
 function warnIfFenced(thrown: unknown): boolean {
   const isFenced = thrown instanceof RivuletError && thrown.code === "fenced_member_epoch";
-  if (isFenced) console.warn(`Rivulet: records may come again: ${thrown.message}`);
+  if (isFenced) warnOfRepeat(thrown);
   return isFenced;
+}
+
+/** Never in silence: a member that gets no commit through works on the same records for ever. */
+function warnOfRepeat(why: RivuletError): void {
+  console.warn(`Rivulet: records may come again: ${why.message}`);
 }

@@ -54,3 +54,19 @@ test("workMsMax does not end the heartbeats of a commit that waits", async () =>
   });
   expect(beats).toBe(11);
 });
+
+test("a commit that is given up is told: its records come again", async () => {
+  using warn = spyOn(console, "warn").mockReturnValue();
+  await work(async (verb, pass) => {
+    if (verb === "leave") void pass(10_000);
+    if (verb !== "transactions") return null;
+    await pass(121_000);
+    return problem({
+      code: "request_timed_out",
+      status: 503,
+      retryable: true,
+      sideEffects: "none",
+    });
+  });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("records may come again")]]);
+});
