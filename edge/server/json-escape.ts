@@ -2,7 +2,7 @@
 // And which texts are too dear to be escaped.
 
 import { freeBytes } from "../../src/bytes/free.ts";
-import { decodeUtf8Lenient, encodeUtf8, type Utf8Text } from "../../src/bytes/unicode.ts";
+import { decodeUtf8Cheaply, encodeUtf8, type Utf8Text } from "../../src/bytes/unicode.ts";
 
 /** All that the default max.message.bytes lets in without compression. */
 const alwaysEscapedBytesMax = 1_048_576;
@@ -45,9 +45,9 @@ export function escapeInto(text: Uint8Array, target: Uint8Array): void {
 }
 
 /** Over a MiB, and more than twice as long when escaped: 600 compressed bytes would be 100 MB of JSON. `among`: the length
- *  of all that counts together with it. */
-export function swells(text: Uint8Array, among = text.length): boolean {
-  return among > alwaysEscapedBytesMax && escapedLength(text) > 2 * text.length;
+ *  of all that counts together with it. `escaped`: its escapedLength(), if that is known. */
+export function swells(text: Uint8Array, among = text.length, escaped?: number): boolean {
+  return among > alwaysEscapedBytesMax && (escaped ?? escapedLength(text)) > 2 * text.length;
 }
 
 /** The `among` of each name and value: a thousand headers must not do what one may not. */
@@ -57,15 +57,15 @@ export function headersLength(headers: readonly (readonly [string, Utf8Text | nu
   return length;
 }
 
-/** For where base64 cannot stand: U+FFFD for what is not UTF-8, and in a text that swells "?" for each \u00XX. A string
+/** For where base64 cannot stand: U+FFFD or "?" for what is not UTF-8, and in a text that swells "?" for each \u00XX. A string
  *  is a header's name, and is cut instead. */
 export function lenientText(text: Utf8Text, among = text.length): string {
   if (typeof text === "string")
     return among <= alwaysEscapedBytesMax ? text : text.slice(0, nameCharsMax).toWellFormed();
-  if (!swells(text, among)) return decodeUtf8Lenient(text);
+  if (!swells(text, among)) return decodeUtf8Cheaply(text, among);
   const plain = new Uint8Array(text);
   for (let i = 0; i < plain.length; i++) if (lengths[plain[i]] === 6) plain[i] = 0x3f;
-  const shown = decodeUtf8Lenient(plain);
+  const shown = decodeUtf8Cheaply(plain, among);
   freeBytes(plain);
   return shown;
 }

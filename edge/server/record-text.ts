@@ -74,8 +74,7 @@ export function recordTextOrBytes(cursor: RecordView, source: Source, as: ShownA
   if (as !== "auto" || value === null || value.length < largeValueBytesMin || !isUtf8(value))
     return before + valueMember(value, as) + after;
   const length = escapedLength(value);
-  if (length > 2 * value.length && swells(value))
-    return before + valueMember(value, "base64") + after;
+  if (swells(value, value.length, length)) return before + valueMember(value, "base64") + after;
   const [head, tail] = [encodeUtf8(`${before}"value":"`), encodeUtf8(`"${after}`)];
   const bytes = new Uint8Array(head.length + length + tail.length);
   bytes.set(head);

@@ -31,6 +31,35 @@ export function decodeUtf8Lenient(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
+/** The same, but over a MiB each invalid byte is "?": U+FFFD takes 50 ns on Bun, and three bytes. `among`: the length of all
+ *  that counts together with them. */
+export function decodeUtf8Cheaply(bytes: Uint8Array, among = bytes.length): string {
+  if (among <= 1_048_576 || isUtf8(bytes)) return decoder.decode(bytes);
+  const valid = new Uint8Array(bytes);
+  for (let at = 0; at < valid.length;) {
+    const length = characterLength(valid, at);
+    if (length === 0) valid[at++] = 0x3f;
+    else at += length;
+  }
+  const text = decoder.decode(valid);
+  freeBytes(valid);
+  return text;
+}
+
+/** Bytes of the character that begins there; 0: none does. */
+function characterLength(bytes: Uint8Array, at: number): number {
+  const first = bytes[at];
+  if (first < 0x80) return 1;
+  if (first < 0xc2 || first > 0xf4) return 0;
+  const length = Math.clz32(~first << 24);
+  if (at + length > bytes.length) return 0;
+  for (let i = 1; i < length; i++) if ((bytes[at + i] & 0xc0) !== 0x80) return 0;
+  const second = bytes[at + 1];
+  const isOverlong = (first === 0xe0 && second < 0xa0) || (first === 0xf0 && second < 0x90);
+  const isNoScalar = (first === 0xed && second > 0x9f) || (first === 0xf4 && second > 0x8f);
+  return isOverlong || isNoScalar ? 0 : length;
+}
+
 /** The kind of UTF-16 whose byte order mark begins the bytes, or null. */
 export function utf16Of(bytes: Uint8Array): "utf-16le" | "utf-16be" | null {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return "utf-16le";

@@ -5,7 +5,7 @@
 // borrowed from the batch (or from the decompressed copy that the cursor owns). Left to others: whether a client may
 // send such a batch (batch-validator), the CRC (checkBatch).
 
-import { decodeUtf8Lenient } from "../bytes/unicode.ts";
+import { decodeUtf8Cheaply } from "../bytes/unicode.ts";
 import { VarintReader } from "../bytes/varint.ts";
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import type { RecordHeader } from "./batch-builder.ts";
@@ -168,17 +168,18 @@ export class RecordCursor {
     return this.batch.control;
   }
 
-  /** The headers in order; names that are no valid UTF-8 come with U+FFFD. Made at each call. */
+  /** The headers in order; names that are no valid UTF-8 come with U+FFFD, or "?" among over a MiB. Made at each call. */
   headers(): RecordHeader[] {
     const headers: RecordHeader[] = [];
     const { bytes } = this.#reader;
+    const among = this.#reader.at - this.#headersAt;
     const reader = new VarintReader(bytes, this.#headersAt, this.#reader.at);
     for (let i = 0; i < this.headerCount; i++) {
       const nameLength = reader.varint();
       const nameAt = reader.skip(nameLength);
       const valueLength = reader.varint();
       const valueAt = valueLength < 0 ? 0 : reader.skip(valueLength);
-      const name = decodeUtf8Lenient(bytes.subarray(nameAt, nameAt + nameLength));
+      const name = decodeUtf8Cheaply(bytes.subarray(nameAt, nameAt + nameLength), among);
       headers.push([name, this.#view(valueAt, valueLength)]);
     }
     return headers;

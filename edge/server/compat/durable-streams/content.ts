@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { joinBytes } from "../../../../src/bytes/join.ts";
 import {
   decodeUtf8,
-  decodeUtf8Lenient,
+  decodeUtf8Cheaply,
   encodeUtf8,
   encodeUtf8Into,
 } from "../../../../src/bytes/unicode.ts";
@@ -87,7 +87,7 @@ function itemTexts() {
   return function* (values: readonly Uint8Array[]): Generator<string> {
     let items = "";
     for (const value of values) {
-      const text = decodeUtf8Lenient(value);
+      const text = decodeUtf8Cheaply(value);
       items += separator + (isJson(text) ? text : JSON.stringify(lenientText(value)));
       separator = ",";
       if (items.length < pieceChars) continue;
