@@ -367,7 +367,7 @@ export interface TopicVerbs {
    *  `connection`: of the client that is told; its first answer about a topic that was made anew has no epochs. */
   leaders(name: string, connection?: object): readonly PartitionLeadership[] | Refusal;
   /** Brings leaders() up to date for partitions without a replica here. Bounded; wakes no log. */
-  learnLeaders(names: readonly string[]): Promise<void>;
+  learnLeaders(name: string): Promise<void>;
   /** Begins elections for its partitions that lie here and that nobody has led since a restart; no wait. */
   wake(name: string): void;
   /** Names in code point order. */

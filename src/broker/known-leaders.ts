@@ -78,11 +78,9 @@ export class KnownLeaders {
   }
 
   /** For who must not act on what is only remembered. */
-  async learn(topics: readonly Topic[]): Promise<void> {
+  async learn(topic: Topic): Promise<void> {
     const { logs } = this.#parts;
-    const logIds = topics.flatMap((topic) =>
-      topic.state.assignments.map((_, at) => topic.logId(at)),
-    );
+    const logIds = topic.state.assignments.map((_, at) => topic.logId(at));
     await logs.learnLeaders(logIds.filter((logId) => !logs.isFollowed(logId)));
   }
 

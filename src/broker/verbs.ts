@@ -44,7 +44,10 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
       const topic = topics.byName(name);
       return topic === null ? unknownTopic(name) : leaders.of(topic, connection);
     },
-    learnLeaders: (names) => leaders.learn(names.flatMap((name) => topics.byName(name) ?? [])),
+    async learnLeaders(name) {
+      const topic = topics.byName(name);
+      if (topic !== null) await leaders.learn(topic);
+    },
     list: (query) => topics.list(query),
     named: (name) => topics.byName(name)?.view ?? null,
     withId: (topicId) => topics.byId(topicId)?.view ?? null,

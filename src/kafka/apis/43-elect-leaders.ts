@@ -44,7 +44,7 @@ export const electLeaders = api({
       services.broker.topics.names().map((topic) => ({ topic, partitions: null }));
     const topics = await distinct(asked, ({ topic }) => topic, call.budget);
     const replicaElectionResults = await call.budget.each(topics, async ({ topic, partitions }) => {
-      if (caughtUp.ok) await services.broker.topics.learnLeaders([topic]);
+      if (caughtUp.ok) await services.broker.topics.learnLeaders(topic);
       const known = services.realLeaders(topic);
       const wanted = partitions ?? known.map(({ partition }) => partition);
       const results = await call.budget.each(wanted, async (partitionId) => ({
