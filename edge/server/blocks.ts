@@ -126,7 +126,7 @@ class BlockReader {
       const read = await withFetched(call, wanted, (part) => this.#take(part, texts)).finally(() =>
         endTurn(call.context),
       );
-      const refusal = read ?? call.lapsed() ?? call.lostTopic();
+      const refusal = read ?? call.recheck();
       if (refusal !== null) return refusal;
     }
     this.isOver = !this.#hasMore;

@@ -437,13 +437,13 @@ function runHandler(call: RouteContext): Answering {
 }
 
 function runIfMeant(call: RouteContext): Answering {
-  const run = (refused: Refusal | null) =>
-    refused === null ? runInTurn(call) : call.refuse(refused);
   const refused = refusedCondition(call);
+  if (refused !== null) return call.refuse(refused);
   const { method, bodies } = call.route;
   const hasStrayBody =
     method === "DELETE" && bodies === undefined && call.context.request.body !== null;
-  return refused === null && hasStrayBody ? refusedDeleteBody(call).then(run) : run(refused);
+  if (!hasStrayBody) return runInTurn(call);
+  return refusedDeleteBody(call).then((why) => (why === null ? runInTurn(call) : call.refuse(why)));
 }
 
 function runInTurn(call: RouteContext): Answering {

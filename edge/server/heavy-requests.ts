@@ -101,7 +101,7 @@ export function takeHeavyTurn(
     if (turn === null) return crowded;
     context.heavy = { turn, bytes };
     await call.step();
-    return call.lapsed() ?? call.lostTopic();
+    return call.recheck();
   });
 }
 

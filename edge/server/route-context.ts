@@ -174,6 +174,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return unknownId(services, context);
   }
 
+  /** After a wait: why the call must not go on, be it its right or its topic. null: it may. */
+  recheck(): Refusal | null {
+    return this.lapsed() ?? this.lostTopic();
+  }
+
   /** Calls `end` when the call has lapsed(), or `also` refuses; not after the answer was called. */
   watch(end: (why: Refusal) => void, also?: () => Refusal | null): () => void {
     return this.services.security.watch(this.caller, () => this.lapsed() ?? also?.() ?? null, end);
@@ -341,7 +346,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     if (!parsed.ok) return parsed;
     this.context.place.add(weightOfValue(parsed.value));
     // The caller chose how long the body took.
-    const lapsed = this.lapsed() ?? this.lostTopic();
+    const lapsed = this.recheck();
     if (lapsed !== null) return lapsed;
     const faults = faultsOf(shapes[shape], parsed.value, "body");
     if (faults.length === 0) return { ok: true, value: parsed.value as BodyTypes[S] };
@@ -360,7 +365,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     const bytes = await this.body();
     if ("ok" in bytes) return bytes;
     const isNone = request.method === "DELETE" ? meansNoBody(bytes) : bytes.length === 0;
-    return isNone ? (this.lapsed() ?? this.lostTopic() ?? none) : await this.jsonBody(shape, bytes);
+    return isNone ? (this.recheck() ?? none) : await this.jsonBody(shape, bytes);
   }
 }
 

@@ -26,7 +26,7 @@ export async function handleThrottled(
   quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
   if (ms === 0) return await handle(call);
   await sleep(call.services.world, ms);
-  const lapsed = call.lapsed() ?? call.lostTopic();
+  const lapsed = call.recheck();
   return lapsed === null ? await handle(call) : call.refuse(lapsed);
 }
 

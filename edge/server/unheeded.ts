@@ -41,5 +41,5 @@ export async function refusedDeleteBody(call: RouteContext): Promise<Refusal | n
   if ("ok" in body) return body.code === "body_too_large" ? strayBody : body;
   if (!meansNoBody(body)) return strayBody;
   // The caller chose how long the body took.
-  return call.lapsed() ?? call.lostTopic();
+  return call.recheck();
 }
