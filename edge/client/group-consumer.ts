@@ -211,6 +211,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     const said = this.#token && this.#said;
     const maxBytes = this.#maxBytes;
     this.#maxBytes = pageBytesMin;
+    const failedCommits = this.#failedCommits;
     try {
       const begun = this.#now;
       await this.#commitOutput();
@@ -229,6 +230,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       if (this.#records.length > 0) this.#beatIn(answer.heartbeatMs);
     } catch (thrown) {
       if (!this.#life.signal.aborted) await this.#recover(thrown);
+      // What a stopped poll had to say, the leave says again. Nothing makes up for a commit.
+      else if (this.#failedCommits > failedCommits) unlessFenced(thrown);
     }
   }
 

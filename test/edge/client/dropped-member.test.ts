@@ -8,8 +8,11 @@ import { json, problem } from "./scripted-node.ts";
 const records = [{ topic: "t", partition: 0, offset: 0, headers: [] }];
 const receipts = [{ partition: 0, offset: 0, timestamp: 1 }];
 
-/** Works on one record, for two seconds. `meet` sees each request after the join, and may answer it. */
-async function work(meet: (verb: string, pass: (ms: number) => Promise<void>) => unknown) {
+/** Works on one record, for `workMs`. `meet` sees each request after the join, and may answer it. */
+async function work(
+  meet: (verb: string, pass: (ms: number) => Promise<void>) => unknown,
+  { workMs = 2_000, ...options }: { workMs?: number; signal?: AbortSignal } = {},
+) {
   let now = 0;
   const timers = new Map<() => void, number>();
   const setTimer = (ms: number, fire: () => void) => {
@@ -30,11 +33,11 @@ async function work(meet: (verb: string, pass: (ms: number) => Promise<void>) =>
   };
   const copy = (_: unknown, output: Output): Promise<void> => {
     output.send("out", { value: "x" });
-    return pass(2_000);
+    return pass(workMs);
   };
   const environment = { ...defaultEnvironment, monotonic: () => now, setTimer };
   const group = new Client(["http://one"], { fetch }, environment).group("g");
-  await group.consume("t", copy, { exactlyOnce: true, idleMs: 0, workMsMax: 3_000 });
+  await group.consume("t", copy, { exactlyOnce: true, idleMs: 0, workMsMax: 3_000, ...options });
 }
 
 test.each(["heartbeat", "transactions", "poll", "leave"])("a fenced %s is told", async (fenced) => {
@@ -69,4 +72,29 @@ test("a commit that is given up is told: its records come again", async () => {
     });
   });
   expect(warn.mock.calls).toEqual([[expect.stringContaining("records may come again")]]);
+});
+
+/** The member is stopped while its commit is under way. */
+function stopBefore(answer: Response | null): Promise<void> {
+  const stop = new AbortController();
+  const meet = (verb: string) => {
+    if (verb !== "transactions") return null;
+    stop.abort();
+    return answer;
+  };
+  return work(meet, { signal: stop.signal });
+}
+
+test("a member that is stopped during its commit ends as the commit does", async () => {
+  await stopBefore(null);
+  const code = "topic_authorization_failed";
+  const refused = problem({ code, status: 403, retryable: false, sideEffects: "none" });
+  expect(await stopBefore(refused).catch((error: unknown) => error)).toMatchObject({ code });
+});
+
+test("a fenced commit is told though the member was stopped meanwhile", async () => {
+  using warn = spyOn(console, "warn").mockReturnValue();
+  const code = "fenced_member_epoch";
+  await stopBefore(problem({ code, status: 409, retryable: false, sideEffects: "none" }));
+  expect(warn.mock.calls).toEqual([[expect.stringContaining(code)]]);
 });
