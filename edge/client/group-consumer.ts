@@ -276,7 +276,9 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       repeatable: true,
     });
     if (delayMs === null) throw thrown;
-    if (this.#failedCommits) warnOfRepeat(thrown);
+    if (this.#failedCommits) warnOfRepeat(thrown.message);
+    // It has failed for retryMsMax, and would look like a topic without records.
+    else if (thrown.retryable) console.warn(`Rivulet: cannot poll: ${thrown.message}`);
     await pause(this.#transport.environment, delayMs, this.#life.signal).catch(() => undefined);
   }
 
@@ -297,6 +299,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       // Without a record in hand it waits for its commit, which is no work.
       if (!this.#current || this.#now - this.#activeAt < (this.#options.workMsMax ?? 300_000))
         this.#heartbeat = this.#beat(delayMs);
+      else warnOfRepeat("workMsMax has passed");
     });
   }
 
@@ -360,11 +363,11 @@ function unlessFenced(thrown: unknown): void {
 
 function warnIfFenced(thrown: unknown): boolean {
   const isFenced = thrown instanceof RivuletError && thrown.code === "fenced_member_epoch";
-  if (isFenced) warnOfRepeat(thrown);
+  if (isFenced) warnOfRepeat(thrown.message);
   return isFenced;
 }
 
 /** Never in silence: a member that gets no commit through works on the same records for ever. */
-function warnOfRepeat(why: RivuletError): void {
-  console.warn(`Rivulet: records may come again: ${why.message}`);
+function warnOfRepeat(why: string): void {
+  console.warn(`Rivulet: records may come again: ${why}`);
 }

@@ -98,3 +98,21 @@ test("a fenced commit is told though the member was stopped meanwhile", async ()
   await stopBefore(problem({ code, status: 409, retryable: false, sideEffects: "none" }));
   expect(warn.mock.calls).toEqual([[expect.stringContaining(code)]]);
 });
+
+test("a poll that has failed through all its retries is told", async () => {
+  using warn = spyOn(console, "warn").mockReturnValue();
+  const code = "request_timed_out";
+  await work(async (verb, pass) => {
+    if (verb !== "poll") return null;
+    await pass(121_000);
+    void pass(10_000);
+    return problem({ code, status: 503, retryable: true, sideEffects: "none" });
+  });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining(code)]]);
+});
+
+test("work that outlasts workMsMax is told before it ends: it may never end", async () => {
+  using warn = spyOn(console, "warn").mockReturnValue();
+  await work(() => null, { workMs: 20_000 });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("workMsMax")]]);
+});
