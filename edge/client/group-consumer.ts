@@ -293,18 +293,21 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     this.#isPartial = false;
   }
 
-  #beatIn(delayMs: number): void {
+  /** `passedMs` of the interval went by while an answer came: the session ran meanwhile. */
+  #beatIn(intervalMs: number, passedMs = 0): void {
+    const delayMs = Math.max(0, intervalMs - passedMs);
     this.#beatAt = this.#now + delayMs;
     this.#cancelHeartbeat = this.#transport.environment.setTimer(delayMs, () => {
       // Without a record in hand it waits for its commit, which is no work.
       if (!this.#current || this.#now - this.#activeAt < (this.#options.workMsMax ?? 300_000))
-        this.#heartbeat = this.#beat(delayMs);
+        this.#heartbeat = this.#beat(intervalMs);
       else warnOfRepeat("workMsMax has passed");
     });
   }
 
   /** Says how far the work has got. What others wait for is given back behind the record in hand. */
   async #beat(nextMs: number): Promise<void> {
+    const begun = this.#now;
     try {
       const hasOutput = this.#output.length > 0;
       const answer = await this.#ask("heartbeat", {
@@ -317,7 +320,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     } catch (thrown) {
       if (warnIfFenced(thrown)) return this.#takeAnew(undefined);
     }
-    this.#beatIn(nextMs);
+    this.#beatIn(nextMs, this.#now - begun);
   }
 
   /** No heartbeat is under way, or will be. */

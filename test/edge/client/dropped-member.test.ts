@@ -116,3 +116,31 @@ test("work that outlasts workMsMax is told before it ends: it may never end", as
   await work(() => null, { workMs: 20_000 });
   expect(warn.mock.calls).toEqual([[expect.stringContaining("workMsMax")]]);
 });
+
+test("the wait for a heartbeat's answer counts towards the next one", async () => {
+  let now = 0;
+  const timers = new Map<() => void, number>();
+  const setTimer = (ms: number, fire: () => void) => {
+    timers.set(fire, ms);
+    return () => void timers.delete(fire);
+  };
+  const answerMs = [0, 2_000, 11_000, 0];
+  const fetch = () => {
+    now += answerMs.shift() ?? 0;
+    return Promise.resolve(json(200, { token: "t", heartbeatMs: 5_000, records }));
+  };
+  const environment = { ...defaultEnvironment, monotonic: () => now, setTimer };
+  const member = new Client(["http://one"], { fetch }, environment).group("g").consume("t");
+  await member.next();
+  const waits: number[] = [];
+  while (waits.length < 4) {
+    const [[fire, ms]] = timers;
+    timers.delete(fire);
+    waits.push(ms);
+    now += ms;
+    fire();
+    await new Promise(setImmediate);
+  }
+  await member.return();
+  expect(waits).toEqual([5_000, 3_000, 0, 5_000]);
+});
