@@ -231,7 +231,8 @@ function readForwards(
       (query.last || Infinity) * start.positions.length,
     ),
     maxBytes: query.maxBytes ?? unbounded ?? pageFields.maxBytes.schema.default,
-    minBytes: minBytes ?? pageFields.minBytes.schema.default,
+    // With 0 no fetch would wait, and the answer would ask again and again until its time is over.
+    minBytes: minBytes || pageFields.minBytes.schema.default,
     waitMs: waitMs ?? 0,
     consistency,
     form,

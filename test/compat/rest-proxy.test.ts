@@ -13,6 +13,11 @@ const v3 = `/v3/clusters/${clusters.body.data[0].cluster_id}`;
 const codeOf = async (asked: Promise<Told<Record<string, unknown>>>) =>
   (await asked).body["error_code"];
 
+async function fetches() {
+  const metrics = await (await fetch(`${broker.url}/metrics`)).text();
+  return Number(/^rivulet_fetch_requests_total\S* (\d+)/m.exec(metrics)![1]);
+}
+
 async function reader(topic: string, config: object = {}) {
   const made = await instance(`of-${topic}`, config);
   await made.ask("POST /assignments", { partitions: [{ topic, partition: 0 }] });
@@ -132,6 +137,15 @@ test("an instance seeks by time and to both ends, and is reset where the log is 
   expect(await times.values("timeout=0")).toEqual([]);
   await times.ask("POST /positions", { offsets: [{ ...place, offset: 99 }] });
   expect(await times.values()).toEqual([1, 2, 3]);
+});
+
+test("an instance with fetch.min.bytes=0 does not fetch again and again while it waits", async () => {
+  await produce("eager", 1);
+  const eager = await reader("eager", { "fetch.min.bytes": 0 });
+  expect(await eager.values()).toEqual([1]);
+  const before = await fetches();
+  expect(await eager.values("timeout=300")).toEqual([]);
+  expect((await fetches()) - before).toBeLessThan(30);
 });
 
 test("a commit names the last record that is done, or nothing for all that was read", async () => {

@@ -16,6 +16,7 @@ const write = (partition: number, ...values: (string | null)[]): Promise<Answere
   });
 
 const valuesOf = ({ json }: Answered): unknown[] => json.records.map(({ value }) => value);
+const metric = (name: string) => node.broker.metrics()[name];
 const get = (rest: string): Promise<Answered> => node.ask(`GET /v1/topics/t${rest}`);
 
 describe("GET .../records", () => {
@@ -201,6 +202,14 @@ describe("a long poll", () => {
     await until(() => node.broker.metrics()["fetch_waiters"] === 1);
     await write(0, "x".repeat(1_000));
     expect(valuesOf(await waiting)).toEqual(["last"]);
+  });
+
+  test("with minBytes=0 does not fetch again and again", async () => {
+    const waiting = get("/records?minBytes=0&waitMs=30000");
+    await until(() => metric("fetch_waiters") > 0 || metric("fetch_requests_total") >= 100);
+    await write(0, "now");
+    expect(valuesOf(await waiting)).toEqual(["now"]);
+    expect(metric("fetch_requests_total")).toBeLessThan(100);
   });
 
   test("is freed at once when the caller leaves", async () => {

@@ -223,7 +223,8 @@ class Polling {
       return { records: [], held, refused: [] };
     }
     const maxBytes = Math.min(this.#wanted.maxBytes ?? Infinity, pageBytesMax);
-    const minBytes = Math.min(settings.minBytes ?? 1, maxBytes);
+    // With 0 no round would wait.
+    const minBytes = Math.min(settings.minBytes || 1, maxBytes);
     const { form } = this.#wanted;
     return await readRecordPage(http, { form, held, maxBytes, minBytes, waitMs, signal });
   }
