@@ -54,7 +54,7 @@ const pageFields = {
       minimum: 1,
       maximum: limits.responseBytesMax,
       default: 1_048_576,
-      description: "Bytes of records in the answer; one record always comes",
+      description: "Bytes of records in the answer; one always comes, and the last may pass this",
     },
   },
   minBytes: {
