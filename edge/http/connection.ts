@@ -366,12 +366,12 @@ export class Connection implements Member {
   #takeHead(): RequestHead | HeadFault | null {
     const input = this.#input === null ? null : withoutEmptyLines(this.#input);
     this.#input = input;
-    if (input !== null && isHttp2(input)) return this.#meetHttp2(input);
-    if (input !== null && isKafka(input)) return this.#refuseKafka();
     if (input === null) {
       this.dueAt = this.#parts.now() + waits.idleMs;
       return null;
     }
+    if (isHttp2(input)) return this.#meetHttp2(input);
+    if (isKafka(input)) return this.#refuseKafka();
     const headEnd = headEndOf(input);
     const end = input.indexOf(headEnd);
     if (end < 0 || end > headBytesMax) return this.#waitForHead(input);

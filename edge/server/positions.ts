@@ -271,7 +271,7 @@ export function unknownTopic(call: RouteContext, topic = call.topic): Refusal {
   return refuse("unknown_topic_or_partition", detail);
 }
 
-/** Partitions of path or query, or a refusal of too many. */
+/** Partitions of path or query, each once. */
 export function askedPartitions(
   pathPartition: number,
   asked: readonly number[] | undefined,

@@ -69,9 +69,7 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
   const found = topicForWrite(call);
   const view = found instanceof Promise ? await found : found;
   if ("ok" in view) return call.refuse(view);
-  const appends = batches.map((batch, at) =>
-    appendOf(call, { view, body, batches, batch, at, plan }),
-  );
+  const appends = batches.map((_, at) => appendOf(call, { view, body, batches, at, plan }));
   const write = plan.conditions?.expectedOffset === undefined ? produce : produceInTurn;
   try {
     const outcomes = await write(call, {
@@ -144,12 +142,12 @@ function appendOf(
     readonly view: TopicView;
     readonly body: Uint8Array;
     readonly batches: readonly BatchHeader[];
-    readonly batch: BatchHeader;
     readonly at: number;
     readonly plan: BatchesPlan;
   },
 ): PartitionAppend {
-  const { view, body, batches, batch, at, plan } = of;
+  const { view, body, batches, at, plan } = of;
+  const batch = batches[at];
   const slice = call.services.slabs.allocate(batch.totalBytes);
   slice.bytes.set(body.subarray(batch.at, batch.at + batch.totalBytes));
   stampBatch(slice.bytes, 0, { baseOffset: 0, leaderEpoch: -1 });

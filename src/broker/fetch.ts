@@ -107,7 +107,6 @@ export class Fetching {
 
   async #plain(response: FetchResponse, { positions }: FetchRequest): Promise<FetchResponse> {
     const { partitions } = response;
-    const release = (): void => response.release();
     try {
       const unpacked = await this.#parts.large.plainEach(
         partitions.map((one, at) => ({
@@ -120,9 +119,9 @@ export class Fetching {
         if (!one.ok) return one;
         return "ok" in batches ? { ...batches, partition: one.partition } : { ...one, batches };
       });
-      return { ...response, partitions: plain, release };
+      return { ...response, partitions: plain };
     } catch (thrown) {
-      release();
+      response.release();
       throw thrown;
     }
   }
@@ -305,7 +304,7 @@ class PendingFetch {
     return consistency === "linearizable" && lags(logs, ageMs) ? undefined : ageMs;
   }
 
-  /** Until the answer is called, once. */
+  /** Returns what ends the subscription. */
   onWake(wake: () => void): () => void {
     for (const { log } of this.#positions) log?.addWaiter(wake);
     return () => {
