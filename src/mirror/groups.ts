@@ -211,7 +211,7 @@ async function setStartOffsets(
   const starts = offsets.map(({ topic, partition, offset: startOffset }) => {
     return { topicId: copies.get(topic)!.topic.topicId, partition, startOffset };
   });
-  // setOffsets() begins a new topic at its end. If it failed after that, the group would stay there, past all that waits.
+  // setOffsets() is refused while there are members, who would begin a new topic at its end, past all that waits.
   const begun = await shares.begin({ groupId, topics, from: "earliest" });
   const done = begun.ok ? await shares.setOffsets(groupId, starts) : begun;
   if (done.ok || done.code === "non_empty_group") return done.ok;

@@ -107,7 +107,7 @@ export class KnownGroups {
     try {
       const saved = granted(await askState(this.#parts, { kind: "describe", groupId }));
       if (saved.partitions.some((one) => one.topicId === topicId)) return null;
-      const startOffsets = await this.#startOffsets(topic, from);
+      const startOffsets = await this.startOffsets(topic, from);
       granted(await askState(this.#parts, { kind: "begin", groupId, topicId, startOffsets }));
       return null;
     } catch (thrown) {
@@ -116,7 +116,7 @@ export class KnownGroups {
   }
 
   /** Throws where a partition's leader does not tell. */
-  async #startOffsets({ name, partitions: length }: Topic, from: Start) {
+  async startOffsets({ name, partitions: length }: Topic, from: Start) {
     const { offsets, world } = this.#parts;
     const at = async (spec: "latest" | { readonly timestamp: number }) => {
       const wanted = Array.from({ length }, (_, partition) => ({

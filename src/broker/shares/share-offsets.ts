@@ -3,8 +3,9 @@
 // Promise: offsets are changed only while the group has no members. Leases of workers without membership end with a change;
 // setting offsets leaves those of other partitions alone, for a mirror does it every few seconds.
 
-import { refuse, type Refusal } from "../../errors.ts";
-import type { Place, StartOffset } from "../../shares/state-machine.ts";
+import { granted, refusalOf, refuse, type Refusal } from "../../errors.ts";
+import type { ShareConfigs } from "../../groups/share/share-configs.ts";
+import type { Place, StartOffset, StateRequest } from "../../shares/state-machine.ts";
 import { shareStateTopic } from "../coordinators.ts";
 import type { ShareProgress, ShareVerbs } from "../shares.ts";
 import { unknownPartition } from "../unknown-names.ts";
@@ -62,12 +63,38 @@ export async function setOffsets(
   }
   const within = await withinLogs(parts, offsets);
   if ("ok" in within) return within;
-  const topics = new Set(offsets.flatMap(({ topicId }) => parts.topics.byId(topicId) ?? []));
   parts.known.forget(groupId);
-  const used = await parts.known.use(groupId, topics);
-  if ("ok" in used) return used;
-  const request = { kind: "set", groupId, offsets: within } as const;
-  return await whileEmpty(parts, { groupId, places: within }, () => askState(parts, request));
+  const configs = await parts.known.use(groupId, []);
+  if ("ok" in configs) return configs;
+  return await whileEmpty(parts, { groupId, places: within }, () =>
+    beginAndSet(parts, { groupId, offsets: within }, configs).catch(refusalOf),
+  );
+}
+
+/** A topic that is new to the group is begun at the offsets, so that a failure halfway passes over nothing. Its other partitions
+ *  keep their backlog unless the group's config says otherwise: nobody knows yet what its workers will ask for. */
+async function beginAndSet(
+  parts: OffsetsParts,
+  { groupId, offsets }: { readonly groupId: string; readonly offsets: readonly StartOffset[] },
+  { from }: ShareConfigs,
+): Promise<Done> {
+  const saved = granted(await askState(parts, { kind: "describe", groupId }));
+  const begun = new Set(saved.partitions.map(({ topicId }) => topicId));
+  const steps: (StateRequest<"begin"> | StateRequest<"set">)[] = [];
+  for (const [topicId, own] of Map.groupBy(offsets, (one) => one.topicId)) {
+    const topic = parts.topics.byId(topicId);
+    if (topic === null || begun.has(topicId)) continue;
+    const startOffsets = await parts.known.startOffsets(topic, from ?? "earliest");
+    for (const { partition, startOffset } of own) startOffsets[partition] = startOffset;
+    steps.push({ kind: "begin", groupId, topicId, startOffsets });
+  }
+  // Also of new topics: a lease may begin them first.
+  steps.push({ kind: "set", groupId, offsets });
+  for (const [at, step] of steps.entries()) {
+    const done = await askState<"begin" | "set">(parts, step);
+    if (!done.ok) return at === 0 ? done : { ...done, sideEffects: "unknown" };
+  }
+  return { ok: true };
 }
 
 /** An offset beyond the end would pass over what is written until the group's next lease. */

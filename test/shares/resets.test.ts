@@ -1,0 +1,71 @@
+// Setting offsets in a topic that the group has not begun.
+
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { verbs } from "../../src/broker/partition-verbs.ts";
+import { refuse } from "../../src/errors.ts";
+import { must } from "../broker/harness.ts";
+import { groupId, Queue, topic } from "./queue.ts";
+
+setDefaultTimeout(60_000);
+
+const latest = { "share.auto.offset.reset": "latest" };
+
+async function withBacklog(nodes = 1): Promise<Queue> {
+  const queue = await Queue.of({ nodes, partitions: 2 });
+  await queue.send(["a", "b"], 0);
+  await queue.send(["c", "d"], 1);
+  return queue;
+}
+
+/** Partition 1, to offset 1. */
+async function reset({ broker, cluster }: Queue, topics = [topic]) {
+  const offsets = topics.map((name) => {
+    return { topicId: broker.topics.named(name)!.topicId, partition: 1, startOffset: 1 };
+  });
+  return await cluster.until((await broker.shares()).setOffsets(groupId, offsets));
+}
+
+test.each([
+  [{}, ["a", "b", "d"]],
+  [latest, ["d"]],
+])("a reset of one partition with the configs %j leaves %j", async (configs, left) => {
+  const queue = await withBacklog();
+  must(await queue.configure(configs));
+  must(await reset(queue));
+  expect((await queue.values()).toSorted()).toEqual(left);
+});
+
+test("a reset that is refused for the group's members begins nothing", async () => {
+  const queue = await withBacklog();
+  const member = { groupId, memberId: "m", clientId: "", clientHost: "", rackId: null };
+  const request = { kind: "shareHeartbeat", ...member, memberEpoch: 0, topics: ["u"] } as const;
+  must(await queue.cluster.until(queue.broker.groups.ask(request, { where: "anywhere" })));
+  expect(await reset(queue)).toMatchObject({ code: "non_empty_group" });
+  expect(await queue.progress()).toEqual([]);
+});
+
+test("a reset that is refused for one topic's offline partition begins no other topic", async () => {
+  const queue = await withBacklog(3);
+  const { cluster, broker } = queue;
+  must(await cluster.until(broker.topics.create({ name: "u", replicas: [[1], [2]] })));
+  must(await queue.configure(latest));
+  await queue.lease({ groupId: "other" });
+  cluster.node(1).crash();
+  await queue.pass(4_000);
+  expect(await reset(queue, [topic, "u"])).toMatchObject({ code: "not_leader_or_follower" });
+  expect(await queue.progress()).toEqual([]);
+});
+
+test("a reset whose coordinator fails halfway passes over nothing that it asked for", async () => {
+  const queue = await withBacklog();
+  must(await queue.configure(latest));
+  const run = verbs.coordinate.run.bind(verbs.coordinate);
+  const away = spyOn(verbs.coordinate, "run").mockImplementation((here, question) =>
+    "kind" in question.request && question.request.kind === "set"
+      ? Promise.resolve(refuse("coordinator_not_available", "away"))
+      : run(here, question),
+  );
+  const told = await reset(queue).finally(() => away.mockRestore());
+  expect(await queue.values()).toEqual(["d"]);
+  expect(told).toMatchObject({ ok: false, sideEffects: "unknown" });
+});
