@@ -122,6 +122,8 @@ export interface ShareProgress {
   readonly partition: number;
   /** All before it is done. */
   readonly startOffset: number;
+  /** The partition was offline when the group began: until its first lease the start offset moves with the log's end. */
+  readonly followsEnd: boolean;
   readonly logStartOffset: number;
   readonly highWatermark: number;
   readonly leaderEpoch: number;

@@ -222,7 +222,8 @@ async function positionsOf(parts: MirrorParts, { groupId, kind }: Group): Promis
   const own =
     kind === "share"
       ? (await progressOf(parts, groupId)).map((one) => {
-          return { ...one, offset: one.startOffset, floor: one.logStartOffset };
+          const offset = one.followsEnd ? Infinity : one.startOffset;
+          return { ...one, offset, floor: one.logStartOffset };
         })
       : (await committedOf(parts, groupId)).map((one) => ({ ...one, floor: 0 }));
   return new Map(own.map((one) => [keyOf(one), one]));

@@ -6,6 +6,8 @@ import { startOffsetsOf } from "../../src/mirror/groups.ts";
 import { exchanges } from "../../src/mirror/protocol.ts";
 import { clients } from "../../src/mirror/source.ts";
 import { anonymous } from "../../src/authorize.ts";
+import { verbs } from "../../src/broker/partition-verbs.ts";
+import { endAtFirstLease } from "../../src/broker/shares/known-groups.ts";
 import type { LeasedRecord, LeaseRequest } from "../../src/broker/shares.ts";
 import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { logOf } from "../../src/mirror/site.ts";
@@ -224,3 +226,24 @@ test("a target without share groups yet takes a topic over without its queue", a
   );
   await switchTo(b);
 });
+
+test.each(["a", "b"] as const)(
+  "a queue that began at %s beside an offline partition skips nothing that is written after a switch",
+  async (name) => {
+    const sites = await mirrored();
+    const { world, a, b } = sites;
+    const { broker } = sites[name];
+    // What such a beginning leaves.
+    const run = verbs.coordinate.run.bind(verbs.coordinate);
+    const offline = spyOn(verbs.coordinate, "run").mockImplementation((here, question) => {
+      const request = { ...question.request, startOffsets: [endAtFirstLease, 0] };
+      return run(here, { ...question, request });
+    });
+    const begun = (await broker.shares()).begin({ groupId: "workers", topics: ["t"] });
+    granted(await world.until(begun).finally(() => offline.mockRestore()));
+    if (name === "b") await ack(a, await lease(a, { from: "earliest" }));
+    await switchTo(b);
+    await write(b, "c");
+    expect(valuesOf(await lease(b))).toEqual(["c"]);
+  },
+);

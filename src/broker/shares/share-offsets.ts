@@ -37,12 +37,13 @@ export async function progress(
     for (const log of await topic.describePartitions()) {
       const { partition, logStartOffset, highWatermark, leaderEpoch, inSyncReplicas } = log;
       const { startOffset: savedStart = 0, doneCount = 0 } = byPartition.get(partition) ?? {};
-      const startOffset =
-        savedStart === endAtFirstLease ? highWatermark : Math.max(savedStart, logStartOffset);
+      const followsEnd = savedStart === endAtFirstLease;
+      const startOffset = followsEnd ? highWatermark : Math.max(savedStart, logStartOffset);
       const left = Math.min(highWatermark - savedStart - doneCount, highWatermark - startOffset);
       const lag = inSyncReplicas.length === 0 ? -1 : Math.max(0, left);
       const bounds = { logStartOffset, highWatermark, leaderEpoch };
-      partitions.push({ topic: topic.name, topicId, partition, startOffset, ...bounds, lag });
+      const place = { topic: topic.name, topicId, partition };
+      partitions.push({ ...place, startOffset, followsEnd, ...bounds, lag });
     }
   }
   return { ok: true, partitions: partitions.sort((a, b) => byName(a.topic, b.topic)) };
