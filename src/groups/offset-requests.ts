@@ -16,6 +16,7 @@ import type { GroupRecord } from "./record-types.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "./requests.ts";
 import { offsetBytes, sumOf, textBytes, topicBytes } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
+import { behindMetadata } from "./unheard-topics.ts";
 
 type Commit = RequestOf<"commitOffsets">;
 
@@ -247,6 +248,10 @@ export function fetchOffsets(
   turn.confirm();
   const stored = offsetsState(turn.states, groupId)?.topics ?? new Map<string, TopicOffsets>();
   const wanted = request.topics ?? allOf(turn, stored);
+  // One of the two nodes lags behind the metadata: the consumer would hear of no offset, or of a former topic's.
+  const isDisputed = ({ topic, topicId }: OfTopic<number>): boolean =>
+    stored.has(topic) && topicId !== noUuid && topicId !== turn.topics.named(topic)?.topicId;
+  if (request.isPassedOn === true && wanted.some(isDisputed)) return behindMetadata;
   const isPending = pendingOf(turn.states, groupId);
   const topics = wanted.map(({ topic, topicId, partitions }) => {
     const ofTopic = stored.get(topic);

@@ -276,6 +276,8 @@ interface Exchanges {
   };
   fetchOffsets: {
     request: {
+      /** The topics' ids are what another node takes their names for just now. */
+      readonly isPassedOn?: boolean;
       /** null: not a member. */
       readonly memberId: string | null;
       readonly memberEpoch: number;

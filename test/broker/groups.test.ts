@@ -159,3 +159,23 @@ test("lag in time is not known while a partition's only node is away, and the an
   expect(overview).toMatchObject({ lagMs: null, partitions: [{ partition: 0, lagMs: null }] });
   expect(world.now() - askedAt).toBeLessThan(5_000);
 });
+
+test("a node that still knows the former topic of a name is not told that nothing is committed", async () => {
+  const cluster = await clusterWithTopic();
+  const { groups, topics: admin } = cluster.broker(1);
+  const former = admin.named("t")!.topicId;
+  must(await cluster.until(admin.delete("t")));
+  const present = must(await cluster.until(admin.create({ name: "t" }))).topicId;
+  must(await cluster.until(groups.ask(commit("billing", 7), anywhere)));
+  const coordinator = must(await cluster.until(groups.coordinatorOf("billing"))).nodeId;
+  const other = cluster.broker(all.find((nodeId) => nodeId !== coordinator)!).groups;
+  async function told(topicId: string, how: typeof here | typeof anywhere) {
+    const topics = [{ topic: "t", topicId, partitions: [0] }];
+    const answer = await cluster.until(other.ask({ ...fetch("billing"), topics }, how));
+    return answer.ok ? answer.topics[0].partitions[0].offset : answer.code;
+  }
+  expect(await told(former, here)).toBe("coordinator_load_in_progress");
+  expect([await told(present, here), await told(noUuid, here)]).toEqual([7, 7]);
+  // A member's token means the former topic, however long one waits.
+  expect(await told(former, anywhere)).toBe(-1);
+});
