@@ -25,6 +25,25 @@ async function reset({ broker, cluster }: Queue, topics = [topic]) {
   return await cluster.until((await broker.shares()).setOffsets(groupId, offsets));
 }
 
+async function join({ broker }: Queue): Promise<void> {
+  const member = { groupId, memberId: "m", clientId: "", clientHost: "", rackId: null };
+  const request = { kind: "shareHeartbeat", ...member, memberEpoch: 0, topics: ["u"] } as const;
+  must(await broker.groups.ask(request, { where: "anywhere" }));
+}
+
+/** A reset, with something that happens just before its first request of that kind. */
+function resetBeside(queue: Queue, kind: string, happen: () => Promise<unknown>) {
+  const run = verbs.coordinate.run.bind(verbs.coordinate);
+  const spy = spyOn(verbs.coordinate, "run").mockImplementation(async (here, question) => {
+    if ("kind" in question.request && question.request.kind === kind) {
+      spy.mockRestore();
+      await happen();
+    }
+    return await run(here, question);
+  });
+  return reset(queue);
+}
+
 test.each([
   [{}, ["a", "b", "d"]],
   [latest, ["d"]],
@@ -37,9 +56,7 @@ test.each([
 
 test("a reset that is refused for the group's members begins nothing", async () => {
   const queue = await withBacklog();
-  const member = { groupId, memberId: "m", clientId: "", clientHost: "", rackId: null };
-  const request = { kind: "shareHeartbeat", ...member, memberEpoch: 0, topics: ["u"] } as const;
-  must(await queue.cluster.until(queue.broker.groups.ask(request, { where: "anywhere" })));
+  await queue.cluster.until(join(queue));
   expect(await reset(queue)).toMatchObject({ code: "non_empty_group" });
   expect(await queue.progress()).toEqual([]);
 });
@@ -68,4 +85,19 @@ test("a reset whose coordinator fails halfway passes over nothing that it asked 
   const told = await reset(queue).finally(() => away.mockRestore());
   expect(await queue.values()).toEqual(["d"]);
   expect(told).toMatchObject({ ok: false, sideEffects: "unknown" });
+});
+
+test("a member that joins while a reset looks for the beginnings has it refused", async () => {
+  const queue = await withBacklog();
+  const told = await resetBeside(queue, "describe", () => join(queue));
+  expect(told).toMatchObject({ code: "non_empty_group" });
+});
+
+test("offsets that are deleted in the middle of a reset leave no partition unread", async () => {
+  const queue = await withBacklog();
+  const shares = await queue.broker.shares();
+  const { topicId } = queue.broker.topics.named(topic)!;
+  must(await resetBeside(queue, "set", () => shares.deleteOffsets(groupId, [topicId])));
+  const values = [...(await queue.values()), ...(await queue.values({ waitMs: 20_000 }))];
+  expect(values.toSorted()).toEqual(["a", "b", "d"]);
 });

@@ -106,7 +106,9 @@ export class KnownGroups {
     const { topicId } = topic.state;
     try {
       const saved = granted(await askState(this.#parts, { kind: "describe", groupId }));
-      if (saved.partitions.some((one) => one.topicId === topicId)) return null;
+      // Partition 0 decides, as at the coordinator: a reset that met a deletion leaves only the partitions that it named.
+      if (saved.partitions.some((one) => one.topicId === topicId && one.partition === 0))
+        return null;
       const startOffsets = await this.startOffsets(topic, from);
       granted(await askState(this.#parts, { kind: "begin", groupId, topicId, startOffsets }));
       return null;

@@ -67,9 +67,7 @@ export async function setOffsets(
   parts.known.forget(groupId);
   const configs = await parts.known.use(groupId, []);
   if ("ok" in configs) return configs;
-  return await whileEmpty(parts, { groupId, places: within }, () =>
-    beginAndSet(parts, { groupId, offsets: within }, configs).catch(refusalOf),
-  );
+  return await beginAndSet(parts, { groupId, offsets: within }, configs).catch(refusalOf);
 }
 
 /** A topic that is new to the group is begun at the offsets, so that a failure halfway passes over nothing. Its other partitions
@@ -91,11 +89,13 @@ async function beginAndSet(
   }
   // Also of new topics: a lease may begin them first.
   steps.push({ kind: "set", groupId, offsets });
-  for (const [at, step] of steps.entries()) {
-    const done = await askState<"begin" | "set">(parts, step);
-    if (!done.ok) return at === 0 ? done : { ...done, sideEffects: "unknown" };
-  }
-  return { ok: true };
+  return await whileEmpty(parts, { groupId, places: offsets }, async () => {
+    for (const [at, step] of steps.entries()) {
+      const done = await askState<"begin" | "set">(parts, step);
+      if (!done.ok) return at === 0 ? done : { ...done, sideEffects: "unknown" };
+    }
+    return { ok: true };
+  });
 }
 
 /** An offset beyond the end would pass over what is written until the group's next lease. */
