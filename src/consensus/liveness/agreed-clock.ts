@@ -243,6 +243,7 @@ export class AgreedClock {
 
   /** A peer's wall clock said so, a moment ago. */
   hear(nodeId: number, time: number): void {
+    this.#wake();
     this.#peers.set(nodeId, time - this.#world.monotonic());
     this.compare();
   }

@@ -23,7 +23,7 @@ export const silentMs = timeoutMs("silence");
 /** A tick that comes later than this has been a stall of our own; the rest of it counts for nothing. */
 const wakingMsMax = 2 * heartbeatMs;
 /** Longer than any silence that is waited out, shorter than clocks may differ. */
-const backlogMsMin = 30_000;
+const recentMsMax = 30_000;
 /** Differing sums must last this many heartbeats before they are asked about: leaders change while heartbeats travel.
  *  */
 const differingBeatsMin = 2;
@@ -90,6 +90,8 @@ export interface FailureDetectorOptions {
   readonly bootId: number;
   /** Monotonic, ms. */
   readonly nowMs: number;
+  /** World.uptime(); left out: the machine never sleeps. */
+  readonly uptimeMs?: number;
 }
 
 export class FailureDetector {
@@ -106,8 +108,12 @@ export class FailureDetector {
   readonly #sentAt: number[] = Array.from({ length: sentKept }, () => -Infinity);
   /** The same moments, monotonic. */
   readonly #sentAtMs = [...this.#sentAt];
+  /** And by the machine's uptime, which alone counts its sleep. */
+  readonly #sentAtUptime = [...this.#sentAt];
+  readonly #startedAtUptime: number;
 
-  constructor({ bootId, nowMs }: FailureDetectorOptions) {
+  constructor({ bootId, nowMs, uptimeMs = nowMs }: FailureDetectorOptions) {
+    this.#startedAtUptime = uptimeMs;
     this.#bootId = bootId;
     this.#countedAt = nowMs;
   }
@@ -136,12 +142,13 @@ export class FailureDetector {
   }
 
   /** Once each heartbeatMs: time for heartbeats to every peer. Whoever was not heard for too long is silent now. */
-  tick(nowMs: number): DetectorActions {
+  tick(nowMs: number, uptimeMs = nowMs): DetectorActions {
     this.#awake = this.#awakeAt(nowMs);
     this.#countedAt = nowMs;
     this.#sequence += 1;
     this.#sentAt[this.#sequence % sentKept] = this.#awake;
     this.#sentAtMs[this.#sequence % sentKept] = nowMs;
+    this.#sentAtUptime[this.#sequence % sentKept] = uptimeMs;
     this.#reachedCount = [...this.#peers.keys()].filter((node) => this.active(node, nowMs)).length;
     return this.expire(nowMs);
   }
@@ -235,9 +242,12 @@ export class FailureDetector {
     return this.#awakeAt(nowMs) - peer.hearsUsSince < this.#silenceMs(node);
   }
 
-  /** Its newest heartbeat may have waited while this node stood still: what it echoes is recent in waking time alone. */
-  isBacklog(node: number, nowMs: number): boolean {
-    return this.active(node, nowMs) && nowMs - this.#peers.get(node)!.hearsUsSinceMs > backlogMsMin;
+  /** Whether it provably has not waited long, wherever: it is younger than what it echoes, and than this process. */
+  isRecent(heartbeat: Heartbeat, uptimeMs: number): boolean {
+    const earliest = this.#knowsEcho(heartbeat)
+      ? this.#sentAtUptime[heartbeat.echoSequence % sentKept]
+      : this.#startedAtUptime;
+    return uptimeMs - earliest <= recentMsMax;
   }
 
   /** Lives and says that it can lead. */
@@ -285,9 +295,14 @@ export class FailureDetector {
     peer.asked = null;
   }
 
-  #hearEcho(from: number, peer: Peer, { echoBootId, echoSequence, heldMs }: Heartbeat): void {
+  #knowsEcho({ echoBootId, echoSequence }: Heartbeat): boolean {
     const known = echoSequence > this.#sequence - sentKept && echoSequence <= this.#sequence;
-    if (echoBootId !== this.#bootId || echoSequence < 1 || !known) return;
+    return echoBootId === this.#bootId && echoSequence >= 1 && known;
+  }
+
+  #hearEcho(from: number, peer: Peer, heartbeat: Heartbeat): void {
+    if (!this.#knowsEcho(heartbeat)) return;
+    const { echoSequence, heldMs } = heartbeat;
     peer.hearsUsSince = Math.max(peer.hearsUsSince, this.#sentAt[echoSequence % sentKept]);
     if (peer.heardAtMs - peer.hearsUsSinceMs >= this.#silenceMs(from))
       peer.resumedAtMs = peer.heardAtMs;

@@ -82,7 +82,11 @@ export class NodeHeartbeats {
     this.#options = options;
     const { world } = options;
     const bootId = 1 + Math.floor(world.random() * bootIdMax);
-    this.#detector = new FailureDetector({ bootId, nowMs: world.monotonic() });
+    this.#detector = new FailureDetector({
+      bootId,
+      nowMs: world.monotonic(),
+      uptimeMs: world.uptime(),
+    });
   }
 
   /** Begins to heartbeat. */
@@ -191,7 +195,7 @@ export class NodeHeartbeats {
     const links = transport.links();
     this.#observeHealth(links);
     this.#perform(this.#detector.setPeers(links.map((link) => link.nodeId)));
-    this.#perform(this.#detector.tick(world.monotonic()));
+    this.#perform(this.#detector.tick(world.monotonic(), world.uptime()));
     for (const link of links) {
       if (link.connected) this.#sendBeat(link.nodeId, link.appendStalledMs);
     }
@@ -275,7 +279,7 @@ export class NodeHeartbeats {
     this.#perform(this.#detector.hear(from, heartbeat, { believed, nowMs }));
     if (!this.live(from)) return;
     this.fullDisks.hear(from, heartbeat);
-    if (heartbeat.time !== null && !this.#detector.isBacklog(from, nowMs))
+    if (heartbeat.time !== null && this.#detector.isRecent(heartbeat, this.#options.world.uptime()))
       this.#options.clock.hear(from, heartbeat.time);
   }
 

@@ -291,3 +291,10 @@ test("peers that are heard before their machines are known confirm nothing", () 
   clock.compare();
   expect(clock.now()).toBe(birth);
 });
+
+test("a sleep is not added to a time that was heard after it", () => {
+  const machine = new Machine();
+  machine.asleep += day;
+  machine.clock.hear(2, birth + day);
+  expect(machine.clock.peerAheadMs(2)).toBe(0);
+});

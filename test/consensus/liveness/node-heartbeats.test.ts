@@ -81,12 +81,12 @@ interface Cluster {
   readonly at: (node: number) => Node;
 }
 
-async function cluster(seed = 1): Promise<Cluster> {
+async function cluster(seed = 1, runMs = 1_000): Promise<Cluster> {
   const world = new VirtualWorld(seed);
   const network = new MemoryNetwork(world);
   const made = nodes.map((nodeId) => new Node(world, network, nodeId));
   for (const node of made) await node.open();
-  await world.run(1_000);
+  if (runMs > 0) await world.run(runMs);
   return { world, network, at: (node) => made[node - 1] };
 }
 
@@ -122,6 +122,34 @@ describe("nodes that watch one another", () => {
     spyOn(world, "monotonic").mockReturnValue(monotonic);
     for (const packet of waiting) at(1).watch.onPacket(packet);
     expect([now - at(1).clock.wall(), at(1).clock.fault]).toEqual([0, null]);
+  });
+
+  test.each([
+    ["is read late", { runMs: 1_000, lateMs: 2 * silentMs, sleeps: false }],
+    ["has no echo yet", { runMs: 0, lateMs: 0, sleeps: false }],
+    ["waited out the machine's sleep", { runMs: 1_000, lateMs: 0, sleeps: true }],
+  ])("take no time from a backlog that %s, but from what follows", async (_, pause) => {
+    const { world, at } = await cluster(1, pause.runMs);
+    const { watch, clock } = at(1);
+    const waiting: InPacket[] = [];
+    const deaf = spyOn(watch, "onPacket").mockImplementation(
+      (one) => waiting.push(structuredClone(one)) > 0,
+    );
+    await world.run(2 * heartbeatMs);
+    const backlog = waiting.splice(0);
+    const monotonic = world.monotonic.bind(world);
+    for (const name of ["now", "uptime", "monotonic"] as const) {
+      if (name === "monotonic" && pause.sleeps) continue;
+      const offset = world[name]() - monotonic() + 3_600_000;
+      spyOn(world, name).mockImplementation(() => Math.floor(monotonic() + offset));
+    }
+    await world.run(pause.lateMs);
+    deaf.mockRestore();
+    for (const packet of backlog) watch.onPacket(packet);
+    expect([world.now() - clock.wall(), clock.fault]).toEqual([0, null]);
+    const hear = spyOn(clock, "hear");
+    await world.run(silentMs);
+    expect(hear).toHaveBeenCalledWith(2, expect.any(Number));
   });
 
   test("learn that a leader is none any more, and of its successor", async () => {
