@@ -76,7 +76,7 @@ export class FileDisk implements Disk {
     await fs.promises.mkdir(dir, { recursive: true });
     const names = (await readdir(dir)).sort();
     const hasLostBallast =
-      !names.includes(ballast.name) && names.some((name) => walNumber(name) !== null);
+      names.some((name) => walNumber(name) !== null) && !(await isWritten(join(dir, ballast.name)));
     if (hasLostBallast && this.#ballastBytes === 0)
       this.#doubt ??= { freeBytes: 0, looksUntilTrial: 0 };
     const sealed = names.includes("segments") ? await readdir(join(dir, "segments")) : [];
@@ -128,10 +128,20 @@ export class FileDisk implements Disk {
     }
   }
 
+  /** Only what was written counts, so the next look tries again. That part stays: records would take its room. */
+  async #grow(bytes: number): Promise<void> {
+    try {
+      await this.#keepRoom(bytes);
+    } catch {
+      this.#ballastBytes = await sizeOrZero(join(this.#options.dir, ballast.name));
+    }
+  }
+
   /** Ends the doubt and leaves a ballast of so many bytes, or leaves none. */
   async #tryRoom(bytes: number): Promise<void> {
     const path = join(this.#options.dir, ballast.name);
     try {
+      await rm(path, { force: true });
       await this.#keepRoom(2 * bytes);
       await truncate(path, Math.min(bytes, await sizeOf(path)));
       this.#ballastBytes = bytes;
@@ -206,7 +216,7 @@ export class FileDisk implements Disk {
     if (this.#doubt !== null && seemsAmple) return { freeBytes: this.#doubt.freeBytes, usedBytes };
     if (ballastBytes > this.#ballastBytes && seemsAmple) {
       this.#ballastBytes = ballastBytes;
-      void this.#changeBallast(() => this.#keepRoom(ballastBytes));
+      void this.#changeBallast(() => this.#grow(ballastBytes));
     }
     return { freeBytes, usedBytes };
   }
@@ -254,6 +264,12 @@ async function sizeOf(path: string): Promise<number> {
     throwUnlessAbsent(`get the size of ${path}`, error);
     return 0;
   }
+}
+
+/** A stop or a power cut can leave a ballast its name, or its size, without any room behind it. */
+async function isWritten(path: string): Promise<boolean> {
+  const found = await stat(path).catch(() => null);
+  return found !== null && found.blocks * 512 >= ballast.stepBytes;
 }
 
 /** For estimates, which one bad file must not hold up. */
