@@ -209,7 +209,7 @@ function decideByKey(
     const same = sameHash(original.key!.bodyHash, key.bodyHash);
     return same ? { kind: "follow", original } : reused();
   }
-  const remembered = state.keys.get(key.keyHash);
+  const remembered = state.keys.get(key.keyHash, key.askedAt);
   if (remembered === null) return refuseCount(pending.knownCount, key.knownCount);
   return sameHash(remembered.bodyHash, key.bodyHash) ? { kind: "repeatKey", remembered } : reused();
 }

@@ -200,7 +200,8 @@ export class Appender {
   /** The partition count by which the append of this key was placed, committed or under way; -1: there is none. */
   countOfKey(asked: KeyQuestion): number {
     const keyHash = this.#hashOf(asked);
-    const known = this.#pendingState.key(keyHash)?.key ?? this.#parts.state.keys.get(keyHash);
+    const known =
+      this.#pendingState.key(keyHash)?.key ?? this.#parts.state.keys.get(keyHash, this.#now());
     return known?.partitionCount ?? -1;
   }
 
@@ -499,7 +500,8 @@ export class Appender {
     const { idempotency } = request;
     if (idempotency === undefined) return null;
     const { bodyHash, partitionCount, knownCount } = idempotency;
-    return { keyHash: this.#hashOf(idempotency), bodyHash, partitionCount, knownCount };
+    const keyHash = this.#hashOf(idempotency);
+    return { keyHash, bodyHash, partitionCount, knownCount, askedAt: this.#now() };
   }
 
   #hashOf({ principal, key }: Pick<KeyQuestion, "principal" | "key">): Uint8Array {

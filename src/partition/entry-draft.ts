@@ -54,7 +54,7 @@ export function dataDraft(
   for (const append of appends) {
     offsetCount += append.recordCount;
     maxTimestamp = Math.max(maxTimestamp, append.maxTimestamp < 0 ? now : append.maxTimestamp);
-    timeMin = Math.max(timeMin, append.logAppendTime);
+    timeMin = Math.max(timeMin, append.logAppendTime, append.key?.askedAt ?? 0);
     stampBatch(append.batch.bytes, 0, { baseOffset: append.baseOffset, leaderEpoch });
   }
   return {

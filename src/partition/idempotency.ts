@@ -73,12 +73,13 @@ export class KeyTable {
     return this.#tail - this.#head;
   }
 
-  /** Cost: a hash look-up and, when found, one small object. */
-  get(keyHash: Uint8Array): RememberedKey | null {
+  /** As after expire(time), which no entry calls on a quiet log. Cost: a hash look-up and, when found, one small object. */
+  get(keyHash: Uint8Array, time = 0): RememberedKey | null {
     const slot = this.#slotOf(keyHash);
     if (slot < 0) return null;
     const h = slot * 2 * hashBytes + hashBytes;
     const n = slot * numbersPerSlot;
+    if (this.#numbers[n + 4] <= time - limits.idempotencyKeyAgeMsMax) return null;
     return {
       bodyHash: this.#hashes.slice(h, h + hashBytes),
       baseOffset: this.#numbers[n],

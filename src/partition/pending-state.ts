@@ -24,6 +24,8 @@ export interface PendingKey {
   readonly bodyHash: Uint8Array;
   readonly partitionCount: number;
   readonly knownCount?: number;
+  /** Its entry is no earlier, ms: what had expired for the decision has expired when that is applied. */
+  readonly askedAt: number;
 }
 
 /** One batch on its way into the log. */

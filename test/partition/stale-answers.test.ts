@@ -2,6 +2,7 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 
+import { limits } from "../../src/limits.ts";
 import { createPartition, type Partition } from "../../src/partition/partition.ts";
 import { TestCluster, type TestNode } from "../consensus/cluster.ts";
 import { batchOf } from "./batches.ts";
@@ -82,4 +83,22 @@ test("a search by time does not pass over the tier though nobody has loaded the 
   const { world, partition } = await tieredAndCold();
   const found = await world.until(partition.findRecord({ timestamp: 0 }));
   expect(found).toMatchObject({ code: "tier_unavailable" });
+});
+
+test.each([1, 2])("a key expires though nothing was written since (body %d)", async (body) => {
+  const bench = new Bench();
+  const key = { principal: "p", key: "k", partitionCount: 1, knownCount: 1 };
+  const write = (byte: number) =>
+    bench.append(
+      { values: ["a"] },
+      { idempotency: { ...key, bodyHash: new Uint8Array(16).fill(byte) } },
+    );
+  const count = () => bench.world.until(bench.partition.countOfKey(key));
+  await write(1);
+  bench.world.advance(limits.idempotencyKeyAgeMsMax - 1_000);
+  expect([await count(), await write(1)]).toMatchObject([1, { baseOffset: 0, duplicate: true }]);
+  bench.world.advance(1_000);
+  const anew = { baseOffset: 1, duplicate: false };
+  expect([await count(), await write(body)]).toMatchObject([-1, anew]);
+  expect(await write(body)).toMatchObject({ baseOffset: 1, duplicate: true });
 });
