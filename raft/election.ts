@@ -261,7 +261,7 @@ export function tickLeader<P>(core: Core<P>): void {
 }
 
 /** A leader that no quorum has answered since the last check may have been replaced without knowing it. */
-export function checkActivity<P>(core: Core<P>): void {
+function checkActivity<P>(core: Core<P>): void {
   if (!core.tracker.quorumActive()) becomeFollower(core, core.term, 0);
   for (const [id, progress] of core.tracker.members) {
     if (id !== core.id) progress.recentActive = false;

@@ -63,7 +63,6 @@ const ownAnswer: TypeFacts = { local: true, response: true, afterAppend: false }
 
 export const messageTypes: Readonly<Record<MessageType, TypeFacts>> = {
   MsgHup: own,
-  MsgBeat: own,
   MsgProp: peer,
   MsgApp: peer,
   MsgAppResp: promise,
@@ -74,7 +73,6 @@ export const messageTypes: Readonly<Record<MessageType, TypeFacts>> = {
   MsgHeartbeatResp: answer,
   MsgUnreachable: ownAnswer,
   MsgSnapStatus: own,
-  MsgCheckQuorum: own,
   MsgTransferLeader: peer,
   MsgTimeoutNow: peer,
   MsgReadIndex: peer,

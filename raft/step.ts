@@ -13,7 +13,6 @@
 import { entriesBytes, payloadBytes } from "./entry.ts";
 import {
   becomeFollower,
-  checkActivity,
   forgetLeader,
   handleVote,
   handleVoteResponse,
@@ -36,7 +35,6 @@ import {
   releaseUncommitted,
 } from "./replication.ts";
 import { readdressed } from "./message.ts";
-import { broadcastHeartbeat } from "./sending.ts";
 import { appliedSnapshot, handleSnapshot } from "./snapshots.ts";
 import type { Core } from "./core.ts";
 import type { Message, StepResult } from "./types.ts";
@@ -123,22 +121,7 @@ function handleStorageApplied<P>(core: Core<P>, message: Message<P>): void {
 }
 
 function stepLeader<P>(core: Core<P>, message: Message<P>): void {
-  switch (message.type) {
-    case "MsgBeat":
-      broadcastHeartbeat(core);
-      return;
-    case "MsgCheckQuorum":
-      checkActivity(core);
-      return;
-    case "MsgReadIndex":
-      handleReadIndex(core, message);
-      return;
-    default:
-      stepLeaderForPeer(core, message);
-  }
-}
-
-function stepLeaderForPeer<P>(core: Core<P>, message: Message<P>): void {
+  if (message.type === "MsgReadIndex") return handleReadIndex(core, message);
   const progress = core.tracker.progress(message.from);
   if (progress === undefined) return;
   switch (message.type) {

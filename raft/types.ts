@@ -79,7 +79,7 @@ export interface Snapshot {
 
 /** Which fields of Message a type uses, besides type, to, from and term:
  *
- *      MsgHup, MsgBeat, MsgCheckQuorum     local ticks, term 0
+ *      MsgHup                              local, term 0
  *      MsgProp                             entries (index and term not yet given)
  *      MsgApp                              index, logTerm: the entry before `entries`; commit
  *      MsgAppResp                          index: last matching; or reject with index, rejectHint, logTerm (of the hint)
@@ -99,7 +99,6 @@ export interface Snapshot {
  */
 export type MessageType =
   | "MsgHup"
-  | "MsgBeat"
   | "MsgProp"
   | "MsgApp"
   | "MsgAppResp"
@@ -110,7 +109,6 @@ export type MessageType =
   | "MsgHeartbeatResp"
   | "MsgUnreachable"
   | "MsgSnapStatus"
-  | "MsgCheckQuorum"
   | "MsgTransferLeader"
   | "MsgTimeoutNow"
   | "MsgReadIndex"
