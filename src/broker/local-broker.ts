@@ -287,6 +287,8 @@ export class LocalBroker implements Broker {
 
   #warnings(): readonly string[] {
     const { host, journal, logs, controller } = this.#parts;
+    // What it knows is out of date, and its advice would be taken to a healthy cluster.
+    if (controller.state.removedNodes.has(this.#parts.nodeId)) return [];
     const { fault } = host.clock;
     const clock = fault === null ? [] : [`${fault}: nothing expires by it`];
     return [

@@ -30,6 +30,8 @@ export class Services {
   readonly batchOrder: BatchOrder;
   /** Connections whose client has named its software (KIP-511). */
   readonly namedClients = new WeakSet<object>();
+  /** Connections that this node, being cut off, has sent to the others. */
+  readonly sentAway = new WeakSet<object>();
   readonly returned: ReturnedPartitions;
   readonly groups: Groups;
   readonly addresses: Addresses;
@@ -75,11 +77,10 @@ export class Services {
     this.logDir = given.logDir;
   }
 
-  /** Behind a gateway, and cut off: only a new connection can bring a client to the majority. Never among regions, where readers
-   *  stay at home. */
+  /** Cut off: only a new connection can bring a client to the majority. Never among regions, where readers stay at home. */
   get isStranded(): boolean {
     const { cluster } = this.broker;
-    return this.addresses.isGateway && !cluster.spansRegions() && cluster.isInMinority();
+    return !cluster.spansRegions() && cluster.isInMinority();
   }
 
   /** null: no topic has this id. */

@@ -170,12 +170,30 @@ async function openKafka(
     const given = { broker, security, slabs, world, log, httpUrl: served.url, settings, logDir };
     const port = await openKafkaPort(kafka, { ...given, tls, deferDear: door.precedence.defer });
     if (opened.dir !== null) rememberPort(opened.dir, kafka, port.port);
+    closeWhenRemoved(port, broker, world);
     return port;
   } catch (fault) {
     await served.stop({ graceMs: 0 });
     throw fault;
   }
 }
+
+/** A removed node hears no news, and Kafka's clients go on asking a node for as long as it answers. */
+function closeWhenRemoved(port: KafkaPort, broker: LocalBroker, world: Parts["world"]): void {
+  const { controller } = broker;
+  const { nodeId } = broker.status();
+  const look = (): void => {
+    if (!controller.state.removedNodes.has(nodeId)) return;
+    unwatch();
+    // Not now: entries are being applied.
+    world.defer(() => void port.stop(removedGraceMs));
+  };
+  const unwatch = controller.onApplied(look);
+  look();
+}
+
+/** For answers that are under way. */
+const removedGraceMs = 1_000;
 
 /** Of a URL; "" for what is none. */
 function hostnameOf(url: string): string {

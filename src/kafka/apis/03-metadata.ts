@@ -74,8 +74,12 @@ export const metadata = api({
       const offline = described.flatMap(({ name, partitions }) =>
         partitions.map(({ partitionIndex }) => broker.records.isOffline(name!, partitionIndex)),
       );
-      if (offline.length > 0 && offline.every(Boolean))
-        throw new ConnectionEnd("This node is cut off from the client's partitions");
+      if (offline.length > 0 && offline.every(Boolean)) {
+        // One answer names the others. librdkafka 2.6 ignores its leaders, which have no epoch, and asks nobody else while connected.
+        if (addresses.isGateway || call.services.sentAway.has(call.connection))
+          throw new ConnectionEnd("This node is cut off from the client's partitions");
+        call.services.sentAway.add(call.connection);
+      }
     }
     // kafkajs drops the whole answer at one partition's error, and asks again: right only if nothing else can be served.
     if (mayBeKafkajs(call)) {

@@ -72,7 +72,11 @@ async function find(key: string, keyType: number, call: Call) {
       found.detail,
     );
   }
-  if (services.isStranded && !services.broker.cluster.reaches(found.nodeId))
+  if (
+    services.addresses.isGateway &&
+    services.isStranded &&
+    !services.broker.cluster.reaches(found.nodeId)
+  )
     throw new ConnectionEnd("This node is cut off from the client's coordinator");
   const { isGateway, nodeId: own } = services.addresses;
   const nodeId = isGateway ? own : found.nodeId;

@@ -1,0 +1,58 @@
+// Clients of a node that runs, but hears no news of its cluster any more.
+
+import { expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { parseAddress } from "../../src/address.ts";
+import { granted } from "../../src/errors.ts";
+import { startCluster } from "../../src/testing/index.ts";
+import { until } from "../node/cluster-processes.ts";
+import { WireClient } from "./wire-client.ts";
+
+const metadata = { name: "Metadata", version: 1, body: { topics: [{ name: "t" }] } };
+
+test("a removed node closes its Kafka port and connections", async () => {
+  await using cluster = await startCluster();
+  const { kafka } = cluster.node(3);
+  await using client = await WireClient.connect(kafka);
+  granted(await cluster.node(1).running!.broker.cluster.removeNode(3, { force: true }));
+  await client.untilClosed();
+  const refusal = await once(connect(parseAddress(kafka)!), "connect").catch((fault) => fault);
+  expect(refusal).toMatchObject({ code: "ECONNREFUSED" });
+}, 20_000);
+
+test("a removed node says that, and gives no advice about the cluster", async () => {
+  await using cluster = await startCluster();
+  const { broker } = cluster.node(3).running!;
+  granted(await broker.topics.create({ name: "t", replicas: [[1, 2, 3]] }));
+  granted(await cluster.node(1).running!.broker.cluster.removeNode(3, { force: true }));
+  await until("the news", async () => !broker.status().readyForReads);
+  cluster.isolate(3);
+  await until("a search in vain", async () => {
+    await broker.records.listOffsets([{ topic: "t", partition: 0, at: "latest" }], {
+      consistency: "linearizable",
+    });
+    return broker.records.isOffline("t", 0);
+  });
+  expect(broker.status()).toMatchObject({
+    reason: expect.stringContaining("was removed"),
+    warnings: [],
+  });
+}, 30_000);
+
+test("a node that is cut off names the others once, and ends a connection that asks again", async () => {
+  await using cluster = await startCluster();
+  const { broker } = cluster.node(1).running!;
+  granted(await broker.topics.create({ name: "t", replicas: [[1, 2, 3]] }));
+  await using client = await WireClient.connect(cluster.node(1).kafka);
+  await client.ask(metadata);
+  cluster.isolate(1);
+  await until("a search in vain", async () => {
+    await broker.records.listOffsets([{ topic: "t", partition: 0, at: "latest" }], {
+      consistency: "linearizable",
+    });
+    return broker.records.isOffline("t", 0) && broker.cluster.isInMinority();
+  });
+  expect((await client.ask(metadata)).brokers).toHaveLength(3);
+  expect(await client.ask(metadata).catch(String)).toContain("the end of the connection");
+}, 30_000);
