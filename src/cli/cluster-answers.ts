@@ -184,3 +184,7 @@ export function nodeIdOf(text: string): number {
   if (/^[1-9]\d{0,6}$/.test(text)) return Number(text);
   throw new WrongUsage(`A node is named by its number (rivulet cluster status), got "${text}"`);
 }
+
+/** The command that adds a node. With certificates of one's own, `cluster invite` names the other. */
+export const addingCommand = (url: string): string =>
+  `rivulet cluster ${url.startsWith("https:") ? "invite" : "add"}`;

@@ -7,7 +7,7 @@
 import { systemWorld } from "../world.ts";
 import { byteText, tableLines, timeText } from "./format.ts";
 import { Client, describeProblem, isObject } from "./client.ts";
-import { internalLast, partitionName } from "./cluster-answers.ts";
+import { addingCommand, internalLast, partitionName } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { lineGroups } from "./lines.ts";
@@ -80,7 +80,7 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
   else
     terminal.say(
       "The cluster goes on. Nodes that come back join anew and keep what they had in set-aside/ (rivulet consume --file);\n" +
-        "add others: rivulet cluster add; give up those that are gone: rivulet cluster remove NODE",
+        `add others: ${addingCommand(options.url)}; give up those that are gone: rivulet cluster remove NODE`,
     );
   if (plan.controller !== null) terminal.say(holdAdvice(plan.controller));
   if (plan.controller !== null && options.url.startsWith("https:"))

@@ -6,6 +6,7 @@ import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
 import { Client, isObject } from "./client.ts";
 import {
+  addingCommand,
   ClusterClient,
   internalLast,
   nodeIdOf,
@@ -258,7 +259,7 @@ export async function clusterRemove({
     const kept = options.force
       ? " Keep its folder, if there is one: it may have records that no other node has."
       : "";
-    terminal.say(`Removed node ${node}.${kept} To add another one: rivulet cluster add`);
+    terminal.say(`Removed node ${node}.${kept} To add another one: ${addingCommand(options.url)}`);
   }
   return 0;
 }

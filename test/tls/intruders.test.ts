@@ -14,6 +14,7 @@ import { parseInvitation } from "../../src/tls/invitation.ts";
 import { issue, newKeyPair } from "../../src/tls/x509.ts";
 import { askToJoin } from "../../src/transport/ask-to-join.ts";
 import { systemWorld as world } from "../../src/world.ts";
+import { runLine } from "../cli/memory-terminal.ts";
 import { ClusterProcesses, until } from "../node/cluster-processes.ts";
 import { chainedTls, forgedTls, tlsOf } from "../transport/certificates.ts";
 import { startNode } from "../transport/http2-nodes.ts";
@@ -69,7 +70,8 @@ test("--secure: a machine that was replaced stops when it returns, and so does o
   await successor.start("--peer PEER --replace 2", { env });
   await successor.process.killHard();
   await stops(former);
-  await a.cli("cluster remove 2 --force");
+  const removal = await runLine(`cluster remove 2 --force --data ${a.data}`);
+  expect(removal).toMatchObject({ code: 0, err: expect.stringContaining("cluster invite") });
   await stops(successor);
 }, 180_000);
 

@@ -233,7 +233,7 @@ export const rules: readonly Rule[] = [
     meaning: "That is, if it goes on filling as in the last hour. Nothing is refused yet.",
     steps: [
       "The console's list of topics shows which one grows. If that is a mistake, stop its writer.",
-      "Grow the volume, lower retention.ms or retention.bytes, or add a node: `rivulet cluster add`.",
+      "Grow the volume, lower retention.ms or retention.bytes, or add a node: `rivulet cluster add` (with `--secure`: `rivulet cluster invite`).",
     ],
   },
   {
