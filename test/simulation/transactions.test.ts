@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 
 import { simulateTransactions } from "./transactions/simulation.ts";
 
-test.each([3, 1, 35])(
+test.each([3, 1, 35, 134])(
   "committed readers see all of a transaction or nothing and get on, whoever dies: seed %d",
   async (seed) => {
     expect((await simulateTransactions(seed)).committed).toBeGreaterThan(10);

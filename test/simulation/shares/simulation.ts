@@ -21,6 +21,7 @@ import {
   usualLease,
 } from "../../shares/queue.ts";
 import { Violation } from "../cluster/violation.ts";
+import { checkMovesEnded, perhapsMoveReplicas } from "../replica-moves.ts";
 import { deliveryLimit, ShareLedger } from "./ledger.ts";
 
 const partitions = [0, 1];
@@ -30,7 +31,7 @@ const leaseMs = 2_000;
 /** After it, nothing that was begun during the faults is under way. */
 const settleMs = 20_000;
 
-/** Throws with the seed in the message when something does not hold. */
+/** Every fourth seed moves replicas. Throws with the seed in the message when something does not hold. */
 export async function simulateShares(seed: number) {
   await loadShares();
   try {
@@ -65,6 +66,7 @@ class Simulation {
     for (let n = 0; n < workers; n += 1) this.#work().catch(this.#failure.reject);
     for (let n = 0; n < faultsPerSeed; n += 1) {
       await this.#sleep(2_500);
+      await perhapsMoveReplicas(this.#cluster);
       await this.#fault();
     }
     this.#phase = "healed";
@@ -80,6 +82,7 @@ class Simulation {
     );
     const letters = await deadLetters(this.#cluster.broker(1));
     const judged = this.#ledger.judge(logs as (readonly string[])[], letters, this.#order);
+    await checkMovesEnded(this.#cluster);
     return { ...judged, deliveries: this.#ledger.deliveries };
   }
 

@@ -12,6 +12,7 @@ import { secondVoters, BrokerCluster, type BrokerNode } from "../../broker/broke
 import { must } from "../../broker/harness.ts";
 import { fetchOffset, topic } from "../../transactions/writer.ts";
 import { Violation } from "../cluster/violation.ts";
+import { checkMovesEnded, perhapsMoveReplicas } from "../replica-moves.ts";
 import { Clients, groupsOf, partitions, timeoutMs, type Reader } from "./clients.ts";
 import { TransactionLedger } from "./ledger.ts";
 
@@ -28,7 +29,8 @@ const compacting = {
   "log.cleaner.max.compaction.lag.ms": "100",
 };
 
-/** Runs one seed; every fifth has full disks, every sixth regions with second voters anyway. Throws with the seed in the message when something does not hold. */
+/** Runs one seed; every fourth moves replicas, every fifth has full disks, every sixth regions with second voters anyway.
+ *  Throws with the seed in the message when something does not hold. */
 export async function simulateTransactions(seed: number, { secondVoter = seed % 6 === 2 } = {}) {
   try {
     const settings = {
@@ -78,6 +80,7 @@ class Simulation {
     for (const one of this.#readers) clients.follow(one).catch(this.#failure.reject);
     for (let n = 0; n < faultsPerSeed; n += 1) {
       await clients.sleep(1_500);
+      await perhapsMoveReplicas(this.#cluster);
       await this.#fault();
     }
     await clients.sleep(3_000);
@@ -86,6 +89,7 @@ class Simulation {
     // A request may wait ten seconds for its leader, and begin a transaction then.
     await new Promise<void>((resolve) => void world.setTimer(15_000 + timeoutMs, resolve));
     const committed = this.#ledger.judge(await this.#readAll(), await this.#offsets());
+    await checkMovesEnded(this.#cluster);
     return { attempts: this.#ledger.attempts.size, committed };
   }
 
