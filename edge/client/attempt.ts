@@ -96,9 +96,12 @@ export class Attempt {
     if (thrown instanceof RivuletError) return thrown;
     const action = `${ask.method} ${url}${ask.path}`;
     if (this.#late) {
-      const message = `${action}: ${this.#late}`;
-      const facts = { retryable: true, sideEffects: "unknown", cause: thrown } as const;
-      return new RivuletError(message, { ...facts, code: "attempt_timed_out" });
+      return new RivuletError(`${action}: ${this.#late}`, {
+        code: "attempt_timed_out",
+        retryable: true,
+        cause: thrown,
+        sideEffects: "unknown",
+      });
     }
     return this.signal.aborted ? this.signal.reason : connectionFailed(thrown, action);
   }
@@ -106,9 +109,12 @@ export class Attempt {
 
 /** The error of a fetch that brought no answer. `action`: method and URL. */
 export function connectionFailed(cause: unknown, action: string): RivuletError {
-  const facts = { code: "connection_failed", retryable: true, cause };
-  const sideEffects = neverConnected(cause) ? "none" : "unknown";
-  return new RivuletError(`${action}: ${reasonOf(cause)}`, { ...facts, sideEffects });
+  return new RivuletError(`${action}: ${reasonOf(cause)}`, {
+    code: "connection_failed",
+    retryable: true,
+    cause,
+    sideEffects: neverConnected(cause) ? "none" : "unknown",
+  });
 }
 
 /** With its causes: Node's own message is only "fetch failed". */
@@ -124,7 +130,7 @@ export const isUntrusted = ({ cause }: RivuletError): boolean =>
 /** Nobody listens there, or the name has no address: nothing was sent. Bun and Node give a code, Deno only words, browsers neither. */
 export function neverConnected(thrown: unknown): boolean {
   if (!(thrown instanceof Error)) return false;
-  const { code, message, cause } = thrown as Error & { readonly code?: string };
+  const { code } = thrown as { readonly code?: string };
   const signs = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$|: (tcp connect|dns) error/;
-  return signs.test(code ?? message) || neverConnected(cause);
+  return signs.test(code ?? thrown.message) || neverConnected(thrown.cause);
 }

@@ -32,6 +32,6 @@ export function retryDelay({ error, repeatable, before, urls, random }: Failure)
   if (error.sideEffects === "unknown" && !repeatable) return null;
   if ((error.status === 0 || error.code === "region_cut_off") && before + 1 < urls) return 0;
   const rounds = Math.max(0, before + 1 - urls);
-  const ceiling = Math.min(maxMs, baseMs * 2 ** Math.min(rounds, 16));
+  const ceiling = Math.min(maxMs, baseMs * 2 ** rounds);
   return Math.max(error.retryAfterMs ?? 0, ceiling * (0.5 + random / 2));
 }
