@@ -140,7 +140,13 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
           this.#activeAt = this.#now;
           return { done: false, value: record };
         }
-        await this.#poll();
+        try {
+          await this.#poll();
+        } catch (thrown) {
+          // A loop calls no return() now: its partitions would lie unread until the session ends.
+          if (this.#token) await this.#ask("leave", this.#said).catch(() => undefined);
+          throw thrown;
+        }
         if (this.#token && this.#isAllDone && this.#idleIn <= 0) break;
       }
       return await this.#leave();
@@ -280,6 +286,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     // It has failed for retryMsMax, and would look like a topic without records.
     else if (thrown.retryable) console.warn(`Rivulet: cannot poll: ${thrown.message}`);
     await pause(this.#transport.environment, delayMs, this.#life.signal).catch(() => undefined);
+    // It would end as idle, while records may wait.
+    if (this.#token && this.#isAllDone && this.#idleIn <= 0) throw thrown;
   }
 
   /** Nothing of what came before counts any more. */

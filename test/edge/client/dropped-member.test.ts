@@ -99,16 +99,28 @@ test("a fenced commit is told though the member was stopped meanwhile", async ()
   expect(warn.mock.calls).toEqual([[expect.stringContaining(code)]]);
 });
 
-test("a poll that has failed through all its retries is told", async () => {
+test("a poll that has failed through all its retries is told, and is no idleness", async () => {
   using warn = spyOn(console, "warn").mockReturnValue();
   const code = "request_timed_out";
-  await work(async (verb, pass) => {
+  const working = work(async (verb, pass) => {
     if (verb !== "poll") return null;
     await pass(121_000);
     void pass(10_000);
     return problem({ code, status: 503, retryable: true, sideEffects: "none" });
   });
+  expect(await working.catch((error: unknown) => error)).toMatchObject({ code });
   expect(warn.mock.calls).toEqual([[expect.stringContaining(code)]]);
+});
+
+test.each(["poll", "transactions"])("a member leaves, once, if %s is refused", async (refused) => {
+  const verbs: string[] = [];
+  const failure = await work((code) => {
+    verbs.push(code);
+    const facts = { code, status: 409, retryable: false, sideEffects: "none" } as const;
+    return verbs.includes(refused) && problem(facts);
+  }).catch((error: unknown) => error);
+  expect(failure).toMatchObject({ code: refused });
+  expect(verbs.slice(-2)).toEqual([refused, "leave"]);
 });
 
 test("work that outlasts workMsMax is told before it ends: it may never end", async () => {
