@@ -399,11 +399,11 @@ async function followInGroup(client: Client, { call, printer, told }: Reading): 
   return 0;
 }
 
-/** Those in which the group has not committed all records before the end. */
+/** Those in which the group has not committed all records before the end. An offline one may show no lag. */
 async function unreadPartitions(client: Client, call: Invocation, endOf: EndOf): Promise<number[]> {
   const { partitions } = await client.admin.describeGroup(call.options.group ?? "");
   return partitions
-    .filter(({ topic, lag }) => topic === call.positionals[0] && lag > 0)
+    .filter(({ topic, lag, lagMs }) => topic === call.positionals[0] && (lag > 0 || lagMs === null))
     .filter(({ partition, offset }) => (offset ?? 0) < endOf(partition))
     .map(({ partition }) => partition);
 }

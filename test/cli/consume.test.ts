@@ -1,6 +1,7 @@
 // Where `rivulet consume` ends, and what it says of records that it does not print.
 
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
+import { Admin } from "../../edge/client/admin.ts";
 import { startBroker, type TestBroker } from "../../src/testing/index.ts";
 import { systemWorld } from "../../src/world.ts";
 import { runLine } from "./memory-terminal.ts";
@@ -55,6 +56,16 @@ test("--until-end ends a member while records keep coming", async () => {
     err: "",
   });
   expect(await broker.lagOf("busy")).toBe(0);
+});
+
+test("--until-end does not take a partition whose lag is not known for read", async () => {
+  await fill("unknown", 2);
+  using _ = intercept("/poll", (count) => count > 0 && broker.send("unknown", { value: "new" }));
+  // As a node tells a partition that is offline.
+  const partitions = [{ topic: "unknown", partition: 0, offset: 1, lag: 0, lagMs: null }];
+  using _group = spyOn(Admin.prototype, "describeGroup").mockResolvedValue({ partitions } as never);
+  const { out } = await consume("unknown --group unknown --until-end --max 4");
+  expect(out).toBe("0\n1\nnew\nnew\n");
 });
 
 test("a member says that records were deleted before it read them", async () => {
