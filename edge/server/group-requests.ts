@@ -28,9 +28,13 @@ export async function askGroup<K extends RequestKind>(
 }
 
 /** What the call's group has committed, asked as no member. `topics` null: all. */
-export function fetchOffsets(call: RouteContext, topics: readonly OfTopic<number>[] | null) {
+export function fetchOffsets(
+  call: RouteContext,
+  topics: readonly OfTopic<number>[] | null,
+  how: Pick<RequestOf<"fetchOffsets">, "isPassedOn"> = {},
+) {
   const nobody = { memberId: null, memberEpoch: -1 };
-  return askGroup(call, { kind: "fetchOffsets", groupId: call.group, ...nobody, topics });
+  return askGroup(call, { kind: "fetchOffsets", groupId: call.group, ...nobody, ...how, topics });
 }
 
 function isPassing({ code }: Refusal): boolean {
