@@ -209,10 +209,11 @@ function readForwards(
 ): Promise<HttpAnswer> | HttpAnswer {
   const { query, consistency } = call;
   const { waitMs, minBytes } = query;
+  // With 0 no fetch would wait, and the answer or its caller would ask again and again.
+  const least = minBytes || pageFields.minBytes.schema.default;
   if (wantsBatches(call)) {
     const { positions } = start;
     const { maxBytes = pageFields.maxBytes.schema.default } = query;
-    const least = minBytes ?? pageFields.minBytes.schema.default;
     return readBatches(call, { view, positions, maxBytes, minBytes: least, waitMs: waitMs ?? 0 });
   }
   const form = wantsLines(call) ? "lines" : "object";
@@ -231,8 +232,7 @@ function readForwards(
       (query.last || Infinity) * start.positions.length,
     ),
     maxBytes: query.maxBytes ?? unbounded ?? pageFields.maxBytes.schema.default,
-    // With 0 no fetch would wait, and the answer would ask again and again until its time is over.
-    minBytes: minBytes || pageFields.minBytes.schema.default,
+    minBytes: least,
     waitMs: waitMs ?? 0,
     consistency,
     form,

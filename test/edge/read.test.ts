@@ -212,6 +212,16 @@ describe("a long poll", () => {
     expect(metric("fetch_requests_total")).toBeLessThan(100);
   });
 
+  test("for batches waits with minBytes=0 too", async () => {
+    const headers = { accept: "application/vnd.rivulet.record-batch" };
+    const path = "/v1/topics/t/partitions/0/records?minBytes=0&waitMs=30000";
+    let isAnswered = false;
+    const waiting = node.send(`GET ${path}`, { headers }).finally(() => (isAnswered = true));
+    await until(() => isAnswered || metric("fetch_waiters") > 0);
+    await write(0, "now");
+    expect(await (await waiting).text()).toContain("now");
+  });
+
   test("is freed at once when the caller leaves", async () => {
     const caller = new AbortController();
     const url = "http://127.0.0.1:7480/v1/topics/t/records?from=latest&waitMs=30000";
