@@ -4,11 +4,14 @@ import {
   auditTopic,
   durableStreamsTopic,
   instancesTopic,
+  isInternalTopic,
   jobsTopic,
   s2Topic,
   subscriptionsTopic,
 } from "../cluster/topic-names.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
+import { refuse, type Refusal } from "../errors.ts";
+import { schemasTopic, writerConfig } from "../registry/topic.ts";
 
 interface Shape {
   readonly partitions: number;
@@ -44,3 +47,16 @@ const shapes: Readonly<Record<string, Shape>> = {
 };
 
 export const shapeOf = (internalTopic: string): Shape => shapes[internalTopic] ?? coordinated;
+
+/** A FoldedLog whose first records are gone can never be read again. Coordinators have saved states instead. */
+export function refuseUncompacted(
+  { name, configs }: { readonly name: string; readonly configs: ConfigValues },
+  after: ConfigValues,
+): Refusal | null {
+  const isTable = isInternalTopic(name)
+    ? shapes[name]?.configs["cleanup.policy"] === "compact"
+    : name === schemasTopic && configs[writerConfig] === "rivulet";
+  if (!isTable || after["cleanup.policy"] === "compact") return null;
+  const detail = `Cannot set configs of ${name}: the node itself needs it with cleanup.policy=compact`;
+  return refuse("invalid_config", detail);
+}

@@ -35,7 +35,7 @@ import type {
   TopicDescription,
   TopicView,
 } from "./broker.ts";
-import { shapeOf } from "./internal-shapes.ts";
+import { refuseUncompacted, shapeOf } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import type { Sessions } from "./sessions.ts";
@@ -157,6 +157,7 @@ export class TopicAdmin {
     const copied = by.ownerRevision === undefined ? names.find(isMirroredConfig) : undefined;
     const unfit =
       (copied === undefined ? null : refuseMirrored(topic.state, `set ${copied} of`)) ??
+      (by.ownerRevision === undefined ? refuseUncompacted(topic.state, after) : null) ??
       this.#checkTier(name, after) ??
       rulesRefusal(this.#layout(after), { target: name, factor: chosenFactor(topic.state), names });
     if (unfit !== null) return unfit;

@@ -75,3 +75,24 @@ test("an empty config of a node is told as the empty text", async () => {
     results: [{ configs: [{ value: "" }, { value: "" }] }],
   });
 }, 30_000);
+
+test("no change of configs ends the compaction of one of the node's own tables", async () => {
+  await using broker = await startBroker();
+  await fetch(`${broker.url}/compat/durable-streams/v1/stream/chat`, { method: "PUT" });
+  await broker.createTopic("_schemas", {
+    configs: { "cleanup.policy": "compact", "schema.registry.writer": "rivulet" },
+  });
+  await using client = await WireClient.connect(broker.kafka);
+  const retention = { name: "retention.ms", value: "1000" };
+  for (const resourceName of ["__durable_streams", "_schemas"])
+    for (const [name, configs, errorCode] of [
+      ["AlterConfigs", [retention], 40],
+      ["IncrementalAlterConfigs", [{ name: "cleanup.policy", value: "compact,delete" }], 40],
+      ["IncrementalAlterConfigs", [retention], 0],
+      ["AlterConfigs", [retention, { name: "cleanup.policy", value: "compact" }], 0],
+    ] as const) {
+      const resources = [{ resourceType: 2, resourceName, configs }];
+      const answer = await client.ask({ name, version: 1, body: { resources } });
+      expect(answer).toMatchObject({ responses: [{ errorCode }] });
+    }
+}, 30_000);
