@@ -40,7 +40,12 @@ export function init(
   const { timeoutMs, current } = request;
   const empty = { status: "Empty", timeoutMs, topics: [], startTime: -1 } as const;
   if (before === undefined) {
-    const state = { ...unused(at), timeoutMs };
+    // A running producer's id has expired. If this answer is lost, its repeat must not be fenced.
+    const previous = current && {
+      previousProducerId: current.producerId,
+      previousEpoch: current.producerEpoch,
+    };
+    const state = { ...unused(at), ...previous, timeoutMs };
     return { state, answer: { ok: true, ...producerOf(state) } };
   }
   if (current !== null && !isCurrent(before, current)) {

@@ -252,3 +252,15 @@ test.each([
   trial.init(null, { transactionalId: first.padEnd(1_024, "x") });
   expect(trial.init(null, { transactionalId: "other" }).answer).toMatchObject({ ok });
 });
+
+test("a producer whose id has expired may repeat its recovery, until another instance comes", () => {
+  const trial = new OpenTrial({ idExpirationMs: 20_000 });
+  trial.pass(100_000);
+  trial.written();
+  trial.pass(40_000);
+  const old = { producerId: 3, producerEpoch: 9 };
+  expect(trial.init(old).answer).toMatchObject(epoch(0));
+  expect(trial.init(old).answer).toMatchObject(epoch(0));
+  trial.init();
+  expect(trial.init(old).answer).toMatchObject({ code: "producer_fenced" });
+});
