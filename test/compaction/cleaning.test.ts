@@ -86,6 +86,25 @@ test("retention by age reaches into a cleaned block", () => {
   expect(start).toMatchObject({ index: 1, offset: 2 });
 });
 
+test("a record without a timestamp grows old beside a key that is written again and again", () => {
+  const [log, minute] = [new KeyedLog(), 60_000];
+  log.append([
+    keyedBatch([["untimed", "v"]], { timestamp: -1 }),
+    keyedBatch([["hot", "v"]], { timestamp: minute }),
+  ]);
+  for (const minutes of [40, 80, 120]) {
+    log.append([keyedBatch([["hot", "v"]], { timestamp: minutes * minute })]);
+    log.clean();
+  }
+  const startAt = (timestampMin: number) =>
+    log.wait(
+      log.journal.retentionPoint(log.replica, { timestampMin, bytesMax: null }, logIndex(5)),
+    );
+  expect(startAt(minute)).toBeNull();
+  expect(startAt(61 * minute)).toMatchObject({ offset: 4 });
+  log.check();
+});
+
 test("only files in which something dies are written again", () => {
   const log = new KeyedLog();
   const written = () => log.journal.metrics()["compaction_bytes_written"];

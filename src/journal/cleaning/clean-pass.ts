@@ -304,18 +304,22 @@ class CleanedBlocks {
   #open: { first: LogEntry; last: LogEntry; maxTimestamp: number } | null = null;
   #batches: Uint8Array[] = [];
   #openBytes = 0;
+  /** A batch without a timestamp is as young as its block. If that took records of later hours, it might never expire. */
+  #hourMax = Infinity;
 
   add(entry: LogEntry, batches: readonly Uint8Array[]): void {
     const bytes = batches.reduce((sum, { length }) => sum + length, 0);
     this.isChanged ||= !isCleaned(entry);
+    const hour = Math.floor(entry.maxTimestamp / 3_600_000);
     const isFull = this.#openBytes > 0 && this.#openBytes + bytes > blockBytesMax;
-    if (bytes > 0 && isFull) this.#close();
+    if (bytes > 0 && (isFull || hour > this.#hourMax)) this.#close();
     const open = (this.#open ??= { first: entry, last: entry, maxTimestamp: -1 });
     open.last = entry;
     for (const batch of batches) {
       const own = maxTimestampAt(batch, 0);
       // A record without a timestamp counts as of its append, which its entry knows.
       open.maxTimestamp = Math.max(open.maxTimestamp, own < 0 ? entry.maxTimestamp : own);
+      if (own < 0) this.#hourMax = hour;
       // A copy: a view of a few bytes would keep its whole page in memory.
       this.#batches.push(new Uint8Array(batch));
     }
@@ -334,6 +338,7 @@ class CleanedBlocks {
     this.#open = null;
     this.#batches = [];
     this.#openBytes = 0;
+    this.#hourMax = Infinity;
   }
 }
 
