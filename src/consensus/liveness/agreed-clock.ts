@@ -260,7 +260,10 @@ export class AgreedClock {
 
   /** That time, ms, has passed: an entry proves it (entry-times.ts). */
   witness(time: number): void {
-    this.#written = Math.max(this.#written, time - this.#world.monotonic());
+    const offset = time - this.#world.monotonic();
+    // Else a sleep would count twice. Not at every write: the uptime costs a system call.
+    if (offset > this.#written + noticeMs) this.#wake();
+    this.#written = Math.max(this.#written, offset);
   }
 
   /** The peer is not heard any more. */

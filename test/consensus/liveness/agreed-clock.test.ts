@@ -298,3 +298,11 @@ test("a sleep is not added to a time that was heard after it", () => {
   machine.clock.hear(2, birth + day);
   expect(machine.clock.peerAheadMs(2)).toBe(0);
 });
+
+test("a sleep is not added to an entry that came after it: one fast clock would be followed", () => {
+  const machine = new Machine().hear(0, day);
+  machine.clock.forget(2);
+  machine.asleep += day;
+  machine.clock.witness(machine.truth);
+  expect(machine.error).toBe(0);
+});
