@@ -118,7 +118,7 @@ export class Appender {
     const candidate = { producer, refusedBefore, key, conditions, verification, logEnd };
     const decision = decide(this.#parts.state, this.#pendingState, candidate);
     if (decision.kind === "refused")
-      return this.#answerStanding(decision.refusal, (refusal) => {
+      return this.#answerRefused(decision.refusal, header.totalBytes, (refusal) => {
         // The door holds that one. If both did, each would begin a new minute for the other's sake, for ever.
         if (producer !== null && decision.refusal !== behindEarlier)
           this.#refused.refused(producer, refusal, this.#now());
@@ -159,7 +159,7 @@ export class Appender {
     if (expected !== undefined && expected !== current) {
       const detail = `Cannot set fence: it must be ${JSON.stringify(expected)}, found ${JSON.stringify(current)}`;
       const members = { expectedFence: expected, currentFence: current };
-      return this.#answerStanding(refuse("fence_mismatch", detail, { members }), answer);
+      return this.#answerRefused(refuse("fence_mismatch", detail, { members }), 0, answer);
     }
     this.#push({ kind: "fence", token, answer });
   }
@@ -268,6 +268,20 @@ export class Appender {
     else this.#push(this.#pendingOf(request, header, { producer: header, key: null }, answer));
   }
 
+  /** A mismatch waits for what is under way: a retry reads from it that its first try was written. Its caller holds
+   *  so many bytes meanwhile. */
+  #answerRefused(refusal: Refusal, bytes: number, answer: (refusal: Refusal) => void): void {
+    const newest = this.#queue.at(-1) ?? this.#proposer.open.at(-1)?.meant.at(-1);
+    if (newest === undefined || !isMismatch(refusal)) return this.#answerStanding(refusal, answer);
+    const noRoom = this.#parts.replica.admit(bytes);
+    if (noRoom !== null) return answer(noRoom);
+    (newest.mismatches ??= []).push((lost) => {
+      this.#parts.replica.leave(bytes);
+      if (lost === null) this.#answerStanding(refusal, answer);
+      else answer({ ...lost, sideEffects: "none" });
+    });
+  }
+
   /** What the state refuses is true of a leader alone: this replica may have been deposed without knowing it. */
   #answerStanding(refusal: Refusal, answer: (refusal: Refusal) => void): void {
     const { replica } = this.#parts;
@@ -344,6 +358,7 @@ export class Appender {
 
   #commit(item: Pending, entry: EntryUnderWay): void {
     this.#pendingState.remove(item);
+    item.mismatches?.forEach((tell) => tell(null));
     if (item.kind !== "append") return item.answer({ ok: true });
     this.#parts.replica.leave(item.admitted);
     this.#answerAppend(item, entry);
@@ -376,6 +391,7 @@ export class Appender {
   }
 
   #refuse(item: Pending, refusal: Refusal): void {
+    item.mismatches?.forEach((tell) => tell(refusal));
     if (item.kind === "append") {
       if (item.producer !== null) this.#refused.refused(item.producer, refusal, this.#now());
       this.#parts.replica.leave(item.admitted);
@@ -517,6 +533,9 @@ function inspectOne(bytes: Uint8Array): BatchHeader | Refusal {
   const detail = `Cannot append: the batch's length must be ${bytes.length} bytes, got ${header.totalBytes}`;
   return refuse("invalid_record", detail);
 }
+
+const isMismatch = ({ code }: Refusal): boolean =>
+  code === "expected_offset_mismatch" || code === "fence_mismatch";
 
 const isCopy = ({ conditions }: AppendRequest): boolean => conditions?.copiedIn !== undefined;
 

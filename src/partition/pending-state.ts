@@ -59,7 +59,10 @@ export type PendingCommand = PartitionCommand & {
   readonly answer: (outcome: Refusal | { readonly ok: true }) => void;
 };
 
-export type Pending = PendingAppend | PendingCommand;
+export type Pending = (PendingAppend | PendingCommand) & {
+  /** Refusals that are true only if it commits. Each hears once why it may not have; null: it has. */
+  mismatches?: ((lost: Refusal | null) => void)[];
+};
 
 /** A key that is committed has a receipt (idempotency.ts), and no append to wait for. */
 const noAppends = new Map<string, PendingAppend>();

@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import type { Replica } from "../../src/consensus/replica.ts";
 import { refuse } from "../../src/errors.ts";
 import type { AppendOutcome, AppendRequest } from "../../src/partition/append.ts";
+import type { LogEntry } from "../../src/journal/journal.ts";
 import { Levels } from "../../src/levels.ts";
 import { Appender } from "../../src/partition/appender.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
@@ -105,6 +106,8 @@ describe("what a leader with peers refuses for good", () => {
       ...stub,
       logId: "t/0",
       members: { voters: [1, 2, 3] },
+      logStart: { offset: 0 },
+      propose: () => ({ ok: true, index: 1, term: 1, time: 1_000 }),
       readBarrier: () => {
         replica.role = { ...replica.role, ...role };
         return Promise.resolve({ ok: true });
@@ -112,9 +115,11 @@ describe("what a leader with peers refuses for good", () => {
     };
     const appender = appenderOver(replica);
     submit(0)(appender, () => undefined);
-    const outcome = await new Promise<AppendOutcome | { ok: true }>((answer) =>
-      ask(appender, answer),
-    );
+    const outcome = await new Promise<AppendOutcome | { ok: true }>((answer) => {
+      ask(appender, answer);
+      for (let turn = 0; turn < 10; turn += 1) appender.propose();
+      appender.applied({ index: 1, term: 1 } as LogEntry);
+    });
     return "code" in outcome ? outcome.code : "ok";
   }
 
@@ -158,4 +163,26 @@ test("acks=leader does not wait for other voters", () => {
   for (let turns = 0; turns < 10; turns += 1) appender.propose();
   appender.flushed(logIndex(1));
   expect(heard).toEqual([true]);
+});
+
+test("a mismatch that waits takes room, for its batch is held", () => {
+  let held = 0;
+  const appender = appenderOver({
+    ...stub,
+    admit: (bytes: number) => {
+      if (held > bytes) return refuse("overloaded", "no room");
+      held += bytes;
+      return null;
+    },
+    leave: (bytes: number) => (held -= bytes),
+  });
+  const heard: string[] = [];
+  for (let tries = 0; tries < 3; tries += 1)
+    appender.submit(
+      { batch: batchOf({ values: ["a"] }), acks: "all", conditions: { expectedOffset: 0 } },
+      (outcome) => heard.push(outcome.ok ? "ok" : outcome.code),
+    );
+  expect(heard).toEqual(["overloaded"]);
+  appender.lost(logIndex(1), refuse("not_leader_or_follower", "deposed"));
+  expect([heard.length, held]).toEqual([3, 0]);
 });

@@ -1,8 +1,9 @@
 // No answer comes from a state that is stale, not committed, or not loaded.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
 
 import { limits } from "../../src/limits.ts";
+import type { Conditions } from "../../src/partition/append.ts";
 import { createPartition, type Partition } from "../../src/partition/partition.ts";
 import { TestCluster, type TestNode } from "../consensus/cluster.ts";
 import { batchOf } from "./batches.ts";
@@ -10,14 +11,19 @@ import { Bench, logId } from "./bench.ts";
 
 setDefaultTimeout(60_000);
 
-/** Node 1 has led. It is cut off, and does not know it yet. */
-async function cutOff() {
+async function led() {
   const cluster = await TestCluster.of(3);
   const voters = cluster.nodes.map(({ id }) => id);
   const [old, ...others] = cluster.nodes.map(({ host, journal, slabs }) =>
     createPartition({ host, journal, slabs, logId }, { incarnation: 1, voters }),
   );
   await cluster.until(old.warm());
+  return { cluster, old, others };
+}
+
+/** Node 1 has led. It is cut off, and does not know it yet. */
+async function cutOff() {
+  const { cluster, old, others } = await led();
   cluster.network.isolate(1);
   const successor = (): Promise<Partition> =>
     cluster.eventually("a successor", () => others.find(({ replica }) => replica.ready));
@@ -101,4 +107,38 @@ test.each([1, 2])("a key expires though nothing was written since (body %d)", as
   const anew = { baseOffset: 1, duplicate: false };
   expect([await count(), await write(body)]).toMatchObject([-1, anew]);
   expect(await write(body)).toMatchObject({ baseOffset: 1, duplicate: true });
+});
+
+type Write = (partition: Partition) => Promise<unknown>;
+const appendIf =
+  (conditions: Conditions): Write =>
+  (partition) =>
+    partition.append({ batch: batchOf({ values: ["a"] }), acks: "all", conditions });
+const takeFence: Write = (partition) => partition.setFence("a", null);
+
+describe.each([
+  ["a log end", appendIf({ expectedOffset: 0 }), appendIf({ expectedOffset: 0 })],
+  ["a fence, to who sets it", takeFence, takeFence],
+  ["a fence, to who appends", takeFence, appendIf({ fence: "b" })],
+])("a mismatch tells %s,", (_, first, second) => {
+  test("only when a crash cannot take it back", async () => {
+    const bench = new Bench();
+    await bench.world.until(bench.partition.warm());
+    void first(bench.partition);
+    const told = await bench.world.until(second(bench.partition));
+    await bench.restart();
+    expect(told).toMatchObject({ code: expect.stringContaining("_mismatch") });
+    expect(await bench.world.until(second(bench.partition))).toEqual(told);
+  });
+
+  test("not while a majority answers and stores nothing", async () => {
+    const { cluster, old } = await led();
+    for (const id of [2, 3]) cluster.node(id).journal.enqueue = () => new Promise(() => undefined);
+    void first(old);
+    const told = second(old);
+    await cluster.world.run(200);
+    cluster.network.isolate(1);
+    const retryable = { code: "not_leader_or_follower", sideEffects: "none" };
+    expect(await cluster.until(told)).toMatchObject(retryable);
+  });
 });
