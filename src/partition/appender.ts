@@ -268,17 +268,24 @@ export class Appender {
     else this.#push(this.#pendingOf(request, header, { producer: header, key: null }, answer));
   }
 
-  /** A mismatch waits for what is under way: a retry reads from it that its first try was written. Its caller holds
-   *  so many bytes meanwhile. */
+  /** A mismatch waits for what is under way: a retry reads from it that its first try was written. */
   #answerRefused(refusal: Refusal, bytes: number, answer: (refusal: Refusal) => void): void {
     const newest = this.#queue.at(-1) ?? this.#proposer.open.at(-1)?.meant.at(-1);
     if (newest === undefined || !isMismatch(refusal)) return this.#answerStanding(refusal, answer);
-    const noRoom = this.#parts.replica.admit(bytes);
-    if (noRoom !== null) return answer(noRoom);
-    (newest.mismatches ??= []).push((lost) => {
-      this.#parts.replica.leave(bytes);
+    this.#wait((newest.mismatches ??= []), bytes, (lost) => {
       if (lost === null) this.#answerStanding(refusal, answer);
       else answer({ ...lost, sideEffects: "none" });
+    });
+  }
+
+  /** Who waits for another's commit holds a batch too. Uncounted, retries would fill the memory while a disk hangs. */
+  #wait<T>(waiting: ((end: T) => void)[], bytes: number, tell: (end: T | Refusal) => void): void {
+    const { replica } = this.#parts;
+    const refusal = replica.admit(bytes);
+    if (refusal !== null) return tell(refusal);
+    waiting.push((end) => {
+      replica.leave(bytes);
+      tell(end);
     });
   }
 
@@ -438,9 +445,7 @@ export class Appender {
   ): void {
     switch (decision.kind) {
       case "follow":
-        decision.original.followers ??= [];
-        decision.original.followers.push(answer);
-        return;
+        return this.#wait((decision.original.followers ??= []), header.totalBytes, answer);
       case "repeatSequence":
         return answer(this.#repeat(header, { ...decision.written, expires: null }));
       case "repeatKey": {

@@ -165,7 +165,12 @@ test("acks=leader does not wait for other voters", () => {
   expect(heard).toEqual([true]);
 });
 
-test("a mismatch that waits takes room, for its batch is held", () => {
+const idempotency = { principal: "p", key: "k", partitionCount: 1, bodyHash: new Uint8Array(16) };
+
+test.each([
+  ["mismatch", { conditions: { expectedOffset: 0 } }],
+  ["duplicate", { idempotency }],
+])("a %s that waits takes room, for its batch is held", (_, more) => {
   let held = 0;
   const appender = appenderOver({
     ...stub,
@@ -178,9 +183,8 @@ test("a mismatch that waits takes room, for its batch is held", () => {
   });
   const heard: string[] = [];
   for (let tries = 0; tries < 3; tries += 1)
-    appender.submit(
-      { batch: batchOf({ values: ["a"] }), acks: "all", conditions: { expectedOffset: 0 } },
-      (outcome) => heard.push(outcome.ok ? "ok" : outcome.code),
+    appender.submit({ batch: batchOf({ values: ["a"] }), acks: "all", ...more }, (outcome) =>
+      heard.push(outcome.ok ? "ok" : outcome.code),
     );
   expect(heard).toEqual(["overloaded"]);
   appender.lost(logIndex(1), refuse("not_leader_or_follower", "deposed"));
