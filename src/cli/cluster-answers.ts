@@ -72,9 +72,10 @@ export interface ClusterAnswer {
 }
 
 export interface PartitionsAnswer {
-  /** The first page. */
   readonly items: readonly PartitionRow[];
   readonly total: number;
+  /** Where the next page begins. */
+  readonly next?: string | null;
 }
 
 /** A consumer group and what it has left to do. */
@@ -89,7 +90,7 @@ export interface ConsumerLag {
 /** Consumer groups that are looked at. */
 const consumersMax = 20;
 
-/** Partitions that are looked at: as many as one answer holds. */
+/** As many partitions as one answer holds. */
 const pageSize = 1_000;
 
 /** Asks one node, each time within `patienceMs`. Rejects with Failure: no answer, or none of a Rivulet node. */
@@ -113,21 +114,22 @@ export class ClusterClient {
     throw new Failure(`${this.url} did not tell of a cluster; is a Rivulet node there?`);
   }
 
-  async partitions(local: "local" | "leaders"): Promise<PartitionsAnswer> {
-    const json = await this.#ask(`/v1/cluster/partitions?limit=${pageSize}`, local);
+  /** One page: the first, or the one that an answer's `next` names. */
+  async partitions(local: "local" | "leaders", next?: string): Promise<PartitionsAnswer> {
+    const after = next === undefined ? "" : `&after=${encodeURIComponent(next)}`;
+    const json = await this.#ask(`/v1/cluster/partitions?limit=${pageSize}${after}`, local);
     if (isObject(json) && Array.isArray(json.items)) return json as unknown as PartitionsAnswer;
     throw new Failure(`${this.url} did not tell of its partitions; is a Rivulet node there?`);
   }
 
   /** Page after page, as their leaders tell. */
   async *allPartitions(): AsyncGenerator<PartitionRow> {
-    for (let after = ""; ;) {
-      const path = `/v1/cluster/partitions?limit=${pageSize}${after}`;
-      const page = (await this.#ask(path, "leaders")) as PartitionsAnswer & { next: string | null };
+    let next: string | undefined;
+    do {
+      const page = await this.partitions("leaders", next);
       yield* page.items;
-      if (page.next === null) return;
-      after = `&after=${encodeURIComponent(page.next)}`;
-    }
+      next = page.next ?? undefined;
+    } while (next !== undefined);
   }
 
   /** Sets the node's mode first, if one is given. */

@@ -16,7 +16,6 @@ import {
   type MemberRow,
   type NodeRow,
   type PartitionRow,
-  type PartitionsAnswer,
 } from "./cluster-answers.ts";
 import { limits } from "../limits.ts";
 import type { Invocation } from "./commands.ts";
@@ -29,20 +28,20 @@ const patienceMs = 15_000;
 export async function clusterStatus({ options, terminal }: Invocation): Promise<number> {
   const client = new ClusterClient(options, { world: systemWorld, patienceMs });
   // First, since partitions that nobody has used yet are given their leaders by it.
-  const partitions = await client.partitions("leaders");
+  const partitions = await Array.fromAsync(client.allPartitions());
   const cluster = await client.cluster("leaders");
   const warnings = await client.warnings();
   const regions = regionsOf(cluster);
-  const told = { ...cluster, regions, warnings, partitionList: partitions.items };
+  const told = { ...cluster, regions, warnings, partitionList: partitions };
   if (options.json) await terminal.out(`${JSON.stringify(told)}\n`);
   else await terminal.out(`${describe(cluster, partitions, warnings).join("\n")}\n`);
-  const leaderless = partitions.items.some(({ leader }) => leader === null);
+  const leaderless = partitions.some(({ leader }) => leader === null);
   return cluster.controller.leader === null || leaderless ? 1 : 0;
 }
 
 function describe(
   cluster: ClusterAnswer,
-  partitions: PartitionsAnswer,
+  partitions: readonly PartitionRow[],
   warnings: readonly string[],
 ): readonly string[] {
   const { clusterId, nodeId, nodes, controller } = cluster;
@@ -60,7 +59,7 @@ function describe(
     ...levelLines(cluster),
     `controller  ${groupText(controller)}`,
     `partitions  ${partitionsText(partitions)}`,
-    ...partitions.items
+    ...partitions
       .filter((one) => one.leader === null || one.members.some(isBehind) || isCopying(one))
       .sort(internalLast)
       .slice(0, 20)
@@ -171,17 +170,16 @@ function groupText({ leader, term, members }: GroupRow): string {
   return `${led}; members ${shown.join(", ")}`;
 }
 
-function partitionsText({ items, total }: PartitionsAnswer): string {
+function partitionsText(items: readonly PartitionRow[]): string {
   const leaderless = items.filter(({ leader }) => leader === null).length;
   const behind = items.filter(({ members }) => members.some(isBehind)).length;
   const copying = items.filter(isCopying).length;
-  const looked = items.length < total ? ` (the first ${items.length} are looked at)` : "";
   const faults = [
     ...(leaderless > 0 ? [`${leaderless} without a leader`] : []),
     ...(behind > 0 ? [`${behind} with a replica that is behind`] : []),
     ...(copying > 0 ? [`${copying} with a replica that is still to be copied`] : []),
   ];
-  return `${total}${looked}${faults.length === 0 ? ", all led" : `; ${faults.join(", ")}`}`;
+  return `${items.length}${faults.length === 0 ? ", all led" : `; ${faults.join(", ")}`}`;
 }
 
 /** Prints the command line that starts the next node. */

@@ -35,7 +35,7 @@ function openDoor(told: {
     port: 0,
     hostname: "127.0.0.1",
     async fetch(request) {
-      const { pathname, search } = new URL(request.url);
+      const { pathname, search, searchParams } = new URL(request.url);
       if (pathname === "/v1/cluster")
         return Response.json({
           clusterId: "c-1",
@@ -50,8 +50,7 @@ function openDoor(told: {
             members,
           },
         });
-      if (pathname === "/v1/cluster/partitions")
-        return Response.json({ items, total: items.length });
+      if (pathname === "/v1/cluster/partitions") return Response.json(pageOf(items, searchParams));
       if (pathname === "/readyz")
         return Response.json(
           { warnings: told.warnings, storageFull: told.storageFull },
@@ -67,6 +66,16 @@ function openDoor(told: {
     },
   });
   return { asked, url: `http://127.0.0.1:${door.port}` };
+}
+
+function pageOf(all: readonly object[], query: URLSearchParams) {
+  const first = Number(query.get("after"));
+  const end = first + Number(query.get("limit"));
+  return {
+    items: all.slice(first, end),
+    total: all.length,
+    next: end < all.length ? `${end}` : null,
+  };
 }
 
 const waits = { held: false, next: null, missing: [], risesAt: null };
@@ -102,6 +111,15 @@ describe("cluster status", () => {
     expect(out).toContain("partitions  2; 1 without a leader");
     expect(out).toContain("  a-1: NO LEADER");
     expect(out).not.toContain("a-0");
+    expect(code).toBe(1);
+  });
+
+  test("finds a partition without a leader behind the first page", async () => {
+    const row = { topic: "a", leader: 1, term: 7, assigned: [1], members: [] };
+    const led = Array.from({ length: 1_000 }, (_, partition) => ({ ...row, partition }));
+    const { url } = openDoor({ items: [...led, { ...row, partition: 1_000, leader: null }] });
+    const { code, out } = await runLine(`cluster status --url ${url}`);
+    expect(out).toEndWith("1001; 1 without a leader\n  a-1000: NO LEADER\n");
     expect(code).toBe(1);
   });
 
