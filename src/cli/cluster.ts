@@ -21,6 +21,7 @@ import { limits } from "../limits.ts";
 import type { Invocation } from "./commands.ts";
 import { levelText } from "./cluster-upgrade.ts";
 import { Failure, WrongUsage } from "./failure.ts";
+import { obstacleLines } from "./maintenance.ts";
 
 /** The node asks leaders that may be down: it answers within seconds. */
 const patienceMs = 15_000;
@@ -249,7 +250,7 @@ export async function clusterRemove({
   const path = `/v1/cluster/nodes/${node}${options.force ? "?force=true" : ""}`;
   // Asked again and again: each answer comes when it is removed, or after some seconds.
   while (await isDraining(client, path)) {
-    terminal.say(obstacleText(node, await asker.cluster("local")));
+    terminal.say(await obstacleText(node, asker));
     await terminal.pause(drainPauseMs);
   }
   if (options.json) await terminal.out(`${JSON.stringify({ removed: node })}\n`);
@@ -265,9 +266,22 @@ export async function clusterRemove({
 const drainPauseMs = 1_000;
 
 /** What the removal of that node waits for. */
-function obstacleText(node: number, { nodes }: ClusterAnswer): string {
-  const deletions = nodes.filter(({ nodeId }) => nodeId === node).flatMap(deletionsText);
-  return deletions.join("\n") || `The replicas of node ${node} are being moved ...`;
+async function obstacleText(node: number, client: ClusterClient): Promise<string> {
+  const row = (await client.cluster("local")).nodes.find(({ nodeId }) => nodeId === node);
+  // It may be removed by now, or the controller be changing hands.
+  const status = await client.maintenance(node).catch(() => ({}));
+  const staying = obstacleLines(status, "stays");
+  const needing = row?.state === "down" ? obstacleLines(status, "needed") : [];
+  const lines = row === undefined ? [] : [...deletionsText(row)];
+  if (staying.length > 0) lines.push(`These replicas cannot leave node ${node} yet:`, ...staying);
+  if (needing.length > 0)
+    lines.push(
+      `These partitions need node ${node}, which is down:`,
+      ...needing,
+      "Those without a majority cannot move: bring their nodes back.",
+      `Only if that majority is lost for good: rivulet cluster remove ${node} --force, then rivulet cluster recover`,
+    );
+  return lines.join("\n") || `The replicas of node ${node} are being moved ...`;
 }
 
 async function isDraining(client: Client, path: string): Promise<boolean> {

@@ -117,7 +117,7 @@ function faultsOf(status: MaintenanceStatus): readonly string[] {
 }
 
 /** A node of version 0.1 tells none. */
-function obstacleLines(
+export function obstacleLines(
   { obstacles = [] }: Partial<MaintenanceStatus>,
   kind: Obstacle["kind"],
 ): readonly string[] {

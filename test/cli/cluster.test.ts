@@ -23,6 +23,8 @@ function openDoor(told: {
   level?: object;
   warnings?: string[];
   storageFull?: true;
+  /** Left out: the node fails to tell of its maintenance. */
+  obstacles?: object[];
 }) {
   const asked: Asked[] = [];
   const members = [
@@ -56,6 +58,8 @@ function openDoor(told: {
           { warnings: told.warnings, storageFull: told.storageFull },
           { status: 503 },
         );
+      if (pathname.endsWith("/maintenance"))
+        return Response.json({ obstacles: told.obstacles }, { status: told.obstacles ? 200 : 503 });
       const text = await request.text();
       asked.push({
         line: `${request.method} ${pathname}${search}`,
@@ -248,6 +252,17 @@ describe("cluster remove", () => {
     const { err } = await runLine(`cluster remove 2 --url ${url}`);
     expect(err).toMatch(told);
     expect(err).not.toContain("being moved");
+  });
+
+  test.each([
+    ["up", "stays", /cannot leave node 2.*\n {2}a \(partition 0\): why\n/],
+    ["down", "needed", /a \(partition 0\): why\n.*\n.*remove 2 --force.*cluster recover\n/],
+    ["up", "needed", /^The replicas of node 2 are being moved ...\nRemoved/],
+  ])("of a node that is %s tells what an obstacle '%s' means", async (state, kind, text) => {
+    const obstacles = [{ topic: "a", partitions: [0], kind, detail: "why" }];
+    const { url } = openDoor({ nodes: [node(1), node(2, { state })], obstacles });
+    drains = 1;
+    expect((await runLine(`cluster remove 2 --yes --url ${url}`)).err).toMatch(text);
   });
 
   test("of the only node is refused by the node", async () => {
