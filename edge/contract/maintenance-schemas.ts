@@ -22,6 +22,7 @@ export const maintenanceFields = {
     type: "boolean",
     description: "Silent for so long that its replicas are made anew elsewhere",
   },
+  removing: { type: "boolean", description: "Its removal has begun, and cannot be taken back" },
   unconfirmedDeletions: count(
     "Deleted topics that may still take writes with this node: their names, and its removal unless it is forced, wait for it",
   ),

@@ -249,6 +249,8 @@ export interface ClusterNode extends Pick<NodeState, "maintenance" | "absent"> {
   readonly registeredAt: number;
   /** Replicas that the cluster's metadata places there, the controller's left out. */
   readonly replicas: number;
+  /** Its removal has begun. */
+  readonly removing: boolean;
   /** Deleted topics whose names are held, and whose deletion it has not confirmed. */
   readonly unconfirmedDeletions: number;
   /** Partitions that it leads, as far as the answering node knows. */

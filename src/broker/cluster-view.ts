@@ -345,6 +345,7 @@ function shownOf(node: NodeState) {
     registeredAt,
     maintenance,
     absent,
+    removing: node.draining,
   };
 }
 

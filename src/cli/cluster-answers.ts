@@ -19,6 +19,7 @@ export interface NodeRow {
   readonly leads: number;
   readonly maintenance?: string;
   readonly absent?: boolean;
+  readonly removing?: boolean;
   readonly unconfirmedDeletions?: number;
   /** Older nodes do not tell it, not of others either. */
   readonly bootId?: number | null;

@@ -21,7 +21,7 @@ import { limits } from "../limits.ts";
 import type { Invocation } from "./commands.ts";
 import { levelText } from "./cluster-upgrade.ts";
 import { Failure, WrongUsage } from "./failure.ts";
-import { obstacleLines } from "./maintenance.ts";
+import { obstacleLines, removalText } from "./maintenance.ts";
 
 /** The node asks leaders that may be down: it answers within seconds. */
 const patienceMs = 15_000;
@@ -129,7 +129,9 @@ function maintenanceText({
   nodeId,
   maintenance = "none",
   absent = false,
+  removing = false,
 }: NodeRow): readonly string[] {
+  if (removing) return [removalText(nodeId)];
   const how = maintenance === "restart" ? "drained for a restart" : "drained";
   if (maintenance !== "none")
     return [`Node ${nodeId} is ${how}, until: rivulet cluster undrain ${nodeId}`];

@@ -38,11 +38,20 @@ export async function clusterDrain(call: Invocation): Promise<number> {
 export async function clusterUndrain(call: Invocation): Promise<number> {
   const { options, positionals, terminal } = call;
   const [name] = positionals;
-  const nodes = await askNodes(call, await nodesNamed(new Client(options), name), "none");
+  const client = new Client(options);
+  const nodes = await askNodes(call, await nodesNamed(client, name), "none");
+  const cluster = (await client.ask("/v1/cluster")).json as ClusterAnswer;
+  const leaves = ({ nodeId }: MaintenanceStatus): boolean =>
+    cluster.nodes.some((row) => row.nodeId === nodeId && row.removing === true);
   if (options.json) await terminal.out(`${JSON.stringify({ nodes })}\n`);
-  else for (const { nodeId } of nodes) terminal.say(`Node ${nodeId} is in service`);
-  return 0;
+  for (const node of nodes)
+    if (leaves(node)) terminal.say(removalText(node.nodeId));
+    else if (!options.json) terminal.say(`Node ${node.nodeId} is in service`);
+  return nodes.some(leaves) ? 1 : 0;
 }
+
+export const removalText = (nodeId: number): string =>
+  `Node ${nodeId} is being removed, which cannot be taken back. To see what that waits for: rivulet cluster remove ${nodeId} --yes`;
 
 export async function clusterRebalance({ options, terminal }: Invocation): Promise<number> {
   const { pause, resume } = options;

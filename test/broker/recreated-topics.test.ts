@@ -120,6 +120,7 @@ test("a node that a deletion waits for is removed only by force, which frees the
   const members = cluster.broker(1).cluster;
   expect(await cluster.until(members.removeNode(5))).toMatchObject({ state: "draining" });
   expect(members.nodes().map((node) => node.unconfirmedDeletions)).toEqual([0, 0, 0, 0, 1]);
+  expect(members.nodes().filter((node) => node.removing)).toMatchObject([{ nodeId: 5 }]);
   const detail = expect.stringContaining("rivulet cluster remove 5 --force");
   expect(await create(cluster)).toMatchObject({ code: "topic_being_deleted", detail });
   must(await cluster.until(members.removeNode(5, { force: true })));

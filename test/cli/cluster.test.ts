@@ -59,7 +59,10 @@ function openDoor(told: {
           { status: 503 },
         );
       if (pathname.endsWith("/maintenance"))
-        return Response.json({ obstacles: told.obstacles }, { status: told.obstacles ? 200 : 503 });
+        return Response.json(
+          { nodeId: Number(pathname.split("/").at(-2)), obstacles: told.obstacles },
+          { status: told.obstacles ? 200 : 503 },
+        );
       const text = await request.text();
       asked.push({
         line: `${request.method} ${pathname}${search}`,
@@ -379,4 +382,14 @@ test("cluster drain, undrain and rebalance at a node that is alone", async () =>
   expect((await run("drain eu")).err).toContain('the region "eu"');
   expect((await run("rebalance --pause")).out).toContain("Paused");
   expect((await run("rebalance --resume --plan")).out).toEndWith("No move is planned.\n");
+});
+
+test("cluster status and undrain say that a removal goes on", async () => {
+  const { url } = openDoor({ nodes: [node(1), node(2, { removing: true })], obstacles: [] });
+  expect((await runLine(`cluster status --url ${url}`)).out).toContain("Node 2 is being removed");
+  const { code, err } = await runLine(`cluster undrain 2 --url ${url}`);
+  expect(err).toContain("Node 2 is being removed");
+  expect(err).not.toContain("in service");
+  expect(code).toBe(1);
+  expect((await runLine(`cluster undrain 1 --url ${url}`)).code).toBe(0);
 });
