@@ -12,9 +12,12 @@ import { isLoopback } from "../address.ts";
 import { lockFile } from "../journal/lock-file.ts";
 import { authorityFile } from "../node/data-folder.ts";
 import type { Options } from "../options/table.ts";
+import { systemWorld, within } from "../world.ts";
 import type { Invocation } from "./commands.ts";
 import { credentialOf, holdsFolder, urlOfFolder } from "./credential.ts";
 import { Failure } from "./failure.ts";
+
+const probeMsMax = 2_000;
 
 /** The options, with what a command needs to be let in. Throws Failure or Fault for a file that cannot be read, and
  *  Failure when no node runs on --data, or a killed one has left its URL in the folder that a variable or file names. */
@@ -35,9 +38,29 @@ export async function withTarget({ options, origins, terminal }: Invocation): Pr
   const token = credentialOf(aimed, terminal.env);
   const beside = authorityFile(options.data);
   const ca = options.ca ?? (isBelieved && holdsFolder(aimed) && existsSync(beside) ? beside : null);
-  if (ca === null) return { ...aimed, token };
+  if (ca === null) return await answeringFirst({ ...aimed, token });
   const { fetchTrusting } = await import("../tls/trust.ts");
-  return { ...aimed, token, ca, fetch: fetchTrusting(ca) };
+  return await answeringFirst({ ...aimed, token, ca, fetch: fetchTrusting(ca) });
+}
+
+/** Of several URLs, the first that answers goes in front. A request passes over a node that refuses the connection, but would
+ *  wait for one that hangs or whose machine is off. */
+async function answeringFirst(options: Options): Promise<Options> {
+  if (!options.url.includes(",")) return options;
+  const { Client, urlsOf } = await import("./client.ts");
+  const urls = urlsOf(options.url);
+  for (const [at, url] of urls.entries()) {
+    const over = new AbortController();
+    const asked = new Client({ ...options, url }).send("/readyz", { signal: over.signal });
+    const answer = await within(
+      systemWorld,
+      probeMsMax,
+      asked.catch(() => null),
+    );
+    over.abort();
+    if (answer) return { ...options, url: [...urls.slice(at), ...urls.slice(0, at)].join() };
+  }
+  return options;
 }
 
 function isOfThisMachine(url: string): boolean {

@@ -52,3 +52,18 @@ test("--data never sends a command to another cluster, unless --url does", async
   expect((await run(`topics list --url ${meant.url}`)).out).toBe("");
   expect((await run(`topics list --url ${other.url}`)).out).toContain("orders");
 });
+
+test("of several URLs, one whose node hangs is asked last", async () => {
+  await using broker = await startBroker();
+  using hung = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => undefined } });
+  const silent = `http://127.0.0.1:${hung.port}`;
+  for (const url of [`${silent},${broker.url}`, `${broker.url},${silent}`]) {
+    const options = { data: "no-such-folder", url, ca: null, tokenFile: null };
+    const target = await withTarget({
+      options,
+      origins: new Map(),
+      terminal: { env: {} },
+    } as never);
+    expect(target.url).toBe(`${broker.url},${silent}`);
+  }
+});
