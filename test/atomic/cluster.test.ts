@@ -89,3 +89,30 @@ test("a topic that is made anew in between gets no record that would wait for a 
 test("a commit takes four flushes in a row, and one if it has one partition", async () => {
   expect(Object.values(await flushesInRow(1))).toEqual([1, 4, 4, 4, 4]);
 }, 60_000);
+
+const endsAt = (currentOffset: number) => ({ sideEffects: "none", members: { currentOffset } });
+
+test.each([
+  [2, "commits", { ok: true }],
+  [2, "hangs", { code: "request_timed_out", sideEffects: "none" }],
+  [1, "commits", endsAt(2)],
+  [0, "hangs", endsAt(1)],
+])(
+  "a condition on end %d goes by what is committed, when the second record %s",
+  async (expectedOffset, fate, answer) => {
+    const cluster = await clusterWithTopic(3);
+    const { atomic, topics } = cluster.broker(1);
+    must(await cluster.until(atomic.commit(commitOfNumber("w", 1))));
+    const holder = await cluster.join();
+    must(await cluster.until(topics.create({ name: "guard", replicas: [[holder.nodeId]] })));
+    must(await cluster.until(cluster.append(1, "guard", ["a"])));
+    await cluster.world.run(2_000);
+    holder.diskMs.append = fate === "commits" ? 500 : 600_000;
+    void cluster.append(1, "guard", ["b"]);
+    await cluster.world.run(50);
+    const conditions = [{ topic: "guard", partition: 0, expectedOffset }];
+    const commit = atomic.commit({ ...commitOfNumber("w", 2), conditions, timeoutMs: 3_000 });
+    expect(await cluster.until(commit)).toMatchObject(answer);
+  },
+  60_000,
+);

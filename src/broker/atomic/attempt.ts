@@ -141,10 +141,15 @@ export class Attempt {
     return null;
   }
 
-  /** The first of the conditions that does not hold now. */
+  /** The first of the conditions that does not hold. Waits for writes that decide it: they may yet be lost. */
   async #check(conditions: readonly Condition[]): Promise<Refusal | null> {
-    const refusals = await Promise.all(conditions.map((one) => check(this.#needs, one)));
-    return refusals.find((refusal) => refusal !== null) ?? null;
+    const { world } = this.#needs;
+    for (;;) {
+      const refusals = await Promise.all(conditions.map((one) => check(this.#needs, one)));
+      const first = refusals.find((refusal) => refusal !== null) ?? null;
+      if (first !== undecided || world.monotonic() >= this.#deadline) return first;
+      await sleep(world, retryMs);
+    }
   }
 
   /** Asks until every partition has its marker. */
@@ -190,8 +195,9 @@ async function check({ broker }: AtomicNeeds, condition: Condition): Promise<Ref
   const bounds = await broker.records.currentBounds(topic, [partition], "linearizable");
   if ("ok" in bounds) return bounds;
   if (bounds.length === 0) return unknownPartition(topic, partition);
-  const currentOffset = bounds[0].logEndOffset;
-  if (currentOffset === expectedOffset) return null;
+  const { highWatermark: currentOffset, logEndOffset } = bounds[0];
+  if (currentOffset <= expectedOffset && expectedOffset <= logEndOffset)
+    return currentOffset === logEndOffset ? null : undecided;
   const detail = `The log end must be ${expectedOffset}, found ${currentOffset}`;
   const members = { expectedOffset, currentOffset };
   return about(condition, refuse("expected_offset_mismatch", detail, { members }));
@@ -227,6 +233,11 @@ export async function retryUntil<A extends Answer>(
 
 /** Whatever a step has written, nobody will commit it. */
 const nothing = (refusal: Refusal): Refusal => ({ ...refusal, sideEffects: "none" });
+
+const undecided = refuse(
+  "request_timed_out",
+  "Cannot check a condition: a write to its partition is not committed yet",
+);
 
 const incomplete = refuse(
   "request_timed_out",
