@@ -149,7 +149,7 @@ export class NodeRegistry {
     if (before === undefined)
       return this.#removed.has(nodeId) ? nothing : unknownNode(nodeId, "drain");
     if (before.draining) return nothing;
-    if (this.#staying(nodeId) === 0) return lastNode(nodeId);
+    if (this.#staying(nodeId) === 0) return this.#last(nodeId);
     return this.#put({ ...before, draining: true }, before);
   }
 
@@ -165,7 +165,7 @@ export class NodeRegistry {
     const before = this.#members.get(nodeId);
     if (before === undefined)
       return this.#removed.has(nodeId) ? nothing : unknownNode(nodeId, "remove");
-    if (this.#members.size === 1) return lastNode(nodeId);
+    if (this.#members.size === 1) return this.#last(nodeId);
     if (this.#voters.includes(nodeId)) {
       const detail = `Cannot remove node ${nodeId}: it is a wanted voter of the controller`;
       return refuse("policy_violation", detail, { members: { voters: this.#voters } });
@@ -248,6 +248,14 @@ export class NodeRegistry {
   /** Members that would be there without this one and without those that leave. */
   #staying(without: number): number {
     return [...this.#members.values()].filter((n) => !n.draining && n.nodeId !== without).length;
+  }
+
+  #last(nodeId: number): Refusal {
+    const why =
+      this.#members.size === 1
+        ? "it is the last one"
+        : "all others are being removed. Add a node first";
+    return refuse("policy_violation", `Cannot remove node ${nodeId}: ${why}`);
   }
 
   #full(): Refusal | null {
@@ -384,10 +392,6 @@ function removedNode(nodeId: number, action: string): Refusal {
 export function unknownNode(nodeId: number, action: string): Refusal {
   const detail = `Cannot ${action} node ${nodeId}: it is no member of the cluster`;
   return refuse("invalid_request", detail, { members: { nodeId } });
-}
-
-function lastNode(nodeId: number): Refusal {
-  return refuse("policy_violation", `Cannot remove node ${nodeId}: it is the last one`);
 }
 
 /** The registry before its first node. */

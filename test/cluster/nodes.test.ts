@@ -43,7 +43,10 @@ test("the last node, the last that stays, and a wanted voter are not removed", (
     members: { voters: [1] },
   });
   do_(two, { kind: "drainNode", nodeId: 1 });
-  expect(two.apply({ kind: "drainNode", nodeId: 2 }, 0)).toMatchObject({ ok: false });
+  expect(two.apply({ kind: "drainNode", nodeId: 2 }, 0)).toMatchObject({
+    ok: false,
+    detail: expect.stringContaining("all others are being removed"),
+  });
 });
 
 test("two voters, four, strangers and doubles are refused, and so is a plan for other voters", () => {
