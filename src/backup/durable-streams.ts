@@ -19,11 +19,15 @@ export async function savedStreams(
 ): Promise<SavedStream[]> {
   if (broker.topics.named(durableStreamsTopic) === null) return [];
   const { streams } = await new Catalog(world, broker).table();
-  return [...streams.values()].flatMap(
-    ({ path, topicId, state, contentType, ttlSeconds, expiresAt, fork }) =>
-      state !== "creating" && topicIds.has(topicId)
-        ? { path, topicId, state, contentType, ttlSeconds, expiresAt, fork }
-        : [],
+  const depthOf = (path: string): number => {
+    const fork = streams.get(path)?.fork;
+    return fork ? 1 + depthOf(fork.source) : 0;
+  };
+  const sorted = [...streams.values()].sort((a, b) => depthOf(a.path) - depthOf(b.path));
+  return sorted.flatMap(({ path, topicId, state, contentType, ttlSeconds, expiresAt, fork }) =>
+    state !== "creating" && topicIds.has(topicId)
+      ? { path, topicId, state, contentType, ttlSeconds, expiresAt, fork }
+      : [],
   );
 }
 

@@ -11,6 +11,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault, type Code } from "../errors.ts";
 import type { CleaningPolicy, ReplicaState } from "../journal/journal.ts";
 import type { Timer } from "../world.ts";
+import { isCoordinated } from "./internal-shapes.ts";
 import type { RetentionParts } from "./retention.ts";
 import type { Topic } from "./topics.ts";
 
@@ -90,13 +91,13 @@ export class Compaction {
       });
   }
 
-  /** The node's own topics are not among them: a coordinator's saved state is its compacted log. */
+  /** Coordinators' topics are not among them: a coordinator's saved state is its compacted log. */
   #candidates(): Candidate[] {
     const { topics, journal } = this.#parts;
     const compacted = new Map<string, Topic>();
     for (const name of topics.names()) {
       const topic = topics.byName(name);
-      if (topic === null || topic.isInternal || topic.settings.compaction === null) continue;
+      if (topic === null || isCoordinated(name) || topic.settings.compaction === null) continue;
       for (let i = 0; i < topic.partitions; i += 1) compacted.set(topic.logId(i), topic);
     }
     if (compacted.size === 0) return [];

@@ -118,13 +118,16 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
     return true;
   }
 
-  async #readAll(topicId: string, end: number): Promise<Fold<State>> {
+  async #readAll(topicId: string, endMin: number): Promise<Fold<State>> {
     const fold = this.#empty(topicId);
     let epoch: number | undefined;
-    while (fold.offset < end) {
-      const { records, next, leaderEpoch } = await this.#page(fold.offset);
+    for (let end = endMin; fold.offset < end;) {
+      const { records, next, bounds } = await this.#page(fold.offset);
+      const { leaderEpoch, lastStableOffset } = bounds;
       // Each replica compacts by itself: a value from one and no tombstone from another would bring it back.
       if ((epoch ??= leaderEpoch) !== leaderEpoch) return await this.#readAll(topicId, end);
+      // What replaced a missing record may have been written since this read began.
+      if (fold.offset + records.length < next) end = Math.max(end, lastStableOffset);
       for (const record of records) fold.state.apply(record);
       fold.offset = next;
     }
@@ -151,7 +154,7 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
         aborted === undefined ? batches : emptied({ batches, aborted }),
         offset,
       );
-      if (read.next > offset) return { ...read, leaderEpoch: page.bounds.leaderEpoch };
+      if (read.next > offset) return { ...read, bounds: page.bounds };
       throw new Fault(
         "request_timed_out",
         `Cannot read ${this.#topic} beyond offset ${offset} yet`,

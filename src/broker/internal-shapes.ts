@@ -48,6 +48,9 @@ const shapes: Readonly<Record<string, Shape>> = {
 
 export const shapeOf = (internalTopic: string): Shape => shapes[internalTopic] ?? coordinated;
 
+export const isCoordinated = (topic: string): boolean =>
+  isInternalTopic(topic) && shapeOf(topic) === coordinated;
+
 /** A FoldedLog whose first records are gone can never be read again. Coordinators have saved states instead. */
 export function refuseUncompacted(
   { name, configs }: { readonly name: string; readonly configs: ConfigValues },
