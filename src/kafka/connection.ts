@@ -364,6 +364,8 @@ export class Connection implements ListedConnection {
     if (delayMs > 0) await new Promise<void>((due) => void this.#parts.setTimer(delayMs, due));
     if (this.#isClosed) return answer === "end" ? undefined : answer.release();
     slot.answer = answer;
+    // A JoinGroup may have waited for longer than a connection may be silent.
+    this.#silentAt = Math.max(this.#silentAt, this.#parts.now() + stalledMs);
     if (head === null || head.api.beforeLogin) this.#followLogin();
     // Writes that shared a flush arrive here one behind the other: their answers share a packet.
     if (this.#slots.length > 1) await Promise.resolve();

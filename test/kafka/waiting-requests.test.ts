@@ -5,6 +5,7 @@ import { Connection } from "../../src/kafka/connection.ts";
 import { WaitingFetches } from "../../src/kafka/waiting-fetches.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import { must } from "../broker/harness.ts";
+import { met, openBarePort } from "./bare-port.ts";
 import { startSaslNode } from "./sasl-client.ts";
 import { requestBytes } from "./wire-client.ts";
 
@@ -59,4 +60,13 @@ test("a reader without a login may send a request behind a waiting fetch of 200 
   await using _other = await open.logIn(open.admin);
   await open.send(open.admin, "POST /v1/topics/wide/records", { records: [{ value: "x" }] });
   expect([await client.frame(), await client.frame()]).not.toContain(null);
+});
+
+test("a connection whose request took a quarter of an hour has time for its next one", async () => {
+  using port = openBarePort(node.node.broker);
+  const connection = port.call("::1", requestBytes({ name: "ApiVersions", version: 0, body: {} }));
+  const later = port.world.monotonic() + 900_000;
+  port.world.monotonic = () => later;
+  await met("the answer", () => port.answers.length > 0);
+  expect(connection.dueAt).toBeGreaterThan(later);
 });
