@@ -1,7 +1,8 @@
 import { Kafka } from "@upstash/kafka";
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { RawJson } from "../../edge/server/compat/kafka-rest/json-body.ts";
-import { startBroker } from "../../src/testing/index.ts";
+import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { topic as written, Writer } from "../transactions/writer.ts";
 
 const broker = await startBroker();
 afterAll(() => broker[Symbol.asyncDispose]());
@@ -93,3 +94,27 @@ test("JSON loses its spaces and nothing else, however many escapes it has", () =
       true,
     );
 });
+
+test("a fetch lets others have turns between pages of aborted records", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  const node = cluster.node(1);
+  const { broker: own } = node.running!;
+  await node.createTopic(written);
+  const writer = new Writer((verb) => verb(own), { transactionalId: "w", version: 2 });
+  await writer.init();
+  for (let n = 0; n < 10; n++) await writer.send("x".repeat(500_000), [0]);
+  await writer.end("abort");
+  // Waits for the marker.
+  await writer.init();
+  await node.send(written, [{ value: "behind" }]);
+  const read = own.records.fetch.bind(own.records);
+  let [inTurn, inTurnMax] = [0, 0];
+  using _ = spyOn(own.records, "fetch").mockImplementation((request) => {
+    inTurnMax = Math.max(inTurnMax, ++inTurn);
+    setImmediate(() => (inTurn = 0));
+    return read(request);
+  });
+  const response = await fetch(`${node.url}/compat/upstash/fetch/${written}/0/0`);
+  expect(await response.text()).toContain("behind");
+  expect(inTurnMax).toBe(1);
+}, 30_000);

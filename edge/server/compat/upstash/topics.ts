@@ -76,6 +76,7 @@ async function fetchMessages(call: RestCall) {
       });
       if (page.records.length > 0 || !hasMoved(page, held)) return page;
       held = [...page.held];
+      await http.step();
     }
   }, unreadable);
   granted(http.lapsed() ?? unreadable() ?? {});
