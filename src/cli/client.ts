@@ -5,8 +5,10 @@
 
 import { neverConnected, reasonOf } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
+import { defaultEnvironment, type Fetch } from "../../edge/client/environment.ts";
 import { Fault } from "../errors.ts";
 import type { Options } from "../options/table.ts";
+import { systemWorld, within, type World } from "../world.ts";
 import { Failure } from "./failure.ts";
 
 /** One answer; `json` is null when the body is none. */
@@ -35,10 +37,13 @@ export class Client {
   readonly #nodes: Nodes;
 
   /** `url` is the node's address, or those of several, parted by commas. Throws Failure when it is none. */
-  constructor({ url, token, fetch }: Target) {
+  constructor(
+    { url, token, fetch = defaultEnvironment.fetch }: Target,
+    world: World = systemWorld,
+  ) {
     const urls = urlsOf(url);
     this.#base = urls.join(", ");
-    this.#nodes = connect(urls, { token, fetch });
+    this.#nodes = connect(urls, { token, fetch: unlessSilent(fetch, urls, world) });
   }
 
   /** An answer with its JSON read. */
@@ -65,6 +70,29 @@ export class Client {
       throw unreachable(this.#base, fault);
     }
   }
+}
+
+const overdueMs = 5_000;
+const probeMsMax = 15_000;
+
+/** Some requests take minutes, so none has a deadline. One fails when its node does not answer /livez either. */
+function unlessSilent(fetch: Fetch, urls: readonly string[], world: World): Fetch {
+  return async (url, init) => {
+    const cut = new AbortController();
+    const signal = init.signal ? AbortSignal.any([init.signal, cut.signal]) : cut.signal;
+    const asked = fetch(url, { ...init, signal });
+    while (!(await within(world, overdueMs, asked))) {
+      const base = urls.find((one) => url.startsWith(`${one}/`)) ?? new URL(url).origin;
+      const over = new AbortController();
+      // A node that is stopping refuses the probe, and still answers the request.
+      const probe = fetch(`${base}/livez`, { signal: over.signal }).catch(() => "refused");
+      const heard = within(world, probeMsMax, Promise.race([asked, probe]));
+      if (await heard.finally(() => over.abort())) continue;
+      cut.abort();
+      throw new Error(`silent for ${(overdueMs + probeMsMax) / 1_000} s`);
+    }
+    return await asked;
+  };
 }
 
 /** Nodes' addresses as a person types them, parted by commas, made URLs. Throws Failure when one is none. */

@@ -1,0 +1,38 @@
+import { expect, test } from "bun:test";
+import { Client } from "../../src/cli/client.ts";
+import { nextTurn } from "../../src/world.ts";
+import { StillWorld } from "../world/virtual-world.ts";
+
+/** What a request has come to after a minute, when only the URLs that match answer. */
+async function outcomeOf(url: string, answering: RegExp) {
+  const world = new StillWorld();
+  const hung: RequestInit[] = [];
+  const fetch = (asked: string, init: RequestInit): Promise<Response> =>
+    answering.test(asked)
+      ? Promise.resolve(Response.json({}))
+      : new Promise(() => void hung.push(init));
+  let told = "waits";
+  new Client({ url, fetch }, world).send("/v1/topics").then(
+    () => (told = "answered"),
+    (fault: unknown) => (told = String(fault)),
+  );
+  for (let second = 0; second < 60; second++) {
+    await nextTurn(world);
+    world.advance(1_000);
+  }
+  return { told, open: hung.filter(({ signal }) => !signal?.aborted).length };
+}
+
+test("a command gives up a node that hangs, and leaves no request open", async () => {
+  const { told, open } = await outcomeOf("http://hung", /none/);
+  expect(told).toContain("No answer from http://hung (silent for 20 s)");
+  expect(open).toBe(0);
+});
+
+test("a command goes on at the next node when one hangs", async () => {
+  expect((await outcomeOf("http://first,http://second", /second/)).told).toBe("answered");
+});
+
+test("a command waits for the long work of a node that lives, also below a proxy's prefix", async () => {
+  expect(await outcomeOf("http://busy/log", /log\/livez/)).toEqual({ told: "waits", open: 1 });
+});
