@@ -20,6 +20,8 @@ const fewBytesRounds = 4;
 /** A pass that ends so will end so again, after reading and writing much: the pause doubles, up to backoffRoundsMax. */
 const lastingFaults: ReadonlySet<Code> = new Set(["storage_damaged", "message_too_large"]);
 const backoffRoundsMax = 256;
+/** Longer than any read of one of the node's own tables, which would keep a row whose tombstone it missed. */
+const tableTombstoneMsMin = 3_600_000;
 
 export interface CompactionParts extends Omit<RetentionParts, "controller" | "nodeId"> {
   readonly host: Pick<ReplicaHost, "clock" | "levels" | "replica">;
@@ -131,11 +133,14 @@ export class Compaction {
     // Two changes at once, or a new default, can make it both. A tombstone dropped here would bring back its key in the tier.
     if (isTiered(topic.settings)) return null;
     if (host.clock.fault !== null || !host.levels.writes("compaction", 2)) return null;
+    // Version 0.2.0 may miss rows of a compacted table, and its backups depend on their order.
+    if (topic.isInternal && !host.levels.writes("compacted tables", 4)) return null;
+    const tombstoneMsMin = topic.isInternal ? tableTombstoneMsMin : 0;
     // Not taken from `now`, which also dates the tombstones that a pass finds.
     const withDoubt = (ms: number) => (ms === 0 ? 0 : ms + host.clock.unconfirmedMs);
     return {
       ...compaction,
-      tombstoneMs: withDoubt(compaction.tombstoneMs),
+      tombstoneMs: withDoubt(Math.max(compaction.tombstoneMs, tombstoneMsMin)),
       lagMsMin: withDoubt(compaction.lagMsMin),
       now: host.clock.now(),
       // Only a partition that is open and loaded knows of open transactions.

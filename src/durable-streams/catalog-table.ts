@@ -142,8 +142,10 @@ export class CatalogTable {
       this.#found.delete(id);
       return;
     }
+    const before = this.subscriptions.get(id);
     this.subscriptions.set(id, subscription);
-    if (this.#found.has(id)) return;
+    // Compaction may have taken the tombstone between two of one id.
+    if (before !== undefined && before.nonce === subscription.nonce) return;
     const paths = [...this.streams.keys()].filter((path) => finds(subscription.config, path));
     this.#found.set(id, new Set(paths));
   }

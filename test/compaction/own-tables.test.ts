@@ -4,8 +4,11 @@ import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { savedStreams } from "../../src/backup/durable-streams.ts";
 import { FoldedLog, type TextRecord } from "../../src/broker/folded-log.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
-import { rows, type Stream } from "../../src/durable-streams/catalog-table.ts";
+import { verbs } from "../../src/broker/partition-verbs.ts";
+import { rows, type Stream, type Subscription } from "../../src/durable-streams/catalog-table.ts";
+import { Catalog } from "../../src/durable-streams/catalog.ts";
 import { granted } from "../../src/errors.ts";
+import type { Levels } from "../../src/levels.ts";
 import type { Asked } from "../../src/mirror/source.ts";
 import { sleep } from "../../src/world.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
@@ -21,8 +24,9 @@ class Seen {
   }
 }
 
-async function tableIn(name: string) {
-  const cluster = await BrokerCluster.of(3, { settings: { "log.cleaner.backoff.ms": "1000" } });
+async function tableIn(name: string, more = {}) {
+  const settings = { "log.cleaner.backoff.ms": "1000", ...more };
+  const cluster = await BrokerCluster.of(3, { settings });
   const [{ world }, broker] = [cluster, cluster.broker(1) as LocalBroker];
   const { slabs, topics, admin } = broker.forJobs;
   const configs = { "cleanup.policy": "compact" };
@@ -70,4 +74,54 @@ test("a backup has a fork behind its source, also if the source was renewed late
   await world.run(compactedMs);
   const saving = savedStreams({ world, broker } as unknown as Asked, new Set("abc"));
   expect((await cluster.until(saving)).map(({ path }) => path)).toEqual(["a", "b", "c"]);
+});
+
+const subscription = (pattern: string) => {
+  const config = { pattern, delivery: { type: "webhook" } };
+  return rows.subscription("s", { id: "s", nonce: pattern, config } as Subscription);
+};
+
+/** The catalog of a node that has read `before` when `meanwhile` is written and compacted. */
+async function overtaken(written: Record<"before" | "meanwhile", TextRecord[]>, settings = {}) {
+  const { cluster, world, broker, write } = await tableIn("__durable_streams", settings);
+  const page = row("page", JSON.stringify("x".repeat(300_000)));
+  await cluster.until(write(...written.before, page, page));
+  const log = granted(broker.forJobs.topics.byName("__durable_streams")!.log(0)!);
+  const atLeader = log.atLeader.bind(log);
+  const spy = spyOn(log, "atLeader").mockImplementation(async (verb, ...rest) => {
+    const answer = await atLeader(verb, ...rest);
+    if (!Object.is(verb, verbs.fetch)) return answer;
+    spy.mockRestore();
+    await write(...written.meanwhile, page);
+    await sleep(world, compactedMs);
+    return answer;
+  });
+  return await cluster.until(new Catalog(world, broker).table());
+}
+
+test("a subscription that is made anew during a read finds by its new pattern", async () => {
+  const table = await overtaken({
+    before: [stream("a"), stream("b"), subscription("a")],
+    meanwhile: [rows.subscription("s", null), subscription("b")],
+  });
+  expect([...table.foundBy("s")]).toEqual(["b"]);
+});
+
+test("a row that is deleted during a read is gone, however short tombstones stay elsewhere", async () => {
+  const table = await overtaken(
+    { before: [subscription("a")], meanwhile: [rows.subscription("s", null)] },
+    { "log.cleaner.delete.retention.ms": "0" },
+  );
+  expect([...table.subscriptions.keys()]).toEqual([]);
+});
+
+test("no table is compacted while a node of 0.2.0 may read it", async () => {
+  const { cluster, world, write, keys } = await tableIn("__jobs");
+  for (const { broker } of cluster.living) {
+    (broker.levels as Levels).follow({ level: 3, version: "0.2.0" });
+    spyOn(broker.levels as Levels, "follow").mockReturnValue();
+  }
+  await cluster.until(write(row("a"), row("b"), row("a")));
+  await world.run(compactedMs);
+  expect(await keys()).toEqual(["a", "b", "a"]);
 });
