@@ -96,3 +96,23 @@ test("no change of configs ends the compaction of one of the node's own tables",
       expect(answer).toMatchObject({ responses: [{ errorCode }] });
     }
 }, 30_000);
+
+test("AlterConfigs leaves _schemas to its registry, unless it names another writer", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  await broker.createTopic("_schemas", {
+    configs: { "cleanup.policy": "compact", "schema.registry.writer": "rivulet" },
+  });
+  const sendAfter = async (name: string, value: string) => {
+    const configs = [
+      { name: "cleanup.policy", value: "compact" },
+      { name, value },
+    ];
+    const resources = [{ resourceType: 2, resourceName: "_schemas", configs }];
+    const answer = await client.ask({ name: "AlterConfigs", version: 1, body: { resources } });
+    expect(answer).toMatchObject({ responses: [{ errorCode: 0 }] });
+    return await broker.send("_schemas", [{ key: "k", value: "v" }]).then(() => "sent", String);
+  };
+  expect(await sendAfter("retention.ms", "-1")).toContain("own schema registry");
+  expect(await sendAfter("schema.registry.writer", "external")).toBe("sent");
+}, 30_000);

@@ -38,7 +38,10 @@ export const alterConfigs = api({
           const own =
             "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
           const changes = objectFrom([
-            ...own.map(({ name }) => [name, null] as const),
+            // Kafka's tools do not know it, and without it the registry would only read.
+            ...own
+              .filter(({ name }) => name !== "schema.registry.writer")
+              .map(({ name }) => [name, null] as const),
             ...configs.map(({ name, value }) => [name, value] as const),
           ]);
           return { changes };
