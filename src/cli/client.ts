@@ -74,24 +74,39 @@ export class Client {
 
 const overdueMs = 5_000;
 const probeMsMax = 15_000;
+/** Such a body comes in the packet of its head. To watch it would slow `bench`. */
+const withHeadBytesMax = 1_000;
 
 /** Some requests take minutes, so none has a deadline. One fails when its node does not answer /livez either. */
 function unlessSilent(fetch: Fetch, urls: readonly string[], world: World): Fetch {
   return async (url, init) => {
     const cut = new AbortController();
     const signal = init.signal ? AbortSignal.any([init.signal, cut.signal]) : cut.signal;
-    const asked = fetch(url, { ...init, signal });
-    while (!(await within(world, overdueMs, asked))) {
-      const base = urls.find((one) => url.startsWith(`${one}/`)) ?? new URL(url).origin;
-      const over = new AbortController();
-      // A node that is stopping refuses the probe, and still answers the request.
-      const probe = fetch(`${base}/livez`, { signal: over.signal }).catch(() => "refused");
-      const heard = within(world, probeMsMax, Promise.race([asked, probe]));
-      if (await heard.finally(() => over.abort())) continue;
-      cut.abort();
-      throw new Error(`silent for ${(overdueMs + probeMsMax) / 1_000} s`);
-    }
-    return await asked;
+    const base = urls.find((one) => url.startsWith(`${one}/`)) ?? new URL(url).origin;
+    const watch = async <T extends object>(asked: Promise<T>): Promise<T> => {
+      while (!(await within(world, overdueMs, asked))) {
+        const over = new AbortController();
+        // A node that is stopping refuses the probe, and still answers the request.
+        const probe = fetch(`${base}/livez`, { signal: over.signal }).catch(() => "refused");
+        const heard = within(world, probeMsMax, Promise.race([asked, probe]));
+        if (await heard.finally(() => over.abort())) continue;
+        cut.abort();
+        throw unreachable(base, new Error(`silent for ${(overdueMs + probeMsMax) / 1_000} s`));
+      }
+      return await asked;
+    };
+    const response = await watch(fetch(url, { ...init, signal }));
+    const bytes = Number(response.headers.get("content-length") ?? Infinity);
+    if (bytes <= withHeadBytesMax || response.status === 204 || !response.body) return response;
+    const reader = response.body.getReader();
+    const pull = async (body: ReadableStreamDefaultController): Promise<void> => {
+      const piece = await watch(reader.read());
+      if (piece.done) body.close();
+      else body.enqueue(piece.value);
+    };
+    const { status, headers } = response;
+    const body = new ReadableStream({ pull, cancel: () => cut.abort() }, { highWaterMark: 0 });
+    return new Response(body, { status, headers });
   };
 }
 
@@ -160,6 +175,7 @@ function hintFor(base: string, cause: unknown): string {
 
 export function unreachable(base: string, fault: unknown): Unreachable {
   let cause = fault instanceof RivuletError ? (fault.cause ?? fault) : fault;
+  if (cause instanceof Unreachable) return cause;
   // The authority of a fingerprint is asked for first, and that has said "No answer" already.
   if (cause instanceof Fault && cause.code === "node_unreachable") cause = cause.cause ?? cause;
   // Bun adds advice for whoever wrote the fetch() call.

@@ -4,15 +4,15 @@ import { nextTurn } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
 /** What a request has come to after a minute, when only the URLs that match answer. */
-async function outcomeOf(url: string, answering: RegExp) {
+async function outcomeOf(url: string, answering: RegExp, body?: ReadableStream) {
   const world = new StillWorld();
   const hung: RequestInit[] = [];
   const fetch = (asked: string, init: RequestInit): Promise<Response> =>
     answering.test(asked)
-      ? Promise.resolve(Response.json({}))
+      ? Promise.resolve(new Response((asked.endsWith("topics") && body) || "{}"))
       : new Promise(() => void hung.push(init));
   let told = "waits";
-  new Client({ url, fetch }, world).send("/v1/topics").then(
+  new Client({ url, fetch }, world).ask("/v1/topics").then(
     () => (told = "answered"),
     (fault: unknown) => (told = String(fault)),
   );
@@ -35,4 +35,14 @@ test("a command goes on at the next node when one hangs", async () => {
 
 test("a command waits for the long work of a node that lives, also below a proxy's prefix", async () => {
   expect(await outcomeOf("http://busy/log", /log\/livez/)).toEqual({ told: "waits", open: 1 });
+});
+
+test("a command gives up a node that hangs in the middle of an answer", async () => {
+  const { told, open } = await outcomeOf("http://hung", /topics/, new ReadableStream());
+  expect(told).toStartWith("Failure: No answer from http://hung (silent for 20 s)");
+  expect(open).toBe(0);
+});
+
+test("a command waits for the rest of an answer while its node lives", async () => {
+  expect((await outcomeOf("http://slow", /slow/, new ReadableStream())).told).toBe("waits");
 });
