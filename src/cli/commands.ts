@@ -247,6 +247,7 @@ const rows: readonly Command[] = [
       "null. --key-separator is a tab unless given. Only --format json keeps a record with line ends on one line.\n" +
       "With --group it is a member: it prints its share, commits what is printed, and hands over when it ends.\n" +
       "--until-end then stops once the group has passed the end, or when this member has got nothing for 3 s.\n" +
+      "It exits with 1 if records are left and no other member that reads the topic is heard within 20 s.\n" +
       "With --file, --accept-loss rewrites a folder that has lost its newest wal file from what is left.",
     options: [
       "url",

@@ -16,6 +16,7 @@ import {
   type Start,
 } from "../../edge/client/client.ts";
 import { errorOfProblem, isProblem } from "../../edge/client/errors.ts";
+import type { GroupView } from "../../edge/client/group-view.ts";
 import { queryOf } from "../../edge/client/query.ts";
 import { decoding, type ReadOptions } from "../../edge/client/reading.ts";
 import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
@@ -345,6 +346,8 @@ async function follow(client: Client, { call, printer, told }: Reading): Promise
 const idleMs = 3_000;
 /** While newer records come, the group is asked so often whether it has passed the end. */
 const askEveryMs = 1_000;
+/** A member that lives is heard within so long: several heartbeats. */
+const silentMsMax = 20_000;
 
 /** What is printed is committed, and Ctrl-C hands over. */
 async function followInGroup(client: Client, { call, printer, told }: Reading): Promise<number> {
@@ -383,7 +386,8 @@ async function followInGroup(client: Client, { call, printer, told }: Reading): 
       await printer.flush();
       if (printer.done) consumer.stop();
       else if (record.offset >= endOf(record.partition) && systemWorld.monotonic() >= askAt) {
-        if ((await unreadPartitions(client, call, endOf)).length === 0) consumer.stop();
+        const view = await client.admin.describeGroup(group ?? "");
+        if (unreadPartitions(view, positionals[0], endOf).length === 0) consumer.stop();
         askAt = systemWorld.monotonic() + askEveryMs;
       }
     }
@@ -391,19 +395,36 @@ async function followInGroup(client: Client, { call, printer, told }: Reading): 
     interrupt.release();
   }
   if (!untilEnd || printer.done || interrupt.signal.aborted) return interrupt.exitCode() ?? 0;
-  const unread = await unreadPartitions(client, call, endOf);
-  if (unread.length > 0)
-    call.terminal.say(
-      `Not read to the end: partition ${unread.join(", ")}. Another member may have them, also one that has just died: rivulet groups describe ${group}`,
-    );
+  await checkRest(client, call, endOf);
   return 0;
 }
 
+/** After leaving. Throws Failure for unread records, unless another reader of the topic has been heard since. */
+async function checkRest(client: Client, call: Invocation, endOf: EndOf): Promise<void> {
+  const [group, topic] = [call.options.group ?? "", call.positionals[0]];
+  let unread: number[] = [];
+  for (let waitedMs = 0; ; waitedMs += askEveryMs) {
+    const view = await client.admin.describeGroup(group);
+    // A partition without a commit is listed only while a member wants it.
+    const listed = view.partitions.filter((one) => one.topic === topic).map((one) => one.partition);
+    const dropped = unread.filter((partition) => !listed.includes(partition));
+    unread = [...dropped, ...unreadPartitions(view, topic, endOf)];
+    if (unread.length === 0) return;
+    const heard = view.members.filter(({ lastHeardMs }) => lastHeardMs < waitedMs);
+    if (heard.some(({ partitions }) => partitions.some((one) => one.topic === topic)))
+      return call.terminal.say(`Left to other members: partition ${unread.join(", ")}`);
+    if (view.members.length === 0 || waitedMs >= silentMsMax)
+      throw new Failure(
+        `Not read to the end: partition ${unread.join(", ")}, and no other member reads on. Run it again, or see: rivulet groups describe ${group}`,
+      );
+    await call.terminal.pause(askEveryMs);
+  }
+}
+
 /** Those in which the group has not committed all records before the end. An offline one may show no lag. */
-async function unreadPartitions(client: Client, call: Invocation, endOf: EndOf): Promise<number[]> {
-  const { partitions } = await client.admin.describeGroup(call.options.group ?? "");
+function unreadPartitions({ partitions }: GroupView, ofTopic: string, endOf: EndOf): number[] {
   return partitions
-    .filter(({ topic, lag, lagMs }) => topic === call.positionals[0] && (lag > 0 || lagMs === null))
+    .filter(({ topic, lag, lagMs }) => topic === ofTopic && (lag > 0 || lagMs === null))
     .filter(({ partition, offset }) => (offset ?? 0) < endOf(partition))
     .map(({ partition }) => partition);
 }

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Admin } from "../../edge/client/admin.ts";
+import { defaultEnvironment } from "../../edge/client/environment.ts";
 import { startBroker, type TestBroker } from "../../src/testing/index.ts";
 import { systemWorld } from "../../src/world.ts";
 import { runLine } from "./memory-terminal.ts";
@@ -94,4 +95,32 @@ test("--until-end asks for pages that a slow link brings in time", async () => {
   );
   expect((await consume("far --until-end")).out.split("\n")).toHaveLength(21);
   expect(Math.max(...pagesMs)).toBeLessThan(15_000);
+});
+
+const standing = (offset: number, members: object[] = []) => ({
+  members,
+  partitions: [{ topic: "shared", partition: 0, offset, lag: 1 - offset, lagMs: 0 }],
+});
+const member = (lastHeardMs: number, topic = "shared") => ({
+  lastHeardMs,
+  partitions: [{ topic, partitions: [0] }],
+});
+
+test.each([
+  ["lives", 0, (ms: number) => standing(0, [member(ms % 5_000)])],
+  ["finishes", 0, () => standing(1)],
+  ["has died", 1, (ms: number) => standing(0, [member(ms)])],
+  ["leaves", 1, () => standing(0)],
+  ["leaves, having never committed", 1, () => ({ members: [], partitions: [] })],
+  ["turns to another topic", 1, () => standing(0, [member(0, "other")])],
+])("when the member with the rest %s, --until-end exits with %d", async (_fate, code, later) => {
+  await fill("shared", 1);
+  let [now, pausedMs] = [0, 0];
+  using _idle = spyOn(defaultEnvironment, "monotonic").mockImplementation(() => (now += 3_000));
+  using _group = spyOn(Admin.prototype, "describeGroup").mockImplementation(() =>
+    Promise.resolve((pausedMs === 0 ? standing(0, [member(0)]) : later(pausedMs)) as never),
+  );
+  const onPause = () => Promise.resolve(void (pausedMs += 1_000));
+  const line = `consume shared --group shared --until-end --url ${broker.url}`;
+  expect((await runLine(line, { onPause })).code).toBe(code);
 });
