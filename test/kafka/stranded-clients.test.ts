@@ -40,7 +40,7 @@ test("a removed node says that, and gives no advice about the cluster", async ()
   });
 }, 30_000);
 
-test("a node that is cut off names the others once, and ends a connection that asks again", async () => {
+test("a node that is cut off names the others once, and ends a connection that asks again, except kafka-python's", async () => {
   await using cluster = await startCluster();
   const { broker } = cluster.node(1).running!;
   granted(await broker.topics.create({ name: "t", replicas: [[1, 2, 3]] }));
@@ -55,4 +55,14 @@ test("a node that is cut off names the others once, and ends a connection that a
   });
   expect((await client.ask(metadata)).brokers).toHaveLength(3);
   expect(await client.ask(metadata).catch(String)).toContain("the end of the connection");
+  for (const [clientSoftwareName, wanted] of [
+    ["confluent-kafka-python", "the end of the connection"],
+    ["kafka-python", "kept"],
+  ]) {
+    await using named = await WireClient.connect(cluster.node(1).kafka);
+    const body = { clientSoftwareName, clientSoftwareVersion: "3.0.13" };
+    await named.ask({ name: "ApiVersions", version: 3, body });
+    await named.ask(metadata);
+    expect(await named.ask(metadata).then(() => "kept", String)).toContain(wanted);
+  }
 }, 30_000);

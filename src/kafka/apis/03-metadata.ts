@@ -78,7 +78,9 @@ export const metadata = api({
         // One answer names the others. librdkafka 2.6 ignores its leaders, which have no epoch, and asks nobody else while connected.
         if (addresses.isGateway || call.services.sentAway.has(call.connection))
           throw new ConnectionEnd("This node is cut off from the client's partitions");
-        call.services.sentAway.add(call.connection);
+        // kafka-python 3.0 finds a majority by itself. Where there is none, it may throw the connection's end out of poll().
+        if (!call.services.kafkaPythonClients.has(call.connection))
+          call.services.sentAway.add(call.connection);
       }
     }
     // kafkajs drops the whole answer at one partition's error, and asks again: right only if nothing else can be served.
