@@ -30,8 +30,8 @@ export class Services {
   readonly batchOrder: BatchOrder;
   /** Connections whose client has named its software (KIP-511). */
   readonly namedClients = new WeakSet<object>();
-  /** Those of them that named kafka-python. */
-  readonly kafkaPythonClients = new WeakSet<object>();
+  /** Those of them that named librdkafka or a binding of it. */
+  readonly librdkafkaClients = new WeakSet<object>();
   /** Connections that this node, being cut off, has sent to the others. */
   readonly sentAway = new WeakSet<object>();
   readonly returned: ReturnedPartitions;

@@ -40,7 +40,7 @@ test("a removed node says that, and gives no advice about the cluster", async ()
   });
 }, 30_000);
 
-test("a node that is cut off names the others once, and ends a connection that asks again, except kafka-python's", async () => {
+test("a node that is cut off names the others once, and ends librdkafka's connection if it asks again", async () => {
   await using cluster = await startCluster();
   const { broker } = cluster.node(1).running!;
   granted(await broker.topics.create({ name: "t", replicas: [[1, 2, 3]] }));
@@ -54,8 +54,9 @@ test("a node that is cut off names the others once, and ends a connection that a
     return broker.records.isOffline("t", 0) && broker.cluster.isInMinority();
   });
   expect((await client.ask(metadata)).brokers).toHaveLength(3);
-  expect(await client.ask(metadata).catch(String)).toContain("the end of the connection");
+  expect((await client.ask(metadata)).brokers).toHaveLength(3);
   for (const [clientSoftwareName, wanted] of [
+    ["librdkafka", "the end of the connection"],
     ["confluent-kafka-python", "the end of the connection"],
     ["kafka-python", "kept"],
   ]) {

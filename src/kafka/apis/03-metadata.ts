@@ -78,8 +78,8 @@ export const metadata = api({
         // One answer names the others. librdkafka 2.6 ignores its leaders, which have no epoch, and asks nobody else while connected.
         if (addresses.isGateway || call.services.sentAway.has(call.connection))
           throw new ConnectionEnd("This node is cut off from the client's partitions");
-        // kafka-python 3.0 finds a majority by itself. Where there is none, it may throw the connection's end out of poll().
-        if (!call.services.kafkaPythonClients.has(call.connection))
+        // Not other clients: where there is no majority, kafka-python throws the end out of poll(), and kafkajs restarts.
+        if (call.services.librdkafkaClients.has(call.connection))
           call.services.sentAway.add(call.connection);
       }
     }
