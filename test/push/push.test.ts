@@ -133,11 +133,8 @@ test("a request that the node's own stop cuts off is not the last attempt", asyn
 });
 
 test("a retry is the same message, whatever was written meanwhile, and heeds Retry-After", async () => {
-  await using one = await subscribe(["a"], { concurrency: 1 }, ({ headers }) =>
-    headers["rivulet-attempt"] === "1" && one.receiver.received.length === 1
-      ? status(429, { "retry-after": "1" })
-      : status(200),
-  );
+  const answers = [status(429, { "retry-after": "1" })];
+  await using one = await subscribe(["a"], { concurrency: 1 }, () => answers.pop() ?? status(200));
   await until(() => one.receiver.received.length > 0, "an attempt");
   await one.send("b");
   await one.done();
