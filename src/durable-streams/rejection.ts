@@ -37,3 +37,6 @@ export class Rejection extends Error {
 }
 
 export const invalid = (message: string): Rejection => new Rejection("INVALID_REQUEST", message);
+
+export const recordsGone = (): Rejection =>
+  new Rejection("GONE", "The records at this offset were deleted");

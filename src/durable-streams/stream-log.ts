@@ -15,6 +15,7 @@ import { sharedRun } from "../shared-run.ts";
 import { nextTurn, sleep, type World } from "../world.ts";
 import { Head, newestStateFrom, type Append, type Verdict } from "./head.ts";
 import { streamLimits } from "./limits.ts";
+import { recordsGone } from "./rejection.ts";
 
 export type Outcome = Verdict & { readonly tail: number; readonly isClosed: boolean };
 
@@ -79,10 +80,11 @@ export class StreamLog {
     const fetched = granted(await this.#broker.records.fetch(wanted));
     fetched.release();
     const [partition] = fetched.partitions;
-    if (!partition.ok && partition.code !== "unknown_topic_or_partition") throw faultOf(partition);
+    if (partition.ok || partition.code === "unknown_topic_or_partition") return;
+    throw partition.code === "offset_out_of_range" ? recordsGone() : faultOf(partition);
   }
 
-  async #catchUp(): Promise<Head> {
+  async #catchUp(startTried = -1): Promise<Head> {
     const before = this.known;
     const [{ lastStableOffset: end, logStartOffset }] = granted(
       await this.#broker.records.currentBounds(this.topic, [0], "linearizable"),
@@ -93,8 +95,15 @@ export class StreamLog {
     if (end < before.end) this.known = new Head();
     if (end <= this.known.end) return this.known;
     const shortcut = newestStateFrom(end);
-    const head = shortcut > this.known.end ? await this.#fold(Head.from(shortcut), end) : null;
-    return this.#adopt(head?.isWhole ? head : await this.#fold(this.known.copy(), end));
+    try {
+      const head = shortcut > this.known.end ? await this.#fold(Head.from(shortcut), end) : null;
+      return this.#adopt(head?.isWhole ? head : await this.#fold(this.known.copy(), end));
+    } catch (fault) {
+      // Records may have been deleted since the bounds were told.
+      const isCut = fault instanceof Fault && fault.code === "offset_out_of_range";
+      if (!isCut || logStartOffset === startTried) throw fault;
+      return await this.#catchUp(logStartOffset);
+    }
   }
 
   async #fold(head: Head, end: number): Promise<Head> {

@@ -17,7 +17,7 @@ import { appendVerb } from "./verb.ts";
 import type { Lifetimes } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
 import { topicOf } from "./names.ts";
-import { invalid, Rejection } from "./rejection.ts";
+import { invalid, recordsGone, Rejection } from "./rejection.ts";
 import { StreamLog, type Outcome, type Range } from "./stream-log.ts";
 
 export interface StreamParts {
@@ -168,7 +168,7 @@ export class Streams {
     } catch (fault) {
       const codes = ["offset_out_of_range", "unknown_topic_or_partition"];
       if (!(fault instanceof Fault) || !codes.includes(fault.code)) throw fault;
-      throw new Rejection("GONE", "The records at this offset were deleted");
+      throw recordsGone();
     }
   }
 

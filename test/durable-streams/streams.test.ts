@@ -1,6 +1,6 @@
 // What the protocol's own suite cannot ask: several nodes, deaths, and the other doors.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { startBroker, startCluster, type TestCluster } from "../../src/testing/index.ts";
 import { until } from "../node/cluster-processes.ts";
 import { ask, by, forkOf, statusOf, textOf } from "./requests.ts";
@@ -149,4 +149,24 @@ test("a read that is not live has all messages, since clients do not ask again",
   expect(whole.headers.get("stream-up-to-date")).toBe("true");
   expect(Bun.deepEquals(await whole.json(), messages)).toBe(true);
   expect(await textOf(broker, `long?offset=${whole.headers.get("stream-next-offset")}`)).toBe("[]");
+});
+
+test.each([
+  ["a long poll hears that its records are gone", "GET cut?live=long-poll&offset=now", 410],
+  ["the stream is still described", "HEAD cut", 200],
+])("records are deleted just before they are fetched: %s", async (_, line, status) => {
+  await using cluster = await startCluster({ nodes: 1 });
+  const node = cluster.node(1);
+  await ask(node, "PUT cut", { body: [1] });
+  if (status === 200) await cluster.send("cut", { value: 2 });
+  const { records } = node.running!.broker;
+  const fetch = records.fetch.bind(records);
+  using spy = spyOn(records, "fetch").mockImplementation(async (request) => {
+    if (request.positions[0].topic !== "cut") return await fetch(request);
+    spy.mockRestore();
+    await cluster.send("cut", { value: 3 });
+    expect(await records.deleteRecords("cut", 0, -1)).toMatchObject({ ok: true });
+    return await fetch(request);
+  });
+  expect(await statusOf(node, line)).toBe(status);
 });
