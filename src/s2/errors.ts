@@ -23,6 +23,7 @@ const statuses = {
   transaction_conflict: 409,
   invalid: 422,
   rate_limited: 429,
+  client_hangup: 499,
   other: 500,
   not_implemented: 501,
   unavailable: 503,

@@ -4,6 +4,7 @@ import { afterAll, expect, spyOn, test } from "bun:test";
 import { connect } from "node:http2";
 import { operations } from "../../edge/server/compat/s2/api.ts";
 import { frameOf, inputOfProto } from "../../edge/server/compat/s2/wire.ts";
+import { DoorMetrics } from "../../edge/server/metrics.ts";
 import { Reading, type ReadBatch } from "../../src/s2/reading.ts";
 import { S2 } from "../../src/s2/s2.ts";
 import { startCluster } from "../../src/testing/index.ts";
@@ -278,4 +279,23 @@ test("a batch of nothing but headers is refused before all of it is read", () =>
   const broken = Buffer.of(10, 1, 0xff);
   const batch = Buffer.concat([...Array.from({ length: 201 }, () => record), broken]);
   expect(() => inputOfProto(batch)).toThrow("20000 headers at most");
+});
+
+test("a reader that hangs up is no failure of the node", async () => {
+  await ask("POST /streams/left/records", { records: [{ body: "hello" }] });
+  const leave = new AbortController();
+  const answered = Promise.withResolvers<number>();
+  using _status = spyOn(DoorMetrics.prototype, "answered").mockImplementation((_, status) =>
+    answered.resolve(status),
+  );
+  using next = spyOn(Reading.prototype, "next").mockImplementation(function (this: Reading, how) {
+    next.mockRestore();
+    leave.abort();
+    return this.next(how);
+  });
+  await fetch(`${node.url}/compat/s2/v1/streams/left/records?seq_num=1&wait=60`, {
+    headers: { "s2-basin": basin, authorization: `Bearer ${node.admin}` },
+    signal: leave.signal,
+  }).catch(() => null);
+  expect(await answered.promise).toBe(499);
 });

@@ -65,6 +65,8 @@ export class Lingering {
 
   /** Throws if it is to end. */
   check(): void {
+    if (this.#call.http.context.request.signal.aborted)
+      throw s2Error("client_hangup", "The caller has left");
     if (this.signal.aborted)
       throw s2Error("unavailable", "The node stops or is crowded; connect anew");
   }
