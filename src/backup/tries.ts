@@ -1,14 +1,19 @@
 // How the commands wait: requests with a time limit, tried again for about a minute, and a few at once.
 
+import { reasonOf } from "../../edge/client/attempt.ts";
 import type { World } from "../world.ts";
 
 export interface Patience {
   readonly world: World;
   /** Keeps the process alive meanwhile. */
   readonly pause: (ms: number) => Promise<void>;
+  /** Hears why a request keeps failing, once for each. */
+  readonly say?: (words: string) => void;
 }
 
 const triesMax = 12;
+/** Longer than an election. */
+const quietMs = 5_000;
 /** An object of 12 MiB needs 100 KB/s. */
 const requestMsMax = 120_000;
 /** Each holds an object and a page, twice while they are copied: this bounds the memory. */
@@ -16,10 +21,11 @@ const lanes = 4;
 
 /** Throws what the last try threw. */
 export async function tryPatiently<T>(
-  { world, pause }: Patience,
+  { world, pause, say }: Patience,
   request: (signal: AbortSignal) => Promise<T>,
   mayPass: (thrown: unknown, tries: number) => boolean,
 ): Promise<T> {
+  let sayAt = world.monotonic() + quietMs;
   for (let tries = 1; ; tries += 1) {
     const abort = new AbortController();
     const late = () => abort.abort(new Error(`no answer within ${requestMsMax} ms`));
@@ -28,6 +34,10 @@ export async function tryPatiently<T>(
       return await request(abort.signal);
     } catch (thrown) {
       if (tries === triesMax || !mayPass(thrown, tries)) throw thrown;
+      if (world.monotonic() >= sayAt) {
+        say?.(`Still trying: ${reasonOf(thrown)}`);
+        sayAt = Infinity;
+      }
     } finally {
       timer.cancel();
     }

@@ -165,7 +165,11 @@ export async function withCluster<T>(
 ): Promise<T> {
   const urls = urlsOf(url);
   try {
-    const patience = { world, pause: (ms: number) => terminal.pause(ms) };
+    const patience = {
+      world,
+      pause: (ms: number) => terminal.pause(ms),
+      say: (words: string) => terminal.say(printable(words)),
+    };
     return await work(await reachCluster(connect(urls, { token, fetch }), patience));
   } catch (thrown) {
     if (thrown instanceof RivuletError) throw unreachable(urls.join(", "), thrown);

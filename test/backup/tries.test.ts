@@ -1,0 +1,18 @@
+import { expect, test } from "bun:test";
+import { tryPatiently } from "../../src/backup/tries.ts";
+import { StillWorld } from "../world/virtual-world.ts";
+
+test.each([
+  ["a long wait is explained, once", 10_000, ["Still trying: t-1 has no leader"]],
+  ["a short wait is not mentioned", 100, []],
+])("%s", async (_, tryMs, wanted) => {
+  const world = new StillWorld();
+  const said: string[] = [];
+  const patience = { world, pause: async () => {}, say: (words: string) => void said.push(words) };
+  const request = () => {
+    world.advance(tryMs);
+    return Promise.reject(new Error("t-1 has no leader"));
+  };
+  await tryPatiently(patience, request, () => true).catch(() => null);
+  expect(said).toEqual(wanted);
+});
