@@ -5,7 +5,7 @@ import { href, integerOf } from "../address.ts";
 import { bytes, configMeaning, counted, duration, exact, keptQualifier } from "../format.ts";
 import { ActionDialog } from "../parts/action-dialog.tsx";
 import { Field } from "../parts/form.tsx";
-import { cluster } from "../parts/nodes.tsx";
+import { cluster, UndercountNote } from "../parts/nodes.tsx";
 import { readersOf, useGroupsOf } from "../readers.ts";
 import { v1 } from "../request.ts";
 import type { ClusterPartition, Topic, TopicConfig, TopicStats } from "../shapes.ts";
@@ -172,6 +172,8 @@ export function DeleteTopic({
       confirm={name}
       request={{ method: "DELETE", path: v1(["topics", name]) }}
       done={() => ({ text: `Deleted ${name}.`, next: href("topics") })}
-    />
+    >
+      <UndercountNote topics={[topic]} />
+    </ActionDialog>
   );
 }

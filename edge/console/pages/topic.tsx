@@ -6,6 +6,7 @@ import { bytes, keptQualifier, rate } from "../format.ts";
 import { actionHref } from "../parts/action-dialog.tsx";
 import { Breadcrumb, Fact, Missing } from "../parts/layout.tsx";
 import { Icon } from "../parts/marks.tsx";
+import { UndercountNote } from "../parts/nodes.tsx";
 import { useAnswer } from "../polling.ts";
 import { v1 } from "../request.ts";
 import { rateNow } from "../series.ts";
@@ -58,6 +59,7 @@ export function TopicPage({ name }: { readonly name: string }) {
           </a>
         )}
       </header>
+      <UndercountNote topics={[topic]} />
       <nav class="tabs" aria-label="Topic">
         {tabs.map((one, i) => (
           <a

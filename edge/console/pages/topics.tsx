@@ -18,6 +18,7 @@ import {
   type Column,
 } from "../parts/layout.tsx";
 import { Icon, PartitionStrip, Sparkline } from "../parts/marks.tsx";
+import { UndercountNote } from "../parts/nodes.tsx";
 import { Plot, stepTimes } from "../parts/plot.tsx";
 import { useAnswer, useDebounced } from "../polling.ts";
 import { readersOf, useGroupsOf } from "../readers.ts";
@@ -58,6 +59,7 @@ export function TopicsPage() {
           </a>
         )}
       </header>
+      <UndercountNote topics={items} />
       <Pending answer={topics} />
       {rows.length > 0 && (
         <section class="flow">

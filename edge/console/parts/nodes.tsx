@@ -8,7 +8,7 @@ import { dateTime } from "../format.ts";
 import { pause, useAnswer } from "../polling.ts";
 import { prefix } from "../prefix.ts";
 import { get, v1 } from "../request.ts";
-import type { Cluster } from "../shapes.ts";
+import type { Cluster, Topic } from "../shapes.ts";
 import { toggleTheme } from "../theme.ts";
 import { Icon } from "./marks.tsx";
 import { isAnonymous, may, session, userName } from "../session.ts";
@@ -26,6 +26,14 @@ export function nodeName(id: number): string {
 
 export const isDown = (id: number): boolean =>
   cluster.value?.nodes.find(({ nodeId }) => nodeId === id)?.state === "down";
+
+/** A partition that nobody tells of is counted as empty. */
+export function UndercountNote({ topics }: { readonly topics: readonly Topic[] }) {
+  const down = cluster.value?.nodes.filter(({ state }) => state === "down").length ?? 0;
+  if (down === 0 || topics.every(({ replicationFactor }) => replicationFactor > 2 * down))
+    return null;
+  return <p class="cut">Counts may be too low: partitions can be offline while nodes are down.</p>;
+}
 
 export function NodeList() {
   const isShown = may("describe", "cluster");

@@ -114,3 +114,21 @@ test("a page in a region that is cut off says so, and leads to the other side", 
   await tab.sees(".squares .reads", [""]);
   await tab.sees(".banner", []);
 });
+
+test("counts that may lack an offline partition say so", async () => {
+  await using cluster = await startCluster();
+  await ask(cluster, "PUT /v1/topics/single", { partitions: 3, replicationFactor: 1 });
+  await cluster.send("safe", { value: "x" });
+  await cluster.kill(3);
+  await using tab = await visit(cluster.node(1), "topics");
+  await tab.sees(".cut", "may be too low");
+  await tab.page.goto("topics/single/settings");
+  await tab.sees(".cut", "may be too low");
+  await tab.isAccessible("undercount");
+  await tab.click("Delete topic");
+  await tab.sees("dialog .cut", "may be too low");
+  await tab.page.goto("topics/safe/settings");
+  await tab.sees(".cluster .lamp.down", [""]);
+  await tab.sees(".facts", "3 replicas");
+  await tab.sees(".cut", []);
+});
