@@ -44,7 +44,7 @@ export interface ReadOptions extends Showing {
     "local" | `bounded=${number}${"s" | "m" | "h"}` | "leader" | "linearizable";
   /** 1 to 10,000; default 500. */
   readonly maxRecords?: number;
-  /** Default 1 MiB; one record always comes. */
+  /** Default 1 MiB; one record always comes, and the last may pass this. */
   readonly maxBytes?: number;
   /** How long an empty answer waits for a record, 0 (default) to 30,000 ms. */
   readonly waitMs?: number;
