@@ -101,3 +101,12 @@ test("offsets that are deleted in the middle of a reset leave no partition unrea
   const values = [...(await queue.values()), ...(await queue.values({ waitMs: 20_000 }))];
   expect(values.toSorted()).toEqual(["a", "b", "d"]);
 });
+
+test("the next reset begins a topic that a deletion left half set", async () => {
+  const queue = await withBacklog();
+  const shares = await queue.broker.shares();
+  const { topicId } = queue.broker.topics.named(topic)!;
+  must(await resetBeside(queue, "set", () => shares.deleteOffsets(groupId, [topicId])));
+  must(await reset(queue));
+  expect((await queue.values({ from: "latest" })).toSorted()).toEqual(["a", "b", "d"]);
+});

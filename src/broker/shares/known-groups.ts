@@ -12,7 +12,7 @@ import type { GroupVerbs } from "../groups.ts";
 import type { Offsets } from "../offsets.ts";
 import type { Topic } from "../topics.ts";
 import type { LeaseRequest } from "../shares.ts";
-import { askState } from "./saved-state.ts";
+import { askState, begunTopics } from "./saved-state.ts";
 
 /** Configs are asked for again when they are so old, ms. */
 const freshMs = 10_000;
@@ -105,10 +105,7 @@ export class KnownGroups {
   async #begin(groupId: string, topic: Topic, from: Start) {
     const { topicId } = topic.state;
     try {
-      const saved = granted(await askState(this.#parts, { kind: "describe", groupId }));
-      // Partition 0 decides, as at the coordinator: a reset that met a deletion leaves only the partitions that it named.
-      if (saved.partitions.some((one) => one.topicId === topicId && one.partition === 0))
-        return null;
+      if ((await begunTopics(this.#parts, groupId)).has(topicId)) return null;
       const startOffsets = await this.startOffsets(topic, from);
       granted(await askState(this.#parts, { kind: "begin", groupId, topicId, startOffsets }));
       return null;

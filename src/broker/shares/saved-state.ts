@@ -3,7 +3,7 @@
 // Promise: one write at a time, with all that has happened until it leaves; what a write could not bring is part of the
 // next. So what is saved is always a moment of the past, never a later record's end without an earlier one's.
 
-import { refuse, type Refusal } from "../../errors.ts";
+import { granted, refuse, type Refusal } from "../../errors.ts";
 import type { SharePartition } from "../../shares/share-partition.ts";
 import { merged, type SavedProgress } from "../../shares/state-batches.ts";
 import type { StateAnswer, StateKind, StateRequest } from "../../shares/state-machine.ts";
@@ -25,6 +25,13 @@ export async function askState<K extends StateKind>(
   if (answer.ok || answer.code !== "not_leader_or_follower") return answer;
   // Whoever hears that one looks for the leader of his own partition.
   return refuse("coordinator_not_available", answer.detail, { sideEffects: answer.sideEffects });
+}
+
+/** Their ids. Partition 0 decides, as at the coordinator: a reset that met a deletion leaves only the partitions that it named.
+ *  Throws where the coordinator refuses. */
+export async function begunTopics(parts: CoordinatorsParts, groupId: string): Promise<Set<string>> {
+  const { partitions } = granted(await askState(parts, { kind: "describe", groupId }));
+  return new Set(partitions.filter((one) => one.partition === 0).map((one) => one.topicId));
 }
 
 export interface WriterParts {

@@ -3,14 +3,14 @@
 // Promise: offsets are changed only while the group has no members. Leases of workers without membership end with a change;
 // setting offsets leaves those of other partitions alone, for a mirror does it every few seconds.
 
-import { granted, refusalOf, refuse, type Refusal } from "../../errors.ts";
+import { refusalOf, refuse, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
 import type { Place, StartOffset, StateRequest } from "../../shares/state-machine.ts";
 import { shareStateTopic } from "../coordinators.ts";
 import type { ShareProgress, ShareVerbs } from "../shares.ts";
 import { unknownPartition } from "../unknown-names.ts";
 import { endAtFirstLease, type KnownGroups, type KnownParts } from "./known-groups.ts";
-import { askState } from "./saved-state.ts";
+import { askState, begunTopics } from "./saved-state.ts";
 
 type Done = { readonly ok: true } | Refusal;
 
@@ -77,8 +77,7 @@ async function beginAndSet(
   { groupId, offsets }: { readonly groupId: string; readonly offsets: readonly StartOffset[] },
   { from }: ShareConfigs,
 ): Promise<Done> {
-  const saved = granted(await askState(parts, { kind: "describe", groupId }));
-  const begun = new Set(saved.partitions.map(({ topicId }) => topicId));
+  const begun = await begunTopics(parts, groupId);
   const steps: (StateRequest<"begin"> | StateRequest<"set">)[] = [];
   for (const [topicId, own] of Map.groupBy(offsets, (one) => one.topicId)) {
     const topic = parts.topics.byId(topicId);
