@@ -11,7 +11,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault, type Code } from "../errors.ts";
 import type { CleaningPolicy, ReplicaState } from "../journal/journal.ts";
 import type { Timer } from "../world.ts";
-import { isCoordinated } from "./internal-shapes.ts";
+import { isCoordinated, isOwnTable } from "./internal-shapes.ts";
 import type { RetentionParts } from "./retention.ts";
 import type { Topic } from "./topics.ts";
 
@@ -133,9 +133,9 @@ export class Compaction {
     // Two changes at once, or a new default, can make it both. A tombstone dropped here would bring back its key in the tier.
     if (isTiered(topic.settings)) return null;
     if (host.clock.fault !== null || !host.levels.writes("compaction", 2)) return null;
-    // Version 0.2.0 may miss rows of a compacted table, and its backups depend on their order.
+    // Version 0.2.0 may miss rows of a compacted table, and its backups depend on their order. It compacts _schemas itself.
     if (topic.isInternal && !host.levels.writes("compacted tables", 4)) return null;
-    const tombstoneMsMin = topic.isInternal ? tableTombstoneMsMin : 0;
+    const tombstoneMsMin = isOwnTable(topic.state) ? tableTombstoneMsMin : 0;
     // Not taken from `now`, which also dates the tombstones that a pass finds.
     const withDoubt = (ms: number) => (ms === 0 ? 0 : ms + host.clock.unconfirmedMs);
     return {

@@ -10,6 +10,7 @@ import {
   subscriptionsTopic,
 } from "../cluster/topic-names.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { schemasTopic, writerConfig } from "../registry/topic.ts";
 
@@ -51,15 +52,20 @@ export const shapeOf = (internalTopic: string): Shape => shapes[internalTopic] ?
 export const isCoordinated = (topic: string): boolean =>
   isInternalTopic(topic) && shapeOf(topic) === coordinated;
 
-/** A FoldedLog whose first records are gone can never be read again. Coordinators have saved states instead. */
-export function refuseUncompacted(
-  { name, configs }: { readonly name: string; readonly configs: ConfigValues },
-  after: ConfigValues,
-): Refusal | null {
-  const isTable = isInternalTopic(name)
+type Configured = Pick<TopicState, "name" | "configs">;
+
+/** The node itself writes it, and reads it as a FoldedLog. */
+export const isOwnTable = ({ name, configs }: Configured): boolean =>
+  isInternalTopic(name)
     ? shapes[name]?.configs["cleanup.policy"] === "compact"
     : name === schemasTopic && configs[writerConfig] === "rivulet";
-  if (!isTable || after["cleanup.policy"] === "compact") return null;
-  const detail = `Cannot set configs of ${name}: the node itself needs it with cleanup.policy=compact`;
+
+/** When all configs are replaced: Kafka's tools do not know this one, and without it the registry would only read. */
+export const staysUnlessNamed = (config: string): boolean => config === writerConfig;
+
+/** A FoldedLog whose first records are gone can never be read again. Coordinators have saved states instead. */
+export function refuseUncompacted(topic: Configured, after: ConfigValues): Refusal | null {
+  if (!isOwnTable(topic) || after["cleanup.policy"] === "compact") return null;
+  const detail = `Cannot set configs of ${topic.name}: the node itself needs it with cleanup.policy=compact`;
   return refuse("invalid_config", detail);
 }

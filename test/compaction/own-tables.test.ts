@@ -125,3 +125,15 @@ test("no table is compacted while a node of 0.2.0 may read it", async () => {
   await world.run(compactedMs);
   expect(await keys()).toEqual(["a", "b", "a"]);
 });
+
+test.each([
+  ["rivulet", ["a", "b"]],
+  ["external", ["b"]],
+])("_schemas with the writer %s and no time for tombstones keeps %j", async (writer, left) => {
+  const { cluster, world, broker, write, keys } = await tableIn("_schemas");
+  const changes = { "schema.registry.writer": writer, "delete.retention.ms": "0" };
+  granted(await cluster.until(broker.topics.alterConfigs("_schemas", changes)));
+  await cluster.until(write(row("a"), { key: "a", value: null }, row("b")));
+  await world.run(compactedMs);
+  expect(await keys()).toEqual(left);
+});

@@ -2,6 +2,7 @@
 
 import { objectFrom } from "../../bytes/numeric-names.ts";
 import type { TopicDescription } from "../../broker/broker.ts";
+import { staysUnlessNamed } from "../../broker/internal-shapes.ts";
 import type { Refusal } from "../../errors.ts";
 import { alterTopicConfigs } from "../configs.ts";
 import { api } from "../api.ts";
@@ -38,9 +39,8 @@ export const alterConfigs = api({
           const own =
             "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
           const changes = objectFrom([
-            // Kafka's tools do not know it, and without it the registry would only read.
             ...own
-              .filter(({ name }) => name !== "schema.registry.writer")
+              .filter(({ name }) => !staysUnlessNamed(name))
               .map(({ name }) => [name, null] as const),
             ...configs.map(({ name, value }) => [name, value] as const),
           ]);

@@ -27,8 +27,8 @@ const faultsPerSeed = 6;
 const settings = {
   "log.cleaner.backoff.ms": "500",
   "log.cleaner.max.compaction.lag.ms": "100",
-  "log.cleaner.delete.retention.ms": "500",
 };
+const tombstoneMs = 500;
 
 /** Runs one seed and tells how many registrations were answered. Throws when something does not hold. */
 export async function simulateRegistry(seed: number): Promise<number> {
@@ -57,6 +57,7 @@ class Simulation {
 
   async run(): Promise<number> {
     const { nodes } = this.#cluster;
+    nodes.forEach(hurryTombstones);
     await Promise.all([this.#faults(), ...Array.from({ length: 4 }, () => this.#client())]);
     await this.#sleep(20_000);
     // The newest id goes, and then its tombstone, while one node is down and others are not looking.
@@ -191,7 +192,7 @@ class Simulation {
   }
 
   async #start(nodes: readonly BrokerNode[]): Promise<void> {
-    await Promise.all(nodes.map((node) => node.start()));
+    await Promise.all(nodes.map((node) => node.start().then(() => hurryTombstones(node))));
     this.#down.clear();
   }
 
@@ -202,6 +203,13 @@ class Simulation {
   #pick<T>(items: readonly T[]): T {
     return items[this.#cluster.world.below(items.length)];
   }
+}
+
+/** No config makes the registry's tombstones go within the hour, which is longer than a seed. */
+function hurryTombstones({ journal: { cleaner } }: BrokerNode): void {
+  const [due, clean] = [cleaner.due.bind(cleaner), cleaner.clean.bind(cleaner)];
+  cleaner.due = (replica, policy) => due(replica, { ...policy, tombstoneMs });
+  cleaner.clean = (replica, policy) => clean(replica, { ...policy, tombstoneMs });
 }
 
 if (import.meta.main) {
