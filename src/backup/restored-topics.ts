@@ -46,7 +46,7 @@ export async function begin(
     const notes = state === "taken" && from ? [goOn] : [];
     return { state, ends, notes };
   }
-  const { wish, notes } = await fitted(asked, wanted);
+  const { wish, notes } = fitted(asked, wanted);
   if (isDryRun) return { state: "new", ends: [], notes };
   const made = await broker.forMirrors.admin.createCopy(
     { ...wish, configs: { ...wish.configs, ...whileRestoring } },
@@ -151,29 +151,29 @@ function configsOf({ broker }: Asked, wanted: RestoredTopic): Record<string, str
 }
 
 /** The topic with what this cluster can do of the settings that speak of machines and buckets. */
-async function fitted(asked: Asked, wanted: RestoredTopic) {
+function fitted(asked: Asked, wanted: RestoredTopic) {
   const { name, partitions, factor } = wanted;
-  const tryOut = (one: NewTopic) => asked.broker.topics.create(one, { validateOnly: true });
+  const copy = { owner: ownerWhileRestoring(wanted) };
+  const tryOut = (one: NewTopic) => asked.broker.forMirrors.admin.preview(one, copy);
   const kinds = Map.groupBy(Object.entries(configsOf(asked, wanted)), ([config]) =>
     isMirroredConfig(config) ? "" : /^(remote|local)\./.test(config) ? "tier" : config,
   );
   let wish: NewTopic = { name, partitions, configs: Object.fromEntries(kinds.get("") ?? []) };
-  granted(await tryOut(wish));
+  granted(tryOut(wish));
   kinds.delete("");
   const notes: string[] = [];
-  const add = async (words: string, more: Partial<NewTopic>): Promise<void> => {
+  const add = (words: string, more: Partial<NewTopic>): void => {
     const tried = { ...wish, ...more, configs: { ...wish.configs, ...more.configs } };
-    const made = await tryOut(tried);
+    const made = tryOut(tried);
     const inSyncMin = Number(tried.configs["min.insync.replicas"] ?? 1);
     if ("ok" in made) notes.push(`${name} comes without ${words}. ${made.detail}`);
     else if (inSyncMin > made.replicationFactor)
       notes.push(`${name} comes without ${words}: it has fewer replicas here`);
     else wish = tried;
   };
-  if (factor !== null)
-    await add(`its replication factor of ${factor}`, { replicationFactor: factor });
+  if (factor !== null) add(`its replication factor of ${factor}`, { replicationFactor: factor });
   for (const some of kinds.values())
-    await add(some.map((one) => one.join("=")).join(", "), { configs: Object.fromEntries(some) });
+    add(some.map((one) => one.join("=")).join(", "), { configs: Object.fromEntries(some) });
   return { wish, notes };
 }
 

@@ -16,6 +16,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import { collisionKey, isInternalTopic, topicNameFault } from "../cluster/topic-names.ts";
 import {
   changeConfigs,
+  checkCompactionLags,
   checkConfigNames,
   checkTopicConfigs,
   settingsOf,
@@ -90,7 +91,7 @@ export class TopicAdmin {
       const caughtUp = await sessions.catchUp();
       if (!caughtUp.ok) return caughtUp;
     }
-    if (validateOnly) return this.#preview(wish);
+    if (validateOnly) return this.preview(wish);
     const created = await this.#create(wish);
     return "ok" in created ? created : this.#parts.topics.describe(created);
   }
@@ -158,6 +159,7 @@ export class TopicAdmin {
     const unfit =
       (copied === undefined ? null : refuseMirrored(topic.state, `set ${copied} of`)) ??
       (by.ownerRevision === undefined ? refuseUncompacted(topic.state, after) : null) ??
+      (by.ownerRevision === undefined ? this.#checkLags(name, after, names) : null) ??
       this.#checkTier(name, after) ??
       rulesRefusal(this.#layout(after), { target: name, factor: chosenFactor(topic.state), names });
     if (unfit !== null) return unfit;
@@ -295,8 +297,8 @@ export class TopicAdmin {
   }
 
   /** The topic as it would be. */
-  #preview(wish: NewTopic): TopicDescription | Refusal {
-    const checked = this.#check(wish);
+  preview(wish: NewTopic, copy?: NewCopy): TopicDescription | Refusal {
+    const checked = this.#check(wish, copy);
     if ("ok" in checked) return checked;
     const { name, partitions, factor, configs } = checked;
     return {
@@ -327,6 +329,7 @@ export class TopicAdmin {
     const layout = this.#layout(topic.configs);
     return (
       this.#checkPlaces(topic, partitions, replicas) ??
+      (copy === undefined ? this.#checkLags(name, topic.configs) : null) ??
       this.#checkTier(name, topic.configs) ??
       factorFault(topic, layout) ??
       rulesRefusal(layout, { target: name, factor, names: Object.keys(topic.configs) }) ??
@@ -402,6 +405,11 @@ export class TopicAdmin {
   }
 
   /** `configs`: all overrides that the topic would have. */
+  /** Not for a mirror or a restore, which copy what there is. */
+  #checkLags(name: string, configs: ConfigValues, names = Object.keys(configs)): Refusal | null {
+    return checkCompactionLags(name, names, { ...this.#parts.settings.topicDefaults, ...configs });
+  }
+
   #checkTier(name: string, configs: ConfigValues): Refusal | null {
     const { topics, settings, hasTier } = this.#parts;
     const after = settingsOf(configs, settings.topicDefaults);

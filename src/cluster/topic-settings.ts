@@ -105,6 +105,18 @@ export function checkConfigNames(target: string, names: Iterable<string>): Refus
   return null;
 }
 
+/** As in Kafka, but only if a lag is among the `names` that are being set: older versions took any pair, and defaults may change. */
+export function checkCompactionLags(
+  target: string,
+  names: readonly string[],
+  configs: ConfigValues,
+): Refusal | null {
+  const lags = ["min.compaction.lag.ms", "max.compaction.lag.ms"];
+  const [min, max] = lags.map((name) => numberOf(effective(name, configs, {})));
+  if (min <= max || !lags.some((name) => names.includes(name))) return null;
+  return invalid(target, `${lags[0]} must be at most ${lags[1]} (${max}), got ${min}`);
+}
+
 /** The typed settings of a topic with these overrides under these broker defaults. */
 export function settingsOf(overrides: ConfigValues, brokerDefaults: ConfigValues): TopicSettings {
   const value = (name: string): string => effective(name, overrides, brokerDefaults);

@@ -250,3 +250,18 @@ test.each([
 ])("rivulet %s says what is wrong", async (line, words) => {
   expect((await runLine(line)).err).toContain(words);
 });
+
+test("a topic whose compaction lags would be refused is restored, and takes other configs", async () => {
+  using folder = newFolder();
+  await using a = await startSite({
+    settings: {
+      "log.cleaner.min.compaction.lag.ms": "2",
+      "log.cleaner.max.compaction.lag.ms": "1",
+    },
+  });
+  await using b = await startSite();
+  await a.create("orders");
+  await ran(a, `backup ${folder.path}`);
+  await ran(b, `restore ${folder.path}`);
+  await ran(b, "topics alter orders --set retention.ms=-1");
+});

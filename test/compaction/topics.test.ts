@@ -9,6 +9,7 @@ import { connect } from "../../edge/client/client.ts";
 import { parseAddress } from "../../src/address.ts";
 import { startNode } from "../../src/node/node.ts";
 import { startBroker, startCluster, type TestCluster } from "../../src/testing/index.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { json, until } from "../node/cluster-processes.ts";
 
 setDefaultTimeout(120_000);
@@ -162,3 +163,18 @@ test.each(["memory", "disk"] as const)(
     await untilLeft(cluster.node(away), [600, 601, 602]);
   },
 );
+
+test("the least compaction lag may not be set above the greatest", async () => {
+  const cluster = await BrokerCluster.of(1, {
+    settings: { "log.cleaner.max.compaction.lag.ms": "9" },
+  });
+  const { topics } = cluster.broker(1);
+  const [min, max] = ["min.compaction.lag.ms", "max.compaction.lag.ms"];
+  const refused = { code: "invalid_config" };
+  const create = (lags: Record<string, string>) =>
+    cluster.until(topics.create({ name: "t", configs: lags }));
+  expect(await create({ [min]: "10" })).toMatchObject(refused);
+  expect(await create({ [min]: "10", [max]: "10" })).toMatchObject({ name: "t" });
+  for (const changes of [{ [min]: "11" }, { [max]: "9" }, { [max]: null }])
+    expect(await cluster.until(topics.alterConfigs("t", changes))).toMatchObject(refused);
+});
