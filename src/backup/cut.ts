@@ -10,7 +10,7 @@ import { theCluster } from "../authorize.ts";
 import { askEveryCoordinator, transactionsTopic } from "../broker/coordinators.ts";
 import { chosenFactor } from "../cluster/layout.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
-import { isInternalTopic } from "../cluster/topic-names.ts";
+import { durableStreamsTopic, isInternalTopic, s2Topic } from "../cluster/topic-names.ts";
 import { isBeingRestored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
@@ -57,14 +57,22 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
   const { notes, ...cut } = await whileNothingCommits(asked, look);
   const topicIds = new Set(cut.topics.map(({ topicId }) => topicId));
   const isWhole = question.topics.length === 0;
+  // Nothing mends a catalog's only replica, and the records need a way out of that node.
+  const without = (catalog: string) => (thrown: unknown) => {
+    const isDamage = thrown instanceof Fault && thrown.code === "storage_damaged";
+    const isAlone = broker.controller.state.topic(catalog)?.assignments[0].length === 1;
+    if (isWhole || !isDamage || !isAlone) throw thrown;
+    notes.push(`${catalog} is damaged: its streams are saved as plain topics`);
+    return [];
+  };
   return {
     ...cut,
     groups: await withConfigs(asked, cut.groups, { isWhole }),
     clusterId: clusterIdOf(asked),
     audience: security.rows(facts).get("audience") ?? clusterIdOf(asked),
     auth: security.mode,
-    streams: await savedStreams(asked, topicIds),
-    s2Streams: await savedS2Streams(asked, topicIds),
+    streams: await savedStreams(asked, topicIds).catch(without(durableStreamsTopic)),
+    s2Streams: await savedS2Streams(asked, topicIds).catch(without(s2Topic)),
     access: savedAccess(security, question),
     definitions: isWhole ? await savedDefinitions(asked) : [],
     notes: isWhole ? [...notes, ...(await notesOnLeftOut(asked))] : notes,

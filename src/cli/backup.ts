@@ -58,7 +58,7 @@ async function takeBackup(
   const wish = { topics, storedIn, withCredentials, ...how };
   const manifest = await backUp({ ...parts, world, onBytes: meter.add }, wish).catch((thrown) => {
     throw new Failure(
-      `${damageOf(thrown).message}. If that is in the backup, --full does without it`,
+      `${damageOf(thrown).message}. If that is in the backup, --full does without it; if in an internal topic, --topic '*' to another location`,
     );
   });
   const summary = summaryOf(manifest);

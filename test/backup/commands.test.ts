@@ -1,13 +1,13 @@
 // A whole cluster by the commands, with auth on at both ends.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { reachCluster } from "../../src/backup/cluster-client.ts";
 import { backupSamples } from "../../src/backup/age.ts";
 import { manifestKey } from "../../src/backup/manifest.ts";
-import { granted } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { aclTable } from "../../src/security/acls.ts";
 import { quotaTable } from "../../src/security/quota-table.ts";
 import { startCluster } from "rivulet/test";
@@ -265,3 +265,25 @@ test("a topic whose compaction lags would be refused is restored, and takes othe
   await ran(b, `restore ${folder.path}`);
   await ran(b, "topics alter orders --set retention.ms=-1");
 });
+
+test.each(["__durable_streams", "__s2"])(
+  "--topic saves records beside a damaged %s",
+  async (table) => {
+    using folder = newFolder();
+    await using a = await startSite();
+    await using b = await startSite();
+    await a.create("orders");
+    await a.write("orders", ["a=1"]);
+    await a.send(a.admin, "PUT /compat/durable-streams/v1/stream/chat", ["hello"]);
+    await s2(a, "POST /basins", { basin: "my-basin" });
+    const log = granted(a.broker.forJobs.topics.byName(table)!.log(0)!);
+    using _damage = spyOn(log, "atLeader").mockResolvedValue(refuse("storage_damaged", "flipped"));
+    expect(await ran(a, `backup ${folder.path} --topic *`)).toContain(`${table} is damaged`);
+    await ran(b, `restore ${folder.path}`);
+    expect(await b.read("orders")).toEqual(["0 a=1"]);
+    expect(await a.run(`backup ${folder.path}`)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("--topic"),
+    });
+  },
+);
