@@ -228,20 +228,19 @@ export class Admin {
     return logStartOffset;
   }
 
-  /** Sets or clears the token that `send(..., { fence })` must show. A change that asks for an expected token is not sent
-   *  again when its outcome is unknown. */
+  /** Sets or clears the token that `send(..., { fence })` must show. It is not sent again when its outcome is unknown:
+   *  it could undo a later change. Repeat it with `expected`. */
   async setFence(name: string, change: FenceChange & CallOptions): Promise<void> {
     refuseUnknown(change, ["partition", "token", "expected", "signal"]);
     const { partition, token, expected, signal } = change;
     const path = `${topicPath(name)}/partitions/${partition}/fence`;
-    const repeatable = expected === undefined;
+    const repeatable = false;
     if (token !== null) {
       await this.#transport.json({ method: "PUT", path, repeatable, signal }, { token, expected });
       return;
     }
-    const headers: Record<string, string> = repeatable
-      ? {}
-      : { [clientHeaders.fence]: fenceToken("expected", expected) };
+    const headers: Record<string, string> =
+      expected === undefined ? {} : { [clientHeaders.fence]: fenceToken("expected", expected) };
     await this.#transport.json({ method: "DELETE", path, headers, repeatable, signal });
   }
 

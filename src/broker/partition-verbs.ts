@@ -254,8 +254,8 @@ export const verbs = {
     name: "set-fence",
     question: shape({ token: nullable(text), expected: nullable(text), isExpected: flag }),
     answer: done,
-    // The second try would find the first one's token instead of the expected one.
-    repeatable: ({ isExpected }) => !isExpected,
+    // Either try could come behind another writer's change, and let in again whom that has shut out.
+    repeatable: never,
     run: (partition, { token, expected, isExpected }) =>
       partition.setFence(token, isExpected ? expected : undefined),
   }),

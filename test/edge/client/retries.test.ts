@@ -320,3 +320,13 @@ test.each([
   await client.admin.createTopic("t").catch(() => undefined);
   expect(asked).toHaveLength(count);
 });
+
+test.each(["mine", null])(
+  "a fence (%p) that may have been set is not sent again",
+  async (token) => {
+    const { client, asked } = scripted(["broken", json(200, { token })]);
+    const told = await client.admin.setFence("t", { partition: 0, token }).catch((e: unknown) => e);
+    expect(told).toMatchObject({ sideEffects: "unknown" });
+    expect(asked).toHaveLength(1);
+  },
+);

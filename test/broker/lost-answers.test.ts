@@ -1,0 +1,54 @@
+// Node 2 forwards to the leader, node 1, and does not hear what became of it.
+
+import { expect, test } from "bun:test";
+import { batchOf } from "./batches.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+import { produce } from "./requests.ts";
+
+const place = { topic: "t", partition: 0 };
+
+async function open() {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(2).topics.create({ name: "t", replicas: [[1, 3, 2]] })));
+  must(await cluster.until(cluster.append(2, "t", ["first"])));
+  const setFence = (nodeId: number, token: string) =>
+    cluster.broker(nodeId).records.setFence("t", 0, { token });
+  const write = async (fence: string) => {
+    const batch = batchOf(fence);
+    const request = produce("t", batch, { appends: [{ ...place, batch, conditions: { fence } }] });
+    return (await cluster.until(cluster.broker(3).records.produce(request)))[0];
+  };
+  return { cluster, world: cluster.world, network: cluster.network, setFence, write };
+}
+
+test("a fence whose answer was lost is not set again over its successor", async () => {
+  const { cluster, world, network, setFence, write } = await open();
+  network.clog(1, 2);
+  const setting = setFence(2, "old");
+  await world.run(100);
+  must(await write("old"));
+  must(await cluster.until(setFence(3, "new")));
+  network.reset(1, 2);
+  network.heal();
+  const told = await cluster.until(setting);
+  expect(await write("old")).toMatchObject({ code: "fence_mismatch" });
+  expect(told).toMatchObject({ sideEffects: "unknown" });
+}, 30_000);
+
+test("a fence is not acknowledged while a try of it is on its way to a former leader", async () => {
+  const { cluster, world, network, setFence, write } = await open();
+  network.isolate(1);
+  const told = await cluster.until(setFence(2, "old"));
+  await cluster.eventually("the next leader", () => (cluster.leaderOf("t")?.nodeId ?? 1) !== 1);
+  must(await cluster.until(setFence(3, "new")));
+  expect(await write("old")).toMatchObject({ code: "fence_mismatch" });
+  network.heal(1, 3);
+  await world.run(500);
+  must(await cluster.until(cluster.broker(3).cluster.transferLeadership(place, 1)));
+  network.heal();
+  await world.run(500);
+  // Only now has the first try arrived.
+  must(await write("old"));
+  expect(told).toMatchObject({ sideEffects: "unknown" });
+}, 30_000);
