@@ -47,6 +47,20 @@ export function errorCode({ code }: Pick<Refusal, "code">): number {
   return translated[code] ?? codes[code].kafka;
 }
 
+/** No client may conclude from these that a batch is not in the log, or else the log is gone. */
+const indefinite: ReadonlySet<number> = new Set([
+  codes.unknown_server_error.kafka,
+  codes.storage_failed.kafka,
+  errorCodes.notLeaderOrFollower,
+  errorCodes.unknownTopicOrPartition,
+]);
+
+/** Kafka has no sideEffects: a batch that may be written, whatever its last try has heard, is told as a timeout. */
+export function withDoubtInCode(refusal: Refusal): Refusal {
+  if (refusal.sideEffects === "none" || indefinite.has(errorCode(refusal))) return refusal;
+  return { ...refusal, code: "request_timed_out" };
+}
+
 /** Versions before 4 do not know the error of storage. */
 export function produceErrorCode(refusal: Pick<Refusal, "code">, version: number): number {
   return version < 4 ? withoutStorageError(refusal) : errorCode(refusal);

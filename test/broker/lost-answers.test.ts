@@ -1,7 +1,10 @@
 // Node 2 forwards to the leader, node 1, and does not hear what became of it.
 
 import { expect, test } from "bun:test";
-import { batchOf } from "./batches.ts";
+import type { RunningNode } from "../../src/node/node.ts";
+import { Security } from "../../src/security/security.ts";
+import { KafkaDoor } from "../simulation/controller/doors.ts";
+import { batchOf, sequenced } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 import { produce } from "./requests.ts";
@@ -51,4 +54,30 @@ test("a fence is not acknowledged while a try of it is on its way to a former le
   // Only now has the first try arrived.
   must(await write("old"));
   expect(told).toMatchObject({ sideEffects: "unknown" });
+}, 30_000);
+
+test("Produce tells no definite error of a batch whose first try was written", async () => {
+  const { cluster, world, network } = await open();
+  const security = new Security({ world, auth: { mode: "off" } });
+  const node = { broker: cluster.broker(2), security } as RunningNode;
+  const ask = new KafkaDoor(node, world, "gateway").connect();
+  network.clog(1, 2);
+  // One more than a leader remembers.
+  const values = ["a", "b", "c", "d", "e", "f"];
+  const writes = values.map((value, sequence) => {
+    const partitionData = [{ index: 0, records: [sequenced(value, sequence).bytes] }];
+    const topicData = [{ name: "t", partitionData }];
+    const body = { transactionalId: null, acks: -1, timeoutMs: 10_000, topicData };
+    return ask({ name: "Produce", version: 9, body });
+  });
+  await world.run(100);
+  network.reset(1, 2);
+  network.heal();
+  const told = await cluster.until(Promise.all(writes));
+  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["first", ...values]);
+  expect(told).toMatchObject(
+    [7, 0, 0, 0, 0, 0].map((errorCode) => ({
+      responses: [{ partitionResponses: [{ errorCode }] }],
+    })),
+  );
 }, 30_000);

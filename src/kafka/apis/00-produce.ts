@@ -6,7 +6,7 @@ import { limits } from "../../limits.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import { stepsPerCall, stepsPerTurn } from "../budget.ts";
 import type { BatchUnderWay } from "../../broker/batch-order.ts";
-import { currentLeader, errorCodes, produceErrorCode } from "../errors.ts";
+import { currentLeader, errorCodes, produceErrorCode, withDoubtInCode } from "../errors.ts";
 import { refuseWriter, writeRefusal } from "../transaction-requests.ts";
 import { array, int16, int32, int64, records, string, struct, uuid } from "../../schema/field.ts";
 import { mayBeKafkajs } from "../kafkajs.ts";
@@ -173,7 +173,8 @@ async function write(
   let next = 0;
   const outcomes = judged.map((one) => {
     if (!("batch" in one)) return one;
-    const outcome = settled[next++];
+    const produced = settled[next++];
+    const outcome = produced.ok ? produced : withDoubtInCode(produced);
     return one.underWay === null ? outcome : batchOrder.end<Appended>(one.underWay, outcome);
   });
   if (outcomes.every((outcome) => outcome !== null)) return outcomes;
