@@ -457,11 +457,6 @@ export interface RecordVerbs extends FollowingVerbs, OnlineVerbs {
     partition: number,
     before: number,
   ): Promise<{ readonly ok: true; readonly logStartOffset: number } | Refusal>;
-  /** The partition's fence token, null for none. */
-  fence(
-    topic: string,
-    partition: number,
-  ): Promise<{ readonly ok: true; readonly token: string | null } | Refusal>;
   /** Sets the token that conditional appends must show, or clears it (null); in order with the appends around it.
    *  `expected`: the token that must be set now, else fence_mismatch; left out asks nothing. Refuses invalid_request
    *  for an empty token or one over 64 bytes. */

@@ -21,14 +21,6 @@ export class Fences {
     this.#topics = topics;
   }
 
-  async get(
-    topic: string,
-    partition: number,
-  ): Promise<{ readonly ok: true; readonly token: string | null } | Refusal> {
-    const log = this.#log(topic, partition);
-    return "ok" in log ? log : await log.atLeader(verbs.fence, {});
-  }
-
   async set(
     topic: string,
     partition: number,

@@ -243,13 +243,6 @@ export const verbs = {
     repeatable: never,
     run: (partition, ruling) => partition.settleDoubt(ruling),
   }),
-  fence: row<object, Ok<{ readonly token: string | null }>>({
-    name: "fence",
-    question: nothingAsked,
-    answer: shape({ ok: yes, token: nullable(text) }),
-    repeatable: always,
-    run: (partition) => partition.fence(),
-  }),
   setFence: row<FenceQuestion, Ok>({
     name: "set-fence",
     question: shape({ token: nullable(text), expected: nullable(text), isExpected: flag }),

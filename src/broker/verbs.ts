@@ -88,7 +88,6 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
       shutdown.whileOpen(() => offsets.producers(topic, partition, where)),
     deleteRecords: (topic, partition, before) =>
       shutdown.whileOpen(() => offsets.deleteRecords(topic, partition, before)),
-    fence: (topic, partition) => shutdown.whileOpen(() => fences.get(topic, partition)),
     setFence: (topic, partition, change) =>
       shutdown.whileOpen(() => fences.set(topic, partition, change)),
   };

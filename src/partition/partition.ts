@@ -379,12 +379,6 @@ export class Partition {
     }
   }
 
-  /** The fence token that is set, or null. Leads first, for the state answers. */
-  async fence(): Promise<{ readonly ok: true; readonly token: string | null } | Refusal> {
-    const led = await this.warm();
-    return led.ok ? { ok: true, token: this.#machine.state.fence } : led;
-  }
-
   /** Who has written with a producer id and is remembered. Leads first, for the state answers. */
   async producers(): Promise<
     { readonly ok: true; readonly producers: readonly KnownProducer[] } | Refusal

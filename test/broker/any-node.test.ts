@@ -6,7 +6,7 @@ import type { CallHandler, Calls } from "../../src/transport/calls.ts";
 import { batchOf, valuesOf } from "./batches.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
-import { at, fetchOf, produce } from "./requests.ts";
+import { at, fetchOf, produce, fenceFound, neverMet } from "./requests.ts";
 
 /** One cluster for the tests that break nothing; each takes a topic of its own. */
 describe("a node that does not lead", () => {
@@ -85,7 +85,7 @@ describe("a node that does not lead", () => {
     expect(await run(one.records.setFence(topic, 0, { token: "a", expected: null }))).toEqual({
       ok: true,
     });
-    expect(await run(other.records.fence(topic, 0))).toEqual({ ok: true, token: "a" });
+    expect(await run(other.records.setFence(topic, 0, neverMet))).toMatchObject(fenceFound("a"));
     expect(
       await run(other.records.setFence(topic, 0, { token: "b", expected: null })),
     ).toMatchObject({
@@ -98,7 +98,7 @@ describe("a node that does not lead", () => {
       { code: "fence_mismatch" },
     ]);
     expect(await run(other.records.setFence(topic, 0, { token: null }))).toEqual({ ok: true });
-    expect(await run(led.records.fence(topic, 0))).toEqual({ ok: true, token: null });
+    expect(await run(led.records.setFence(topic, 0, neverMet))).toMatchObject(fenceFound(null));
   });
 
   test("remembers keys together with the others", async () => {
@@ -389,9 +389,9 @@ test("a change whose answer was lost with its leader is not refused as if nothin
   cluster.network.clog(1, 2);
   const setting = cluster.broker(2).records.setFence("t", 0, { token: "mine" });
   await cluster.world.run(100);
-  expect(await cluster.until(cluster.broker(1).records.fence("t", 0))).toMatchObject({
-    token: "mine",
-  });
+  expect(await cluster.until(cluster.broker(1).records.setFence("t", 0, neverMet))).toMatchObject(
+    fenceFound("mine"),
+  );
   cluster.node(1).crash();
   expect(await cluster.until(setting)).toMatchObject({ ok: false, sideEffects: "unknown" });
 }, 30_000);

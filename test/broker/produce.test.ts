@@ -4,7 +4,7 @@ import { checkBatch, field, maxTimestampAt, stampCrc } from "../../src/records/b
 import * as samples from "../records/samples.ts";
 import { batchOf, valuesIn, valuesOf } from "./batches.ts";
 import { must } from "./harness.ts";
-import { at, fetchOf, now, produce } from "./requests.ts";
+import { at, fetchOf, now, produce, fenceFound, neverMet } from "./requests.ts";
 import { startNode, stopNodes } from "./whole-node.ts";
 
 afterEach(stopNodes);
@@ -180,19 +180,19 @@ describe("conditions and idempotency", () => {
           },
         ],
       });
-    expect(await node.broker.records.fence("t", 0)).toEqual({ ok: true, token: null });
+    expect(await node.broker.records.setFence("t", 0, neverMet)).toMatchObject(fenceFound(null));
     expect(await append(node.broker, "one")).toMatchObject([{ code: "fence_mismatch" }]);
     must(await node.broker.records.setFence("t", 0, { token: "one" }));
     expect(await append(node.broker, "one")).toMatchObject([{ ok: true }]);
     const { broker } = await node.restart();
-    expect(await broker.records.fence("t", 0)).toEqual({ ok: true, token: "one" });
+    expect(await broker.records.setFence("t", 0, neverMet)).toMatchObject(fenceFound("one"));
     const stale = { token: "three", expected: "two" };
     expect(await broker.records.setFence("t", 0, stale)).toMatchObject({ code: "fence_mismatch" });
     must(await broker.records.setFence("t", 0, { token: "two", expected: "one" }));
     expect(await append(broker, "one")).toMatchObject([{ code: "fence_mismatch" }]);
     expect(await append(broker)).toMatchObject([{ ok: true, baseOffset: 1 }]);
     must(await broker.records.setFence("t", 0, { token: null }));
-    expect(await broker.records.fence("t", 0)).toEqual({ ok: true, token: null });
+    expect(await broker.records.setFence("t", 0, neverMet)).toMatchObject(fenceFound(null));
   });
 
   test.each([

@@ -41,3 +41,7 @@ export const fetchOf = (topic: string, ...positions: FetchRequest["positions"]):
   minBytes: 1,
   maxWaitMs: 0,
 });
+
+/** A change of a fence that is refused, and so tells the token that is set. */
+export const neverMet = { token: null, expected: "never set" };
+export const fenceFound = (currentFence: string | null) => ({ members: { currentFence } });

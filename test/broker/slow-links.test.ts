@@ -7,7 +7,7 @@ import { produce } from "./requests.ts";
 async function clusterOf(topic: { configs?: Record<string, string>; replicationFactor?: number }) {
   const cluster = await BrokerCluster.of(3, { settings: { "replica.lag.time.max.ms": "2000" } });
   const made = must(await cluster.until(cluster.broker(1).topics.create({ name: "t", ...topic })));
-  await cluster.until(cluster.broker(1).records.fence("t", 0));
+  await cluster.until(cluster.broker(1).records.producers("t", 0));
   const leader = await cluster.eventually("a leader", () => cluster.leaderOf("t"));
   await cluster.world.run(500);
   const others = cluster.nodes.filter((node) => node !== leader);

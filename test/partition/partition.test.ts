@@ -207,7 +207,7 @@ describe("conditions", () => {
     await bench.restart();
     expect(await bench.append({ values: ["c"] }, fenced("t1"))).toEqual(okAt(1));
     expect(await bench.world.until(bench.partition.setFence(null, "t1"))).toEqual({ ok: true });
-    expect(await bench.world.until(bench.partition.fence())).toEqual({ ok: true, token: null });
+    expect(await bench.world.until(bench.partition.setFence(null, null))).toEqual({ ok: true });
     expect(code(await bench.world.until(bench.partition.setFence("é".repeat(33))))).toBe(
       "invalid_request",
     );
