@@ -276,8 +276,8 @@ interface Exchanges {
   };
   fetchOffsets: {
     request: {
-      /** The topics' ids are what another node takes their names for just now. */
-      readonly isPassedOn?: boolean;
+      /** The topics' ids are what the asking node takes their names for just now: refused while the coordinator differs. */
+      readonly idsMustAgree?: boolean;
       /** null: not a member. */
       readonly memberId: string | null;
       readonly memberEpoch: number;
