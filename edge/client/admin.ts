@@ -82,10 +82,9 @@ export class Admin {
   /** Rejects with `topic_already_exists` when it is there. Not sent again when its outcome is unknown: ensureTopic() is. */
   createTopic(name: string, options: TopicOptions & CallOptions = {}): Promise<Topic> {
     const { signal, ...wanted } = options;
-    const body = { name, ...wanted };
     return this.#transport.json(
       { method: "POST", path: "/v1/topics", repeatable: false, signal },
-      body,
+      { name, ...wanted },
     );
   }
 
@@ -119,6 +118,7 @@ export class Admin {
       method: "DELETE",
       path: topicPath(name),
       repeatable: false,
+      keepalive: false,
       signal,
     });
   }
@@ -224,8 +224,7 @@ export class Admin {
     const path = `${topicPath(name)}/partitions/${partition}/records`;
     const query = queryOf({ before: String(before) });
     const ask = { method: "DELETE", path, query, repeatable: true, signal } as const;
-    const { logStartOffset } = await this.#transport.json<{ readonly logStartOffset: number }>(ask);
-    return logStartOffset;
+    return (await this.#transport.json<{ readonly logStartOffset: number }>(ask)).logStartOffset;
   }
 
   /** Sets or clears the token that `send(..., { fence })` must show. It is not sent again when its outcome is unknown:
@@ -234,14 +233,14 @@ export class Admin {
     refuseUnknown(change, ["partition", "token", "expected", "signal"]);
     const { partition, token, expected, signal } = change;
     const path = `${topicPath(name)}/partitions/${partition}/fence`;
-    const repeatable = false;
-    if (token !== null) {
-      await this.#transport.json({ method: "PUT", path, repeatable, signal }, { token, expected });
-      return;
-    }
-    const headers: Record<string, string> =
-      expected === undefined ? {} : { [clientHeaders.fence]: fenceToken("expected", expected) };
-    await this.#transport.json({ method: "DELETE", path, headers, repeatable, signal });
+    const ask = { method: "DELETE", path, repeatable: false, keepalive: false, signal } as const;
+    if (token !== null) await this.#transport.json({ ...ask, method: "PUT" }, { token, expected });
+    else
+      await this.#transport.json({
+        ...ask,
+        headers:
+          expected === undefined ? {} : { [clientHeaders.fence]: fenceToken("expected", expected) },
+      });
   }
 
   async #items<T>(ask: Ask): Promise<readonly T[]> {

@@ -45,6 +45,8 @@ export interface Ask {
   readonly body?: Uint8Array | string | undefined;
   /** Twice does no more than once. */
   readonly repeatable: boolean;
+  /** Of a PUT or DELETE that is not repeatable: Bun's fetch sends it again, unasked, when a kept connection ends. */
+  readonly keepalive?: false;
   /** Twice at the same time does no more than once either. */
   readonly hedgeable?: boolean;
   readonly signal?: AbortSignal | undefined;
@@ -291,7 +293,13 @@ export class Transport {
     Object.assign(headers, ask.headers);
     if (bearer !== undefined) headers["authorization"] = `Bearer ${bearer}`;
     const query = ask.query === undefined || ask.query.size === 0 ? "" : `?${ask.query}`;
-    const init = { method: ask.method, signal, headers, body: ask.body as BodyInit };
+    const init = {
+      method: ask.method,
+      signal,
+      headers,
+      body: ask.body as BodyInit,
+      keepalive: ask.keepalive,
+    };
     const sentAt = this.environment.monotonic();
     const response = await fetchAtLeader(
       this.environment.fetch,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { RivuletError } from "../../../edge/client/client.ts";
+import { connect, RivuletError } from "../../../edge/client/client.ts";
 import { retryDelay } from "../../../edge/client/retry.ts";
 import {
   json,
@@ -330,3 +330,22 @@ test.each(["mine", null])(
     expect(asked).toHaveLength(1);
   },
 );
+
+test("nor does Bun's fetch send it again, as it would when a kept connection ends", async () => {
+  let count = 0;
+  using server = Bun.listen({
+    hostname: "127.0.0.1",
+    port: 0,
+    socket: {
+      data(socket, bytes) {
+        if (!bytes.includes("HTTP/1.1")) return;
+        if (bytes.includes("/fence") && ++count === 1) socket.end();
+        else socket.write("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}");
+      },
+    },
+  });
+  const { admin } = connect(`http://127.0.0.1:${server.port}`);
+  await admin.describeTopic("t");
+  await admin.setFence("t", { partition: 0, token: "mine" }).catch(() => undefined);
+  expect(count).toBe(1);
+});
