@@ -31,7 +31,7 @@ export async function askGroup<K extends RequestKind>(
 export function fetchOffsets(
   call: RouteContext,
   topics: readonly OfTopic<number>[] | null,
-  how: Pick<RequestOf<"fetchOffsets">, "idsMustAgree"> = {},
+  how: Pick<RequestOf<"fetchOffsets">, "isPassedOn"> = {},
 ) {
   const nobody = { memberId: null, memberEpoch: -1 };
   return askGroup(call, { kind: "fetchOffsets", groupId: call.group, ...nobody, ...how, topics });

@@ -195,7 +195,7 @@ function ask(log: PartitionLog, request: GroupRequest, where: Where) {
   // COORDINATOR_LOAD_IN_PROGRESS, but that keeps every client at a node that is cut off.
   return asking.then(async (own) => {
     if (own.ok || own.code !== "not_leader_or_follower") return own;
-    const passedOn = { ...question, request: { ...request, idsMustAgree: true } };
+    const passedOn = { ...question, request: { ...request, isPassedOn: true } };
     const told = await log.atLeader(verbs.coordinate, passedOn, findMs);
     return !told.ok && told.code === "request_timed_out" ? own : told;
   });

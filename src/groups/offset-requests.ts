@@ -251,7 +251,7 @@ export function fetchOffsets(
   // One of the two nodes lags behind the metadata: the consumer would hear of no offset, or of a former topic's.
   const isDisputed = ({ topic, topicId }: OfTopic<number>): boolean =>
     stored.has(topic) && topicId !== noUuid && topicId !== turn.topics.named(topic)?.topicId;
-  if (request.idsMustAgree === true && wanted.some(isDisputed)) return behindMetadata;
+  if (request.isPassedOn === true && wanted.some(isDisputed)) return behindMetadata;
   const isPending = pendingOf(turn.states, groupId);
   const topics = wanted.map(({ topic, topicId, partitions }) => {
     const ofTopic = stored.get(topic);

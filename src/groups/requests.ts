@@ -277,7 +277,7 @@ interface Exchanges {
   fetchOffsets: {
     request: {
       /** The topics' ids are what the asking node takes their names for just now: refused while the coordinator differs. */
-      readonly idsMustAgree?: boolean;
+      readonly isPassedOn?: boolean;
       /** null: not a member. */
       readonly memberId: string | null;
       readonly memberEpoch: number;

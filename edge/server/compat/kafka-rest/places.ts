@@ -65,12 +65,12 @@ export async function offsetsAt<P extends Place>(
   return wanted.map((one) => offsets.get(keyOf(one))!);
 }
 
-/** What the call's group has committed, by topic; offset -1: nothing. `idsMustAgree`: for a caller who gets names without ids;
+/** What the call's group has committed, by topic; offset -1: nothing. `isPassedOn`: for a caller who gets names without ids;
  *  it is refused while this node and the coordinator take a name for different topics. */
 export async function committedAt(
   http: RouteContext,
   places: readonly KnownPlace[],
-  how?: { readonly idsMustAgree: true },
+  how?: { readonly isPassedOn: true },
 ) {
   const topics = byTopic(places, ({ partition }) => partition);
   const told = granted(await fetchOffsets(http, topics, how));

@@ -284,9 +284,7 @@ async function getCommitted(call: RestCall) {
   const consumer = consumerOf(call);
   const instance = await consumer.get();
   const wanted = partitions ?? assignmentOf(instance, await consumer.standingOf(instance));
-  const told = await committedAt(http, await known(http, "describe", wanted), {
-    idsMustAgree: true,
-  });
+  const told = await committedAt(http, await known(http, "describe", wanted), { isPassedOn: true });
   const offsets = told
     .filter(({ offset }) => offset >= 0)
     .map(({ topic, partition, offset, metadata }) => ({ topic, partition, offset, metadata }));
