@@ -404,12 +404,12 @@ export class TopicAdmin {
     return topic.deleted ? unknownTopic(topic.name) : topics.describe(topic);
   }
 
-  /** `configs`: all overrides that the topic would have. */
   /** Not for a mirror or a restore, which copy what there is. */
   #checkLags(name: string, configs: ConfigValues, names = Object.keys(configs)): Refusal | null {
     return checkCompactionLags(name, names, { ...this.#parts.settings.topicDefaults, ...configs });
   }
 
+  /** `configs`: all overrides that the topic would have. */
   #checkTier(name: string, configs: ConfigValues): Refusal | null {
     const { topics, settings, hasTier } = this.#parts;
     const after = settingsOf(configs, settings.topicDefaults);
