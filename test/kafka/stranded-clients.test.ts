@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:net";
+import { connect as connectSdk } from "../../edge/client/client.ts";
 import { parseAddress } from "../../src/address.ts";
 import { granted } from "../../src/errors.ts";
 import { startCluster } from "../../src/testing/index.ts";
@@ -67,3 +68,25 @@ test("a node that is cut off names the others once, and ends librdkafka's connec
     expect(await named.ask(metadata).then(() => "kept", String)).toContain(wanted);
   }
 }, 30_000);
+
+test("a node that aiokafka takes for the leader tells it the leader's offsets", async () => {
+  await using cluster = await startCluster();
+  const { url, running } = cluster.node(1);
+  granted(await running!.broker.topics.create({ name: "t", replicas: [[1]] }));
+  await connectSdk(url).send("t", [{ value: "a" }, { value: "b" }]);
+  const other = cluster.node(2);
+  await until("the topic", async () => other.running!.broker.topics.named("t") !== null);
+  await using client = await WireClient.connect(other.kafka);
+  for (const [version, timestamp, wanted] of [
+    [3, -2, { errorCode: 0, offset: 0 }],
+    [3, -1, { errorCode: 0, offset: 2 }],
+    [2, -1, { errorCode: 6 }],
+    [4, -1, { errorCode: 6 }],
+  ] as const) {
+    const topics = [{ name: "t", partitions: [{ partitionIndex: 0, timestamp }] }];
+    const body = { replicaId: -1, isolationLevel: 0, topics };
+    expect(await client.ask({ name: "ListOffsets", version, body })).toMatchObject({
+      topics: [{ partitions: [wanted] }],
+    });
+  }
+}, 20_000);

@@ -1,7 +1,8 @@
 // Offsets by time, and the ends of partitions.
 
-import type { FoundOffset, OffsetSpec } from "../../broker/broker.ts";
-import { api } from "../api.ts";
+import type { FoundOffset, Isolation, OffsetSpec, WantedOffset } from "../../broker/broker.ts";
+import { within } from "../../world.ts";
+import { api, type Call } from "../api.ts";
 import { isolationOf, type RefusedAt } from "../records.ts";
 import { errorCodes, offsetErrorCode } from "../errors.ts";
 import { array, int16, int32, int64, int8, string } from "../../schema/field.ts";
@@ -54,12 +55,25 @@ export const listOffsets = api({
           const at = specOf(timestamp);
           if (at === null) return { partitionIndex, errorCode: 0 };
           const [found] = await records.listOffsets([{ ...of, at }], isolation);
-          return { partitionIndex, ...told(found) };
+          const passed = found.ok ? null : await askLeader({ ...of, at }, isolation, call);
+          return { partitionIndex, ...told(passed ?? found) };
         }),
       };
     }),
   }),
 });
+
+/** aiokafka 0.15, which speaks version 3, repeats a refused question for a log's start or end at the same node, without asking
+ *  for Metadata. It does ask after a refused Fetch. null: the refusal stands. */
+async function askLeader(wanted: WantedOffset, isolation: Isolation, { version, services }: Call) {
+  if (version !== 3 || services.where !== "here" || typeof wanted.at !== "string") return null;
+  const how = { where: "anywhere", isolation, skipsOffline: true } as const;
+  const asked = services.broker.records.listOffsets([wanted], how);
+  return (await within(services.world, leaderMsMax, asked))?.find(({ ok }) => ok) ?? null;
+}
+
+/** Short, for kafkajs speaks that version too, and finds the leader by itself. */
+const leaderMsMax = 500;
 
 const givenUp = offsetErrorCode({ code: "shutting_down" });
 
