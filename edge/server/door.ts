@@ -260,6 +260,8 @@ function passGate(services: Services, routeOf: RouteFinder, context: RequestCont
   const route = isHealthCheck(context)
     ? routeOf("GET", "/readyz")
     : routeOf(request.method, context.path);
+  if (services.broker.cluster.isRemoved() && !outlastsRemoval(request, route))
+    return finish(services, context, atGate, { refused: removed });
   if (!isProbe(route) && !context.place.take(requestBytes + headBytesOf(context)))
     return finish(services, context, atGate, { refused: tooMuchUnderWay });
   const waiting = route !== undefined && needsNoSlice(route) ? null : services.slices.take(request);
@@ -281,6 +283,15 @@ function needsNoSlice(route: Route): boolean {
 
 const isProbe = (route: Route | undefined): boolean =>
   route?.path === "/livez" || route?.path === "/readyz";
+
+/** What tells of the node itself, or of its removal. A browser shows no refusal after a preflight that failed. */
+const outlastsRemoval = ({ method }: HttpRequest, route: Route | undefined): boolean =>
+  isProbe(route) ||
+  route?.id === "getMetrics" ||
+  route?.id === "removeNode" ||
+  method === "OPTIONS";
+
+const removed = refuse("shutting_down", "This node was removed from its cluster: ask another one");
 
 function begin(services: Services, context: RequestContext, route: Route | undefined): Answering {
   if (route !== undefined) return answerCaller(services, context, route);

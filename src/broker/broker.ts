@@ -477,6 +477,8 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   reaches(nodeId: number): boolean;
   /** It reaches no majority of the controller's voters: the nodes that seem down may be the cluster. */
   isInMinority(): boolean;
+  /** This node is no member any more, by its own metadata. It hears no news. */
+  isRemoved(): boolean;
   /** Some partition has no majority without these nodes. Cost: all replicas. */
   needs(nodeIds: readonly number[]): boolean;
   /** Where to send a client while no leader is known among these voters: to one that can lead. From a minority: to the other side. */

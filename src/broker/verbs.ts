@@ -104,6 +104,7 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
     nodes: () => cluster.nodes(),
     reaches: (nodeId) => cluster.reaches(nodeId),
     isInMinority: () => cluster.isInMinority(),
+    isRemoved: () => controller.state.removedNodes.has(parts.nodeId),
     needs: (nodeIds) => cluster.needs(nodeIds),
     likelyLeader: (voters) => cluster.likelyLeader(voters),
     leaderOf: (topic, partition) => cluster.leaderOf(topic, partition),

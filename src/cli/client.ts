@@ -43,7 +43,8 @@ export class Client {
   ) {
     const urls = urlsOf(url);
     this.#base = urls.join(", ");
-    this.#nodes = connect(urls, { token, fetch: unlessSilent(fetch, urls, world) });
+    const watched = unlessSilent(urls.length > 1 ? unlessLeaving(fetch) : fetch, urls, world);
+    this.#nodes = connect(urls, { token, fetch: watched });
   }
 
   /** An answer with its JSON read. */
@@ -70,6 +71,17 @@ export class Client {
       throw unreachable(this.#base, fault);
     }
   }
+}
+
+/** A node that was removed or is stopping, and has done nothing, is passed over like one whose port is closed. */
+function unlessLeaving(fetch: Fetch): Fetch {
+  return async (url, init) => {
+    const response = await fetch(url, init);
+    const problem = response.status === 503 ? parseJson(await response.clone().text()) : null;
+    if (isObject(problem) && problem.code === "shutting_down" && problem.sideEffects === "none")
+      throw Object.assign(new Error(String(problem.detail)), { code: "ECONNREFUSED" });
+    return response;
+  };
 }
 
 const overdueMs = 5_000;

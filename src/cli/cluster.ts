@@ -269,8 +269,9 @@ const drainPauseMs = 1_000;
 
 /** What the removal of that node waits for. */
 async function obstacleText(node: number, client: ClusterClient): Promise<string> {
-  const row = (await client.cluster("local")).nodes.find(({ nodeId }) => nodeId === node);
-  // It may be removed by now, or the controller be changing hands.
+  // It may be removed by now, and be the one that is asked; or the controller be changing hands.
+  const cluster = await client.cluster("local").catch(() => null);
+  const row = cluster?.nodes.find(({ nodeId }) => nodeId === node);
   const status = await client.maintenance(node).catch(() => ({}));
   const staying = obstacleLines(status, "stays");
   const needing = row?.state === "down" ? obstacleLines(status, "needed") : [];

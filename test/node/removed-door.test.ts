@@ -1,0 +1,48 @@
+// The HTTP door of a node that was removed and still runs.
+
+import { expect, test } from "bun:test";
+import { connect } from "../../edge/client/client.ts";
+import { granted } from "../../src/errors.ts";
+import { startCluster } from "../../src/testing/index.ts";
+import { runLine } from "../cli/memory-terminal.ts";
+import { until } from "./cluster-processes.ts";
+
+test("a removed node tells only of itself, and the SDK and commands go on at another", async () => {
+  await using cluster = await startCluster();
+  const { url, running } = cluster.node(3);
+  const { broker } = cluster.node(1).running!;
+  granted(await broker.cluster.removeNode(3, { force: true }));
+  await until("the news", async () => !running!.broker.status().readyForReads);
+  cluster.isolate(3);
+  granted(await broker.topics.create({ name: "later", replicas: [[1]] }));
+
+  for (const path of ["/v1/topics", "/v1/cluster", "/compat/rest-proxy/topics"]) {
+    const refusal = { status: 503, retryable: true, sideEffects: "none" };
+    expect(await (await fetch(url + path)).json()).toMatchObject(refusal);
+  }
+  for (const path of ["/livez", "/metrics"]) expect((await fetch(url + path)).status).toBe(200);
+  const removal = await fetch(`${url}/v1/cluster/nodes/3`, { method: "DELETE" });
+  expect(await removal.json()).toMatchObject({ state: "removed" });
+  expect((await runLine(`status --url ${url}`)).out).toContain("was removed");
+  expect((await runLine(`topics list --url ${url}`)).err).toContain("was removed");
+
+  const urls = [url, cluster.node(1).url];
+  expect((await runLine(`topics list --url ${urls.join()}`)).out).toContain("later");
+  expect(await Array.fromAsync(connect(urls).admin.listTopics())).toMatchObject([
+    { name: "later" },
+  ]);
+}, 30_000);
+
+test("cluster remove ends well at a node that is removed between two of its questions", async () => {
+  const states = ["draining", "removed"];
+  using door = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    fetch({ method }) {
+      if (method === "DELETE") return Response.json({ state: states.shift() });
+      return states.length === 2 ? Response.json({ nodes: [] }) : new Response("", { status: 503 });
+    },
+  });
+  const ran = await runLine(`cluster remove 3 --yes --url ${door.url.origin}`);
+  expect(ran).toMatchObject({ code: 0, err: expect.stringContaining("Removed node 3") });
+});
