@@ -15,4 +15,4 @@ const guesses: Readonly<Record<string, (call: Call) => boolean>> = {
 export const mayBeKafkajs = (call: Call): boolean => guesses[call.api.name](call);
 
 const isNameless = ({ services, connection }: Call): boolean =>
-  !services.softwareNames.has(connection);
+  !services.namedClients.has(connection);

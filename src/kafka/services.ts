@@ -28,8 +28,10 @@ export class Services {
   readonly where: Where;
   readonly records: Records;
   readonly batchOrder: BatchOrder;
-  /** By connection, of the clients that have told one (KIP-511). */
-  readonly softwareNames = new WeakMap<object, string>();
+  /** Connections whose client has named its software (KIP-511). */
+  readonly namedClients = new WeakSet<object>();
+  /** Those of them that named librdkafka or a binding of it. */
+  readonly librdkafkaClients = new WeakSet<object>();
   /** Connections that this node, being cut off, has sent to the others. */
   readonly sentAway = new WeakSet<object>();
   readonly returned: ReturnedPartitions;

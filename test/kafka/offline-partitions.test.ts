@@ -120,7 +120,7 @@ describe.each<[string, Ways]>([
     async (_when, { needed, named }, times) => {
       const { cluster, world, services } = await atFirstNode(ways);
       const node = needed ? cluster.node(3) : await cluster.join();
-      if (named) services.softwareNames.set(connection, "sarama");
+      if (named) services.namedClients.add(connection);
       const atEnd = { partition: 3, fetchOffset: 1, partitionMaxBytes: 1, currentLeaderEpoch: -1 };
       const topics = [{ topic: "t", partitions: [atEnd] }];
       const limit = { sessionId: 0, sessionEpoch: -1, maxBytes: 1, maxWaitMs: 0, rackId: "" };

@@ -79,7 +79,7 @@ export const metadata = api({
         if (addresses.isGateway || call.services.sentAway.has(call.connection))
           throw new ConnectionEnd("This node is cut off from the client's partitions");
         // Not other clients: where there is no majority, kafka-python throws the end out of poll(), and kafkajs restarts.
-        if (/rdkafka|^confluent-kafka/.test(call.services.softwareNames.get(call.connection) ?? ""))
+        if (call.services.librdkafkaClients.has(call.connection))
           call.services.sentAway.add(call.connection);
       }
     }

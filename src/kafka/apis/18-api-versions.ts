@@ -37,7 +37,9 @@ export const apiVersions = api({
   ) => {
     const isNamed = version < 3 || [clientSoftwareName, clientSoftwareVersion].every(isPlain);
     if (!isNamed) return { errorCode: errorCodes.invalidRequest, apiKeys: [] };
-    if (version >= 3) services.softwareNames.set(connection, clientSoftwareName);
+    if (version >= 3) services.namedClients.add(connection);
+    if (/rdkafka|^confluent-kafka/.test(clientSoftwareName))
+      services.librdkafkaClients.add(connection);
     const here = services.broker.status();
     // The client took this node for another one: at this error it asks its bootstrap servers again.
     const isMistaken =
