@@ -182,7 +182,8 @@ describe("limits", () => {
   test("an abort ends those that run and those that wait", async () => {
     const stop = new AbortController();
     const answers = [1, 2, 3].map(() => failure(ask(endless, { signal: stop.signal })));
-    await rowsOf("SELECT id FROM orders");
+    // As another: on a busy machine this too needs a process, and would wait behind those three.
+    await ask("SELECT id FROM orders", { principal: "User:bob" });
     stop.abort(new SqlError("unsupported", "gone"));
     expect(await Promise.all(answers)).toEqual(
       Array.from({ length: 3 }, () => "unsupported: gone"),
