@@ -60,8 +60,11 @@ export const isOwnTable = ({ name, configs }: Configured): boolean =>
     ? shapes[name]?.configs["cleanup.policy"] === "compact"
     : name === schemasTopic && configs[writerConfig] === "rivulet";
 
-/** When all configs are replaced: Kafka's tools do not know this one, and without it the registry would only read. */
-export const staysUnlessNamed = (config: string): boolean => config === writerConfig;
+/** When all configs are replaced: Kafka's tools do not know the writer, without which the registry would only read, nor the
+ *  bounds that the node gave its own topics. A table that would lose `compact` is refused instead. */
+export const staysUnlessNamed = (topic: string, config: string): boolean =>
+  config === writerConfig ||
+  (isInternalTopic(topic) && (shapeOf(topic).configs[config] ?? "compact") !== "compact");
 
 /** A FoldedLog whose first records are gone can never be read again. Coordinators have saved states instead. */
 export function refuseUncompacted(topic: Configured, after: ConfigValues): Refusal | null {

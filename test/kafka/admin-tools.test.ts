@@ -1,6 +1,8 @@
 // Requests that Kafka's own tools make along the way, and fail as a whole for.
 
 import { expect, test } from "bun:test";
+import { createMemoryStore } from "../../src/journal/memory-store.ts";
+import { startNode } from "../../src/node/node.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { WireClient } from "./wire-client.ts";
 
@@ -116,3 +118,29 @@ test("AlterConfigs leaves _schemas to its registry, unless it names another writ
   expect(await sendAfter("retention.ms", "-1")).toContain("own schema registry");
   expect(await sendAfter("schema.registry.writer", "external")).toBe("sent");
 }, 30_000);
+
+test.each([
+  ["__durable_streams", "compact", "max.message.bytes", "8388608"],
+  ["__audit_log", "delete", "retention.ms", "7776000000"],
+])(
+  "AlterConfigs leaves %s what the node has set",
+  async (resourceName, policy, name, value) => {
+    const local = { host: "127.0.0.1", port: 0 };
+    const node = await startNode({
+      storage: { memory: createMemoryStore() },
+      http: { ...local, loopback: true },
+      kafka: { listen: local, advertise: null, gateway: null, isMovable: false },
+      version: "0.1.0",
+    });
+    if ("heldBy" in node) throw new Error("The store is in memory");
+    await using _stop = { [Symbol.asyncDispose]: () => node.stop({ graceMs: 0 }) };
+    await node.broker.forJobs.admin.internal(resourceName);
+    await using client = await WireClient.connect(node.kafka!);
+    const configs = [{ name: "cleanup.policy", value: policy }];
+    const resources = [{ resourceType: 2, resourceName, configs }];
+    const answer = await client.ask({ name: "AlterConfigs", version: 1, body: { resources } });
+    expect(answer).toMatchObject({ responses: [{ errorCode: 0 }] });
+    expect(node.broker.controller.state.topic(resourceName)!.configs[name]).toBe(value);
+  },
+  30_000,
+);

@@ -40,7 +40,7 @@ export const alterConfigs = api({
             "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
           const changes = objectFrom([
             ...own
-              .filter(({ name }) => !staysUnlessNamed(name))
+              .filter(({ name }) => !staysUnlessNamed(resourceName, name))
               .map(({ name }) => [name, null] as const),
             ...configs.map(({ name, value }) => [name, value] as const),
           ]);
