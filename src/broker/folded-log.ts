@@ -13,6 +13,7 @@ import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
 import type { Broker } from "./broker.ts";
 import { appendIfEndsAt } from "./conditional-append.ts";
+import { isSoleTable } from "./internal-shapes.ts";
 import { emptied } from "./visible-batches.ts";
 import { verbs } from "./partition-verbs.ts";
 import type { Topics } from "./topics.ts";
@@ -45,6 +46,9 @@ export interface Fold<State> {
 
 /** Folded in one turn of the event loop: about 5 ms. */
 const pageBytes = 256 * 1024;
+
+const wayOut =
+  "its only replica is damaged. Restore the folder, or copy it and give the damaged rows up: start the node once with --accept-loss";
 
 export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
   /** When the leader was last asked, by the monotonic clock. */
@@ -139,7 +143,8 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
   async #page(offset: number) {
     const { topics, world } = this.#parts;
     await new Promise<void>((resolve) => world.defer(resolve));
-    const log = granted(topics.byName(this.#topic)?.log(0) ?? unknownTopic(this.#topic));
+    const topic = topics.byName(this.#topic);
+    const log = granted(topic?.log(0) ?? unknownTopic(this.#topic));
     const from = { offset, maxBytes: pageBytes, consistency: "leader" } as const;
     const page = await log.atLeader(verbs.fetch, from);
     if (!page.ok && page.code === "offset_out_of_range")
@@ -147,6 +152,8 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
         "storage_damaged",
         `Cannot read ${this.#topic} at ${offset}: its records were deleted. Its cleanup.policy must be compact`,
       );
+    if (!page.ok && page.code === "storage_damaged" && isSoleTable(topic!.state))
+      throw faultOf({ ...page, detail: `Cannot read ${this.#topic} at ${offset}: ${wayOut}` });
     if (!page.ok) throw faultOf(page);
     try {
       const { batches, aborted } = page;
@@ -173,7 +180,8 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
   }
 }
 
-function recordsIn(batches: readonly Uint8Array[], fromOffset: number) {
+/** The batches are borrowed. Throws a Fault. */
+export function recordsIn(batches: readonly Uint8Array[], fromOffset: number) {
   const records = [];
   let next = fromOffset;
   for (const bytes of batches) {

@@ -58,7 +58,7 @@ async function takeBackup(
   const wish = { topics, storedIn, withCredentials, ...how };
   const manifest = await backUp({ ...parts, world, onBytes: meter.add }, wish).catch((thrown) => {
     throw new Failure(
-      `${damageOf(thrown).message}. If that is in the backup, --full does without it; if in an internal topic, --topic '*' to another location`,
+      `${damageOf(thrown).message}. If that is in the backup, --full does without it; if in the only replica of an internal table or of _schemas, one start of the node with --accept-loss gives it up. Beside an internal table, --topic '*' to another location works too`,
     );
   });
   const summary = summaryOf(manifest);

@@ -307,6 +307,12 @@ export interface Copies {
     fetch: (range: IndexRange) => Promise<readonly Block[]>,
     only?: IndexRange,
   ): Promise<void>;
+  /** As mend(), of a log without other replicas: what cannot be read becomes empty. `inPlaceOf` gives the entries for that
+   *  where it is not cleaned. */
+  giveUp(
+    replica: LocalReplicaId,
+    inPlaceOf: (range: IndexRange) => Promise<readonly LogEntry[]>,
+  ): Promise<void>;
 }
 
 export interface IndexRange {

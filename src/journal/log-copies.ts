@@ -44,10 +44,7 @@ export class LogCopies implements Copies {
           (error: unknown) => {
             const range = log.damagedRanges.find((one) => covers(one, index));
             if (lost === "fail" || range === undefined) throw error;
-            // What is lost behind the copy's end is sent as entries.
-            const end = { lastIndex: cleaned.index, nextOffset: cleaned.offset };
-            const part = range.lastIndex < cleaned.index ? range : { ...range, ...end };
-            return [blockInPlaceOf(part, { term: log.termAt(part.lastIndex)!, time: lastTime })];
+            return [emptyCleanedPart(log, range, { cleaned, lastTime })];
           },
         );
         if (log.sealedAs !== sealedAs) throw misfit(log, "the log was replaced meanwhile");
@@ -85,12 +82,29 @@ export class LogCopies implements Copies {
   }
 
   async mend(replica: LocalReplicaId, fetch: Fetch, only?: IndexRange): Promise<void> {
+    await this.#fill(this.#parts.table.living(replica), { fetch, fits: isOwn }, only);
+  }
+
+  async giveUp(replica: LocalReplicaId, inPlaceOf: Parameters<Copies["giveUp"]>[1]): Promise<void> {
     const log = this.#parts.table.living(replica);
+    if (log.isBeingCleaned) throw misfit(log, "it is being compacted");
+    // More may be noted than is lost.
+    const fetch: Fetch = (range) =>
+      this.#read(log, range).catch(async (error: unknown) => {
+        if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
+        if (range.index > log.cleaned.index) return blocksOfEntries(await inPlaceOf(range));
+        return [emptyCleanedPart(log, log.damageAt(range.index)!, log)];
+      });
+    // Neighbours that the first round seals are noted anew, as one hole.
+    for (let round = 0; round < 2; round += 1) await this.#fill(log, { fetch, fits: () => true });
+  }
+
+  async #fill(log: ReplicaLog, source: Source, only?: IndexRange): Promise<void> {
     const { sealedAs } = log;
     log.cleaningHolds += 1;
     try {
       // Those that are found meanwhile may not be mendable.
-      for (const range of holesOf(log, only)) await this.#mendRange(log, range, fetch);
+      for (const range of holesOf(log, only)) await this.#mendRange(log, range, source);
     } finally {
       log.cleaningHolds -= 1;
       if (log.sealedAs !== sealedAs) log.replaced.push(sealedAs);
@@ -98,7 +112,7 @@ export class LogCopies implements Copies {
     }
   }
 
-  async #mendRange(log: ReplicaLog, range: DamagedRange, fetch: Fetch): Promise<void> {
+  async #mendRange(log: ReplicaLog, range: DamagedRange, { fetch, fits }: Source): Promise<void> {
     const { seal, compactor, writer, settings } = this.#parts;
     const { firstIndex, lastIndex } = range;
     const endIndex = lastIndex + 1;
@@ -111,7 +125,7 @@ export class LogCopies implements Copies {
     for (let index = Math.max(firstIndex, log.logStart.index); index < endIndex;) {
       const page = await fetch({ index, endIndex });
       for (const block of page) {
-        if (block.firstIndex !== index || block.lastIndex > lastIndex || !isOwn(log, block))
+        if (block.firstIndex !== index || block.lastIndex > lastIndex || !fits(log, block))
           throw misfit(log, `a peer has other entries at ${index}`);
         blocks.push(block);
         index = block.lastIndex + 1;
@@ -152,6 +166,22 @@ const lacking: ReadonlySet<Fault["code"]> = new Set([
 ]);
 
 type Fetch = Parameters<Copies["mend"]>[1];
+
+interface Source {
+  readonly fetch: Fetch;
+  readonly fits: typeof isOwn;
+}
+
+/** What is lost behind the cleaned part needs entries in its place. */
+function emptyCleanedPart(
+  log: ReplicaLog,
+  range: DamagedRange,
+  { cleaned, lastTime }: Pick<CopyHead, "cleaned" | "lastTime">,
+): Block {
+  const end = { lastIndex: cleaned.index, nextOffset: cleaned.offset };
+  const part = range.lastIndex < cleaned.index ? range : { ...range, ...end };
+  return blockInPlaceOf(part, { term: log.termAt(part.lastIndex)!, time: lastTime });
+}
 
 /** Its damaged entries, or those within `only`. A lost vote has index 0, and stays lost. */
 function holesOf(log: ReplicaLog, only: IndexRange = { index: 1, endIndex: Infinity }) {

@@ -58,7 +58,7 @@ const onlyForReading =
 const learnersGivenUp =
   "The other nodes take the metadata anew from this one. Changes that are damaged here are lost: check topics and configs, and leave --accept-loss out from now on";
 const onlyIfNeeded =
-  "--accept-loss changes nothing unless this start needs damaged metadata and no other node gives it within a minute. If the node serves without that, leave it out";
+  "--accept-loss changes nothing unless this start needs damaged metadata and no other node gives it within a minute, or the only replica of an internal table is damaged. If the node serves without that, leave it out";
 const soleReplicasAtStake =
   "With --accept-loss and --replace this node gives up the last records of the partitions that it alone has, whenever its journal is of no use. Once it serves, leave --accept-loss out";
 const soleReplicasGivenUp =
@@ -68,7 +68,7 @@ const soleReplicasKept =
 const soleReplicasEmptied =
   "These partitions go on empty, being internal or of a cluster before level 4: their records are in set-aside/ alone. They have no leader until: rivulet cluster recover --accept-loss";
 const noFileLost =
-  "No flat file is lost, so --accept-loss changes nothing unless changes of metadata are. If the node serves without that, leave it out";
+  "No flat file is lost, so --accept-loss changes nothing unless changes of metadata or rows of an internal table are. If the node serves without that, leave it out";
 const commandsLost =
   "The last changes of metadata are given up. Check topics, configs, keys and ACLs: what was deleted or revoked may be back. Leave --accept-loss out from now on";
 const topicUnknown =

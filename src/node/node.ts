@@ -239,7 +239,7 @@ async function startOnce(
     if (founding === null) await confirmed;
     else
       confirmed.catch((fault) => log.write("error", "Cannot remember who this node is", { fault }));
-    await finishLoss(parts, broker);
+    await finishLoss(timed, broker);
     const { openSecurity } = await import("./security.ts");
     const security = await openSecurity({ ...timed, ...core }, broker, core.peers?.calls ?? null);
     // Only now: the damage is what keeps a node that has lost its auth mode from coming up open.
@@ -294,10 +294,12 @@ const isNotGiven = (fault: unknown): fault is Fault =>
 
 const loadLoss = () => import("./accept-loss.ts");
 
-/** Also without the option: the start that had it may have crashed. */
-async function finishLoss({ opened: { dir }, log }: Parts, broker: LocalBroker): Promise<void> {
-  if (dir === null || readOrNull(lossFile(dir)) === null) return;
-  await (await loadLoss()).finishLoss(dir, broker, log);
+/** Transactions end also without the option: the start that had it may have crashed. */
+async function finishLoss({ opened: { dir }, options, world, log }: Parts, broker: LocalBroker) {
+  if (dir !== null && readOrNull(lossFile(dir)) !== null)
+    await (await loadLoss()).finishLoss(dir, broker, log);
+  if (options.acceptLoss === true)
+    await (await import("./table-loss.ts")).giveUpDamagedRows(broker, { world, log });
 }
 
 function placeIn(options: NodeOptions) {

@@ -76,7 +76,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "transactions go on after an accepted loss",
     file: "src/node/node.ts",
-    find: "    await finishLoss(parts, broker);\n",
+    find: "    await finishLoss(timed, broker);\n",
     replace: "",
     test: "test/node/transactions-after-loss.test.ts",
   },
