@@ -133,14 +133,14 @@ export class Admin {
     return await this.#items(get(`${topicPath(name)}/configs`, signal));
   }
 
-  /** null resets one. */
+  /** null resets one. Not sent again when its outcome is unknown. */
   alterConfigs(
     name: string,
     changes: Readonly<Record<string, ConfigValue | null>>,
     { signal }: CallOptions = {},
   ): Promise<Topic> {
     const path = `${topicPath(name)}/configs`;
-    return this.#transport.json({ method: "PATCH", path, repeatable: true, signal }, changes);
+    return this.#transport.json({ method: "PATCH", path, repeatable: false, signal }, changes);
   }
 
   listPartitions(name: string, { signal }: CallOptions = {}): Promise<readonly Partition[]> {

@@ -540,7 +540,7 @@ function placedOnRemoved(name: string, nodeId: number): Refusal {
   return refuse("policy_violation", detail, { members: { nodeId } });
 }
 
-function unknownTopic(topicId: string): Refusal {
+export function unknownTopic(topicId: string): Refusal {
   return refuse(
     "unknown_topic_or_partition",
     `The topic with id ${topicId} was deleted or never was`,

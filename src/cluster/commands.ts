@@ -217,8 +217,8 @@ export type CommandKind = Command["kind"];
 interface KindRow<Kind extends CommandKind> {
   /** The first level that has it (levels.ts). */
   readonly since: number;
-  /** Submitted twice it does no more than once, or no harm: it may be sent again when its first try's fate is unknown.
-   *  */
+  /** It may be sent again when its first try's fate is unknown. Not what overwrites a value: either try could come behind
+   *  a later change, and undo it. */
   readonly repeatable: boolean;
   /** Fields that came later than the command itself, by their first level. */
   readonly later?: Readonly<
@@ -235,8 +235,8 @@ export const commandRows: {
   registerNode: { since: 2, repeatable: true, later: { expected: 4, incarnation: 4 } },
   joinNode: { since: 2, repeatable: true },
   drainNode: { since: 2, repeatable: true },
-  markNode: { since: 2, repeatable: true, later: { holdsCleanup: 4 } },
-  pauseRebalance: { since: 2, repeatable: true },
+  markNode: { since: 2, repeatable: false, later: { holdsCleanup: 4 } },
+  pauseRebalance: { since: 2, repeatable: false },
   removeNode: { since: 2, repeatable: true },
   setControllerVoters: { since: 2, repeatable: false },
   replaceControllerReplica: { since: 2, repeatable: true },
@@ -251,9 +251,8 @@ export const commandRows: {
   replaceReplica: { since: 2, repeatable: true },
   releaseReplicas: { since: 4, repeatable: true },
   confirmReplicas: { since: 2, repeatable: true },
-  alterConfigs: { since: 2, repeatable: true },
-  alterPlacement: { since: 2, repeatable: true },
-  // A second try could bring back what was revoked in between.
+  alterConfigs: { since: 2, repeatable: false },
+  alterPlacement: { since: 2, repeatable: false },
   changeSecurity: { since: 2, repeatable: false },
   // A block that nobody got is never used: ids are plenty.
   allocateProducerIds: { since: 2, repeatable: true },

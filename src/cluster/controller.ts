@@ -498,7 +498,7 @@ export class Controller implements StateMachine {
       const replica = this.replica;
       const term = replica.ready ? replica.role.term : await replica.lead();
       // A leader may know of a lower level than who asked it: it has yet to apply the rise.
-      const refusal = levelRefusal(command, this.#levels);
+      const refusal = levelRefusal(command, this.#levels) ?? this.#recent.refuseRevival(command);
       if (refusal !== null) return { applied: refusal, index: 0 };
       const of = { state: this.#state, voters: replica.members.voters };
       const outcome = await this.#successions.next(command, of, () =>

@@ -2,7 +2,9 @@
 //
 // In memory and bounded: the oldest is forgotten first. A replica that begins anew begins with none.
 
-import type { Applied, ClusterState } from "./cluster-state.ts";
+import type { Refusal } from "../errors.ts";
+import { unknownTopic, type Applied, type ClusterState } from "./cluster-state.ts";
+import type { Command } from "./commands.ts";
 
 const outcomesMax = 1_000;
 const deletionsMax = 10_000;
@@ -22,6 +24,13 @@ export class RecentlyApplied {
   noteDeletion(topicId: string): void {
     this.deletions.add(topicId);
     trim(this.deletions, deletionsMax);
+  }
+
+  /** A late try of a creation would bring back a deleted topic that the state has forgotten. A restore, which names an
+   *  owner, may want the id again. */
+  refuseRevival(command: Command): Refusal | null {
+    if (command.kind !== "createTopic" || command.owner) return null;
+    return this.deletions.has(command.topicId) ? unknownTopic(command.topicId) : null;
   }
 
   /** `after` is a later snapshot of the same log, so what it lacks was deleted by a command. */

@@ -112,9 +112,10 @@ test("nor is one whose answer was lost, when the log refuses its second try", as
   const leader = cluster.leading("controller")!;
   const asker = cluster.living.find((node) => node !== leader)!;
   cluster.network.clog(leader.nodeId, asker.nodeId);
-  const changes = { "retention.ms": "1000" };
-  const altering = asker.controller.submit({ kind: "alterConfigs", topicId: id(1), changes });
-  await cluster.eventually("the change", () => leader.state.topic("a")!.configs["retention.ms"]);
+  const first = () => leader.state.topic("a")!.assignments[0][0];
+  const damaged = { topicId: id(1), partition: 0, replica: first() };
+  const altering = asker.controller.submit({ kind: "replaceReplica", ...damaged });
+  await cluster.eventually("the change", () => first().incarnation > damaged.replica.incarnation);
   await cluster.submit(leader, { kind: "deleteTopic", topicId: id(1) });
   leader.crash();
   const refused = await cluster.world.until(altering);

@@ -349,3 +349,10 @@ test("nor does Bun's fetch send it again, as it would when a kept connection end
   await admin.setFence("t", { partition: 0, token: "mine" }).catch(() => undefined);
   expect(count).toBe(1);
 });
+
+test("configs that may have been changed are not sent again", async () => {
+  const { client, asked } = scripted(["broken", json(200, {})]);
+  const told = await client.admin.alterConfigs("t", { "retention.ms": 1 }).catch((e: unknown) => e);
+  expect(told).toMatchObject({ sideEffects: "unknown" });
+  expect(asked).toHaveLength(1);
+});
