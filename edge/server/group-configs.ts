@@ -3,7 +3,7 @@
 import { deadLetterConfig, readsOnly } from "../../src/broker/shares.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { HttpAnswer } from "../http/message.ts";
-import { askGroup } from "./group-requests.ts";
+import { askGroup, changeGroup } from "./group-requests.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
@@ -42,7 +42,7 @@ export const groupConfigRoutes: readonly Route[] = [
         return { name, value: value === null ? null : String(value) };
       });
       const asked = { groupId: call.group, changes, validateOnly: false };
-      const outcome = await askGroup(call, { kind: "alterConfigs", ...asked });
+      const outcome = await changeGroup(call, { kind: "alterConfigs", ...asked });
       return outcome.ok ? await listConfigs(call) : call.refuse(outcome);
     },
   }),

@@ -11,7 +11,7 @@ import { shareStateTopic } from "../../src/broker/coordinators.ts";
 import { granted, refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, offsetFault } from "./group-member.ts";
-import { askGroup, fetchOffsets, refusedPlace } from "./group-requests.ts";
+import { changeGroup, fetchOffsets, refusedPlace } from "./group-requests.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Fields } from "./route.ts";
@@ -92,7 +92,7 @@ async function commit(
 async function commitAsNobody(call: RouteContext, topics: readonly OfTopic<PartitionOffset>[]) {
   const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
   const kind = "commitOffsets";
-  const told = await askGroup(call, { kind, groupId: call.group, ...nobody, topics });
+  const told = await changeGroup(call, { kind, groupId: call.group, ...nobody, topics });
   return told.ok ? refusedPlace(told.topics) : told;
 }
 
@@ -294,7 +294,7 @@ export async function handleDeleteOffsets(call: OffsetsCall): Promise<HttpAnswer
   const ids = topics.map(({ topicId }) => topicId);
   const told =
     shared === null
-      ? await askGroup(call, { kind: "deleteOffsets", groupId: call.group, topics })
+      ? await changeGroup(call, { kind: "deleteOffsets", groupId: call.group, topics })
       : {
           topics: [],
           ...(await (await call.services.broker.shares()).deleteOffsets(call.group, ids)),

@@ -14,6 +14,7 @@ const againMs = 100;
 export async function askGroup<K extends RequestKind>(
   { services }: RouteContext,
   request: RequestOf<K>,
+  mayRepeat = isPassing,
 ): Promise<AnswerOf<K>> {
   const { broker, world, closing } = services;
   const until = world.monotonic() + patienceMs;
@@ -21,10 +22,15 @@ export async function askGroup<K extends RequestKind>(
     const answer = await broker.groups.ask(request, { where: "anywhere" });
     if (answer.ok) return answer;
     isInDoubt ||= answer.sideEffects === "unknown";
-    if (!isPassing(answer) || closing.aborted || world.monotonic() >= until)
+    if (!mayRepeat(answer) || closing.aborted || world.monotonic() >= until)
       return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
     await pause(world, againMs, closing);
   }
+}
+
+/** For an administrator's change. It is not sent again once it may have been made: either try could undo a later change. */
+export function changeGroup<K extends RequestKind>(call: RouteContext, request: RequestOf<K>) {
+  return askGroup(call, request, (last) => isPassing(last) && last.sideEffects === "none");
 }
 
 /** What the call's group has committed, asked as no member. `topics` null: all. */

@@ -21,7 +21,7 @@ import {
   offsetsFields,
 } from "./group-offsets.ts";
 import { handlePoll } from "./group-poll.ts";
-import { askGroup } from "./group-requests.ts";
+import { changeGroup } from "./group-requests.ts";
 import { handleLagHistory } from "./lag-history.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
@@ -188,7 +188,7 @@ export const groupRoutes: readonly Route[] = [
     resource: "group",
     answers: { 200: { description: "Deleted", shape: "Deleted" } },
     async handle(call) {
-      const outcome = await askGroup(call, { kind: "deleteGroup", groupId: call.group });
+      const outcome = await changeGroup(call, { kind: "deleteGroup", groupId: call.group });
       return outcome.ok
         ? call.json(200, { name: call.group, deleted: true })
         : call.refuse(outcome);

@@ -208,56 +208,58 @@ export async function writeWhole(
   const isDear = isJson && (bytes.length >= stepBytesMin || partitions > partitionsPerStep);
   const crowded = isDear ? await takeObjectTurn(call, bytes, partitions) : null;
   if (crowded !== null) return call.refuse(crowded);
-  let tries = 0;
-  for (;;) {
-    tries += 1;
-    const answer = await writeBody(call, parse, bytes);
+  for (let tries = 1, isInDoubt = false; ; tries += 1) {
+    const answer = await writeBody(call, parse, { bytes, isInDoubt });
     // A topic that was deleted meanwhile is created anew by whoever writes to it.
-    if (!("status" in answer) && tries < triesMax) continue;
-    freeBytes(bytes);
-    return "status" in answer ? answer : call.refuse(answer);
+    if ("status" in answer || tries === triesMax) {
+      freeBytes(bytes);
+      return "status" in answer ? answer : call.refuse(answer);
+    }
+    if (answer.sideEffects === "unknown") isInDoubt = true;
   }
 }
 
-/** A refusal: the topic was deleted or has grown since its view was taken, and holds nothing of this try. */
+/** A refusal: the topic was deleted or has grown since its view was taken. `isInDoubt`: an earlier try may have been read. */
 async function writeBody(
   call: WriteCall,
   parse: Parse,
-  bytes: Uint8Array,
+  { bytes, isInDoubt }: { readonly bytes: Uint8Array; readonly isInDoubt: boolean },
 ): Promise<HttpAnswer | Refusal> {
+  const refused = (why: Refusal) => call.refuse(isInDoubt ? doubted(why) : why);
   const parsed = parse(call, bytes);
   const input = parsed instanceof Promise ? await parsed : parsed;
-  if (!input.ok) return call.refuse(input);
+  if (!input.ok) return refused(input);
   const foreign = call.keys?.refusedRecord(call, input.records);
-  if (foreign) return call.refuse(foreign.refusal);
+  if (foreign) return refused(foreign.refusal);
   const isLong = bytes.length >= stepBytesMin;
   weighObjects(call, { bytes: bytes.length, objects: objectsIn(input.records) });
   if (isLong) await call.step();
   const found = topicForWrite(call, input.records);
   const view = found instanceof Promise ? await found : found;
-  if ("ok" in view) return call.refuse(view);
+  if ("ok" in view) return refused(view);
   const misfit =
     usesSchemas(view, input.records) && (await encodeRecords(call, view, input.records));
-  if (misfit) return call.refuse(misfit);
+  if (misfit) return refused(misfit);
   carryTrace(call, input.records);
   const first = placementOfFirstAttempt(call, view, input.records);
   const tried = first instanceof Promise ? await first : first;
   if ("ok" in tried) {
     setOnlineHeader(call, view.name);
-    return call.refuse(tried);
+    return refused(tried);
   }
   const placed = placeRecords(call, tried, input.records);
-  if (!placed.ok) return call.refuse(placed);
+  if (!placed.ok) return refused(placed);
   const request = requestOf(call, tried, { placed, bytes });
-  if ("ok" in request) return call.refuse(request);
+  if ("ok" in request) return refused(request);
   const { broker, steps, precedence } = call.services;
   if (!isLong) precedence.begin();
   try {
-    const outcomes = await steps.overPartitions(
+    const produced = await steps.overPartitions(
       call.context.request.address,
       request.appends,
       (appends) => produce(call, appends === request.appends ? request : { ...request, appends }),
     );
+    const outcomes = isInDoubt ? produced.map(doubted) : produced;
     if (outcomes.every(isWithoutTopic)) return worstOf(outcomes);
     if (outcomes.every(isStale) && (await broker.cluster.catchUp()).ok) return worstOf(outcomes);
     if (isLong && input.records.length > shortAnswerRecordsMax) await call.step();
@@ -267,6 +269,9 @@ async function writeBody(
     for (const { batch } of request.appends) batch.release();
   }
 }
+
+const doubted = <T extends Produced | Refusal>(outcome: T): T =>
+  outcome.ok ? outcome : { ...outcome, sideEffects: "unknown" };
 
 /** An answer for so few records is no long work, however large they are. */
 const shortAnswerRecordsMax = 256;

@@ -150,7 +150,7 @@ test("a change whose first answer was lost is not refused as if nothing had happ
   const url = "http://127.0.0.1:7480/v1/groups/billing";
   const answer = await door.fetch(new Request(url, { method: "DELETE" }));
   door.close();
-  expect(await answer.json()).toMatchObject({ code: "group_id_not_found", sideEffects: "unknown" });
+  expect(await answer.json()).toMatchObject({ code: "node_unreachable", sideEffects: "unknown" });
 });
 
 describe("a fetch loop", () => {

@@ -14,14 +14,16 @@ import { verbs } from "../partition-verbs.ts";
 /** After a write that failed, ms. */
 const retryMs = 1_000;
 
-/** Every request may be asked twice. The topic is made at its first use. */
+/** The topic is made at its first use. */
 export async function askState<K extends StateKind>(
   parts: CoordinatorsParts,
   request: StateRequest<K>,
 ): Promise<StateAnswer<K>> {
   const log = await logOf(parts, shareStateTopic, request.groupId);
   if ("ok" in log) return log;
-  const answer = await log.atLeader(verbs.coordinate, { request, changesNothing: true });
+  // A second try of these could undo a later change, and what workers have done since.
+  const changesNothing = request.kind !== "set" && request.kind !== "delete";
+  const answer = await log.atLeader(verbs.coordinate, { request, changesNothing });
   if (answer.ok || answer.code !== "not_leader_or_follower") return answer;
   // Whoever hears that one looks for the leader of his own partition.
   return refuse("coordinator_not_available", answer.detail, { sideEffects: answer.sideEffects });

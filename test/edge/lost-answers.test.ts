@@ -1,0 +1,102 @@
+// A door forwards a change to its leader, and does not hear what became of it.
+
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { createDoor } from "../../edge/server/door.ts";
+import { offsetsTopic, shareStateTopic } from "../../src/broker/coordinators.ts";
+import { refuse } from "../../src/errors.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { must } from "../broker/harness.ts";
+import { loadShares } from "../shares/queue.ts";
+import type { Json } from "./harness.ts";
+
+setDefaultTimeout(30_000);
+
+type Asked = readonly [line: string, body?: object, headers?: Record<string, string>];
+
+async function open() {
+  await loadShares();
+  const cluster = await BrokerCluster.of(3, { settings: { "auto.create.topics.enable": "false" } });
+  const { world, network } = cluster;
+  must(await cluster.until(cluster.broker(2).topics.create({ name: "t", replicas: [[1, 3, 2]] })));
+  must(await cluster.until(cluster.append(2, "t", ["a", "b", "c"])));
+  const doors = cluster.nodes.map(({ broker, slabs }) => createDoor({ broker, slabs, world }));
+  const begin = async (nodeId: number, [line, body, more]: Asked) => {
+    const [method, path] = line.split(" ");
+    const headers = { "content-type": "application/json", ...more };
+    const init = { method, headers, body: JSON.stringify(body) };
+    const answer = await doors[nodeId - 1].fetch(new Request(`http://localhost/v1${path}`, init));
+    return (await answer.json()) as Json;
+  };
+  const ask = (nodeId: number, asked: Asked) => cluster.until(begin(nodeId, asked));
+  return { cluster, world, network, begin, ask };
+}
+
+const offsets = "/groups/g/offsets";
+const configs = "/groups/g/configs";
+const setOffset = (offset: number): Asked => [
+  `POST ${offsets}`,
+  { offsets: [{ topic: "t", partition: 0, offset }] },
+];
+const setConfig = (to: string): Asked => [`PATCH ${configs}`, { "share.auto.offset.reset": to }];
+
+test.each<[string, string, Asked, Asked]>([
+  ["commitOffsets", offsetsTopic, setOffset(3), setOffset(1)],
+  ["deleteOffsets", offsetsTopic, [`DELETE ${offsets}?topic=t`], setOffset(1)],
+  ["deleteGroup", offsetsTopic, ["DELETE /groups/g"], setOffset(1)],
+  ["alterConfigs", offsetsTopic, setConfig("latest"), setConfig("earliest")],
+  ["set", shareStateTopic, setOffset(3), setOffset(1)],
+  ["delete", shareStateTopic, [`DELETE ${offsets}?topic=t`], setOffset(1)],
+])("%s at %s is not done again over a later change", async (_, topic, first, later) => {
+  const { cluster, world, network, begin, ask } = await open();
+  if (topic === shareStateTopic) {
+    const shares = await cluster.broker(1).shares();
+    must(await cluster.until(shares.begin({ groupId: "g", topics: ["t"], from: "earliest" })));
+  }
+  await ask(2, setOffset(2));
+  // Group "g" lies in partition 3.
+  must(
+    await cluster.until(cluster.broker(1).cluster.transferLeadership({ topic, partition: 3 }, 1)),
+  );
+  const state = async () => [await ask(3, [`GET ${offsets}`]), await ask(3, [`GET ${configs}`])];
+  const before = await state();
+  const stop = cluster.broker(1).topics.subscribe(topic, () => network.clog(1, 2));
+  const changing = begin(2, first);
+  await world.run(300);
+  stop();
+  expect(await state()).not.toEqual(before);
+  expect(await ask(3, later)).not.toHaveProperty("code");
+  const acknowledged = await state();
+  network.reset(1, 2);
+  network.heal();
+  const told = await cluster.until(changing);
+  expect(await state()).toEqual(acknowledged);
+  expect(told).toMatchObject({ sideEffects: "unknown" });
+});
+
+test("a write that was read before its topic was deleted is not said to have done nothing", async () => {
+  const { cluster, world, network, begin, ask } = await open();
+  network.clog(1, 2);
+  const body = { records: [{ value: "d" }] };
+  const writing = begin(2, [
+    "POST /topics/t/partitions/0/records",
+    body,
+    { "idempotency-key": "k" },
+  ]);
+  await world.run(100);
+  expect(await cluster.until(cluster.read(3, "t"))).toContain("d");
+  await ask(3, ["DELETE /topics/t"]);
+  network.reset(1, 2);
+  network.heal();
+  expect(await cluster.until(writing)).toMatchObject({ status: 404, sideEffects: "unknown" });
+});
+
+test("a member's commit is repeated, and its refusal keeps the doubt of the first try", async () => {
+  const { cluster, ask } = await open();
+  const { token } = await ask(2, ["POST /groups/g/poll", { topics: ["t"], from: "earliest" }]);
+  spyOn(cluster.broker(2).groups, "ask")
+    .mockResolvedValueOnce(refuse("node_unreachable", "no answer", { sideEffects: "unknown" }))
+    .mockResolvedValueOnce(refuse("unknown_member_id", "gone"));
+  const [line, body] = setOffset(1);
+  const told = await ask(2, [line, { ...body, token }]);
+  expect(told).toMatchObject({ code: "fenced_member_epoch", sideEffects: "unknown" });
+});
