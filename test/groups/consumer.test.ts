@@ -199,6 +199,17 @@ describe("static members", () => {
       codeOf(club.ask("consumerHeartbeat", { memberId: "a-1", memberEpoch: 1, instanceId })),
     ).toBe("fenced_instance_id");
   });
+
+  // https://github.com/apache/kafka/pull/23542
+  test("are not replaced by another member, whose own partitions nobody would get", () => {
+    const club = new Club();
+    join(club, "a-1", { instanceId });
+    join(club, "ben");
+    beat(club, "a-1", -2, { instanceId });
+    const request = { ...joining, memberId: "ben", instanceId };
+    expect(codeOf(club.ask("consumerHeartbeat", request))).toBe("invalid_request");
+    expect(club.now("describeGroup").members).toHaveLength(2);
+  });
 });
 
 test("a static member that comes back with a faulty request keeps its place for a session, and no longer", () => {

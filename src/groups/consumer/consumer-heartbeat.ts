@@ -219,6 +219,9 @@ function joining(turn: Turn, group: ConsumerState, request: Heartbeat): MemberSt
       const detail = `Instance ${instanceId} of group ${groupId} still runs as ${former.memberId}`;
       return refuse("unreleased_instance_id", detail);
     }
+    // It would overwrite its own place, and nobody would get those partitions.
+    if (group.members.has(memberId))
+      return refuse("invalid_request", `Member ${memberId} cannot become instance ${instanceId}`);
     return replace(turn, groupId, { former, memberId });
   }
   return (
