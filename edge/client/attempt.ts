@@ -88,13 +88,9 @@ export class Attempt {
     this.#link.abort();
   }
 
-  /** What to reject with: RivuletError, or the reason of the abort that ended it. Called before end(). */
-  failure(
-    thrown: unknown,
-    { ask, url }: { readonly ask: { method: string; path: string }; readonly url: string },
-  ): unknown {
+  /** What to reject with: RivuletError, or the reason of the abort that ended it. Called before end(). `action`: method and URL. */
+  failure(thrown: unknown, action: string): unknown {
     if (thrown instanceof RivuletError) return thrown;
-    const action = `${ask.method} ${url}${ask.path}`;
     if (this.#late) {
       return new RivuletError(`${action}: ${this.#late}`, {
         code: "attempt_timed_out",

@@ -42,7 +42,7 @@ export interface Ask {
   readonly query?: URLSearchParams;
   readonly headers?: Readonly<Record<string, string>>;
   /** Borrowed until the answer; every attempt sends the same bytes. */
-  readonly body?: Uint8Array | string | undefined;
+  readonly body?: Uint8Array | string | Blob | undefined;
   /** Twice does no more than once. */
   readonly repeatable: boolean;
   /** Of a PUT or DELETE that is not repeatable: Bun's fetch sends it again, unasked, when a kept connection ends. */
@@ -101,6 +101,8 @@ export class Transport {
 
   /** The whole answer. Rejects with RivuletError, or with the reason of an abort. */
   async request(ask: Ask): Promise<Answer> {
+    // Deno's fetch sends any other body again, unasked, when a kept connection ends.
+    if (!ask.repeatable) ask = { ...ask, body: new Blob([(ask.body ?? "") as BlobPart]) };
     const until = this.environment.monotonic() + this.#options.retryMsMax;
     const link = this.linked(ask.signal);
     let unknown = false;
@@ -155,7 +157,10 @@ export class Transport {
       attempt.disarm();
       return { response, close: () => attempt.close() };
     } catch (thrown) {
-      const failure = this.#failed(node, attempt.failure(thrown, { ask, url: node.url }));
+      const failure = this.#failed(
+        node,
+        attempt.failure(thrown, `${ask.method} ${node.url}${ask.path}`),
+      );
       attempt.close();
       throw failure;
     }
@@ -219,7 +224,7 @@ export class Transport {
       if (judged) throw judged;
       return answer;
     } catch (thrown) {
-      throw this.#failed(node, attempt.failure(thrown, { ask, url: node.url }));
+      throw this.#failed(node, attempt.failure(thrown, `${ask.method} ${node.url}${ask.path}`));
     } finally {
       this.#underWay--;
       attempt.end();
@@ -346,7 +351,8 @@ export function get(path: string, signal?: AbortSignal, query?: URLSearchParams)
   return { method: "GET", path, query, repeatable: true, signal };
 }
 
-const isLong = ({ body }: Ask): boolean => (body?.length ?? 0) > 65_536;
+/** Matters only where a request is repeatable, so never of a Blob. */
+const isLong = ({ body = "" }: Ask): boolean => (body as string).length > 65_536;
 
 /** Reads the body. Throws the error that it tells. */
 async function answerOf(response: Response, { raw }: Ask): Promise<Answer> {

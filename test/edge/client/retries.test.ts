@@ -356,3 +356,37 @@ test("configs that may have been changed are not sent again", async () => {
   expect(told).toMatchObject({ sideEffects: "unknown" });
   expect(asked).toHaveLength(1);
 });
+
+test.each([
+  `atomically([{ topic: "t", value: 1 }], { fence: { id: "f", epoch: 1 } })`,
+  `admin.setFence("t", { partition: 0, token: "mine" })`,
+  `admin.deleteTopic("t")`,
+])(
+  "nor does Deno's fetch send %s again",
+  async (call) => {
+    let count = 0;
+    using server = Bun.listen({
+      hostname: "127.0.0.1",
+      port: 0,
+      socket: {
+        data(socket, bytes) {
+          if (!bytes.includes("HTTP/1.1")) return;
+          if (!bytes.includes("GET /") && ++count === 1) socket.end();
+          else socket.write("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}");
+        },
+      },
+    });
+    const root = `${import.meta.dirname}/../../..`;
+    const script = `import { connect } from "./edge/client/client.ts";
+    const client = connect("http://127.0.0.1:${server.port}");
+    await client.admin.describeTopic("t");
+    await client.${call}.catch((error) => console.log(error.code, error.sideEffects));`;
+    const env = { ...process.env, NO_PROXY: "127.0.0.1" };
+    const deno = Bun.spawn([`${root}/node_modules/.bin/deno`, "eval", script], { cwd: root, env });
+    expect([await new Response(deno.stdout).text(), count]).toEqual([
+      "connection_failed unknown\n",
+      1,
+    ]);
+  },
+  30_000,
+);
