@@ -67,6 +67,9 @@ export async function send<T>(
   if (bearer !== undefined) init.headers = { authorization: `Bearer ${bearer}` };
   if (body !== undefined) {
     init.headers = { "content-type": "application/json" };
+    // A browser sends a request again, unasked, when a kept connection ends.
+    if (method === "POST" && /^\/v1\/topics\/[^/]+\/records$/.test(path))
+      init.headers["idempotency-key"] = crypto.getRandomValues(new Uint32Array(4)).join("-");
     init.body = JSON.stringify(body);
   }
   try {

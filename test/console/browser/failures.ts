@@ -132,3 +132,16 @@ test("counts that may lack an offline partition say so", async () => {
   await tab.sees(".facts", "3 replicas");
   await tab.sees(".cut", []);
 });
+
+test("a write that the browser sends twice, as when a kept connection ends, counts once", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await ask(cluster, "PUT /v1/topics/orders", {});
+  await using tab = await visit(cluster.node(1), "topics/orders?do=write");
+  await tab.page.route("**/orders/records", async (route) => {
+    const sent = route.request();
+    await fetch(sent.url(), { method: "POST", headers: sent.headers(), body: sent.postData() });
+    await route.continue();
+  });
+  await tab.click("Write record");
+  await tab.sees("main", "Written to orders-0 at offset 0.");
+});
