@@ -1,6 +1,7 @@
 // rivulet backup, and its list, verify and prune.
 
 import { connect, RivuletError } from "../../edge/client/client.ts";
+import { defaultEnvironment } from "../../edge/client/environment.ts";
 import { Archive, damageOf, storeAt } from "../backup/archive.ts";
 import { backUp } from "../backup/back-up.ts";
 import { reachCluster, type Cluster } from "../backup/cluster-client.ts";
@@ -10,7 +11,7 @@ import { findBackup, numbersIn, prune, verify } from "../backup/upkeep.ts";
 import { Fault } from "../errors.ts";
 import { parseIsoTime } from "../iso-time.ts";
 import { systemWorld as world } from "../world.ts";
-import { unreachable, urlsOf } from "./client.ts";
+import { unlessLeaving, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { byteText, plural, tableLines, timeText } from "./format.ts";
@@ -160,7 +161,7 @@ export function archiveOf({ positionals: [location], terminal }: Invocation): Ar
 }
 
 export async function withCluster<T>(
-  { options: { url, token, fetch }, terminal }: Invocation,
+  { options: { url, token, fetch = defaultEnvironment.fetch }, terminal }: Invocation,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
   const urls = urlsOf(url);
@@ -170,7 +171,8 @@ export async function withCluster<T>(
       pause: (ms: number) => terminal.pause(ms),
       say: (words: string) => terminal.say(printable(words)),
     };
-    return await work(await reachCluster(connect(urls, { token, fetch }), patience));
+    const nodes = connect(urls, { token, fetch: unlessLeaving(fetch, urls) });
+    return await work(await reachCluster(nodes, patience));
   } catch (thrown) {
     if (thrown instanceof RivuletError) throw unreachable(urls.join(", "), thrown);
     throw thrown instanceof Fault ? new Failure(printable(thrown.message)) : thrown;

@@ -43,7 +43,7 @@ export class Client {
   ) {
     const urls = urlsOf(url);
     this.#base = urls.join(", ");
-    const watched = unlessSilent(urls.length > 1 ? unlessLeaving(fetch) : fetch, urls, world);
+    const watched = unlessSilent(unlessLeaving(fetch, urls), urls, world);
     this.#nodes = connect(urls, { token, fetch: watched });
   }
 
@@ -74,7 +74,8 @@ export class Client {
 }
 
 /** A node that was removed or is stopping, and has done nothing, is passed over like one whose port is closed. */
-function unlessLeaving(fetch: Fetch): Fetch {
+export function unlessLeaving(fetch: Fetch, urls: readonly string[]): Fetch {
+  if (urls.length === 1) return fetch;
   return async (url, init) => {
     const response = await fetch(url, init);
     const problem = response.status === 503 ? parseJson(await response.clone().text()) : null;

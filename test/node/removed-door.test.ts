@@ -1,6 +1,9 @@
 // The HTTP door of a node that was removed and still runs.
 
 import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { granted } from "../../src/errors.ts";
 import { startCluster } from "../../src/testing/index.ts";
@@ -28,6 +31,9 @@ test("a removed node tells only of itself, and the SDK and commands go on at ano
 
   const urls = [url, cluster.node(1).url];
   expect((await runLine(`topics list --url ${urls.join()}`)).out).toContain("later");
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-removed-"));
+  using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+  expect(await runLine(`backup ${dir} --url ${urls.join()}`)).toMatchObject({ code: 0 });
   expect(await Array.fromAsync(connect(urls).admin.listTopics())).toMatchObject([
     { name: "later" },
   ]);
