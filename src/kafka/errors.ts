@@ -47,11 +47,11 @@ export function errorCode({ code }: Pick<Refusal, "code">): number {
   return translated[code] ?? codes[code].kafka;
 }
 
-/** No client may conclude from these that a batch is not in the log, or else the log is gone. */
+/** No client may conclude from these that a batch is not in the log, or else the log is gone. franz-go concludes it from
+ *  NOT_LEADER_OR_FOLLOWER, and gives the sequence to its next batch, which is then taken for a duplicate. */
 const indefinite: ReadonlySet<number> = new Set([
   codes.unknown_server_error.kafka,
   codes.storage_failed.kafka,
-  errorCodes.notLeaderOrFollower,
   errorCodes.unknownTopicOrPartition,
 ]);
 

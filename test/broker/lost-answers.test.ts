@@ -10,6 +10,9 @@ import { must } from "./harness.ts";
 import { produce } from "./requests.ts";
 
 const place = { topic: "t", partition: 0 };
+const answerWith = (errorCode: number) => ({
+  responses: [{ partitionResponses: [{ errorCode }] }],
+});
 
 async function open() {
   const cluster = await BrokerCluster.of(3);
@@ -81,3 +84,31 @@ test("Produce tells no definite error of a batch whose first try was written", a
     })),
   );
 }, 30_000);
+
+test.each([
+  [1, "broker"],
+  [2, "gateway"],
+] as const)(
+  "node %d, a %s that is cut off, tells a timeout of a batch that is written",
+  async (nodeId, role) => {
+    const { cluster, world, network } = await open();
+    const security = new Security({ world, auth: { mode: "off" } });
+    const node = { broker: cluster.broker(nodeId), security } as RunningNode;
+    const ask = new KafkaDoor(node, world, role).connect();
+    const write = () => {
+      const partitionData = [{ index: 0, records: [sequenced("a", 0).bytes] }];
+      const topicData = [{ name: "t", partitionData }];
+      const body = { transactionalId: null, acks: -1, timeoutMs: 10_000, topicData };
+      return ask({ name: "Produce", version: 9, body });
+    };
+    for (const other of [1, 2, 3]) if (other !== nodeId) network.clog(other, nodeId);
+    const writing = write();
+    await world.run(100);
+    network.isolate(nodeId);
+    expect(await cluster.until(writing)).toMatchObject(answerWith(7));
+    // The retry leads the client away.
+    expect(await cluster.until(write())).toMatchObject(answerWith(6));
+    expect(await cluster.until(cluster.read(3, "t"))).toEqual(["first", "a"]);
+  },
+  30_000,
+);
