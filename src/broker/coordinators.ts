@@ -187,7 +187,7 @@ export function partitionOfKey({ partitions }: Topic, key: string): number {
   return Math.abs(javaHash(key)) % partitions;
 }
 
-function ask(log: PartitionLog, request: GroupRequest, where: Where) {
+function ask(log: PartitionLog, request: GroupRequest, where: Where | AbortSignal) {
   const question = { request, changesNothing: questions.has(request.kind) };
   const asking = askCoordinator(log, question, where);
   if (where !== "here" || request.kind !== "fetchOffsets" || request.topics === null) return asking;
@@ -205,8 +205,10 @@ function ask(log: PartitionLog, request: GroupRequest, where: Where) {
 export async function askCoordinator(
   log: PartitionLog,
   question: { readonly request: object; readonly changesNothing: boolean },
-  where: Where,
+  where: Where | AbortSignal,
 ) {
+  if (typeof where === "object")
+    return await log.atLeader({ ...verbs.coordinate, signal: where }, question);
   if (where === "anywhere") return await log.atLeader(verbs.coordinate, question);
   const refusal = await log.admits(where);
   const { here } = log;

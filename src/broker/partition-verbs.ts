@@ -58,6 +58,8 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   repeatable(question: Question): boolean;
   /** How long the leader may take beyond the wait for one, ms; left out: no longer. */
   answerMs?(question: Question): number;
+  /** Its asker has gone: no further try is begun. */
+  readonly signal?: AbortSignal;
   /** `origin`: the node that asks, unless it is this one. */
   run(
     partition: Partition,

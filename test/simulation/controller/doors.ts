@@ -54,11 +54,11 @@ export class KafkaDoor {
     this.#dispatcher = new Dispatcher(this.#services, (work) => world.defer(work));
   }
 
-  /** A new connection, which takes further requests while some are under way. */
-  connect(): (asked: Asked) => Promise<unknown> {
+  /** A new connection, which takes further requests while some are under way. `signal`: it has closed. */
+  connect(signal = new AbortController().signal): (asked: Asked) => Promise<unknown> {
     const { world, security } = this.#services;
     const session = new Session(new Logins(security, Infinity), { remoteAddress: "" });
-    const client = { budget: new Budget(world), session } as Client;
+    const client = { budget: new Budget(world), session, signal } as Client;
     return async (asked) => {
       const frame = privateSlice(new Uint8Array(requestBytes(asked).subarray(4)));
       const { parts } = await this.#dispatcher.answer(readHead(frame.bytes), frame, client);

@@ -1,0 +1,53 @@
+// A gateway that is cut off holds a request. Its client hangs up and goes on at another node; then the cut ends.
+
+import { expect, test } from "bun:test";
+import type { RunningNode } from "../../src/node/node.ts";
+import { Security } from "../../src/security/security.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { must } from "../broker/harness.ts";
+import { KafkaDoor } from "../simulation/controller/doors.ts";
+import { fetchOffset, topic, Writer } from "./writer.ts";
+
+const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: "" }];
+
+test.each([
+  ["EndTxn", { committed: false }],
+  ["InitProducerId", { transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }],
+  ["TxnOffsetCommit", { groupId: "g", topics: [{ name: topic, partitions }] }],
+  ["OffsetCommit", { groupId: "g", topics: [{ name: topic, partitions }] }],
+] as const)(
+  "%s of a closed connection does not meet the next transaction",
+  async (name, fields) => {
+    const cluster = await BrokerCluster.of(3);
+    const { world, network } = cluster;
+    must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+    const { nodeId } = must(await cluster.until(cluster.broker(1).transactions.coordinatorOf("k")));
+    const [broker, gateway] = [cluster.broker(nodeId), (nodeId % 3) + 1];
+    const transactionalId = "k";
+    const writer = new Writer((ask) => cluster.until(ask(broker)), { transactionalId, version: 1 });
+    must(await writer.init());
+    must(await writer.commitOffset("g", 1));
+    network.isolate(gateway);
+    await world.run(10_000);
+
+    const security = new Security({ world, auth: { mode: "off" } });
+    const node = { broker: cluster.broker(gateway), security } as RunningNode;
+    const connection = new AbortController();
+    const ask = new KafkaDoor(node, world, "gateway").connect(connection.signal);
+    const held = ask({
+      name,
+      version: 2,
+      body: { transactionalId, memberId: "", ...writer.producer, ...fields },
+    });
+    await world.run(100);
+    connection.abort();
+    must(await writer.end("abort"));
+    must(await writer.commitOffset("g", 2));
+    network.heal();
+    await cluster.until(held);
+    must(await writer.end("commit"));
+    await world.run(1_000);
+    expect(await cluster.until(fetchOffset(broker, "g"))).toMatchObject({ offset: 2 });
+  },
+  30_000,
+);
