@@ -48,10 +48,9 @@ export function errorCode({ code }: Pick<Refusal, "code">): number {
 }
 
 /** No client may conclude from these that a batch is not in the log, or else the log is gone. franz-go concludes it from
- *  NOT_LEADER_OR_FOLLOWER, and gives the sequence to its next batch, which is then taken for a duplicate. */
+ *  NOT_LEADER_OR_FOLLOWER and KAFKA_STORAGE_ERROR, and gives the sequence to its next batch, which is then taken for a duplicate. */
 const indefinite: ReadonlySet<number> = new Set([
   codes.unknown_server_error.kafka,
-  codes.storage_failed.kafka,
   errorCodes.unknownTopicOrPartition,
 ]);
 

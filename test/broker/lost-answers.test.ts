@@ -112,3 +112,22 @@ test.each([
   },
   30_000,
 );
+
+test("a batch whose flush fails gets a timeout, and its retry the error of storage", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const { world } = cluster;
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+  must(await cluster.until(cluster.append(1, "t", ["first"])));
+  await world.run(1_000);
+  const security = new Security({ world, auth: { mode: "off" } });
+  const node = { broker: cluster.broker(1), security } as RunningNode;
+  const ask = new KafkaDoor(node, world, "broker").connect();
+  cluster.node(1).store.disk.failNext("append", "storage_failed");
+  for (const errorCode of [7, 56]) {
+    const partitionData = [{ index: 0, records: [sequenced("a", 0).bytes] }];
+    const topicData = [{ name: "t", partitionData }];
+    const body = { transactionalId: null, acks: -1, timeoutMs: 10_000, topicData };
+    const told = await cluster.until(ask({ name: "Produce", version: 9, body }));
+    expect(told).toMatchObject(answerWith(errorCode));
+  }
+}, 30_000);
