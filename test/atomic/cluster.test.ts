@@ -116,3 +116,12 @@ test.each([
   },
   60_000,
 );
+
+test("a fenced commit with a condition counts once, however often it arrives", async () => {
+  const { cluster, atomic, fenced } = await started();
+  const conditions = [{ topic, partition: 0, expectedOffset: 0 }];
+  const commit = () => atomic.commit({ ...fenced, conditions });
+  await cluster.until(Promise.all([commit(), commit()]));
+  expect(await cluster.until(commit())).toMatchObject({ code: "expected_offset_mismatch" });
+  expect(await committedBy(cluster, "w")).toEqual([1]);
+});
