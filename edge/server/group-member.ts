@@ -279,7 +279,8 @@ export class GroupMember {
     const request = this.commitRequest(topics);
     if ("ok" in request) return request;
     await this.#call.services.groupCommits.forget(this.#key);
-    const answer = await askGroup(this.#call, request);
+    const { signal } = this.#call.context.request;
+    const answer = await askGroup(this.#call, request, { signal });
     return answer.ok ? refusedPlace(answer.topics) : fenced(answer, placesOf(topics));
   }
 

@@ -10,19 +10,26 @@ const patienceMs = 10_000;
 /** ... and how often it is tried. */
 const againMs = 100;
 
-/** The coordinator's answer. For requests that may be repeated: while it moves to another node it is asked again. */
+/** The coordinator's answer. For requests that may be repeated: while it moves to another node it is asked again.
+ *  `signal`: its caller has hung up and may go on at another node, where a late try would undo what it does. */
 export async function askGroup<K extends RequestKind>(
-  { services }: RouteContext,
+  { services, context }: RouteContext,
   request: RequestOf<K>,
-  mayRepeat = isPassing,
+  { mayRepeat = isPassing, signal }: { mayRepeat?: typeof isPassing; signal?: AbortSignal } = {},
 ): Promise<AnswerOf<K>> {
   const { broker, world, closing } = services;
   const until = world.monotonic() + patienceMs;
+  const how = { where: signal ?? "anywhere", since: context.startedAt } as const;
   for (let isInDoubt = false; ;) {
-    const answer = await broker.groups.ask(request, { where: "anywhere" });
+    const answer = await broker.groups.ask(request, how);
     if (answer.ok) return answer;
     isInDoubt ||= answer.sideEffects === "unknown";
-    if (!mayRepeat(answer) || closing.aborted || world.monotonic() >= until)
+    if (
+      !mayRepeat(answer) ||
+      closing.aborted ||
+      signal?.aborted === true ||
+      world.monotonic() >= until
+    )
       return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
     await pause(world, againMs, closing);
   }
@@ -30,7 +37,10 @@ export async function askGroup<K extends RequestKind>(
 
 /** For an administrator's change. It is not sent again once it may have been made: either try could undo a later change. */
 export function changeGroup<K extends RequestKind>(call: RouteContext, request: RequestOf<K>) {
-  return askGroup(call, request, (last) => isPassing(last) && last.sideEffects === "none");
+  return askGroup(call, request, {
+    mayRepeat: (last) => isPassing(last) && last.sideEffects === "none",
+    signal: call.context.request.signal,
+  });
 }
 
 /** What the call's group has committed, asked as no member. `topics` null: all. */

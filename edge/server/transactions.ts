@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { ownerOf } from "../../src/authorize.ts";
 import type { AtomicCommit, Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
 import { topicsFor } from "../../src/broker/atomic/plan.ts";
+import { withGrace } from "../../src/broker/leaving.ts";
 import { codes, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { batchBytes } from "../../src/records/batch-builder.ts";
@@ -80,8 +81,13 @@ export const transactionRoutes: readonly Route[] = [
       },
     },
     async handle(call) {
-      const { broker, options } = call.services;
-      const raised = await broker.atomic.raiseFence(call.transactionalId, options.requestTimeoutMs);
+      const { broker, options, world } = call.services;
+      const signal = withGrace(world, call.context.request.signal, call.context.startedAt);
+      const raised = await broker.atomic.raiseFence(
+        call.transactionalId,
+        options.requestTimeoutMs,
+        signal,
+      );
       if (!raised.ok) return call.refuse(raised);
       return call.json(200, { id: raised.id, epoch: raised.epoch });
     },

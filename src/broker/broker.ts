@@ -42,6 +42,7 @@ export { readEnd } from "../partition/append.ts";
 export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency, Where };
 export type { ControllerStatus, LogStatus };
 export type * from "./fetch-request.ts";
+import type { Leaving } from "./leaving.ts";
 
 /** Where a config's value comes from, Kafka's words. */
 export type ConfigSource = "topic" | "broker" | "default";
@@ -463,7 +464,11 @@ export interface RecordVerbs extends FollowingVerbs, OnlineVerbs {
   setFence(
     topic: string,
     partition: number,
-    change: { readonly token: string | null; readonly expected?: string | null },
+    change: {
+      readonly token: string | null;
+      readonly expected?: string | null;
+      readonly signal?: Leaving;
+    },
   ): Promise<{ readonly ok: true } | Refusal>;
 }
 

@@ -24,6 +24,7 @@ import type { CleanupDefaults } from "./cleanup-defaults.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { GroupQuery, GroupVerbs } from "./groups.ts";
 import type { KnownTopics } from "./known-topics.ts";
+import { withGrace, type Leaving } from "./leaving.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
 import { newProducerId } from "./producer-ids.ts";
@@ -120,7 +121,8 @@ export interface CoordinatorsParts {
 
 export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
   return {
-    async ask(request, { where }) {
+    async ask(request, how) {
+      const where = routeOf(parts, request.groupId, how);
       const log = await logOf(parts, offsetsTopic, request.groupId);
       if ("ok" in log) return log;
       return await askInPortions(request, (portion) => ask(log, portion as GroupRequest, where));
@@ -129,6 +131,17 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
     configured: (how) => listAll(parts, how, ({ configured }) => configured),
     coordinatorOf: (groupId) => coordinatorOf(parts, offsetsTopic, groupId),
   };
+}
+
+/** No grace at a node that is cut off: who leaves it goes on elsewhere. */
+function routeOf(
+  parts: CoordinatorsParts,
+  groupId: string,
+  { where, since }: Parameters<GroupVerbs["ask"]>[1],
+): Where | Leaving {
+  if (typeof where === "string" || since === undefined) return where;
+  if (votersBeyondCut(parts, offsetsTopic, groupId).length > 0) return where;
+  return withGrace(parts.world, where, since);
 }
 
 /** A node that is cut off guesses: after a refusal clients ask the same node again, for as long as the cut lasts. A wrong guess
@@ -187,7 +200,7 @@ export function partitionOfKey({ partitions }: Topic, key: string): number {
   return Math.abs(javaHash(key)) % partitions;
 }
 
-function ask(log: PartitionLog, request: GroupRequest, where: Where | AbortSignal) {
+function ask(log: PartitionLog, request: GroupRequest, where: Where | Leaving) {
   const question = { request, changesNothing: questions.has(request.kind) };
   const asking = askCoordinator(log, question, where);
   if (where !== "here" || request.kind !== "fetchOffsets" || request.topics === null) return asking;
@@ -205,7 +218,7 @@ function ask(log: PartitionLog, request: GroupRequest, where: Where | AbortSigna
 export async function askCoordinator(
   log: PartitionLog,
   question: { readonly request: object; readonly changesNothing: boolean },
-  where: Where | AbortSignal,
+  where: Where | Leaving,
 ) {
   if (typeof where === "object")
     return await log.atLeader({ ...verbs.coordinate, signal: where }, question);

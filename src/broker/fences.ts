@@ -8,10 +8,13 @@ import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
 import type { Topics } from "./topics.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
+import type { Leaving } from "./leaving.ts";
 
 export interface FenceChange {
   readonly token: string | null;
   readonly expected?: string | null;
+  /** Its caller has hung up, and may have a successor: no further try is begun. */
+  readonly signal?: Leaving;
 }
 
 export class Fences {
@@ -24,13 +27,13 @@ export class Fences {
   async set(
     topic: string,
     partition: number,
-    { token, expected }: FenceChange,
+    { token, expected, signal }: FenceChange,
   ): Promise<{ readonly ok: true } | Refusal> {
     if (token === "")
       return refuse("invalid_request", "Cannot set fence: the token must be text, got none");
     const log = this.#log(topic, partition);
     const change = { token, expected: expected ?? null, isExpected: expected !== undefined };
-    return "ok" in log ? log : await log.atLeader(verbs.setFence, change);
+    return "ok" in log ? log : await log.atLeader({ ...verbs.setFence, signal }, change);
   }
 
   #log(name: string, partition: number): PartitionLog | Refusal {

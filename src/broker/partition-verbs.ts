@@ -41,6 +41,7 @@ import {
   type Reader,
 } from "./call-fields.ts";
 import type { Seal, SealedEnd } from "../partition/seal.ts";
+import type { Leaving } from "./leaving.ts";
 
 /** One kind of call. */
 export interface CallShape<Question, Answer> {
@@ -59,7 +60,7 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   /** How long the leader may take beyond the wait for one, ms; left out: no longer. */
   answerMs?(question: Question): number;
   /** Its asker has gone: no further try is begun. */
-  readonly signal?: AbortSignal;
+  readonly signal?: Leaving;
   /** `origin`: the node that asks, unless it is this one. */
   run(
     partition: Partition,

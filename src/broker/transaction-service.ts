@@ -59,7 +59,8 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       return refuseLevel(parts) === null;
     },
     init: (request, route) => ask(parts, { kind: "init", ...request }, route),
-    raiseFence: (transactionalId) => ask(parts, { kind: "raiseFence", transactionalId }),
+    raiseFence: (transactionalId, route) =>
+      ask(parts, { kind: "raiseFence", transactionalId }, route),
     async begin({ partitions = [], groupId, ...request }) {
       const topics = await topicsOf(parts, { partitions, groupId });
       return "ok" in topics ? topics : await ask(parts, { kind: "begin", ...request, topics });

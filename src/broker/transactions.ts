@@ -15,6 +15,7 @@ import type {
 } from "../transactions/requests.ts";
 import type { Where } from "./broker.ts";
 import type { AnswerOf as GroupAnswer, RequestOf as GroupRequest } from "./groups.ts";
+import type { Leaving } from "./leaving.ts";
 
 export type { ListedTransaction, Producer, TransactionVersion };
 
@@ -41,7 +42,7 @@ export interface AddedPartitions extends InTransaction, Producer {
 
 /** "promptly": anywhere, on behalf of a client that retries by itself. A long search would keep it at a node that is cut off.
  *  A signal: anywhere, until it is aborted. */
-export type Route = Where | "promptly" | AbortSignal;
+export type Route = Where | "promptly" | Leaving;
 
 /** `where` or `route` is about the coordinator that decides, "anywhere" when left out. Requests, answers and their refusals are
  *  described in transactions/requests.ts; all are refused with unsupported_version unless `isEnabled`. Nothing rejects. */
@@ -50,7 +51,7 @@ export interface TransactionVerbs {
   readonly isEnabled: boolean;
   init(request: Omit<RequestOf<"init">, "kind">, route?: Route): Promise<AnswerOf<"init">>;
   /** Both for atomic commits (src/broker/atomic). */
-  raiseFence(transactionalId: string): Promise<AnswerOf<"raiseFence">>;
+  raiseFence(transactionalId: string, route?: Route): Promise<AnswerOf<"raiseFence">>;
   begin(
     request: Omit<RequestOf<"begin">, "kind" | "topics"> &
       Pick<AddedPartitions, "partitions" | "groupId">,

@@ -4,6 +4,8 @@ import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { createDoor } from "../../edge/server/door.ts";
 import { offsetsTopic, shareStateTopic } from "../../src/broker/coordinators.ts";
 import { refuse } from "../../src/errors.ts";
+// A first import takes real time.
+import "../../src/transactions/machine.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { loadShares } from "../shares/queue.ts";
@@ -20,10 +22,10 @@ async function open() {
   must(await cluster.until(cluster.broker(2).topics.create({ name: "t", replicas: [[1, 3, 2]] })));
   must(await cluster.until(cluster.append(2, "t", ["a", "b", "c"])));
   const doors = cluster.nodes.map(({ broker, slabs }) => createDoor({ broker, slabs, world }));
-  const begin = async (nodeId: number, [line, body, more]: Asked) => {
+  const begin = async (nodeId: number, [line, body, more]: Asked, signal?: AbortSignal) => {
     const [method, path] = line.split(" ");
     const headers = { "content-type": "application/json", ...more };
-    const init = { method, headers, body: JSON.stringify(body) };
+    const init = { method, headers, body: JSON.stringify(body), signal };
     const answer = await doors[nodeId - 1].fetch(new Request(`http://localhost/v1${path}`, init));
     return (await answer.json()) as Json;
   };
@@ -99,4 +101,69 @@ test("a member's commit is repeated, and its refusal keeps the doubt of the firs
   const [line, body] = setOffset(1);
   const told = await ask(2, [line, { ...body, token }]);
   expect(told).toMatchObject({ code: "fenced_member_epoch", sideEffects: "unknown" });
+});
+
+/** Node 2 is cut off and holds the request; its caller hangs up. The answer ends the cut. */
+async function abandon(opened: Awaited<ReturnType<typeof open>>, asked: Asked) {
+  const { cluster, world, network, begin } = opened;
+  network.isolate(2);
+  await world.run(10_000);
+  const caller = new AbortController();
+  const held = begin(2, asked, caller.signal);
+  await world.run(2_000);
+  caller.abort();
+  return async () => {
+    network.heal();
+    await cluster.until(held);
+  };
+}
+
+test("a fence is not raised for a caller that has gone on at another node", async () => {
+  const opened = await open();
+  const raise: Asked = ["POST /transactions/fences/job"];
+  await opened.ask(2, raise);
+  const heal = await abandon(opened, raise);
+  const fence = await opened.ask(3, raise);
+  await heal();
+  const body = { records: [{ topic: "t", value: "d" }], fence };
+  expect(await opened.ask(3, ["POST /transactions", body])).not.toHaveProperty("code");
+});
+
+test.each(["an administrator", "a member", "a poll"])(
+  "offsets are not set back for %s that has gone on at another node",
+  async (who) => {
+    const opened = await open();
+    const { ask } = opened;
+    await ask(2, setOffset(0));
+    const poll = "POST /groups/g/poll";
+    const joined =
+      who === "an administrator" ? null : await ask(2, [poll, { topics: ["t"], maxRecords: 1 }]);
+    const token = joined?.token;
+    const commit = (to: number): Asked => [`POST ${offsets}`, { ...setOffset(to)[1], token }];
+    const heal = await abandon(opened, who === "a poll" ? [poll, { token }] : commit(1));
+    expect(await ask(3, commit(3))).not.toHaveProperty("code");
+    const acknowledged = await ask(3, [`GET ${offsets}`]);
+    await heal();
+    expect(await ask(3, [`GET ${offsets}`])).toEqual(acknowledged);
+  },
+);
+
+test("a partition's fence is not set for a caller that has hung up, over its successor's", async () => {
+  const opened = await open();
+  const set = "PUT /topics/t/partitions/0/fence";
+  const heal = await abandon(opened, [set, { token: "old" }]);
+  await opened.ask(3, [set, { token: "new" }]);
+  await heal();
+  expect(await opened.ask(3, [set, { token: "next", expected: "new" }])).not.toHaveProperty("code");
+});
+
+test("a caller that has closed its sending side still gets its fence, and commits", async () => {
+  const { cluster, begin } = await open();
+  const setFence: Asked = ["PUT /topics/t/partitions/0/fence", { token: "a" }];
+  for (const asked of [["POST /transactions/fences/job"] as const, setFence, setOffset(1)]) {
+    const caller = new AbortController();
+    const asking = begin(2, asked, caller.signal);
+    caller.abort();
+    expect(await cluster.until(asking)).not.toHaveProperty("code");
+  }
 });

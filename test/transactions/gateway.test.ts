@@ -15,6 +15,8 @@ test.each([
   ["InitProducerId", { transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }],
   ["TxnOffsetCommit", { groupId: "g", topics: [{ name: topic, partitions }] }],
   ["OffsetCommit", { groupId: "g", topics: [{ name: topic, partitions }] }],
+  ["OffsetDelete", { groupId: "g", topics: [{ name: topic, partitions }] }],
+  ["DeleteGroups", { groupsNames: ["g"] }],
 ] as const)(
   "%s of a closed connection does not meet the next transaction",
   async (name, fields) => {
@@ -36,13 +38,15 @@ test.each([
     const ask = new KafkaDoor(node, world, "gateway").connect(connection.signal);
     const held = ask({
       name,
-      version: 2,
+      version: name === "OffsetDelete" ? 0 : 2,
       body: { transactionalId, memberId: "", ...writer.producer, ...fields },
     });
     await world.run(100);
     connection.abort();
     must(await writer.end("abort"));
     must(await writer.commitOffset("g", 2));
+    // Offsets of an open transaction outlast a deletion.
+    if (name.includes("Delete")) must(await writer.end("commit"));
     network.heal();
     await cluster.until(held);
     must(await writer.end("commit"));
@@ -51,3 +55,22 @@ test.each([
   },
   30_000,
 );
+
+test("a client may send its last OffsetCommit and hang up", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const { world } = cluster;
+  must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+  must(await cluster.until(cluster.broker(1).groups.coordinatorOf("g")));
+  const security = new Security({ world, auth: { mode: "off" } });
+  // One of them has no replica, and has to ask who coordinates.
+  for (const { broker, nodeId } of cluster.nodes) {
+    const connection = new AbortController();
+    const door = new KafkaDoor({ broker, security } as unknown as RunningNode, world, "gateway");
+    const topics = [{ name: topic, partitions: [{ ...partitions[0], committedOffset: nodeId }] }];
+    const body = { groupId: "g", memberId: "", topics };
+    const sent = door.connect(connection.signal)({ name: "OffsetCommit", version: 2, body });
+    connection.abort();
+    await cluster.until(sent);
+    expect(await cluster.until(fetchOffset(broker, "g"))).toMatchObject({ offset: nodeId });
+  }
+}, 30_000);

@@ -2,9 +2,8 @@
 
 import type { AnswerOf, RequestOf } from "../../broker/groups.ts";
 import { api, type Call } from "../api.ts";
-import { routeOf } from "../transaction-requests.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
-import { partitionOutcome, topicOf } from "../group-requests.ts";
+import { changeGroup, partitionOutcome, topicOf } from "../group-requests.ts";
 import { array, int16, int32, int64, string, uuid, type Read } from "../../schema/field.ts";
 import { refuseWriter } from "../transaction-requests.ts";
 
@@ -42,14 +41,13 @@ export const offsetCommit = api({
   },
   handle: (request, call) =>
     answerCommit(request, call, async (commit) => {
-      const { broker, security } = call.services;
-      const asked = {
+      const { security } = call.services;
+      const answer = await changeGroup(call, {
         kind: "commitOffsets",
         ...commit,
         knowsEpochs: call.version >= 9,
         retentionMs: request.retentionTimeMs,
-      } as const;
-      const answer = await broker.groups.ask(asked, { where: routeOf(call) });
+      });
       // Whoever is no member moves the group from outside.
       if (answer.ok && commit.memberId === "" && commit.topics.length > 0) {
         const topics = commit.topics.slice(0, 20).map(({ topic }) => topic.slice(0, 255));
