@@ -167,7 +167,7 @@ export class Streams {
   }
 
   /** Gives the topic the stream's retention, or a later one: the change of another request may have reached the topic first. */
-  async #alignTopic(stream: Stream): Promise<void> {
+  async #alignTopic(stream: Stream, retries = 2): Promise<void> {
     const { broker, catalog } = this.#parts;
     const [topic, wanted] = [topicOf(stream.basin, stream.name), topicConfigsOf(stream.config)];
     // This node may not have heard of a shorter one, by which the records would go.
@@ -175,9 +175,13 @@ export class Streams {
     if (!this.#exists(stream)) throw unknownStream(stream);
     const { configs } = granted(broker.topics.describe(topic));
     if (configs.every((one) => (wanted[one.name] ?? one.value) === one.value)) return;
-    granted(await broker.topics.alterConfigs(topic, wanted, { topicId: stream.topicId }));
+    const altered = await broker.topics.alterConfigs(topic, wanted, { topicId: stream.topicId });
+    // The controller repeats no change in doubt. Here the catalog tells what is wanted by now.
+    const triesAgain = "ok" in altered && altered.sideEffects === "unknown" && retries > 0;
+    if (!triesAgain) granted(altered);
     const now = rowOf(await catalog.table(), stream) ?? stream;
-    if (!isDeepStrictEqual(topicConfigsOf(now.config), wanted)) await this.#alignTopic(now);
+    if (triesAgain) await this.#alignTopic(now, retries - 1);
+    else if (!isDeepStrictEqual(topicConfigsOf(now.config), wanted)) await this.#alignTopic(now);
   }
 
   #exists({ topicId }: Pick<Stream, "topicId">): boolean {

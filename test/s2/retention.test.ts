@@ -65,3 +65,18 @@ test("of two changes at once, the topic keeps the one that the catalog has last"
   await cluster.until(near.streams.reconfigure(row, brief));
   await expectKept();
 });
+
+test("a longer retention reaches the topic although the controller's leader dies", async () => {
+  const { cluster, controller, middle, near, row, expectKept } = await oneStream();
+  await cluster.until(near.streams.reconfigure(row, brief));
+  const own = cluster.node(middle).broker.controller;
+  const submit = own.submit.bind(own);
+  using lost = spyOn(own, "submit");
+  lost.mockImplementationOnce((command) => {
+    cluster.network.clog(middle, controller);
+    cluster.world.setTimer(10, () => cluster.node(controller).crash());
+    return submit(command);
+  });
+  await cluster.until(near.streams.reconfigure(row, forEver));
+  await expectKept();
+});
