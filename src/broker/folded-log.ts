@@ -8,6 +8,7 @@ import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { isControlAt } from "../records/control-batch.ts";
+import { isLossAt } from "../records/loss-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
@@ -50,7 +51,13 @@ const pageBytes = 256 * 1024;
 const wayOut =
   "its only replica is damaged. Restore the folder, or copy it and give the damaged rows up: start the node once with --accept-loss";
 
-export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
+interface Folding {
+  apply(record: StoredRecord): void;
+  /** Up to so many records may be lost here. Not told any more once compaction has passed a later record. */
+  passOver?(offsetCount: number): void;
+}
+
+export class FoldedLog<State extends Folding> {
   /** When the leader was last asked, by the monotonic clock. */
   protected askedAt = -Infinity;
   readonly #parts: FoldParts;
@@ -126,13 +133,15 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
     const fold = this.#empty(topicId);
     let epoch: number | undefined;
     for (let end = endMin; fold.offset < end;) {
-      const { records, next, bounds } = await this.#page(fold.offset);
+      const { records, losses, next, bounds } = await this.#page(fold.offset);
       const { leaderEpoch, lastStableOffset } = bounds;
       // Each replica compacts by itself: a value from one and no tombstone from another would bring it back.
       if ((epoch ??= leaderEpoch) !== leaderEpoch) return await this.#readAll(topicId, end);
       // What replaced a missing record may have been written since this read began.
       if (fold.offset + records.length < next) end = Math.max(end, lastStableOffset);
-      for (const record of records) fold.state.apply(record);
+      for (const one of [...records, ...losses].sort((a, b) => a.offset - b.offset))
+        if ("key" in one) fold.state.apply(one);
+        else fold.state.passOver?.(one.offsetCount);
       fold.offset = next;
     }
     return fold;
@@ -183,12 +192,18 @@ export class FoldedLog<State extends { apply(record: StoredRecord): void }> {
 /** The batches are borrowed. Throws a Fault. */
 export function recordsIn(batches: readonly Uint8Array[], fromOffset: number) {
   const records = [];
+  const losses = [];
   let next = fromOffset;
   for (const bytes of batches) {
     const cursor = granted(
       openRecords(bytes, 0, { decodedBytesMax: limits.decodedBytesMax, fromOffset }),
     );
-    next = cursor.batch.baseOffset + cursor.batch.lastOffsetDelta + 1;
+    const { baseOffset, lastOffsetDelta, recordCount } = cursor.batch;
+    const offset = next;
+    next = baseOffset + lastOffsetDelta + 1;
+    // From the batch before: compaction leaves only the last of those that stand for a loss (journal/lost-entries.ts).
+    if (recordCount === 0 || isLossAt(bytes, 0))
+      losses.push({ offset, offsetCount: next - offset });
     if (isControlAt(bytes, 0)) continue;
     while (cursor.next())
       records.push({
@@ -197,7 +212,7 @@ export function recordsIn(batches: readonly Uint8Array[], fromOffset: number) {
         offset: cursor.offset,
       });
   }
-  return { records, next };
+  return { records, losses, next };
 }
 
 /** What is not UTF-8 becomes a text that is not JSON. */

@@ -19,10 +19,7 @@ import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { inPlaceOfLost } from "../journal/lost-entries.ts";
 import { logIndex } from "../quantities.ts";
 import { batchBytesAt } from "../records/batch-layout.ts";
-import { registryLimits } from "../registry/limits.ts";
-import { maxIdRecord } from "../registry/records.ts";
 import { RegistryState } from "../registry/state.ts";
-import { defaultContext } from "../registry/subject-names.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import { basinRecord, CatalogTable as S2Table } from "../s2/catalog.ts";
 import type { World } from "../world.ts";
@@ -33,8 +30,6 @@ const rowsLost =
 const registryHeld =
   "The registry is read-only now: lost ids that were imported, or of a lost context, could be given again. docs/compaction.md tells how to go on";
 
-/** More than a registry holds. */
-const idsSkipped = 1_000_000;
 const rowsPerBatch = 500;
 
 interface Needs {
@@ -147,11 +142,9 @@ class BasinsLeft extends S2Table {
 
 class SchemasLeft extends RegistryState {
   precautions(): TextRecord[] {
-    const skips = Array.from(new Map([[defaultContext, 0], ...this.maxIds]), ([context, id]) =>
-      maxIdRecord(context, Math.min(id + idsSkipped, registryLimits.numberMax)),
-    );
+    this.passOver(Infinity);
     const hold = { keytype: "MODE", subject: "", value: { mode: "READONLY_OVERRIDE" } } as const;
-    return [...skips, hold].flatMap((record) => this.encode(record));
+    return [...this.skips(), hold].flatMap((record) => this.encode(record));
   }
 }
 

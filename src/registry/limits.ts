@@ -21,6 +21,8 @@ export const registryLimits = {
   waitingMax: 256,
   /** From the arrival of a request until it is no longer tried. */
   requestMsMax: 15_000,
+  /** Passed over behind a loss of unknown size: more than a registry holds. */
+  idsSkipped: 1_000_000,
   /** Of ids and versions, which are int32 in clients. */
   numberMax: 2 ** 31 - 1,
 } as const;

@@ -1,20 +1,23 @@
 // The registry's state: the fold of `_schemas`, with its indexes.
 //
-// Promise: it depends on the records alone, and is the same whether or not what this registry wrote was compacted.
+// Promise: it depends on the records alone, and is the same whether or not what this registry wrote was compacted,
+// but for ids that passOver() has skipped.
 // Left to others: where records come from (broker/registry/schemas-log.ts), and the rules for writing them.
 
 import { unreachable } from "../assert.ts";
 import type { Version } from "./content.ts";
+import { registryLimits } from "./limits.ts";
 import {
   decodeRecord,
   encodeKey,
   encodeValue,
+  maxIdRecord,
   type Config,
   type Mode,
   type RecordText,
   type RegistryRecord,
 } from "./records.ts";
-import { contextOf, isWithin, qualify } from "./subject-names.ts";
+import { contextOf, defaultContext, isWithin, qualify } from "./subject-names.ts";
 
 export class RegistryState {
   /** By subject or context. Only apply() changes these. */
@@ -24,6 +27,8 @@ export class RegistryState {
   readonly contexts = new Set<string>();
   /** By context: the highest id that was ever given. */
   readonly maxIds = new Map<string, number>();
+  /** Contexts whose highest id no record tells. */
+  readonly #skipped = new Set<string>();
   readonly #bySubject = new VersionIndex<string>();
   /** By subject, and the soft-deleted ones by their context too: a record that deletes visits only what it changes. */
   readonly #live = new VersionIndex<string>();
@@ -110,6 +115,20 @@ export class RegistryState {
     this.#apply(record);
   }
 
+  /** Each lost record may have given an id, in any context. */
+  passOver(offsetCount: number): void {
+    const { idsSkipped, numberMax } = registryLimits;
+    for (const [context, id] of new Map([[defaultContext, 0], ...this.maxIds])) {
+      this.maxIds.set(context, Math.min(id + Math.min(offsetCount, idsSkipped), numberMax));
+      this.#skipped.add(context);
+    }
+  }
+
+  /** What makes passOver() outlast compaction. */
+  skips(): RegistryRecord[] {
+    return Array.from(this.#skipped, (context) => maxIdRecord(context, this.maxIds.get(context)!));
+  }
+
   #noteSpelling(key: string, text: RecordText): void {
     const spellings = this.#spellings.get(key) ?? new Set();
     if (text.value === null) spellings.delete(text.key);
@@ -181,6 +200,7 @@ export class RegistryState {
 
   #raiseMaxId(subject: string, id: number): void {
     const context = contextOf(subject);
+    if (id >= (this.maxIds.get(context) ?? 0)) this.#skipped.delete(context);
     if (id > (this.maxIds.get(context) ?? 0)) this.maxIds.set(context, id);
   }
 }

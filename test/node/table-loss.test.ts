@@ -9,7 +9,7 @@ import { systemWorld } from "../../src/world.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 import { sparePort } from "../world/spare-port.ts";
-import { until } from "./cluster-processes.ts";
+import { ClusterProcesses, until } from "./cluster-processes.ts";
 
 setDefaultTimeout(120_000);
 
@@ -50,6 +50,7 @@ async function startSite(always: readonly string[] = []) {
   return {
     send,
     run,
+    url: () => node.url,
     file: join(root, "file"),
     backUp: () => run("backup", join(root, "backup")),
     kill: () => node.killHard(),
@@ -167,6 +168,21 @@ test("a lost fork does not cost its deleted source's topic, nor does a fork read
   await send("DELETE /v1/topics/lost-source");
   expect(await send(`PUT ${streams}/lost-source`, [2])).toStartWith("201");
   expect(await send(`GET ${streams}/fork`)).toStartWith("404");
+});
+
+test("added replicas that go on without a schema do not give its id again", async () => {
+  await using site = await startSite(["--peer", `127.0.0.1:${await sparePort()}`]);
+  await register(site, "kept");
+  expect(await register(site, "lost")).toContain('"id":2,');
+  await site.restart([], ["subject-lost"]);
+  await using others = new ClusterProcesses();
+  await others.add("--join", site.url());
+  await others.add();
+  const change = () => site.send("PUT /compat/registry/config", { compatibility: "NONE" });
+  await until("the registry", async () => (await change()).startsWith("200"), 60_000);
+  expect(await register(site, "next")).toContain('"id":3,');
+  // Compaction takes the trace of the loss, so the first change has noted it.
+  expect(await site.send("GET /v1/topics/_schemas/records")).toMatch(/maxId\W+2\b/);
 });
 
 const expired = { path: "a", state: "live", ttlSeconds: 10, deadline: 0, fork: null };

@@ -10,6 +10,8 @@ import type { World } from "../../world.ts";
 import { FoldedLog, type Fold, type FoldParts } from "../folded-log.ts";
 
 const refreshMs = 1_000;
+/** With one change: they share its batch. */
+const skipsMax = 100;
 
 export class SchemasLog extends FoldedLog<RegistryState> {
   readonly #world: World;
@@ -35,7 +37,8 @@ export class SchemasLog extends FoldedLog<RegistryState> {
     changes: readonly RegistryRecord[],
   ): Promise<boolean> {
     const { recordBytesMax, changeBytesMax } = registryLimits;
-    const records = this.encode(changes.flatMap((record) => fold.state.encode(record)));
+    const all = [...fold.state.skips().slice(0, skipsMax), ...changes];
+    const records = this.encode(all.flatMap((record) => fold.state.encode(record)));
     if (records.some(({ key, value }) => key.length + (value?.length ?? 0) > recordBytesMax))
       fail("too_large", `The schema is too large: its record may have ${recordBytesMax} bytes`);
     if (batchBytes(records) > changeBytesMax)
