@@ -49,7 +49,7 @@ export interface Fold<State> {
 const pageBytes = 256 * 1024;
 
 const wayOut =
-  "its only replica is damaged. Restore the folder, or copy it and give the damaged rows up: start the node once with --accept-loss";
+  "its only replica is damaged. Restore the folder, or copy it and give the damaged rows up: start its node once with --accept-loss. Where that is refused, move the replica: rivulet cluster drain NODE";
 
 interface Folding {
   apply(record: StoredRecord): void;

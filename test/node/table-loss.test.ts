@@ -9,7 +9,7 @@ import { systemWorld } from "../../src/world.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 import { sparePort } from "../world/spare-port.ts";
-import { ClusterProcesses, until } from "./cluster-processes.ts";
+import { ClusterProcesses, until, untilThreeVoters } from "./cluster-processes.ts";
 
 setDefaultTimeout(120_000);
 
@@ -183,6 +183,21 @@ test("added replicas that go on without a schema do not give its id again", asyn
   expect(await register(site, "next")).toContain('"id":3,');
   // Compaction takes the trace of the loss, so the first change has noted it.
   expect(await site.send("GET /v1/topics/_schemas/records")).toMatch(/maxId\W+2\b/);
+});
+
+test("one of three nodes, which may not start with --accept-loss, is told a way that works", async () => {
+  await using site = await startSite(["--peer", `127.0.0.1:${await sparePort()}`]);
+  await site.send("POST /v1/topics", { name: "_schemas", partitions: 1, replicationFactor: 1 });
+  await site.run("schema", "take-over");
+  await register(site, "lost");
+  await using others = new ClusterProcesses();
+  await others.add("--join", site.url());
+  await others.add();
+  await untilThreeVoters(site.url());
+  await site.restart([], ["subject-lost"]);
+  expect(await register(site, "next")).toContain("rivulet cluster drain");
+  expect(await site.run("cluster", "drain", "1")).toStartWith("0 ");
+  expect(await register(site, "next")).toContain('"id":2,');
 });
 
 const expired = { path: "a", state: "live", ttlSeconds: 10, deadline: 0, fork: null };
