@@ -4,6 +4,7 @@
 // Refusals are returned per item, faults are thrown (errors.ts). Every call takes the principal's decision as made:
 // the door has called authorize() before.
 
+import type { Leaving } from "./leaving.ts";
 import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { Upgrade } from "../cluster/committed-level.ts";
@@ -42,7 +43,6 @@ export { readEnd } from "../partition/append.ts";
 export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency, Where };
 export type { ControllerStatus, LogStatus };
 export type * from "./fetch-request.ts";
-import type { Leaving } from "./leaving.ts";
 
 /** Where a config's value comes from, Kafka's words. */
 export type ConfigSource = "topic" | "broker" | "default";

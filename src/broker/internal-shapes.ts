@@ -62,7 +62,8 @@ export const isOwnTable = ({ name, configs }: Configured): boolean =>
 
 /** Nothing mends it: its damage stays until a person gives it up (node/table-loss.ts). */
 export const isSoleTable = (topic: TopicState): boolean =>
-  isOwnTable(topic) && topic.assignments[0].length === 1;
+  isOwnTable(topic) &&
+  topic.assignments[0].length + (topic.moves.get(0)?.removing.length ?? 0) === 1;
 
 /** When all configs are replaced: Kafka's tools do not know the writer, without which the registry would only read, nor the
  *  bounds that the node gave its own topics. A table that would lose `compact` is refused instead. */

@@ -4,6 +4,8 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { isSoleTable } from "../../src/broker/internal-shapes.ts";
+import type { TopicState } from "../../src/cluster/topic-state.ts";
 import { tables } from "../../src/node/table-loss.ts";
 import { systemWorld } from "../../src/world.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
@@ -216,4 +218,14 @@ test.each([
   const table = tables[topic]!();
   table.apply({ key, value: JSON.stringify(row), offset: 0 });
   expect(table.precautions({ ...systemWorld, now: () => 5 })).toMatchObject([wanted]);
+});
+
+test("a table that moves is not given up: the replica that leaves may have its rows", () => {
+  const isSole = (removing: readonly object[]) =>
+    isSoleTable({
+      name: "__jobs",
+      assignments: [[{ nodeId: 1 }]],
+      moves: new Map([[0, { removing }]]),
+    } as unknown as TopicState);
+  expect([[], [{ nodeId: 2 }]].map(isSole)).toEqual([true, false]);
 });
