@@ -12,7 +12,7 @@ import type { NodeOptions } from "../node/node.ts";
 import type { PeerOptions } from "../node/peering.ts";
 import type { Options } from "../options/table.ts";
 import { CertificateFiles } from "../tls/certificate-files.ts";
-import { fingerprintOf } from "../tls/certificate.ts";
+import { fingerprintOf, mayShareAuthority } from "../tls/certificate.ts";
 import { parseInvitation, type Invitation } from "../tls/invitation.ts";
 import { fetchAuthority, fetchTrusting } from "../tls/trust.ts";
 import { systemWorld as world } from "../world.ts";
@@ -48,9 +48,9 @@ export async function startTls(
     ? new ClusterTls({ world, log, dir, names: namesOf(options), ca: authority })
     : undefined;
   const { doors, peers } = filesOf(options, clusterTls);
-  if (peer?.secret === null && sharesAuthority(doors, peers))
+  if (peer?.secret === null && mayShareAuthority({ clients: doors?.clientCa, nodes: peers?.ca }))
     throw new WrongUsage(
-      "--client-ca and --peer-tls-ca have an authority in common, so every client could join as a node. Add --cluster-secret-file",
+      "--client-ca lacks its root or has an authority in common with --peer-tls-ca, so clients might join as nodes. Add --cluster-secret-file",
     );
   const files = [doors, peers].filter((one) => one !== null);
   for (const one of files) one.watch(world, log);
@@ -71,15 +71,6 @@ export function filesOf(options: Options, clusterTls?: ClusterTls) {
     doors: (doors.cert ?? doors.clientCa) === null ? null : new CertificateFiles(doors, clusterTls),
     peers: peers.cert === null ? null : new CertificateFiles(peers),
   };
-}
-
-function sharesAuthority(doors: CertificateFiles | null, peers: CertificateFiles | null): boolean {
-  const [clients, nodes] = [doors?.clientCa, peers?.ca].map((pem = "") =>
-    (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
-      fingerprintOf,
-    ),
-  );
-  return clients.some((one) => nodes.includes(one));
 }
 
 function invitationOf(call: Invocation): Invitation | null {

@@ -67,7 +67,8 @@ export function createTlsServer(tls: ServerTls, world: World, options: TlsOption
 }
 
 export function contextOf({ cert, key, clientCa }: ServerTls): TlsOptions {
-  const ca = clientCa === undefined ? {} : { ca: clientCa };
+  // An intermediate authority counts without its root, which would let in the clients of all its other authorities too.
+  const ca = clientCa === undefined ? {} : { ca: clientCa, allowPartialTrustChain: true };
   return { cert, key, ...ca, ciphers, honorCipherOrder: true, minVersion: "TLSv1.2" };
 }
 

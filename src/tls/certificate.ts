@@ -24,6 +24,18 @@ export function hasNames(pem: string, names: readonly string[]): boolean {
   return names.every((name) => (isIP(name) === 0 ? cert.checkHost(name) : cert.checkIP(name)));
 }
 
+/** Whether a client's certificate might pass for a node's, by all authorities in both texts. One whose issuer is not given
+ *  may stand anywhere below those of the nodes. */
+export function mayShareAuthority(pems: Partial<Record<"clients" | "nodes", string>>): boolean {
+  const [clients, nodes] = [pems.clients, pems.nodes].map((pem = "") =>
+    (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
+      (one) => new X509Certificate(one),
+    ),
+  );
+  const lacksRoot = clients.some(({ issuer }) => !clients.some((one) => one.subject === issuer));
+  return nodes.some((node) => lacksRoot || clients.some((one) => one.raw.equals(node.raw)));
+}
+
 /** Why the two cannot be used together; null: they can. `issuer`: who must have signed it. Never quotes the key. */
 export function pairFault(
   pair: { readonly cert: string; readonly key: string },

@@ -2,7 +2,9 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { mayShareAuthority } from "../../src/tls/certificate.ts";
 import { runLine } from "../cli/memory-terminal.ts";
+import { chainedTls, tlsOf } from "../transport/certificates.ts";
 
 for (const [flags, words] of [
   ["--http 0.0.0.0:1", /0:1 --secure\n.*0:1 --insecure/],
@@ -38,6 +40,15 @@ for (const [flags, row] of [
   test(`config ${flags} shows its row`, async () => {
     expect((await runLine(`config ${flags}`)).out).toMatch(row);
   });
+
+test("clients are apart from nodes only under a root of their own", () => {
+  const { ca: root, linkCert } = chainedTls({ link: "authority" });
+  for (const clients of [root, linkCert + root, linkCert])
+    expect(mayShareAuthority({ clients, nodes: root })).toBe(true);
+  expect(mayShareAuthority({ clients: linkCert + root, nodes: tlsOf("nodes").ca })).toBe(false);
+  expect(mayShareAuthority({ clients: linkCert })).toBe(false);
+  expect(mayShareAuthority({ nodes: root })).toBe(false);
+});
 
 test("a secret may be a systemd credential", async () => {
   const folder = mkdtempSync(join(tmpdir(), "rivulet-credentials-"));

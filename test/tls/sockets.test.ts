@@ -8,17 +8,17 @@ import { handshakeLimits } from "../../src/sockets/tls.ts";
 import { systemWorld } from "../../src/world.ts";
 import { until } from "../node/cluster-processes.ts";
 import { startSecureNode } from "../security/secure-node.ts";
-import { tlsOf } from "../transport/certificates.ts";
+import { chainedTls, tlsOf } from "../transport/certificates.ts";
 
 /** A port that tells each caller its subject. Its clock stands still. */
-async function port() {
+async function port(clientCa = tlsOf("clients").ca) {
   const timers = new Set<() => void>();
   const setTimer = (_: number, fn: () => void) => {
     timers.add(fn);
     return { cancel: () => void timers.delete(fn) };
   };
   const clock = { ms: 0 };
-  const tls = { ...tlsOf("server"), clientCa: tlsOf("clients").ca };
+  const tls = { ...tlsOf("server"), clientCa };
   const place = { hostname: "127.0.0.1", port: 0, allowHalfOpen: false, tls };
   const listen = await bind(place, { ...systemWorld, setTimer, monotonic: () => clock.ms });
   const sockets = listen({
@@ -54,6 +54,19 @@ test("only a certificate of the clients' authority gives a subject", async () =>
     expect(await server.ask({ maxVersion })).toBe("null");
   }
   expect(server.timers.size).toBe(0);
+}, 30_000);
+
+test("the clients' authority may be an intermediate one without its root, but no mere node", async () => {
+  for (const [link, subject] of [
+    ["authority", "CN=node"],
+    ["node", "null"],
+  ] as const) {
+    const { cert, key, linkCert } = chainedTls({ link });
+    using server = await port(linkCert);
+    expect(await server.ask({ cert, key })).toBe(subject);
+    // The same names with other keys.
+    expect(await server.ask(chainedTls({ link }))).toBe("null");
+  }
 }, 30_000);
 
 test("a resumed session has the subject of its first connection, or none", async () => {

@@ -34,7 +34,11 @@ export function tlsOf(authority: string): PeerTls {
 
 /** A node's certificate that the authority did not issue itself, but a link between them: an authority of its own, or a
  *  mere node that plays one. The link's certificate stands behind the node's. */
-export function chainedTls({ link }: { readonly link: "authority" | "node" }): PeerTls {
+export function chainedTls({
+  link,
+}: {
+  readonly link: "authority" | "node";
+}): PeerTls & { readonly linkCert: string } {
   const [root, middle, node] = [0, 1, 2].map(() =>
     generateKeyPairSync("ec", { namedCurve: "P-256" }),
   );
@@ -53,6 +57,7 @@ export function chainedTls({ link }: { readonly link: "authority" | "node" }): P
   ];
   return {
     cert: chain.join(""),
+    linkCert: chain[1],
     key: node.privateKey.export({ type: "pkcs8", format: "pem" }),
     ca: certificate({
       subject: "root",
