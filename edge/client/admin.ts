@@ -118,7 +118,6 @@ export class Admin {
       method: "DELETE",
       path: topicPath(name),
       repeatable: false,
-      keepalive: false,
       signal,
     });
   }
@@ -233,7 +232,7 @@ export class Admin {
     refuseUnknown(change, ["partition", "token", "expected", "signal"]);
     const { partition, token, expected, signal } = change;
     const path = `${topicPath(name)}/partitions/${partition}/fence`;
-    const ask = { method: "DELETE", path, repeatable: false, keepalive: false, signal } as const;
+    const ask = { method: "DELETE", path, repeatable: false, signal } as const;
     if (token !== null) await this.#transport.json({ ...ask, method: "PUT" }, { token, expected });
     else
       await this.#transport.json({

@@ -275,7 +275,8 @@ export interface FetchOptions {
   /** Default: GET. */
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE" | undefined;
   readonly headers?: HeaderFields;
-  readonly body?: string | Uint8Array | undefined;
+  /** Unless it is a Blob, Deno sends the request again when a kept connection ends. */
+  readonly body?: string | Uint8Array | Blob | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 

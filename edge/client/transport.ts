@@ -45,8 +45,6 @@ export interface Ask {
   readonly body?: Uint8Array | string | Blob | undefined;
   /** Twice does no more than once. */
   readonly repeatable: boolean;
-  /** Of a PUT or DELETE that is not repeatable: Bun's fetch sends it again, unasked, when a kept connection ends. */
-  readonly keepalive?: false;
   /** Twice at the same time does no more than once either. */
   readonly hedgeable?: boolean;
   readonly signal?: AbortSignal | undefined;
@@ -178,8 +176,7 @@ export class Transport {
         if (thrown instanceof RivuletError || signal?.aborted) throw thrown;
         const failure = connectionFailed(thrown, `${ask.method} ${node.url}${ask.path}`);
         this.#failed(node, failure);
-        const isSafe = failure.sideEffects === "none" || ask.repeatable;
-        if (others === 0 || !isSafe) throw failure;
+        if (others === 0 || (failure.sideEffects === "unknown" && !ask.repeatable)) throw failure;
       }
     }
   }
@@ -303,7 +300,8 @@ export class Transport {
       signal,
       headers,
       body: ask.body as BodyInit,
-      keepalive: ask.keepalive,
+      // Bun's fetch sends these two again, unasked, when a kept connection ends.
+      keepalive: !ask.repeatable && /PUT|DELETE/.test(ask.method) ? false : undefined,
     };
     const sentAt = this.environment.monotonic();
     const response = await fetchAtLeader(

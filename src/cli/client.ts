@@ -61,12 +61,14 @@ export class Client {
   }
 
   /** The answer as it comes, its body unread. Throws Failure only when there is no answer. */
-  async send(path: string, { method, signal, body, ...ask }: Ask = {}): Promise<Response> {
+  async send(path: string, { method = "GET", signal, body, ...ask }: Ask = {}): Promise<Response> {
     const headers: Record<string, string> = { accept: "application/json", ...ask.headers };
     if (body !== undefined) headers["content-type"] = "application/json";
     const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
+    // Deno's fetch sends any other body again, unasked, when a kept connection ends.
+    const once = method === "GET" ? undefined : new Blob([text ?? ""]);
     try {
-      return await this.#nodes.fetch(path, { method, signal, headers, body: text });
+      return await this.#nodes.fetch(path, { method, signal, headers, body: once });
     } catch (fault) {
       throw unreachable(this.#base, fault);
     }
