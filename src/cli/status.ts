@@ -17,10 +17,11 @@ export async function status(call: Invocation): Promise<number> {
   const { options, terminal } = call;
   if (options.watch) return await (await import("./watch.ts")).watch(call);
   const client = new Client(options);
+  // First: a removed node refuses only this, and is passed over from then on.
+  const cluster = await clusterOf(client);
   const { json, headers } = await client.ask("/readyz", { accept: [503] });
   const answer = isObject(json) ? json : {};
   const metrics = readMetrics(await (await client.send("/metrics")).text());
-  const cluster = await clusterOf(client);
   const told = {
     url: options.url,
     ready: answer.ready === true,

@@ -67,3 +67,18 @@ test("of several URLs, one whose node hangs is asked last", async () => {
     expect(target.url).toBe(`${broker.url},${silent}`);
   }
 });
+
+test("status passes over a removed node, though that answers probes", async () => {
+  await using broker = await startBroker();
+  using removed = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ url }) =>
+      Response.json(
+        url.includes("/v1/") ? { code: "shutting_down", sideEffects: "none" } : { ready: false },
+        { status: 503 },
+      ),
+  });
+  const { out } = await runLine(`status --json --url ${removed.url.origin},${broker.url}`);
+  expect(JSON.parse(out)).toMatchObject({ ready: true, node: "1", cluster: { nodes: 1 } });
+});
