@@ -88,7 +88,9 @@ export class BatchOrder {
     const { baseSequence } = batch.header;
     const unwritten = this.#of(batch) ?? this.#beginWith(batch);
     const isBehind = unwritten.refused !== null && precedes(unwritten.refused, baseSequence);
-    const isOutOfOrder = outcome.code === "out_of_order_sequence_number";
+    // No earlier batch mends a reused sequence, and the next one would be taken while this one is retried.
+    const isOutOfOrder =
+      outcome.code === "out_of_order_sequence_number" && outcome.members?.["isReused"] !== true;
     const told = isBehind && isOutOfOrder ? behindEarlier : outcome;
     if (comesAgain(told)) {
       if (!isBehind) unwritten.refused = baseSequence;

@@ -446,8 +446,18 @@ export class Appender {
     switch (decision.kind) {
       case "follow":
         return this.#wait((decision.original.followers ??= []), header.totalBytes, answer);
-      case "repeatSequence":
-        return answer(this.#repeat(header, { ...decision.written, expires: null }));
+      case "repeatSequence": {
+        const repeated = this.#repeat(header, { ...decision.written, expires: null });
+        if (!header.transactional) return answer(repeated);
+        // A successor may have ended the transaction: then these are other records under the same sequence.
+        const { replica } = this.#parts;
+        const refusal = replica.admit(header.totalBytes);
+        if (refusal !== null) return answer({ ...refusal, sideEffects: "unknown" });
+        return void confirmed(replica, repeated).then((outcome) => {
+          replica.leave(header.totalBytes);
+          return answer(outcome.ok ? outcome : { ...outcome, sideEffects: "unknown" });
+        });
+      }
       case "repeatKey": {
         const { remembered } = decision;
         const expires = keyExpiry(remembered.time);

@@ -18,11 +18,11 @@ export function stands({ members }: Replica, { code }: Refusal): boolean {
   return codes[code].retryable || members.voters.length === 1;
 }
 
-/** The refusal, or a retryable one where this replica leads no longer. Cost: a round trip, shared by all of one turn.
+/** The answer, or a retryable refusal where this replica leads no longer. Cost: a round trip, shared by all of one turn.
  *  */
-export async function confirmed(replica: Replica, refusal: Refusal): Promise<Refusal> {
+export async function confirmed<T>(replica: Replica, answer: T): Promise<T | Refusal> {
   const { term } = replica.role;
   const barrier = await replica.readBarrier(askMsMax);
   const { role, logId } = replica;
-  return barrier.ok && role.leader && role.term === term ? refusal : notLeader(logId, term, role);
+  return barrier.ok && role.leader && role.term === term ? answer : notLeader(logId, term, role);
 }

@@ -83,7 +83,7 @@ export function refuseDuplicate(
   if (transactional !== true) return null;
   if (hasOpen(state) && written.baseOffset >= state!.transaction!.firstOffset) return null;
   const detail = `Cannot append batch of producer ${producerId}: sequence ${baseSequence} was used before this transaction`;
-  return refuse("out_of_order_sequence_number", detail);
+  return refuse("out_of_order_sequence_number", detail, { members: { isReused: true } });
 }
 
 /** The marker of that transaction has come, or a later one. */

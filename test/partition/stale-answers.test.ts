@@ -2,10 +2,12 @@
 
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 
+import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { limits } from "../../src/limits.ts";
 import type { Conditions } from "../../src/partition/append.ts";
 import { createPartition, type Partition } from "../../src/partition/partition.ts";
 import { TestCluster, type TestNode } from "../consensus/cluster.ts";
+import { transactionalBatch } from "../transactions/writer.ts";
 import { batchOf } from "./batches.ts";
 import { Bench, logId } from "./bench.ts";
 
@@ -140,5 +142,29 @@ describe.each([
     cluster.network.isolate(1);
     const retryable = { code: "not_leader_or_follower", sideEffects: "none" };
     expect(await cluster.until(told)).toMatchObject(retryable);
+  });
+});
+
+test("a deposed leader takes no batch for a duplicate in a transaction that has ended", async () => {
+  const { cluster, old, others } = await led();
+  const producer = { producerId: 7, producerEpoch: 0 };
+  const write = (value: string) => {
+    const batch = privateSlice(transactionalBatch(value, producer, 0));
+    const verification = { serial: 1, version: 1 };
+    return cluster.until(old.append({ batch, acks: "all", verification }));
+  };
+  await write("aborted");
+  expect(await write("aborted")).toMatchObject({ ok: true, duplicate: true });
+  cluster.network.isolate(1);
+  const leader = await cluster.eventually("a successor", () =>
+    others.find(({ replica }) => replica.ready),
+  );
+  await cluster.until(
+    leader.endTransaction({ ...producer, coordinatorEpoch: 0, serial: 1, type: "abort" }),
+  );
+  expect(old.replica.ready).toBe(true);
+  expect(await write("new")).toMatchObject({
+    code: "not_leader_or_follower",
+    sideEffects: "unknown",
   });
 });

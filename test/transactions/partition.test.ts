@@ -1,8 +1,10 @@
 // What one partition takes of transactions, and what its committed readers get.
 
 import { expect, test } from "bun:test";
+import { BatchOrder } from "../../src/broker/batch-order.ts";
 import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
+import { refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { decodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { ProducerTable } from "../../src/partition/producers.ts";
@@ -171,4 +173,15 @@ test("aborts that memory has no room for are read from the log", async () => {
     await log.committed(9, 1),
     await log.committed(11, 1),
   ]).toEqual([[], [], ["11:5"]]);
+});
+
+test("a reused sequence is refused for good, though the door once refused an earlier batch", async () => {
+  const log = await ledLog();
+  const [order, connection] = [new BatchOrder(log.world), {}];
+  const begin = (sequence: number) =>
+    order.begin(connection, { topic: "t", partition: 0 }, transactionalBatch("", seven, sequence))!;
+  order.end(begin(0), refuse("not_leader_or_follower", "Another node leads"));
+  await log.codes(log.write("a", 0, 1), log.write("b", 1, 1), log.end("abort", 1));
+  const told = order.end(begin(1), await log.world.until(log.write("new", 1, 2)));
+  expect(told).toMatchObject({ code: "out_of_order_sequence_number" });
 });
