@@ -10,7 +10,7 @@ import { ProcessWorld, VirtualTime } from "../world/virtual-time.ts";
 function startRounds(due: () => Promise<number | null>) {
   const time = new VirtualTime();
   const settings = { compaction: {}, tier: { mode: "off" } };
-  const topic = { partitions: 1, logId: () => "t/0", settings };
+  const topic = { partitions: 1, logId: () => "t/0", settings, state: { name: "t" } };
   const state = { logId: "t/0", nextOffset: 10 };
   const opened: string[] = [];
   const compaction = new Compaction({
