@@ -57,6 +57,8 @@ const indefinite: ReadonlySet<number> = new Set([
 /** Kafka has no sideEffects: a batch that may be written, whatever its last try has heard, is told as a timeout. */
 export function withDoubtInCode(refusal: Refusal): Refusal {
   if (refusal.sideEffects === "none" || indefinite.has(errorCode(refusal))) return refusal;
+  // It is in no open transaction. After a timeout, librdkafka would take its next batch's success for this one's too.
+  if (refusal.members?.["isReused"] === true) return refusal;
   return { ...refusal, code: "request_timed_out" };
 }
 

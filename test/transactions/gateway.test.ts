@@ -6,7 +6,7 @@ import { Security } from "../../src/security/security.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { KafkaDoor } from "../simulation/controller/doors.ts";
-import { fetchOffset, topic, Writer } from "./writer.ts";
+import { fetchOffset, topic, transactionalBatch, Writer } from "./writer.ts";
 
 const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: "" }];
 
@@ -74,3 +74,43 @@ test("a client may send its last OffsetCommit and hang up", async () => {
     expect(await cluster.until(fetchOffset(broker, "g"))).toMatchObject({ offset: nodeId });
   }
 }, 30_000);
+
+test.each([
+  ["a retry is a duplicate", false, 0],
+  ["a reused sequence is refused for good", true, 45],
+])(
+  "%s, also where the gateway first tries a deposed leader",
+  async (_, aborts, errorCode) => {
+    const cluster = await BrokerCluster.of(3);
+    const { world, network } = cluster;
+    must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+    const { nodeId } = must(await cluster.until(cluster.broker(1).transactions.coordinatorOf("k")));
+    const [broker, gateway] = [cluster.broker(nodeId), (nodeId % 3) + 1];
+    const transactionalId = "k";
+    const writer = new Writer((ask) => cluster.until(ask(broker)), { transactionalId, version: 1 });
+    const place = { topic, partition: 0 };
+    const security = new Security({ world, auth: { mode: "off" } });
+    const node = { broker: cluster.broker(gateway), security } as RunningNode;
+    const ask = new KafkaDoor(node, world, "gateway").connect();
+    const send = (value: string) => {
+      const records = [transactionalBatch(value, writer.producer, 0)];
+      const topicData = [{ name: topic, partitionData: [{ index: 0, records }] }];
+      const body = { transactionalId, acks: -1, timeoutMs: 30_000, topicData };
+      return ask({ name: "Produce", version: 9, body });
+    };
+    must(await writer.init());
+    must(await writer.add({ partitions: [place] }));
+    must(await cluster.until(broker.cluster.transferLeadership(place, gateway)));
+    await cluster.until(send("first"));
+    network.isolate(gateway);
+    if (aborts) must(await writer.end("abort"));
+    must(await writer.add({ partitions: [place] }));
+    const sent = send(aborts ? "new" : "first");
+    await world.run(3_000);
+    network.heal();
+    expect(await cluster.until(sent)).toMatchObject({
+      responses: [{ partitionResponses: [{ errorCode }] }],
+    });
+  },
+  30_000,
+);
