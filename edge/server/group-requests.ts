@@ -1,6 +1,7 @@
 // What the routes of groups have in common: asking the coordinator, and who speaks.
 
 import type { AnswerOf, OfTopic, RequestKind, RequestOf } from "../../src/broker/groups.ts";
+import { withGrace } from "../../src/broker/leaving.ts";
 import { codes, refuse, type Refusal } from "../../src/errors.ts";
 import { pause } from "../../src/world.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -20,6 +21,7 @@ export async function askGroup<K extends RequestKind>(
   const { broker, world, closing } = services;
   const until = world.monotonic() + patienceMs;
   const how = { where: signal ?? "anywhere", since: context.startedAt } as const;
+  const leaving = signal && withGrace(world, signal, how.since);
   for (let isInDoubt = false; ;) {
     const answer = await broker.groups.ask(request, how);
     if (answer.ok) return answer;
@@ -27,7 +29,7 @@ export async function askGroup<K extends RequestKind>(
     if (
       !mayRepeat(answer) ||
       closing.aborted ||
-      signal?.aborted === true ||
+      leaving?.aborted === true ||
       world.monotonic() >= until
     )
       return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;

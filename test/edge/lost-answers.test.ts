@@ -167,3 +167,16 @@ test("a caller that has closed its sending side still gets its fence, and commit
     expect(await cluster.until(asking)).not.toHaveProperty("code");
   }
 });
+
+test("a member that sends its last commit and goes has it repeated while the coordinator moves", async () => {
+  const { cluster, begin, ask } = await open();
+  const { token } = await ask(2, ["POST /groups/g/poll", { topics: ["t"], from: "earliest" }]);
+  const caller = new AbortController();
+  spyOn(cluster.broker(2).groups, "ask").mockResolvedValueOnce(
+    refuse("not_leader_or_follower", "moved", { sideEffects: "unknown" }),
+  );
+  const [line, body] = setOffset(1);
+  const asking = begin(2, [line, { ...body, token }], caller.signal);
+  caller.abort();
+  expect(await cluster.until(asking)).not.toHaveProperty("code");
+});
