@@ -12,8 +12,9 @@ import { createSlabPool } from "../../../src/bytes/slab-pool.ts";
 import { Fault } from "../../../src/errors.ts";
 import type { ReplicaState } from "../../../src/journal/journal.ts";
 import { openJournal } from "../../../src/journal/open-journal.ts";
-// A start would load it in real time.
+// A start would load these two in real time.
 import "../../../src/node/accept-loss.ts";
+import "../../../src/node/table-loss.ts";
 import { journalFolder, readIdentity } from "../../../src/node/data-folder.ts";
 import { writePeers } from "../../../src/node/known-peers.ts";
 import { MemoryMeeting } from "../../../src/node/memory-peers.ts";
