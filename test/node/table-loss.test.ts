@@ -221,11 +221,12 @@ test.each([
 });
 
 test("a table that moves is not given up: the replica that leaves may have its rows", () => {
-  const isSole = (removing: readonly object[]) =>
+  const areSole = [[], [{ nodeId: 2 }]].map((removing) =>
     isSoleTable({
       name: "__jobs",
       assignments: [[{ nodeId: 1 }]],
       moves: new Map([[0, { removing }]]),
-    } as unknown as TopicState);
-  expect([[], [{ nodeId: 2 }]].map(isSole)).toEqual([true, false]);
+    } as unknown as TopicState),
+  );
+  expect(areSole).toEqual([true, false]);
 });
