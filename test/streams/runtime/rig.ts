@@ -61,7 +61,8 @@ export class Rig implements AsyncDisposable {
     const client = connect(this.broker.url, {
       signal: dead.signal,
       retryMsMax: 0,
-      fetch: (url, init) => network(stepOf(url, init), () => fetch(url, init), new URL(url)),
+      fetch: async (url, init) =>
+        network(await stepOf(url, init), () => fetch(url, init), new URL(url)),
     });
     const done = runTask({
       app: "bank",
@@ -150,12 +151,12 @@ export const dealtWith = (task: Running, records: number): Promise<unknown> =>
     until(`${records} records`, () => (task.reports.at(-1)?.records ?? -1) >= records),
   ]);
 
-function stepOf(url: string, { method, body }: RequestInit): Step {
+async function stepOf(url: string, { method, body }: RequestInit): Promise<Step> {
   const { pathname } = new URL(url);
   if (pathname.startsWith("/v1/transactions/fences/")) return "raise";
   if (pathname.endsWith("/fence")) return "token";
   if (pathname === "/v1/transactions")
-    return (body as string).startsWith('{"records":[]') ? "check" : "commit";
+    return (await new Response(body).text()).startsWith('{"records":[]') ? "check" : "commit";
   if (!pathname.endsWith("/records")) return "other";
   if (!pathname.includes("-changelog/")) return pathname.includes("/view.") ? "other" : "input";
   return method === "POST" ? "commit" : "restore";
