@@ -6,12 +6,11 @@
 
 import { crc32c } from "../bytes/crc32c.ts";
 import { Fault, granted } from "../errors.ts";
-import { checkBatch } from "../records/batch-layout.ts";
+import { checkBatch, splitBatches } from "../records/batch-layout.ts";
 import { parseKey } from "../tier/object-format.ts";
 import type { CreatingStore, KeyPage } from "../tier/object-store.ts";
 import { StoreRefusal } from "../tier/s3-store.ts";
 import { parseBucket } from "../tier/tier-option.ts";
-import { splitBatches } from "./batches.ts";
 import { FolderStore } from "./folder-store.ts";
 import {
   decodeManifest,

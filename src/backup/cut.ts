@@ -8,6 +8,7 @@
 
 import { theCluster } from "../authorize.ts";
 import { askEveryCoordinator, transactionsTopic } from "../broker/coordinators.ts";
+import { isSoleTable } from "../broker/internal-shapes.ts";
 import { chosenFactor } from "../cluster/layout.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { durableStreamsTopic, isInternalTopic, s2Topic } from "../cluster/topic-names.ts";
@@ -60,8 +61,8 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
   // Nothing mends a catalog's only replica, and the records need a way out of that node.
   const without = (catalog: string) => (thrown: unknown) => {
     const isDamage = thrown instanceof Fault && thrown.code === "storage_damaged";
-    const isAlone = broker.controller.state.topic(catalog)?.assignments[0].length === 1;
-    if (isWhole || !isDamage || !isAlone) throw thrown;
+    const table = broker.controller.state.topic(catalog);
+    if (isWhole || !isDamage || !table || !isSoleTable(table)) throw thrown;
     notes.push(`${catalog} is damaged: its streams are saved as plain topics`);
     return [];
   };

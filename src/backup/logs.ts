@@ -12,8 +12,13 @@ import { differs, sampleBefore } from "../mirror/divergence.ts";
 import { appendPage } from "../mirror/pages.ts";
 import { logOf } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
-import { baseOffsetAt, nextOffsetAt, recordCountAt, stampBatch } from "../records/batch-layout.ts";
-import { splitBatches } from "./batches.ts";
+import {
+  baseOffsetAt,
+  nextOffsetAt,
+  recordCountAt,
+  stampBatch,
+  splitBatches,
+} from "../records/batch-layout.ts";
 import { pageBatchesMax, pageBytes, type Answer, type Question } from "./protocol.ts";
 import { restoring, restoringSeal } from "./restored-topics.ts";
 

@@ -27,11 +27,11 @@ import {
   nextOffsetAt,
   recordCountAt,
   stampBatch,
+  splitBatches,
 } from "../records/batch-layout.ts";
 import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
 import { isLossAt } from "../records/loss-batch.ts";
 import type { Archive } from "./archive.ts";
-import { splitBatches } from "./batches.ts";
 import type { Cluster } from "./cluster-client.ts";
 import { bytesOf, type SavedObject, type SavedPartition } from "./manifest.ts";
 import type { CutTopic, Question } from "./protocol.ts";

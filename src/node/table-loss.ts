@@ -18,7 +18,7 @@ import { Fault, granted } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { inPlaceOfLost } from "../journal/lost-entries.ts";
 import { logIndex } from "../quantities.ts";
-import { batchBytesAt } from "../records/batch-layout.ts";
+import { splitBatches } from "../records/batch-layout.ts";
 import { RegistryState } from "../registry/state.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import { basinRecord, CatalogTable as S2Table } from "../s2/catalog.ts";
@@ -88,9 +88,7 @@ async function readAround(journal: Journal, stored: ReplicaState, table: Table):
   for (let index: number = stored.logStart.index; index < endIndex;)
     try {
       const page = await journal.read({ ...read, from: { index: logIndex(index) } });
-      const batches = page.entries.flatMap(({ batch }) =>
-        batch ? [...batchesIn(batch.bytes)] : [],
-      );
+      const batches = page.entries.flatMap(({ batch }) => (batch ? splitBatches(batch.bytes) : []));
       for (const record of recordsIn(batches, 0).records) table.apply(record);
       index = page.entries.at(-1)!.index + 1;
       page.release();
@@ -101,10 +99,6 @@ async function readAround(journal: Journal, stored: ReplicaState, table: Table):
       index = hole.endIndex;
     }
   return holes;
-}
-
-function* batchesIn(bytes: Uint8Array): Generator<Uint8Array> {
-  for (let at = 0; at < bytes.length;) yield bytes.subarray(at, (at += batchBytesAt(bytes, at)));
 }
 
 class StreamsLeft extends CatalogTable {

@@ -11,7 +11,12 @@ import type { Replica } from "../consensus/replica.ts";
 import type { Journal, LogStart, ReadFrom, ReadResult, ReplicaState } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, offset, term } from "../quantities.ts";
-import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
+import {
+  batchBytesAt,
+  maxTimestampAt,
+  nextOffsetAt,
+  splitBatches,
+} from "../records/batch-layout.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { isControlAt } from "../records/control-batch.ts";
@@ -316,7 +321,7 @@ export class Reader {
 
   async #scanEntry(entry: BatchRun, least: FoundRecord): Promise<FoundRecord | null> {
     if (entry.maxTimestamp < least.timestamp) return null;
-    for (const batch of batchesIn(entry)) {
+    for (const batch of splitBatches(entry.batch?.bytes ?? noBytes)) {
       const mayHide = least.timestamp === -Infinity && entry.baseOffset < least.offset + hiddenMax;
       if (mayHide && (isControlAt(batch, 0) || this.#parts.state.aborted.of(batch) !== null))
         continue;
@@ -339,14 +344,3 @@ export class Reader {
 
 const noBytes = new Uint8Array(0);
 export const nothing: FetchedBatches = { ok: true, batches: [], release: () => {} };
-
-/** The batches of an entry, back to back, as views. */
-function* batchesIn(entry: BatchRun): Generator<Uint8Array, void, undefined> {
-  const bytes = entry.batch?.bytes;
-  if (bytes === undefined) return;
-  for (let at = 0; at < bytes.length;) {
-    const end = at + batchBytesAt(bytes, at);
-    yield bytes.subarray(at, end);
-    at = end;
-  }
-}

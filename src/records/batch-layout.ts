@@ -29,7 +29,7 @@ import {
   uint32At,
 } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
-import { refuse, type Refusal } from "../errors.ts";
+import { granted, refuse, type Refusal } from "../errors.ts";
 
 /** Byte positions of the header's fields, from the batch's first byte. */
 export const field = {
@@ -127,6 +127,14 @@ export function* eachBatch(bytes: Uint8Array): Generator<BatchHeader | Refusal, 
     if (!header.ok) return;
     at += header.totalBytes;
   }
+}
+
+/** Views, one a batch. Throws Fault corrupt_message unless the bytes are whole batches. No CRC is looked at. */
+export function splitBatches(bytes: Uint8Array): Uint8Array[] {
+  return Array.from(eachBatch(bytes), (one) => {
+    const { at, totalBytes } = granted(one);
+    return bytes.subarray(at, at + totalBytes);
+  });
 }
 
 /** The leader's place in the log, set in place. Outside the CRC. */

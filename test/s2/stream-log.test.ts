@@ -2,13 +2,12 @@
 
 import { expect, test } from "bun:test";
 
-import { splitBatches } from "../../src/backup/batches.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { refuse } from "../../src/errors.ts";
 import { allInDoubt, emptyEntry } from "../../src/journal/lost-entries.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
-import { nextOffsetAt, stampBatch } from "../../src/records/batch-layout.ts";
+import { nextOffsetAt, stampBatch, splitBatches } from "../../src/records/batch-layout.ts";
 import type { Catalog, Stream } from "../../src/s2/catalog.ts";
 import { StreamLog } from "../../src/s2/stream-log.ts";
 

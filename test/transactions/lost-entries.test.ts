@@ -13,7 +13,6 @@ import { cleanPass, type CleanJob, type SealedLog } from "../../src/journal/clea
 import { neverCleaned } from "../../src/journal/cleaning/cleaned.ts";
 import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
 import { emptyEntry } from "../../src/journal/lost-entries.ts";
-import { splitBatches } from "../../src/backup/batches.ts";
 import {
   CommittedReader,
   type CommittedReaderParts,
@@ -23,7 +22,7 @@ import { markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { noSerial, type TransactionMarker } from "../../src/partition/transaction-rules.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
-import { baseOffsetAt, stampBatch } from "../../src/records/batch-layout.ts";
+import { baseOffsetAt, stampBatch, splitBatches } from "../../src/records/batch-layout.ts";
 import {
   isControlAt,
   isTransactionData,
