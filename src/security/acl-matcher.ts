@@ -12,6 +12,7 @@ import { isInternalId } from "../transactions/internal-ids.ts";
 import { aclText, clusterName, type Acl } from "./acls.ts";
 import { canonicalHost } from "../hosts.ts";
 import { everyUser, isSuperUser } from "./principals.ts";
+import { mayBeOfProvider, respellSubject } from "./subject-spelling.ts";
 
 export interface Decision {
   readonly allowed: boolean;
@@ -58,8 +59,11 @@ export class AclMatcher {
   #answerCount = 0;
 
   constructor(acls: Iterable<Acl>) {
-    for (const [principal, own] of Map.groupBy(acls, (acl) => acl.principal))
-      this.#rules.set(principal, new Rules(own));
+    const byPrincipal = new Map<string, Acl[]>();
+    for (const acl of acls)
+      for (const principal of spellingsOf(acl.principal, acl))
+        entry(byPrincipal, principal, () => []).push(acl);
+    for (const [principal, own] of byPrincipal) this.#rules.set(principal, new Rules(own));
   }
 
   decide(who: Who, action: Action, { type, name = clusterName }: Target): Decision {
@@ -139,7 +143,8 @@ class Rules {
     this.namesHost = all.some(({ host }) => host !== "*");
     for (const acl of all) {
       const byName = acl.patternType === "literal" ? this.#literal : this.#prefixed;
-      entry(byName, acl.name, () => []).push(acl);
+      const names = acl.resourceType === "user" ? spellingsOf(acl.name, acl) : [acl.name];
+      for (const name of names) entry(byName, name, () => []).push(acl);
     }
     const lengths = new Set([...this.#prefixed.keys()].map(({ length }) => length));
     this.#prefixLengths = [...lengths].sort((a, b) => b - a);
@@ -152,6 +157,14 @@ class Rules {
       .flatMap((length) => this.#prefixed.get(name.slice(0, length)) ?? []);
     return [...(this.#literal.get(name) ?? []), ...prefixed, ...(this.#literal.get("*") ?? [])];
   }
+}
+
+/** Whom an ACL means by a principal: the one so named, and the certificate that Kafka names so. */
+function spellingsOf(principal: string, { permission }: Acl): readonly string[] {
+  if (!principal.startsWith("User:")) return [principal];
+  if (permission === "allow" && mayBeOfProvider(principal)) return [principal];
+  const ours = `User:${respellSubject(principal.slice("User:".length))}`;
+  return ours === principal ? [principal] : [principal, ours];
 }
 
 function hasAction({ operation, permission }: Acl, action: Action): boolean {

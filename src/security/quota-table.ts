@@ -6,6 +6,7 @@ import type { Caller } from "../authorize.ts";
 import { table } from "../cluster/security-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { Security } from "./security.ts";
+import { respellSubject } from "./subject-spelling.ts";
 
 /** A second at each node: bytes, bytes, percent of its thread, partitions created or deleted. */
 const rateNames = [
@@ -42,6 +43,18 @@ export function entityKey({ user, clientId }: QuotaEntity): string {
 /** With its length: a name may hold any character. */
 function keyPart(name: string | null | undefined): string {
   return name === undefined ? "" : name === null ? "default" : `${name.length}:${name}`;
+}
+
+/** The rows, and those that name a certificate as Kafka does under our spelling too. A rate that was set in ours wins. */
+export function withOurSpellings(rows: ReadonlyMap<string, Quota>): ReadonlyMap<string, Quota> {
+  const all = new Map(rows);
+  for (const quota of rows.values()) {
+    const user = quota.user && respellSubject(quota.user);
+    if (user === quota.user) continue;
+    const key = entityKey({ ...quota, user });
+    all.set(key, { ...quota, rates: { ...quota.rates, ...all.get(key)?.rates } });
+  }
+  return all;
 }
 
 /** Why it cannot be made; null: it can. */

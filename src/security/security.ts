@@ -27,7 +27,7 @@ import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts
 import { FailedLogins, type Attempt } from "./failed-logins.ts";
 import type { Freshness } from "./freshness.ts";
 import { localUser, theNode } from "./principals.ts";
-import { quotaTable, type Quota } from "./quota-table.ts";
+import { quotaTable, withOurSpellings, type Quota } from "./quota-table.ts";
 import { Quotas } from "./quotas.ts";
 import { covers } from "./rights.ts";
 import { memoryStore, type Changed, type SecurityStore } from "./store.ts";
@@ -70,8 +70,8 @@ export class Security {
   readonly #listeners = new Set<() => void>();
   readonly #granted = new Map<string, Credential>();
   #mode: AuthMode = "off";
-  #quotaRows: ReadonlyMap<string, Quota> = new Map();
-  /** Of this epoch; made at the first question. */
+  /** Both of this epoch; made at the first question. */
+  #quotaRows: ReadonlyMap<string, Quota> | null = null;
   #matcher: AclMatcher | null = null;
 
   constructor({ world, auth = { mode: "off" }, store = memoryStore(), sink }: SecurityParts) {
@@ -86,7 +86,10 @@ export class Security {
       shareOf: (principal) => sink?.shareOf(principal) ?? 0,
     });
     this.failures = new FailedLogins(world);
-    this.quotas = new Quotas(world, () => this.#quotaRows);
+    this.quotas = new Quotas(
+      world,
+      () => (this.#quotaRows ??= withOurSpellings(this.rows(quotaTable))),
+    );
     this.#watches = new Watches(world, () => this.#mode === "on");
     this.localKey = newKeyText(world, "local");
     this.#localDigest = digestOf(this.localKey);
@@ -286,7 +289,7 @@ export class Security {
     const [own, { clusterMode }] = [this.#auth.mode, this];
     this.#mode = isWeaker(own, clusterMode) ? clusterMode : own;
     this.#matcher = null;
-    this.#quotaRows = this.rows(quotaTable);
+    this.#quotaRows = null;
   }
 
   /** A right key passes from an address that is limited: it costs one hash, and cannot be guessed. */
