@@ -26,8 +26,7 @@ interface Row {
 export async function config(call: Invocation): Promise<number> {
   const { options, terminal } = call;
   const protection = protectionOf(call);
-  peerOptions(call, protection);
-  filesOf(options);
+  filesOf(options, peerOptions(call, protection));
   const settings = nameValues(options.config, "--config");
   const checked = parseBrokerSettings(settings);
   if (!checked.ok) throw new Failure(checked.detail);

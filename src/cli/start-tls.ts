@@ -47,11 +47,7 @@ export async function startTls(
   const clusterTls = isSecure
     ? new ClusterTls({ world, log, dir, names: namesOf(options), ca: authority })
     : undefined;
-  const { doors, peers } = filesOf(options, clusterTls);
-  if (peer?.secret === null && mayShareAuthority({ clients: doors?.clientCa, nodes: peers?.ca }))
-    throw new WrongUsage(
-      "--client-ca lacks its root or has an authority in common with --peer-tls-ca, so clients might join as nodes. Add --cluster-secret-file",
-    );
+  const { doors, peers } = filesOf(options, peer, clusterTls);
   const files = [doors, peers].filter((one) => one !== null);
   for (const one of files) one.watch(world, log);
   const invited = isSecure ? { invitation } : {};
@@ -63,14 +59,36 @@ export async function startTls(
   };
 }
 
-/** The operator's own files. Throws Fault invalid_config. */
-export function filesOf(options: Options, clusterTls?: ClusterTls) {
+/** The operator's own files. Throws Fault invalid_config, and WrongUsage. */
+export function filesOf(
+  options: Options,
+  peer: Pick<PeerOptions, "secret"> | null,
+  clusterTls?: ClusterTls,
+) {
   const doors = { cert: options.tlsCert, key: options.tlsKey, clientCa: options.clientCa };
   const peers = { cert: options.peerTlsCert, key: options.peerTlsKey, ca: options.peerTlsCa };
-  return {
+  const files = {
     doors: (doors.cert ?? doors.clientCa) === null ? null : new CertificateFiles(doors, clusterTls),
     peers: peers.cert === null ? null : new CertificateFiles(peers),
   };
+  if (peer?.secret === null) keepAuthoritiesApart(files);
+  return files;
+}
+
+/** Now, and at each reload of one port's files against those in use at the other. */
+function keepAuthoritiesApart({
+  doors,
+  peers,
+}: Record<"doors" | "peers", CertificateFiles | null>): void {
+  if (doors === null || peers === null) return;
+  const guard: CertificateFiles["guard"] = ({ clientCa = doors.clientCa, ca = peers.ca }) => {
+    if (mayShareAuthority({ clients: clientCa, nodes: ca }))
+      throw new WrongUsage(
+        "--client-ca lacks its root or has an authority in common with --peer-tls-ca, so clients might join as nodes. Add --cluster-secret-file",
+      );
+  };
+  guard({});
+  doors.guard = peers.guard = guard;
 }
 
 function invitationOf(call: Invocation): Invitation | null {

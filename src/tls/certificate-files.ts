@@ -23,6 +23,9 @@ const dayMs = 86_400_000;
 const warningDays = 14;
 
 export class CertificateFiles implements PeerTls {
+  /** Sees the new texts of a reload, and throws if they do not go with another port's. */
+  guard: (texts: Texts) => void = () => undefined;
+
   readonly #paths: CertificatePaths;
   readonly #fallback: ServerTls | null;
   readonly #listeners: (() => void)[] = [];
@@ -68,7 +71,8 @@ export class CertificateFiles implements PeerTls {
     try {
       const texts = this.#read();
       if (JSON.stringify(texts) !== JSON.stringify(this.#texts)) {
-        this.#texts = this.#checked(texts);
+        this.guard(this.#checked(texts));
+        this.#texts = texts;
         for (const listener of this.#listeners) listener();
         log.write("info", "New TLS files are in use", { files: this.#names });
       }

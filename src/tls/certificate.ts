@@ -25,7 +25,7 @@ export function hasNames(pem: string, names: readonly string[]): boolean {
 }
 
 /** Whether a client's certificate might pass for a node's, by all authorities in both texts. One whose issuer is not given
- *  may stand anywhere below those of the nodes. */
+ *  may stand anywhere below those of the nodes. Keys are compared: a renewed authority has another certificate. */
 export function mayShareAuthority(pems: Partial<Record<"clients" | "nodes", string>>): boolean {
   const [clients, nodes] = [pems.clients, pems.nodes].map((pem = "") =>
     (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
@@ -33,7 +33,9 @@ export function mayShareAuthority(pems: Partial<Record<"clients" | "nodes", stri
     ),
   );
   const lacksRoot = clients.some(({ issuer }) => !clients.some((one) => one.subject === issuer));
-  return nodes.some((node) => lacksRoot || clients.some((one) => one.raw.equals(node.raw)));
+  return nodes.some(
+    (node) => lacksRoot || clients.some((one) => one.publicKey.equals(node.publicKey)),
+  );
 }
 
 /** Why the two cannot be used together; null: they can. `issuer`: who must have signed it. Never quotes the key. */

@@ -68,6 +68,14 @@ export function chainedTls({
   };
 }
 
+/** Two certificates of one root, with the same name and key. */
+export function renewedAuthority(): readonly string[] {
+  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const issuer = { name: "root", key: privateKey };
+  const root = { subject: issuer.name, publicKey, issuer, extensions: isAuthority };
+  return [certificate(root), certificate(root)];
+}
+
 /** An X.509 version 1 certificate for localhost that names that authority as its issuer, and is signed by its own key. */
 export function forgedTls(authority: string): PeerTls {
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
