@@ -28,7 +28,7 @@ export function hasNames(pem: string, names: readonly string[]): boolean {
  *  may stand anywhere below those of the nodes. Keys are compared: a renewed authority has another certificate. */
 export function mayShareAuthority(pems: Partial<Record<"clients" | "nodes", string>>): boolean {
   const [clients, nodes] = [pems.clients, pems.nodes].map((pem = "") =>
-    (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
+    (pem.match(/-----BEGIN (X509 )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g) ?? []).map(
       (one) => new X509Certificate(one),
     ),
   );

@@ -68,3 +68,8 @@ test("an authority that was renewed with its key is the same one", () => {
   const [before, after] = renewedAuthority();
   expect(mayShareAuthority({ clients: after, nodes: before })).toBe(true);
 });
+
+test("an authority counts under PEM's older label too, as it does for TLS", () => {
+  const relabelled = nodes.ca.replaceAll("CERTIFICATE", "X509 CERTIFICATE");
+  expect(mayShareAuthority({ clients: relabelled, nodes: nodes.ca })).toBe(true);
+});
