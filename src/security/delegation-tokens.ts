@@ -93,7 +93,7 @@ export async function createToken(
     expiresAt: Math.min(maxAt, issuedAt + periodMsMax),
   };
   const token = { ...shown, requester, issuedAt, origin, credentials };
-  const dead = [...security.rows(tokens).values()]
+  const dead = (security.isClockOff() ? [] : [...security.rows(tokens).values()])
     .filter((one) => !isLive(security, one))
     .slice(0, 100);
   const changed = await security.change([

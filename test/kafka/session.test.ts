@@ -6,7 +6,7 @@ import { anonymous } from "../../src/authorize.ts";
 import { Logins } from "../../src/kafka/sasl/logins.ts";
 import { Session } from "../../src/kafka/sasl/session.ts";
 import { limits } from "../../src/limits.ts";
-import { createToken } from "../../src/security/delegation-tokens.ts";
+import { createToken, liveTokens } from "../../src/security/delegation-tokens.ts";
 import { Security } from "../../src/security/security.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { bearerMessage } from "./sasl-client.ts";
@@ -129,4 +129,17 @@ test("of many passwords sent at once from one address, fifty are tried", async (
   expect(
     steps.filter((step) => "code" in step && step.code === "authentication_failed"),
   ).toHaveLength(50);
+});
+
+test("a node whose clock is off removes no delegation token for its age", async () => {
+  const { world, security } = open();
+  const caller = { ...anonymous, principal: "User:ann", mechanism: "certificate" };
+  const wanted = { owner: caller.principal, renewers: [], lifetimeMs: 60_000 };
+  await createToken(security, caller, wanted);
+  const ahead = world.now() + 86_400_000;
+  const clock = spyOn(world, "now").mockReturnValue(ahead);
+  security.isClockOff = () => true;
+  await createToken(security, caller, wanted);
+  clock.mockRestore();
+  expect(liveTokens(security)).toHaveLength(2);
 });
