@@ -30,7 +30,9 @@ export function maintenanceVerbs(parts: BrokerParts): MaintenanceVerbs {
     maintenance: (nodeId) => statusOf(parts, nodeId),
     async setMaintenance(nodeId, maintenance) {
       const outcome = await controller.submit({ kind: "markNode", nodeId, maintenance });
-      return outcome.ok ? await statusOf(parts, nodeId) : outcome;
+      if (!outcome.ok) return outcome;
+      const status = await statusOf(parts, nodeId);
+      return "code" in status ? { ...status, sideEffects: "unknown" } : status;
     },
     rebalancePlan: () => rebalancer.plan(),
     async alterRebalance({ paused }) {

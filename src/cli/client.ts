@@ -70,7 +70,10 @@ export class Client {
     try {
       return await this.#nodes.fetch(path, { method, signal, headers, body: once });
     } catch (fault) {
-      throw unreachable(this.#base, fault);
+      const failure = unreachable(this.#base, fault);
+      if (method !== "GET" && fault instanceof RivuletError && fault.sideEffects === "unknown")
+        failure.message += "\nThe request may have taken effect: look before you repeat it";
+      throw failure;
     }
   }
 }

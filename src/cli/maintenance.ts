@@ -4,7 +4,7 @@ import type { MaintenanceStatus, Obstacle } from "../cluster/membership.ts";
 import type { Maintenance } from "../cluster/commands.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
 import { regionOf } from "../cluster/regions.ts";
-import { Client } from "./client.ts";
+import { Client, isObject, type Ask } from "./client.ts";
 import { nodeIdOf, partitionName, type ClusterAnswer } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
@@ -80,22 +80,25 @@ async function nodesNamed(client: Client, name: string): Promise<readonly number
   return named.map(({ nodeId }) => nodeId);
 }
 
-/** Sets the mode, if one is given. A drain hands the controller over too, so a refusal that passes is no end. */
+/** Sets the mode, if one is given. A drain hands the controller over too, so a refusal that passes is no end.
+ *  A change in doubt is looked for, not sent again: it could undo a later one. */
 function askNodes(
   { options, terminal }: Invocation,
   nodeIds: readonly number[],
   mode?: Maintenance,
 ): Promise<readonly MaintenanceStatus[]> {
   const client = new Client(options);
-  const request = mode === undefined ? {} : { method: "PUT" as const, body: { mode } };
   const ask = async (nodeId: number): Promise<MaintenanceStatus> => {
-    for (let tries = 1; ; tries += 1) {
+    const path = `/v1/cluster/nodes/${nodeId}/maintenance`;
+    for (let tries = 1, isInDoubt = false; ; tries += 1) {
       const accept = tries < triesMax ? [503, 504] : [];
-      const { status, json } = await client.ask(`/v1/cluster/nodes/${nodeId}/maintenance`, {
-        ...request,
-        accept,
-      });
-      if (status === 200) return json as MaintenanceStatus;
+      const change: Ask = mode && !isInDoubt ? { method: "PUT", body: { mode } } : {};
+      const { status, json } = await client.ask(path, { ...change, accept });
+      const node = json as MaintenanceStatus;
+      if (status === 200 && isInDoubt && node.mode !== mode)
+        throw new Failure(`The change of node ${nodeId} was lost or undone: run the command again`);
+      if (status === 200) return node;
+      isInDoubt ||= mode !== undefined && !(isObject(json) && json.sideEffects === "none");
       await terminal.pause(lookMs);
     }
   };

@@ -231,7 +231,7 @@ export const commandRows: {
 } = {
   formatCluster: { since: 2, repeatable: false },
   raiseLevel: { since: 2, repeatable: true },
-  holdLevel: { since: 2, repeatable: true },
+  holdLevel: { since: 2, repeatable: false },
   registerNode: { since: 2, repeatable: true, later: { expected: 4, incarnation: 4 } },
   joinNode: { since: 2, repeatable: true },
   drainNode: { since: 2, repeatable: true },

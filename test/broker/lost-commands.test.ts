@@ -60,3 +60,22 @@ test("a creation whose answer was lost brings no deleted topic back", async () =
   await cluster.until(creating);
   expect(controller(1).state.topic("t")).toBeNull();
 }, 30_000);
+
+test("a hold of the level is not repeated: it could come behind the rise that ends it", async () => {
+  const { cluster, world, network, controller } = await open();
+  network.clog(1, 2);
+  const holding = controller(2).submit({ kind: "holdLevel" });
+  await world.run(100);
+  network.reset(1, 2);
+  network.heal();
+  expect(await cluster.until(holding)).toMatchObject({ sideEffects: "unknown" });
+}, 30_000);
+
+test("a mode that was set is not said to have done nothing when its status cannot be read", async () => {
+  const { cluster, network, controller } = await open();
+  const submit = controller(2).submit.bind(controller(2));
+  controller(2).submit = (command) => submit(command).finally(() => network.isolate(2));
+  const told = await cluster.until(cluster.broker(2).cluster.setMaintenance(3, "restart"));
+  expect(controller(2).state.nodes.get(3)?.maintenance).toBe("restart");
+  expect(told).toMatchObject({ sideEffects: "unknown" });
+}, 30_000);
