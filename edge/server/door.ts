@@ -31,6 +31,7 @@ import { accessRoutes } from "./access.ts";
 import { appRoutes } from "./apps.ts";
 import { authenticate } from "./authenticate.ts";
 import { blockRoute } from "./blocks.ts";
+import { runRoute } from "./leaving.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import { joiningRoutes } from "./joining.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -459,10 +460,8 @@ function runIfMeant(call: RouteContext): Answering {
 
 function runInTurn(call: RouteContext): Answering {
   const waiting = takeHeavyTurn(call, { bytes: weightOfRead(call) });
-  if (waiting === null) return call.route.handle(call);
-  return waiting.then((refused) =>
-    refused === null ? call.route.handle(call) : call.refuse(refused),
-  );
+  if (waiting === null) return runRoute(call);
+  return waiting.then((refused) => (refused === null ? runRoute(call) : call.refuse(refused)));
 }
 
 const stopping = refuse(

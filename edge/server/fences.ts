@@ -1,7 +1,7 @@
 // PUT|DELETE .../partitions/{p}/fence: the token that conditional writes must show, so that a writer that was replaced is
 // kept out. Left to others: comparing it (the partition), showing it (Rivulet-Fence, write.ts).
 
-import { withGrace } from "../../src/broker/leaving.ts";
+import type { FenceChange } from "../../src/broker/fences.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { headerNames } from "../contract/names.ts";
 import { fenceSchema } from "../contract/schemas.ts";
@@ -62,14 +62,10 @@ export const fenceRoutes: readonly Route[] = [
   }),
 ];
 
-async function change(
-  call: RouteContext,
-  wanted: { readonly token: string | null; readonly expected?: string | null },
-): Promise<HttpAnswer> {
-  const { broker, world } = call.services;
+async function change(call: RouteContext, wanted: FenceChange): Promise<HttpAnswer> {
+  const { broker } = call.services;
   if (broker.topics.named(call.topic) === null) return call.refuse(unknownTopic(call));
-  const signal = withGrace(world, call.context.request.signal, call.context.startedAt);
-  const outcome = await broker.records.setFence(call.topic, call.partition, { ...wanted, signal });
+  const outcome = await broker.records.setFence(call.topic, call.partition, wanted);
   if (!outcome.ok) return call.refuse(outcome);
   return call.json(200, { partition: call.partition, token: wanted.token });
 }

@@ -21,6 +21,7 @@ import {
   refusedPlace,
 } from "./group-requests.ts";
 import { keyOf, readToken, tokenText, type InHand } from "./group-token.ts";
+import { forCaller } from "./leaving.ts";
 import type { RouteContext } from "./route-context.ts";
 import { partitionsPerStep } from "./steps.ts";
 
@@ -279,8 +280,7 @@ export class GroupMember {
     const request = this.commitRequest(topics);
     if ("ok" in request) return request;
     await this.#call.services.groupCommits.forget(this.#key);
-    const { signal } = this.#call.context.request;
-    const answer = await askGroup(this.#call, request, { signal });
+    const answer = await forCaller(this.#call, () => askGroup(this.#call, request));
     return answer.ok ? refusedPlace(answer.topics) : fenced(answer, placesOf(topics));
   }
 

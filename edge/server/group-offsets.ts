@@ -12,6 +12,7 @@ import { granted, refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, offsetFault } from "./group-member.ts";
 import { changeGroup, fetchOffsets, refusedPlace } from "./group-requests.ts";
+import { forCaller } from "./leaving.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Fields } from "./route.ts";
@@ -84,7 +85,9 @@ async function commit(
     return "ok" in member ? member : await member.commit(topics);
   }
   const isShared = (await startOffsets(call)) !== null;
-  const refusal = await (isShared ? setStartOffsets : commitAsNobody)(call, topics);
+  const refusal = await forCaller(call, () =>
+    (isShared ? setStartOffsets : commitAsNobody)(call, topics),
+  );
   if (refusal === null) auditMove(call, topics);
   return refusal;
 }

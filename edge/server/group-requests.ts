@@ -1,8 +1,8 @@
 // What the routes of groups have in common: asking the coordinator, and who speaks.
 
 import type { AnswerOf, OfTopic, RequestKind, RequestOf } from "../../src/broker/groups.ts";
-import { withGrace } from "../../src/broker/leaving.ts";
 import { codes, refuse, type Refusal } from "../../src/errors.ts";
+import { hasCallerLeft } from "../../src/leaving.ts";
 import { pause } from "../../src/world.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -11,27 +11,20 @@ const patienceMs = 10_000;
 /** ... and how often it is tried. */
 const againMs = 100;
 
-/** The coordinator's answer. For requests that may be repeated: while it moves to another node it is asked again.
- *  `signal`: its caller has hung up and may go on at another node, where a late try would undo what it does. */
+/** The coordinator's answer. For requests that may be repeated: while it moves to another node it is asked again. */
 export async function askGroup<K extends RequestKind>(
-  { services, context }: RouteContext,
+  { services }: RouteContext,
   request: RequestOf<K>,
-  { mayRepeat = isPassing, signal }: { mayRepeat?: typeof isPassing; signal?: AbortSignal } = {},
+  mayRepeat = isPassing,
 ): Promise<AnswerOf<K>> {
   const { broker, world, closing } = services;
   const until = world.monotonic() + patienceMs;
-  const how = { where: signal ?? "anywhere", since: context.startedAt } as const;
-  const leaving = signal && withGrace(world, signal, how.since);
   for (let isInDoubt = false; ;) {
-    const answer = await broker.groups.ask(request, how);
+    const answer = await broker.groups.ask(request, { where: "anywhere" });
     if (answer.ok) return answer;
     isInDoubt ||= answer.sideEffects === "unknown";
-    if (
-      !mayRepeat(answer) ||
-      closing.aborted ||
-      leaving?.aborted === true ||
-      world.monotonic() >= until
-    )
+    const now = world.monotonic();
+    if (!mayRepeat(answer) || closing.aborted || hasCallerLeft(now) || now >= until)
       return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
     await pause(world, againMs, closing);
   }
@@ -39,10 +32,7 @@ export async function askGroup<K extends RequestKind>(
 
 /** For an administrator's change. It is not sent again once it may have been made: either try could undo a later change. */
 export function changeGroup<K extends RequestKind>(call: RouteContext, request: RequestOf<K>) {
-  return askGroup(call, request, {
-    mayRepeat: (last) => isPassing(last) && last.sideEffects === "none",
-    signal: call.context.request.signal,
-  });
+  return askGroup(call, request, (last) => isPassing(last) && last.sideEffects === "none");
 }
 
 /** What the call's group has committed, asked as no member. `topics` null: all. */

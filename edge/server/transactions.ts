@@ -7,7 +7,6 @@ import { createHash } from "node:crypto";
 import { ownerOf } from "../../src/authorize.ts";
 import type { AtomicCommit, Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
 import { topicsFor } from "../../src/broker/atomic/plan.ts";
-import { withGrace } from "../../src/broker/leaving.ts";
 import { codes, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { batchBytes } from "../../src/records/batch-builder.ts";
@@ -18,6 +17,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import { GroupMember, placesOf } from "./group-member.ts";
 import { auditMove, checkOffsets } from "./group-offsets.ts";
 import { fenced } from "./group-requests.ts";
+import { forCaller } from "./leaving.ts";
 import { checkRecords, refuseMisfits } from "./placement.ts";
 import { countExpired } from "./receipts.ts";
 import { errorsMax } from "./record-json.ts";
@@ -81,12 +81,9 @@ export const transactionRoutes: readonly Route[] = [
       },
     },
     async handle(call) {
-      const { broker, options, world } = call.services;
-      const signal = withGrace(world, call.context.request.signal, call.context.startedAt);
-      const raised = await broker.atomic.raiseFence(
-        call.transactionalId,
-        options.requestTimeoutMs,
-        signal,
+      const { broker, options } = call.services;
+      const raised = await forCaller(call, () =>
+        broker.atomic.raiseFence(call.transactionalId, options.requestTimeoutMs),
       );
       if (!raised.ok) return call.refuse(raised);
       return call.json(200, { id: raised.id, epoch: raised.epoch });

@@ -4,12 +4,12 @@
 // Refusals are returned per item, faults are thrown (errors.ts). Every call takes the principal's decision as made:
 // the door has called authorize() before.
 
-import type { Leaving } from "./leaving.ts";
 import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { Upgrade } from "../cluster/committed-level.ts";
 import type { PlacementVerbs } from "./cluster-placement.ts";
 import type { ClusterQuery } from "./cluster-view.ts";
+import type { FenceChange } from "./fences.ts";
 import type { FollowingVerbs } from "./following.ts";
 import type { OnlineVerbs } from "./online-partitions.ts";
 import type { MaintenanceVerbs } from "./maintenance.ts";
@@ -464,11 +464,7 @@ export interface RecordVerbs extends FollowingVerbs, OnlineVerbs {
   setFence(
     topic: string,
     partition: number,
-    change: {
-      readonly token: string | null;
-      readonly expected?: string | null;
-      readonly signal?: Leaving;
-    },
+    change: FenceChange,
   ): Promise<{ readonly ok: true } | Refusal>;
 }
 

@@ -14,6 +14,7 @@ import type { NodeRoom } from "../coordinator/node-room.ts";
 import { askInPortions } from "../groups/portions.ts";
 import type { AnswerOf, GroupRequest, RequestKind, RequestOf } from "../groups/requests.ts";
 import { loadLate } from "../late-load.ts";
+import { endGrace } from "../leaving.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
 import type { StateAnswer, StateRequest } from "../shares/state-machine.ts";
 import type { Transactions } from "../transactions/machine.ts";
@@ -24,7 +25,6 @@ import type { CleanupDefaults } from "./cleanup-defaults.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { GroupQuery, GroupVerbs } from "./groups.ts";
 import type { KnownTopics } from "./known-topics.ts";
-import { withGrace, type Leaving } from "./leaving.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
 import { newProducerId } from "./producer-ids.ts";
@@ -121,8 +121,8 @@ export interface CoordinatorsParts {
 
 export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
   return {
-    async ask(request, how) {
-      const where = routeOf(parts, request.groupId, how);
+    async ask(request, { where }) {
+      if (votersBeyondCut(parts, offsetsTopic, request.groupId).length > 0) endGrace();
       const log = await logOf(parts, offsetsTopic, request.groupId);
       if ("ok" in log) return log;
       return await askInPortions(request, (portion) => ask(log, portion as GroupRequest, where));
@@ -131,17 +131,6 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
     configured: (how) => listAll(parts, how, ({ configured }) => configured),
     coordinatorOf: (groupId) => coordinatorOf(parts, offsetsTopic, groupId),
   };
-}
-
-/** No grace at a node that is cut off: who leaves it goes on elsewhere. */
-function routeOf(
-  parts: CoordinatorsParts,
-  groupId: string,
-  { where, since }: Parameters<GroupVerbs["ask"]>[1],
-): Where | Leaving {
-  if (typeof where === "string" || since === undefined) return where;
-  if (votersBeyondCut(parts, offsetsTopic, groupId).length > 0) return where;
-  return withGrace(parts.world, where, since);
 }
 
 /** A node that is cut off guesses: after a refusal clients ask the same node again, for as long as the cut lasts. A wrong guess
@@ -200,7 +189,7 @@ export function partitionOfKey({ partitions }: Topic, key: string): number {
   return Math.abs(javaHash(key)) % partitions;
 }
 
-function ask(log: PartitionLog, request: GroupRequest, where: Where | Leaving) {
+function ask(log: PartitionLog, request: GroupRequest, where: Where) {
   const question = { request, changesNothing: questions.has(request.kind) };
   const asking = askCoordinator(log, question, where);
   if (where !== "here" || request.kind !== "fetchOffsets" || request.topics === null) return asking;
@@ -218,10 +207,8 @@ function ask(log: PartitionLog, request: GroupRequest, where: Where | Leaving) {
 export async function askCoordinator(
   log: PartitionLog,
   question: { readonly request: object; readonly changesNothing: boolean },
-  where: Where | Leaving,
+  where: Where,
 ) {
-  if (typeof where === "object")
-    return await log.atLeader({ ...verbs.coordinate, signal: where }, question);
   if (where === "anywhere") return await log.atLeader(verbs.coordinate, question);
   const refusal = await log.admits(where);
   const { here } = log;

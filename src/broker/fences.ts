@@ -8,13 +8,10 @@ import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
 import type { Topics } from "./topics.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
-import type { Leaving } from "./leaving.ts";
 
 export interface FenceChange {
   readonly token: string | null;
   readonly expected?: string | null;
-  /** Its caller has hung up, and may have a successor: no further try is begun. */
-  readonly signal?: Leaving;
 }
 
 export class Fences {
@@ -27,13 +24,13 @@ export class Fences {
   async set(
     topic: string,
     partition: number,
-    { token, expected, signal }: FenceChange,
+    { token, expected }: FenceChange,
   ): Promise<{ readonly ok: true } | Refusal> {
     if (token === "")
       return refuse("invalid_request", "Cannot set fence: the token must be text, got none");
     const log = this.#log(topic, partition);
     const change = { token, expected: expected ?? null, isExpected: expected !== undefined };
-    return "ok" in log ? log : await log.atLeader({ ...verbs.setFence, signal }, change);
+    return "ok" in log ? log : await log.atLeader(verbs.setFence, change);
   }
 
   #log(name: string, partition: number): PartitionLog | Refusal {

@@ -25,11 +25,10 @@ export type {
 export interface GroupVerbs {
   /** "here": answers for what this node coordinates, and refuses the rest with `not_coordinator`; only a question
    *  for the offsets of named partitions is passed on. A JoinGroup or SyncGroup waits for its group.
-   *  Bytes in the request are the callee's from now on. A signal: anywhere, until it is aborted.
-   *  `since`: when the request came, monotonic ms; in its first second it then outlives the signal. */
+   *  Bytes in the request are the callee's from now on. */
   ask<K extends RequestKind>(
     request: RequestOf<K>,
-    how: { readonly where: Where | AbortSignal; readonly since?: number },
+    how: { readonly where: Where },
   ): Promise<AnswerOf<K>>;
   /** "here": those that this node coordinates. With a query: a page of each coordinator, one behind the other. */
   list(how: {

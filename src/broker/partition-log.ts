@@ -13,7 +13,8 @@
 // is refused with unknown_topic_or_partition, and whoever waited is woken. Nothing here rejects.
 // Left to others: what the leader decides (src/partition), topics, waiting.
 
-import { refusalOf, refuse, type Refusal } from "../errors.ts";
+import { refusalOf, type Refusal } from "../errors.ts";
+import { givenUp, hasCallerLeft } from "../leaving.ts";
 import {
   emptyBounds,
   readEnd,
@@ -310,8 +311,7 @@ export class PartitionLog {
       const left = Math.max(1, until - world.monotonic());
       const leader = finder.now() ?? (await finder.find(left, { skipsOffline }));
       if (typeof leader !== "number") return refused(leader);
-      if (verb.signal?.aborted === true)
-        return refused(refuse("not_leader_or_follower", "The request was given up"));
+      if (verb.mayUndo?.(question) && hasCallerLeft(world.monotonic())) return refused(givenUp);
       const answerMs = left + (verb.answerMs?.(question) ?? 0);
       const outcome = await this.#askAt(leader, verb, question, answerMs);
       // The replica here was dropped meanwhile.

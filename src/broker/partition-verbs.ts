@@ -41,7 +41,6 @@ import {
   type Reader,
 } from "./call-fields.ts";
 import type { Seal, SealedEnd } from "../partition/seal.ts";
-import type { Leaving } from "./leaving.ts";
 
 /** One kind of call. */
 export interface CallShape<Question, Answer> {
@@ -59,8 +58,8 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   repeatable(question: Question): boolean;
   /** How long the leader may take beyond the wait for one, ms; left out: no longer. */
   answerMs?(question: Question): number;
-  /** Its asker has gone: no further try is begun. */
-  readonly signal?: Leaving;
+  /** Late, it could undo a later change: it is not tried for a caller that has left (leaving.ts). */
+  mayUndo?(question: Question): boolean;
   /** `origin`: the node that asks, unless it is this one. */
   run(
     partition: Partition,
@@ -252,6 +251,7 @@ export const verbs = {
     answer: done,
     // Either try could come behind another writer's change, and let in again whom that has shut out.
     repeatable: never,
+    mayUndo: always,
     run: (partition, { token, expected, isExpected }) =>
       partition.setFence(token, isExpected ? expected : undefined),
   }),
@@ -268,6 +268,8 @@ export const verbs = {
     question: shape({ request: fieldsOf, changesNothing: flag }),
     answer: (head) => fieldsOf(head) as unknown as Ok,
     repeatable: ({ changesNothing }) => changesNothing,
+    // Also what a transaction may repeat could meet the next one.
+    mayUndo: ({ request, changesNothing }) => !changesNothing || "transactionalId" in request,
     // A classic member that joins waits for all others; nobody else's answer takes long, and a leader may be paused.
     answerMs: ({ request }) =>
       "kind" in request && parked.has(String(request.kind)) ? 10 * 60_000 : 0,

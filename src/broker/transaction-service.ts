@@ -58,9 +58,8 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
     get isEnabled() {
       return refuseLevel(parts) === null;
     },
-    init: (request, route) => ask(parts, { kind: "init", ...request }, route),
-    raiseFence: (transactionalId, route) =>
-      ask(parts, { kind: "raiseFence", transactionalId }, route),
+    init: (request, where) => ask(parts, { kind: "init", ...request }, where),
+    raiseFence: (transactionalId) => ask(parts, { kind: "raiseFence", transactionalId }),
     async begin({ partitions = [], groupId, ...request }) {
       const topics = await topicsOf(parts, { partitions, groupId });
       return "ok" in topics ? topics : await ask(parts, { kind: "begin", ...request, topics });
@@ -81,7 +80,7 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       const transaction = { producerId, producerEpoch, version, serial: added.serial };
       return await groups.ask({ kind: "commitOffsets", ...commit, transaction }, { where });
     },
-    end: (request, route) => ask(parts, { kind: "end", ...request }, route),
+    end: (request, where) => ask(parts, { kind: "end", ...request }, where),
     describe: (transactionalId, where) => ask(parts, { kind: "describe", transactionalId }, where),
     list: (where = "anywhere") => list(parts, where),
     coordinatorOf: async (id) =>

@@ -15,7 +15,6 @@ import type {
 } from "../transactions/requests.ts";
 import type { Where } from "./broker.ts";
 import type { AnswerOf as GroupAnswer, RequestOf as GroupRequest } from "./groups.ts";
-import type { Leaving } from "./leaving.ts";
 
 export type { ListedTransaction, Producer, TransactionVersion };
 
@@ -40,18 +39,17 @@ export interface AddedPartitions extends InTransaction, Producer {
   readonly verifyOnly?: boolean;
 }
 
-/** "promptly": anywhere, on behalf of a client that retries by itself. A long search would keep it at a node that is cut off.
- *  A signal: anywhere, until it is aborted. */
-export type Route = Where | "promptly" | Leaving;
+/** "promptly": anywhere, on behalf of a client that retries by itself. A long search would keep it at a node that is cut off. */
+export type Route = Where | "promptly";
 
-/** `where` or `route` is about the coordinator that decides, "anywhere" when left out. Requests, answers and their refusals are
+/** `where` is about the coordinator that decides, "anywhere" when left out. Requests, answers and their refusals are
  *  described in transactions/requests.ts; all are refused with unsupported_version unless `isEnabled`. Nothing rejects. */
 export interface TransactionVerbs {
   /** The cluster's level has transactions. */
   readonly isEnabled: boolean;
-  init(request: Omit<RequestOf<"init">, "kind">, route?: Route): Promise<AnswerOf<"init">>;
+  init(request: Omit<RequestOf<"init">, "kind">, where?: Where): Promise<AnswerOf<"init">>;
   /** Both for atomic commits (src/broker/atomic). */
-  raiseFence(transactionalId: string, route?: Route): Promise<AnswerOf<"raiseFence">>;
+  raiseFence(transactionalId: string): Promise<AnswerOf<"raiseFence">>;
   begin(
     request: Omit<RequestOf<"begin">, "kind" | "topics"> &
       Pick<AddedPartitions, "partitions" | "groupId">,
@@ -64,10 +62,10 @@ export interface TransactionVerbs {
   commitOffsets(
     transaction: InTransaction & Producer,
     commit: Omit<GroupRequest<"commitOffsets">, "kind" | "transaction">,
-    where?: Where | AbortSignal,
+    where?: Where,
   ): Promise<GroupAnswer<"commitOffsets">>;
   /** In version 2 it may be asked again whatever came of it. */
-  end(request: Omit<RequestOf<"end">, "kind">, route?: Route): Promise<AnswerOf<"end">>;
+  end(request: Omit<RequestOf<"end">, "kind">, where?: Where): Promise<AnswerOf<"end">>;
 
   describe(transactionalId: string, where?: Where): Promise<AnswerOf<"describe">>;
   /** "here": those that this node coordinates. */

@@ -11,6 +11,7 @@
 
 import type { Replica } from "../consensus/replica.ts";
 import { refuse, refusalOf, type Code, type Refusal } from "../errors.ts";
+import { givenUp, hasCallerLeft } from "../leaving.ts";
 import type { Levels } from "../levels.ts";
 import type { CallResult, Calls, IncomingCall } from "../transport/calls.ts";
 import { sleep, within, type World } from "../world.ts";
@@ -129,6 +130,7 @@ export class ControllerRoute {
     const left = (): number => deadline - world.monotonic();
     const leader = await findLeader(left());
     if (typeof leader !== "number") return isElection(leader) ? leader : { ...leader, final: true };
+    if (mayUndo(command) && hasCallerLeft(world.monotonic())) return { ...givenUp, final: true };
     if (leader !== nodeId) return await this.#ask({ leader, command, timeoutMs: left(), settle });
     const outcome = await within(world, Math.max(0, left()), this.#target.propose(command));
     const applied = outcome?.applied ?? uncommitted;
@@ -226,6 +228,12 @@ interface Way {
 function mayTryAgain(refusal: Refusal & { readonly final?: true }, command: Command): boolean {
   if (refusal.final === true || !elsewhere.has(refusal.code)) return false;
   return refusal.sideEffects === "none" || isRepeatable(command);
+}
+
+/** Not the empty change, which makes the one before it outlast a crash (security/store.ts). */
+function mayUndo(command: Command): boolean {
+  if (command.kind === "changeSecurity") return command.changes.length > 0;
+  return command.kind === "createTopic" || !isRepeatable(command);
 }
 
 /** Leadership is elsewhere or nowhere for now. */

@@ -10,6 +10,7 @@
 import { putInt32 } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { partOf } from "../bytes/slab.ts";
+import { graceMs, onBehalfOf } from "../leaving.ts";
 import { isOffender } from "../world.ts";
 import { limits } from "../limits.ts";
 import {
@@ -229,7 +230,7 @@ export class Dispatcher {
       const read = readAtOnce(head, admission) ?? (await readLater(frame, admission, budget));
       using _ = keepDecoded(client, read.reader);
       if (api !== produce && api !== fetch) await admission.begin(this.#slices);
-      const answer = await api.handle(read.request, call);
+      const answer = await handle(read.request, call);
       const throttleTimeMs = charge?.() ?? 0;
       if (answer === null) return { parts: [], release };
       const told = throttleTimeMs === 0 ? answer : { ...answer, throttleTimeMs };
@@ -256,6 +257,19 @@ export class Dispatcher {
     if (api !== fetch) return api.isSurvey === true ? this.#surveyQueues : this.#queues;
     return this.#waitingFetches.isCrowding(address) ? this.#crowdingQueues : this.#fetchQueues;
   }
+}
+
+const changes = /^(Create|Delete|Alter|Incremental|Renew|Expire|Elect|Offset(Commit|Delete))/;
+/** They have no grace: the client's next transaction may begin at once. */
+const transactional = /Txn|^InitProducerId/;
+
+/** A change is given up when its client has left (leaving.ts). */
+function handle(request: Decoded["request"], call: Call) {
+  const { api, signal, services } = call;
+  const isChange = changes.test(api.name);
+  if (!isChange && !transactional.test(api.name)) return api.handle(request, call);
+  const graceEnd = services.world.monotonic() + (isChange ? graceMs : 0);
+  return onBehalfOf({ signal, graceEnd }, () => api.handle(request, call));
 }
 
 /** null: it has to wait or takes several turns. What was read is not kept meanwhile: it is larger than the bytes. */

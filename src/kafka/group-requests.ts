@@ -1,13 +1,12 @@
 // What the APIs of groups have in common: who speaks, and what topics are called.
 
-import type { AnswerOf, RequestKind, RequestOf } from "../broker/groups.ts";
+import type { AnswerOf, RequestOf } from "../broker/groups.ts";
 import { codes, refuse, type Code, type Refusal } from "../errors.ts";
 import { noUuid } from "../schema/field.ts";
 import type { Timer } from "../world.ts";
 import type { Call } from "./api.ts";
 import { errorCodes } from "./errors.ts";
 import { uuidText } from "../bytes/uuid-text.ts";
-import { routeOf } from "./transaction-requests.ts";
 
 /** As Kafka shows a member's client. */
 export function clientOf({ clientId, caller }: Call) {
@@ -66,10 +65,4 @@ export function topicOf(
     return { errorCode: errorCodes.topicAuthorizationFailed };
   const known = topicId === noUuid ? call.services.broker.topics.named(topic)?.topicId : topicId;
   return { topic, topicId: known ?? noUuid };
-}
-
-/** For what could undo a later change: a gateway gives it up when its client has left (broker/leaving.ts). */
-export function changeGroup<K extends RequestKind>(call: Call, request: RequestOf<K>) {
-  const { broker, world } = call.services;
-  return broker.groups.ask(request, { where: routeOf(call), since: world.monotonic() });
 }

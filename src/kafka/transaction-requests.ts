@@ -13,12 +13,6 @@ export function refuseWriter(call: Call, name: string): Refusal | null {
   );
 }
 
-/** A gateway may seek the coordinator for seconds. A client that has hung up goes on elsewhere meanwhile, and its old request
- *  would meet its next transaction, or set its offsets back. */
-export function routeOf({ services, signal }: Call): "here" | AbortSignal {
-  return services.where === "here" ? "here" : signal;
-}
-
 /** Of a coordinator's answer. Versions before `fencedSince` know PRODUCER_FENCED as INVALID_PRODUCER_EPOCH (KIP-588). */
 export function transactionErrorCode(
   answer: Refusal | { readonly ok: true },

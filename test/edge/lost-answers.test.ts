@@ -180,3 +180,31 @@ test("a member that sends its last commit and goes has it repeated while the coo
   caller.abort();
   expect(await cluster.until(asking)).not.toHaveProperty("code");
 });
+
+const retain = (ms: string): Asked => ["PATCH /topics/t/configs", { "retention.ms": ms }];
+const rebalance = (paused: boolean): Asked => ["PATCH /cluster/rebalance", { paused }];
+
+test.each<[string, Asked, Asked]>([
+  ["a share group's offset", setOffset(3), setOffset(1)],
+  ["a share group's deletion of offsets", [`DELETE ${offsets}?topic=t`], setOffset(1)],
+  ["a topic's config", retain("100000"), retain("-1")],
+  ["a topic's deletion", ["DELETE /topics/u"], ["PUT /topics/u", {}]],
+  ["a pause of rebalancing", rebalance(true), rebalance(false)],
+])("%s of a caller that has hung up undoes no later change", async (_, first, later) => {
+  const opened = await open();
+  const { cluster, ask } = opened;
+  const shares = await cluster.broker(1).shares();
+  must(await cluster.until(shares.begin({ groupId: "g", topics: ["t"], from: "earliest" })));
+  const heal = await abandon(opened, first);
+  expect(await ask(3, later)).not.toHaveProperty("code");
+  const state = async () => [
+    await ask(3, [`GET ${offsets}`]),
+    await ask(3, ["GET /topics/t/configs"]),
+    cluster.broker(3).topics.named("u")?.topicId,
+    (await ask(3, ["GET /cluster/rebalance"])).paused,
+  ];
+  const acknowledged = await state();
+  await heal();
+  await opened.world.run(500);
+  expect(await state()).toEqual(acknowledged);
+});

@@ -17,17 +17,10 @@ import type { AtomicCommit, AtomicReceipt, AtomicVerbs, Committed } from "./atom
 import { Attempt, interrupted, retryUntil, type Outcome } from "./attempt.ts";
 import { partsOf, receiptsOf } from "./layout.ts";
 import { about, isOneWrite, planOf, type AtomicNeeds, type Plan } from "./plan.ts";
-import type { Leaving } from "../leaving.ts";
 
 /** How long an answer waits for older transactions that keep committed readers from its records. Other atomic commits end
  *  within milliseconds; a Kafka producer may take minutes. */
 const visibleMsMax = 500;
-
-/** Not retryable, which ends the tries. */
-const givenUp = refuse(
-  "invalid_request",
-  "Cannot raise fence: the caller has closed its connection",
-);
 
 type Key = Pick<Idempotency, "principal" | "key">;
 
@@ -63,14 +56,10 @@ export class AtomicCommits implements AtomicVerbs {
     return last.ok ? !last.status.endsWith("Abort") : last.code !== "transactional_id_not_found";
   }
 
-  async raiseFence(
-    id: string,
-    timeoutMs: number,
-    signal?: Leaving,
-  ): ReturnType<AtomicVerbs["raiseFence"]> {
+  async raiseFence(id: string, timeoutMs: number): ReturnType<AtomicVerbs["raiseFence"]> {
     const { world, broker } = this.#needs;
-    const raised = await retryUntil(world, world.monotonic() + timeoutMs, async () =>
-      signal?.aborted === true ? givenUp : await broker.transactions.raiseFence(id, signal),
+    const raised = await retryUntil(world, world.monotonic() + timeoutMs, () =>
+      broker.transactions.raiseFence(id),
     );
     return raised.ok ? { ok: true, id, epoch: raised.fenceEpoch } : raised;
   }

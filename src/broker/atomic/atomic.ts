@@ -6,7 +6,6 @@ import type { RequestOf } from "../groups.ts";
 import type { TopicPartition } from "../transactions.ts";
 import type { Refusal } from "../../errors.ts";
 import type { NewRecord } from "../../records/batch-builder.ts";
-import type { Leaving } from "../leaving.ts";
 
 /** Borrowed until the commit is answered. A timestamp of -1 becomes the node's clock. */
 export interface AtomicRecord extends NewRecord {
@@ -66,10 +65,6 @@ export interface AtomicVerbs {
   /** Whether a commit with the key counts or still may; also true if its coordinator does not tell. */
   mayHaveCommitted(key: Pick<Idempotency, "principal" | "key">): Promise<boolean>;
   /** Gives the id a larger epoch than it ever had. By the answer every commit under an older one is complete, or never will
-   *  be: raise the fence first, then read where to go on. After `signal` no try is begun: it would shut out the successor. */
-  raiseFence(
-    id: string,
-    timeoutMs: number,
-    signal?: Leaving,
-  ): Promise<({ readonly ok: true } & Fence) | Refusal>;
+   *  be: raise the fence first, then read where to go on. */
+  raiseFence(id: string, timeoutMs: number): Promise<({ readonly ok: true } & Fence) | Refusal>;
 }

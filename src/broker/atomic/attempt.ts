@@ -11,6 +11,7 @@
 // survives. No coordinator would send its marker, and committed readers would wait for ever.
 
 import { Buffer } from "node:buffer";
+import { hasCallerLeft } from "../../leaving.ts";
 import { catchUpWith } from "../late-metadata.ts";
 import type { Producer } from "../transactions.ts";
 import { unknownPartition } from "../unknown-names.ts";
@@ -225,7 +226,7 @@ export async function retryUntil<A extends Answer>(
     const answer = await ask();
     if (answer.ok) return answer;
     isInDoubt ||= answer.sideEffects === "unknown";
-    if (isLasting(answer) || world.monotonic() >= deadline)
+    if (isLasting(answer) || world.monotonic() >= deadline || hasCallerLeft(world.monotonic()))
       return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
     await sleep(world, retryMs);
   }

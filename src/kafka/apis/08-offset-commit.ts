@@ -3,7 +3,7 @@
 import type { AnswerOf, RequestOf } from "../../broker/groups.ts";
 import { api, type Call } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
-import { changeGroup, partitionOutcome, topicOf } from "../group-requests.ts";
+import { partitionOutcome, topicOf } from "../group-requests.ts";
 import { array, int16, int32, int64, string, uuid, type Read } from "../../schema/field.ts";
 import { refuseWriter } from "../transaction-requests.ts";
 
@@ -41,8 +41,8 @@ export const offsetCommit = api({
   },
   handle: (request, call) =>
     answerCommit(request, call, async (commit) => {
-      const { security } = call.services;
-      const answer = await changeGroup(call, {
+      const { groups, security } = call.services;
+      const answer = await groups.ask({
         kind: "commitOffsets",
         ...commit,
         knowsEpochs: call.version >= 9,

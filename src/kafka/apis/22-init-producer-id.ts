@@ -3,7 +3,7 @@
 import { theCluster } from "../../authorize.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
-import { refuseWriter, routeOf, transactionErrorCode } from "../transaction-requests.ts";
+import { refuseWriter, transactionErrorCode } from "../transaction-requests.ts";
 import { bool, int16, int32, int64, string } from "../../schema/field.ts";
 
 export const initProducerId = api({
@@ -29,7 +29,7 @@ export const initProducerId = api({
   },
   handle: async (request, call) => {
     const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request;
-    const { broker, security } = call.services;
+    const { broker, security, where } = call.services;
     if (transactionalId === null) {
       if (
         !call.allows("idempotent_write", theCluster) &&
@@ -47,7 +47,7 @@ export const initProducerId = api({
     const current = producerId === -1 ? null : { producerId, producerEpoch };
     const next =
       refuseWriter(call, transactionalId) ??
-      (await broker.transactions.init({ transactionalId, timeoutMs, current }, routeOf(call)));
+      (await broker.transactions.init({ transactionalId, timeoutMs, current }, where));
     return next.ok ? { ...next, errorCode: 0 } : refused(transactionErrorCode(next, call, 4));
   },
 });

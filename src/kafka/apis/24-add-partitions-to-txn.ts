@@ -5,7 +5,7 @@ import { api, type Call } from "../api.ts";
 import { stepsPerTurn } from "../budget.ts";
 import type { Place } from "../records.ts";
 import { errorCodes } from "../errors.ts";
-import { refuseWriter, routeOf, transactionErrorCode } from "../transaction-requests.ts";
+import { refuseWriter, transactionErrorCode } from "../transaction-requests.ts";
 import { array, bool, int16, int32, int64, list, string, type Read } from "../../schema/field.ts";
 
 const topic = { name: string(), partitions: list(int32()) };
@@ -67,7 +67,7 @@ export const addPartitionsToTxn = api({
 
 /** All partitions, or none. */
 async function add({ topics, ...who }: Read<typeof transaction>, call: Call) {
-  const { broker } = call.services;
+  const { broker, where } = call.services;
   const { budget } = call;
   const told = async (codeOf: (name: string, partition: number) => number) => ({
     transactionalId: who.transactionalId,
@@ -93,8 +93,7 @@ async function add({ topics, ...who }: Read<typeof transaction>, call: Call) {
     );
   const partitions = [...places.values()];
   const added =
-    refusal ??
-    (await broker.transactions.addPartitions({ ...who, version: 1, partitions }, routeOf(call)));
+    refusal ?? (await broker.transactions.addPartitions({ ...who, version: 1, partitions }, where));
   return await told(() => transactionErrorCode(added, call, 2));
 }
 

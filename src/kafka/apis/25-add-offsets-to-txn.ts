@@ -2,7 +2,7 @@
 
 import { api } from "../api.ts";
 import { errorCodes } from "../errors.ts";
-import { refuseWriter, routeOf, transactionErrorCode } from "../transaction-requests.ts";
+import { refuseWriter, transactionErrorCode } from "../transaction-requests.ts";
 import { int16, int32, int64, string } from "../../schema/field.ts";
 
 export const addOffsetsToTxn = api({
@@ -18,15 +18,12 @@ export const addOffsetsToTxn = api({
   },
   response: { throttleTimeMs: int32({ default: 0 }), errorCode: int16() },
   handle: async (request, call) => {
-    const { broker } = call.services;
+    const { broker, where } = call.services;
     if (refuseWriter(call, request.transactionalId) !== null)
       return { errorCode: errorCodes.transactionalIdAuthorizationFailed };
     if (!call.may("read", { type: "group", name: request.groupId }))
       return { errorCode: errorCodes.groupAuthorizationFailed };
-    const added = await broker.transactions.addPartitions(
-      { ...request, version: 1 },
-      routeOf(call),
-    );
+    const added = await broker.transactions.addPartitions({ ...request, version: 1 }, where);
     return { errorCode: transactionErrorCode(added, call, 2) };
   },
 });

@@ -1,7 +1,7 @@
 // Commits or aborts a transaction. From version 5 on that raises the producer's epoch (KIP-890).
 
 import { api } from "../api.ts";
-import { refuseWriter, routeOf, transactionErrorCode } from "../transaction-requests.ts";
+import { refuseWriter, transactionErrorCode } from "../transaction-requests.ts";
 import { bool, int16, int32, int64, string } from "../../schema/field.ts";
 
 export const endTxn = api({
@@ -22,12 +22,12 @@ export const endTxn = api({
     producerEpoch: int16({ from: 5, default: -1 }),
   },
   handle: async ({ committed, ...who }, call) => {
-    const { broker } = call.services;
+    const { broker, where } = call.services;
     const outcome = committed ? "commit" : "abort";
     const version = call.version >= 5 ? 2 : 1;
     const ended =
       refuseWriter(call, who.transactionalId) ??
-      (await broker.transactions.end({ ...who, outcome, version }, routeOf(call)));
+      (await broker.transactions.end({ ...who, outcome, version }, where));
     if (!ended.ok) return { errorCode: transactionErrorCode(ended, call, 2) };
     return { errorCode: 0, producerId: ended.producerId, producerEpoch: ended.producerEpoch };
   },

@@ -1,7 +1,7 @@
 // How far a group has read, if a transaction commits. From version 5 on that adds the group to the transaction (KIP-890).
 
 import { api } from "../api.ts";
-import { routeOf, writeRefusal } from "../transaction-requests.ts";
+import { writeRefusal } from "../transaction-requests.ts";
 import { array, int16, int32, int64, string, uuid } from "../../schema/field.ts";
 import { answerCommit } from "./08-offset-commit.ts";
 
@@ -39,12 +39,12 @@ export const txnOffsetCommit = api({
   },
   handle: (request, call) =>
     answerCommit(request, call, async (commit) => {
-      const { broker } = call.services;
+      const { broker, where } = call.services;
       const { transactionalId, producerId, producerEpoch } = request;
       const answer = await broker.transactions.commitOffsets(
         { transactionalId, producerId, producerEpoch, version: call.version >= 5 ? 2 : 1 },
         { ...commit, knowsEpochs: call.version >= 6 },
-        routeOf(call),
+        where,
       );
       if (answer.ok) return answer;
       // Clients of version 1 take it for fatal here.

@@ -3,7 +3,6 @@
 import { api } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, int16, int32, list, string } from "../../schema/field.ts";
-import { changeGroup } from "../group-requests.ts";
 
 export const deleteGroups = api({
   key: 42,
@@ -23,7 +22,7 @@ export const deleteGroups = api({
     results: await call.budget.each(groupsNames, async (groupId) => {
       if (!call.may("delete", { type: "group", name: groupId }))
         return { groupId, errorCode: errorCodes.groupAuthorizationFailed };
-      const gone = await changeGroup(call, { kind: "deleteGroup", groupId });
+      const gone = await call.services.groups.ask({ kind: "deleteGroup", groupId });
       if (gone.ok) return { groupId, errorCode: 0 };
       return { groupId, errorCode: groupErrorCode(gone), errorMessage: gone.detail };
     }),

@@ -1,6 +1,6 @@
 // Forgets committed offsets of topics that no member of the group reads.
 
-import { changeGroup, partitionOutcome } from "../group-requests.ts";
+import { partitionOutcome } from "../group-requests.ts";
 import { api } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, int16, int32, noUuid, string } from "../../schema/field.ts";
@@ -25,7 +25,7 @@ export const offsetDelete = api({
   handle: async ({ groupId, topics }, call) => {
     if (!call.may("delete", { type: "group", name: groupId }))
       return { errorCode: errorCodes.groupAuthorizationFailed, topics: [] };
-    const { budget } = call;
+    const { budget, services } = call;
     const asked = await budget.each(topics, async ({ name, partitions }) => ({
       topic: name,
       topicId: noUuid,
@@ -36,7 +36,7 @@ export const offsetDelete = api({
       ({ name, partitions }) => partitions.length > 0 && call.may("read", { type: "topic", name }),
     );
     const allowed = asked.filter((_, at) => isAllowed[at]);
-    const answer = await changeGroup(call, { kind: "deleteOffsets", groupId, topics: allowed });
+    const answer = await services.groups.ask({ kind: "deleteOffsets", groupId, topics: allowed });
     if (!answer.ok) return { errorCode: groupErrorCode(answer), topics: [] };
     let [at, next] = [0, 0];
     return {

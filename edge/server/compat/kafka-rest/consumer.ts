@@ -13,6 +13,7 @@ import { GroupMember, type Held } from "../../group-member.ts";
 import { auditMove } from "../../group-offsets.ts";
 import { askGroup, byTopic, fenced, refusedPlace } from "../../group-requests.ts";
 import { readToken, tokenText } from "../../group-token.ts";
+import { forCaller } from "../../leaving.ts";
 import type { RouteContext } from "../../route-context.ts";
 import {
   instanceLimits,
@@ -124,7 +125,9 @@ export class Consumer {
         ? { memberId: this.#memberId, generation: epoch }
         : { memberId: "", generation: -1 };
     const request = { groupId: http.group, ...who, instanceId: null, knowsEpochs: true, topics };
-    const answer = await askGroup(http, { kind: "commitOffsets", ...request });
+    const answer = await forCaller(http, () =>
+      askGroup(http, { kind: "commitOffsets", ...request }),
+    );
     if (!answer.ok && epoch > 0 && fenced(answer, []) !== answer) {
       const detail = `Cannot commit: the instance has lost partitions to others (${answer.detail}); read on`;
       throw new Fault("fenced_member_epoch", detail);

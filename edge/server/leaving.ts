@@ -1,0 +1,21 @@
+// Which requests are given up when their caller has hung up (src/leaving.ts).
+
+import { graceMs, onBehalfOf } from "../../src/leaving.ts";
+import { changesSomething } from "../../src/security/audit.ts";
+import type { Answering } from "../http/message.ts";
+import type { RouteContext } from "./route-context.ts";
+
+/** These take many steps, and are worse left halfway than ended late. */
+const procedures = /^\/v1\/(mirror|backups|cluster\/recovery)/;
+
+/** Calls the route's handler; that of an administrator's change for as long as its caller stays. */
+export function runRoute(call: RouteContext): Answering {
+  const { action, path, handle } = call.route;
+  const isChange = changesSomething(action) && !procedures.test(path);
+  return isChange ? forCaller(call, () => handle(call)) : handle(call);
+}
+
+export function forCaller<T>({ context }: RouteContext, work: () => T | Promise<T>): Promise<T> {
+  const { request, startedAt } = context;
+  return onBehalfOf({ signal: request.signal, graceEnd: startedAt + graceMs }, work);
+}

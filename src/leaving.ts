@@ -1,0 +1,42 @@
+// A change whose caller has hung up.
+//
+// A node may seek a leader for seconds. The caller goes on at another node meanwhile, and its old request would undo what it does
+// there. So a door says for whom it works, and the ways to a leader (partition-log.ts, controller-route.ts) ask before each try.
+// The caller travels in the async context: as a parameter, each of dozens of verbs in between could forget it.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { refuse } from "./errors.ts";
+
+/** A caller may send its last request and go, or close its sending side and still read. Enough to wake an idle leader, and less
+ *  than clients wait for one. */
+export const graceMs = 1_000;
+
+export const givenUp = refuse("not_leader_or_follower", "The caller has closed its connection");
+
+/** `graceEnd`: monotonic ms. */
+const callers = new AsyncLocalStorage<{ signal: AbortSignal | null; graceEnd: number }>();
+
+/** Timers that the work sets inherit the caller, and are free of it once the work has settled. */
+export async function onBehalfOf<T>(
+  of: { readonly signal: AbortSignal | null; readonly graceEnd: number },
+  work: () => T | Promise<T>,
+): Promise<T> {
+  const caller = { ...of };
+  try {
+    return await callers.run(caller, work);
+  } finally {
+    caller.signal = null;
+  }
+}
+
+/** `now`: monotonic ms. False outside onBehalfOf(). */
+export function hasCallerLeft(now: number): boolean {
+  const caller = callers.getStore();
+  return caller?.signal?.aborted === true && now >= caller.graceEnd;
+}
+
+/** At a node that is cut off: who leaves it goes on elsewhere. */
+export function endGrace(): void {
+  const caller = callers.getStore();
+  if (caller !== undefined) caller.graceEnd = -Infinity;
+}
