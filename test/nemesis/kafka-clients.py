@@ -112,7 +112,9 @@ def member(client):
 
 
 def send_offsets(producer, offsets, group):
-    """The call may hang, whatever its timeout, once the group's coordinator was away (librdkafka issues 5456 and 5511)."""
+    """The call may hang, whatever its timeout, once the group's coordinator was away (librdkafka issues 5456 and 5511).
+
+    It cannot be stopped: if it wakes after the next instance has started, librdkafka prints that it was fenced."""
     call = futures.ThreadPoolExecutor(1).submit(retried, lambda: producer.send_offsets_to_transaction(offsets, group))
     try:
         call.result(30)
