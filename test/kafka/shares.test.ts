@@ -110,3 +110,16 @@ test("what a fetch lists takes room while it waits, and without room it does not
   expect(answer).toMatchObject({ error: 0, acknowledgeErrorCode: 0, acquiredRecords: [] });
   expect(enter.mock.calls[0][1]).toEqual({ partitions: 4, recordBytes: 136 });
 });
+
+test("what is leased when the session has ended counts as no delivery", async () => {
+  const ask = await memberOf("gone");
+  await using first = await node.logIn(node.admin);
+  await using second = await node.logIn(node.admin);
+  using slow = spyOn(shares, "fetch");
+  slow.mockImplementationOnce(async (request) => {
+    await ask(second, -1);
+    return await shares.fetch(request);
+  });
+  await ask(first, 0);
+  expect(await ask(second, 0)).toMatchObject({ acquiredRecords: [range(0, 3, 1)] });
+});

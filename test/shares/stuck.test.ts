@@ -161,3 +161,17 @@ test("Kafka's consumers begin a topic beside an offline partition, and that one 
   expect(await queue.progress()).toEqual([0, 1].map((lag) => ({ startOffset: 1, lag })));
   await expectOnlyNew(0);
 });
+
+test("what a leader has read when its asker has given up counts as no delivery", async () => {
+  const queue = await Queue.of({ nodes: 3 });
+  const { cluster } = queue;
+  must(await cluster.until(queue.broker.topics.create({ name: "u", replicas: [[1]] })));
+  must(await cluster.until(cluster.append(3, "u", ["a"])));
+  using slow = spyOn(PartitionLog.prototype, "fetch");
+  slow.mockImplementationOnce(function (this: PartitionLog, from) {
+    return sleep(cluster.world, 11_000).then(() => this.fetch(from));
+  });
+  const late = await cluster.until(queue.asking({ topics: ["u"] }));
+  expect(late).toMatchObject({ code: "request_timed_out" });
+  expect(await queue.lease({ topics: ["u"] })).toMatchObject([{ deliveryCount: 1 }]);
+});

@@ -21,19 +21,17 @@ import type { Waiter } from "../wait-room.ts";
 import type { KnownGroups } from "./known-groups.ts";
 import type { LeaseRequest } from "../shares.ts";
 import { bytesOf, countOf } from "./led-shares.ts";
-import { keyOf, type Answer, type Ask, type Demand, type Taken } from "./share-calls.ts";
+import { acquireMs, keyOf, patience, returnsOf } from "./share-calls.ts";
+import type { Answer, Ask, Demand, Taken } from "./share-calls.ts";
 import { acknowledge } from "./settling.ts";
 import type { Wait, Waits } from "./waits.ts";
 
-/** How long an election is waited for in one round, and a leader's answer, ms. */
+/** How long an election is waited for in one round, ms. */
 const electionMs = 1_000;
-const answerMs = 10_000;
 /** After trouble, ms. */
 const laterMs = 500;
 /** Rounds that follow at once where leaders were elsewhere. */
 const movesMax = 3;
-/** The part of a lease for which further leaders are waited for, once there are records. */
-const patience = 0.1;
 
 export interface AcquiringParts {
   readonly world: World;
@@ -227,15 +225,12 @@ export class Acquiring {
     const { groupId } = this.#wanted;
     const asked = { groupId, places: sources.map(({ place }) => place), demand };
     const question = { kind: "acquire", ...asked, waits: this.#waiter !== null } as const;
-    return ask(leader, question, answerMs);
+    return ask(leader, question, acquireMs);
   }
 
-  /** Nobody has seen these records: it was no delivery. */
   async #handBack(sources: readonly Source[], answer: Told, { holder }: Demand): Promise<void> {
     const partitions = (answer.ok ? answer.outcomes : []).flatMap((taken, at) => {
-      const acks = (taken.ok ? taken.acquired : []).map(({ firstOffset, lastOffset }) => {
-        return { holder, first: firstOffset, last: lastOffset, type: "return" } as const;
-      });
+      const acks = returnsOf(taken, holder);
       return acks.length === 0 ? [] : { ...sources[at].place, acks };
     });
     const { groupId, where } = this.#wanted;

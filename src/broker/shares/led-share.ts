@@ -20,7 +20,7 @@ import type { CoordinatorsParts } from "../coordinators.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { writeDeadLetters, type LetterParts } from "./dead-letters.ts";
 import { askState, StateWriter } from "./saved-state.ts";
-import type { Counted, Demand, Taken } from "./share-calls.ts";
+import { returnsOf, type Counted, type Demand, type Taken } from "./share-calls.ts";
 import { Taking } from "./taking.ts";
 
 /** Between tries to write dead letters, ms. */
@@ -46,6 +46,7 @@ export interface Whose extends Place {
 }
 
 export const notLed = refuse("fenced_leader_epoch", "The partition changes its leader");
+export const tooLate = refuse("request_timed_out", "Cannot lease yet: reading has taken too long");
 
 /** Takes the share partition over, where this node leads the log. */
 export async function openShare(parts: LedParts, whose: Whose): Promise<LedShare | Refusal> {
@@ -112,9 +113,14 @@ export class LedShare {
     this.#stopHearing = () => whose.log.removeWaiter(hear);
   }
 
-  /** `waiter`: the node that is told, once, when there may be more. Never rejects. */
-  acquire(demand: Demand, waiter: number | null): Promise<Taken | Refusal> {
-    const taken = this.#line.then(() => this.#acquire(demand, waiter));
+  /** `waiter`: the node that is told, once, when there may be more. `isLate`: nobody would get the records. Never rejects. */
+  acquire(demand: Demand, waiter: number | null, isLate: () => boolean): Promise<Taken | Refusal> {
+    const taken = this.#line.then(async () => {
+      const read = isLate() ? tooLate : await this.#acquire(demand, waiter);
+      if (!read.ok || !isLate()) return read;
+      void this.acknowledge(returnsOf(read, demand.holder), { isAtomic: false });
+      return tooLate;
+    });
     this.#line = taken.then(() => undefined);
     return taken;
   }

@@ -10,8 +10,15 @@ import { cacheLimit, type Timer } from "../../world.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { stopping } from "../shutdown.ts";
 import { unknownLog } from "../unknown-names.ts";
-import { notLed, openShare, type LedParts, type LedShare } from "./led-share.ts";
-import { keyOf, type Answer, type Question, type Taken } from "./share-calls.ts";
+import { notLed, openShare, tooLate, type LedParts, type LedShare } from "./led-share.ts";
+import {
+  acquireMs,
+  keyOf,
+  patience,
+  type Answer,
+  type Question,
+  type Taken,
+} from "./share-calls.ts";
 
 /** Open at one node, some kilobytes each at rest. While memory is short none is opened beyond a quarter of it. */
 const sharesMax = 100_000;
@@ -21,6 +28,8 @@ const idleMs = 300_000;
 const openingsMax = 32;
 /** It begins none after so long, ms: each round of them may wait out a coordinator that is away. */
 const openingMsMax = 10_000;
+/** For an answer's way to another node, ms. */
+const wayMs = 2_000;
 const warningsMax = 5;
 
 const notOpened = refuse(
@@ -56,22 +65,39 @@ export class LedShares {
     this.#process = Buffer.from(parts.world.randomBytes(8)).toString("hex");
   }
 
+  /** A slow disk or a store that hangs must not use up the leases of other partitions, nor the asker's time: each lease that
+   *  runs out counts as a delivery, and records would be given up that no worker has seen. */
   async acquire(from: number, question: Question<"acquire">): Promise<Answer<"acquire">> {
     const { groupId, places, demand, waits } = question;
+    const { world, nodeId, counters } = this.#parts;
+    const late = Promise.withResolvers<Refusal>();
+    let isLate = false;
+    const end = (): void => {
+      isLate = true;
+      late.resolve(tooLate);
+    };
+    const ofAsker = from === nodeId ? null : world.setTimer(acquireMs - wayMs, end);
+    let ofLeases: Timer | null = null;
     // All before the first is leased from: an opening may wait for an election, and leases would run out meanwhile.
     const shares = await this.#openAll(groupId, places);
     const outcomes: (Taken | Refusal)[] = [];
     let { maxRecords, maxBytes } = demand;
     for (const share of shares) {
       if (maxRecords <= 0 || maxBytes <= 0) break;
+      if (maxRecords < demand.maxRecords)
+        ofLeases ??= world.setTimer(demand.leaseMs * patience, end);
       const left = { ...demand, maxRecords, maxBytes };
-      const taken = share.ok ? await share.acquire(left, waits ? from : null) : share;
+      const taken = share.ok
+        ? await Promise.race([share.acquire(left, waits ? from : null, () => isLate), late.promise])
+        : share;
       outcomes.push(taken);
       if (!taken.ok) continue;
-      this.#parts.counters.share_deliveries_total += countOf(taken);
+      counters.share_deliveries_total += countOf(taken);
       maxRecords -= countOf(taken);
       maxBytes -= bytesOf(taken);
     }
+    ofAsker?.cancel();
+    ofLeases?.cancel();
     return { ok: true, outcomes, process: this.#process };
   }
 

@@ -10,6 +10,10 @@ import type { Calls } from "../../transport/calls.ts";
 import type { Isolation } from "../broker.ts";
 
 export const shareVerb = "shares";
+/** How long another node's answer to "acquire" is waited for, ms. */
+export const acquireMs = 10_000;
+/** The part of a lease for which further leaders and partitions are waited for, once there are records. */
+export const patience = 0.1;
 
 export interface Demand extends Wish {
   readonly isolation: Isolation;
@@ -113,6 +117,13 @@ export function asking(
       return refusalOf(thrown);
     }
   };
+}
+
+/** For records that nobody has seen: it was no delivery. */
+export function returnsOf(taken: Taken | Refusal, holder: string): readonly Acknowledgement[] {
+  return (taken.ok ? taken.acquired : []).map(({ firstOffset: first, lastOffset: last }) => {
+    return { holder, first, last, type: "return" };
+  });
 }
 
 /** Names a share partition. */

@@ -3,6 +3,7 @@
 // It is answered at the first record: minBytes is not waited for.
 
 import type { Acquired, Place } from "../../broker/shares.ts";
+import { returnsOf } from "../../broker/shares/share-calls.ts";
 import { codes, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import {
@@ -150,10 +151,10 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
   const size = { partitions: listed, recordBytes: acknowledgedBytesOf(request) };
   using wait = call.waitingFetches.enter({ address: call.address, signal }, size);
   const shares = await services.broker.shares();
+  const of = { groupId: session.groupId, where: services.where };
   const fetched = await shares.fetch({
-    groupId: session.groupId,
+    ...of,
     holder: session.holder,
-    where: services.where,
     places: all.filter((_, at) => refusals[at] === null),
     maxRecords: request.maxRecords,
     maxBytes: Math.max(1, Math.min(request.maxBytes, room.bytesMax, fetchBytesMax(call))),
@@ -164,16 +165,24 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
   if (!fetched.ok && !codes[fetched.code].retryable) return fetched;
   if (!fetched.ok) await sleep(services.world, Math.min(waitMs, troubleMs));
   const { partitions, leaseMs } = fetched.ok ? fetched : nothing;
+  if (signal.aborted) {
+    const unseen = partitions.flatMap(({ outcome, ...place }) =>
+      outcome.ok ? { ...place, acks: returnsOf(outcome, session.holder) } : [],
+    );
+    await shares.acknowledge({ ...of, partitions: unseen });
+    return nothing;
+  }
   // The consumer would ask again at once, where there was no room to wait or none at the coordinator.
   const hadNoRoom =
     partitions.length === 0
       ? wait?.signal.aborted !== false
       : partitions.every(({ outcome }) => !outcome.ok && outcome.code === "policy_violation");
-  if (hadNoRoom && !signal.aborted) call.delayAnswer(Math.min(waitMs, troubleMs));
+  if (hadNoRoom) call.delayAnswer(Math.min(waitMs, troubleMs));
   let bytes = 0;
   for (const { outcome, ...place } of partitions) {
-    if (outcome.ok) session.leased.set(nameOfPlace(place), place);
-    if (outcome.ok) for (const { length } of outcome.batches) bytes += length;
+    if (!outcome.ok) continue;
+    session.leased.set(nameOfPlace(place), place);
+    for (const { length } of outcome.batches) bytes += length;
   }
   chargeFetchedBytes(bytes, call);
   // A right may have ended while the request waited. With the connection end its leases.
