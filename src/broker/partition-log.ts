@@ -178,6 +178,7 @@ export class PartitionLog {
   bounds(consistency?: ReadConsistency): PartitionBounds {
     const { here } = this;
     const told = this.#leaderBounds;
+    if (here?.lacksLogStart === true) return told ?? { ...here.bounds(), logStartOffset: 0 };
     const own = here?.bounds() ?? this.neighbour?.bounds ?? null;
     if (own === null) return told ?? this.#parts.peek(this.logId)?.bounds ?? emptyBounds;
     if (told === null || consistency === "local" || this.isLedHere) return own;
@@ -262,6 +263,7 @@ export class PartitionLog {
 
   /** A local read shows everything below the offset. */
   has(offset: number): boolean {
+    if (this.here?.lacksLogStart === true) return false;
     return ((this.here?.replica ?? this.neighbour?.bounds)?.highWatermark ?? -1) >= offset;
   }
 
@@ -387,7 +389,7 @@ export class PartitionLog {
   }
 
   #fetchWith(here: Partition, from: LogFetch): Read | Promise<Read> {
-    if (here.replica.highWatermark < (from.endMin ?? 0)) return this.#fetchLed(from);
+    if (!this.has(from.endMin ?? 0)) return this.#fetchLed(from);
     if (from.consistency === "local") return this.#fetchLocal(here, from);
     if (here.isConfirmedLeader)
       return from.consistency === "linearizable"

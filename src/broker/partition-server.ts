@@ -272,7 +272,11 @@ export class PartitionServer {
   }
 
   #addressed(head: unknown): Promise<Partition | Refusal> {
-    return isForAnyReplica(head) ? this.#hosted(logIdOf(head)) : this.#led(logIdOf(head));
+    const logId = logIdOf(head);
+    if (!isForAnyReplica(head)) return this.#led(logId);
+    return this.#hosted(logId).then((here) =>
+      "ok" in here || !here.lacksLogStart ? here : this.#notLed(logId, 0),
+    );
   }
 
   /** The partition, if this node leads it; else who does. */

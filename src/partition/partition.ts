@@ -169,6 +169,12 @@ export class Partition {
     return this.replica.ready || (isAlone(this.replica) && this.leads);
   }
 
+  /** Damage keeps it from loading its state, so it would call tiered records deleted. Other replicas know better. */
+  get lacksLogStart(): boolean {
+    const { replica } = this;
+    return replica.damaged && replica.logStart.offset > 0 && !isLoaded(replica);
+  }
+
   /** Live batch bytes on this node. */
   get bytes(): number {
     return this.#journal.liveBytes(this.number);
