@@ -7,6 +7,7 @@
 import { pause, type World } from "../world.ts";
 import type { PartitionBounds } from "../partition/append.ts";
 import type { LeaderFinder } from "./leader-finder.ts";
+import { hasAdvanced } from "./log-bounds.ts";
 import { leaderIn, waitAdvanceCall } from "./partition-verbs.ts";
 import type { PeerCalls } from "./peer-calls.ts";
 import type { Neighbour } from "./regions/neighbour.ts";
@@ -91,9 +92,8 @@ export class AdvanceWatch {
     const answer = await peers.ask(waitAdvanceCall, seen, asked, { signal });
     if (signal.aborted) return;
     if (answer.ok) {
-      const { bounds } = answer;
-      told(bounds);
-      const isNews = bounds.highWatermark > highWatermark || bounds.logStartOffset > logStartOffset;
+      told(answer.bounds);
+      const isNews = hasAdvanced(answer.bounds, seen);
       if (!isNews && world.monotonic() - began < waitMs / 2) await this.#pause(signal);
     } else if (finder.hasMoved(leader, answer)) finder.moved(leader, leaderIn(answer));
     else await this.#pause(signal);

@@ -31,6 +31,12 @@ export function isOlder(one: PartitionBounds, other: PartitionBounds): boolean {
   return one.leaderEpoch === other.leaderEpoch && one.highWatermark < other.highWatermark;
 }
 
+type Ends = Pick<PartitionBounds, "highWatermark" | "logStartOffset">;
+
+/** It is news for who waits. `before` null: nothing was known. */
+export const hasAdvanced = (now: Ends, before: Ends | null): boolean =>
+  !before || now.highWatermark > before.highWatermark || now.logStartOffset > before.logStartOffset;
+
 /** A leader that tells less than the reader has seen is deposed, or has not counted a second voter yet: a majority is asked. */
 export async function askLeader<Answer extends Told>(
   { consistency, endMin = 0 }: Freshness,

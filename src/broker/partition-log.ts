@@ -35,7 +35,7 @@ import {
 } from "../partition/reader.ts";
 import { AdvanceWatch } from "./advance-watch.ts";
 import { LeaderFinder } from "./leader-finder.ts";
-import { askLeader, isOlder, isPassedOver, outOfRange } from "./log-bounds.ts";
+import { askLeader, hasAdvanced, isOlder, isPassedOver, outOfRange } from "./log-bounds.ts";
 import type { LogParts } from "./log-parts.ts";
 import { OrderedAppends, type LogAppend } from "./ordered-appends.ts";
 import { confirmCall, leaderIn, verbs, type Verb } from "./partition-verbs.ts";
@@ -513,7 +513,7 @@ export class PartitionLog {
 
   #fetchVoted(from: LogFetch, bounds: PartitionBounds | null): Read | Promise<Read> {
     const { here } = this;
-    if (bounds === null || here === null || here.replica.highWatermark < bounds.highWatermark)
+    if (bounds === null || here === null || !this.has(bounds.highWatermark))
       return this.#fetchLed(from);
     const isOutside = from.offset < bounds.logStartOffset || from.offset > bounds.logEndOffset;
     return isOutside ? outOfRange(from.offset, bounds) : this.#read(here, from);
@@ -566,11 +566,7 @@ export class PartitionLog {
     const before = this.#leaderBounds;
     if (before !== null && isOlder(bounds, before)) return;
     this.#leaderBounds = bounds;
-    const hasMoved =
-      before === null ||
-      bounds.highWatermark > before.highWatermark ||
-      bounds.logStartOffset > before.logStartOffset;
-    if (hasMoved && this.here === null) this.#wake();
+    if (hasAdvanced(bounds, before) && this.here === null) this.#wake();
   }
 
   /** The replica here has moved on, or its role has changed. */

@@ -22,6 +22,7 @@ import { appendInAllRegions } from "./all-regions.ts";
 import type { Assignments } from "./assignments.ts";
 import { fieldsOf, text } from "./call-fields.ts";
 import type { ClusterView } from "./cluster-view.ts";
+import { hasAdvanced } from "./log-bounds.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import {
   appendCall,
@@ -240,10 +241,6 @@ export class PartitionServer {
     const known = waitAdvanceCall.question(head, waitAdvanceCall.name);
     const partition = await this.#addressed(head);
     if ("ok" in partition) return { head: partition };
-    const hasMoved = (): boolean => {
-      const { highWatermark, logStartOffset } = partition.bounds();
-      return highWatermark > known.highWatermark || logStartOffset > known.logStartOffset;
-    };
     const answers = (): boolean =>
       isForAnyReplica(head)
         ? this.#parts.partitions.opened(partition.logId) === partition
@@ -259,7 +256,7 @@ export class PartitionServer {
         resolve();
       };
       const look = (): void => {
-        if (hasMoved() || !answers()) end();
+        if (hasAdvanced(partition.bounds(), known) || !answers()) end();
       };
       const stopHearing = partition.onAdvance(look);
       const timer = this.#parts.world.setTimer(waitMs, end);

@@ -5,6 +5,7 @@
 
 import type { Refusal } from "../../errors.ts";
 import type { PartitionBounds } from "../../partition/append.ts";
+import { hasAdvanced } from "../log-bounds.ts";
 import type { LogParts } from "../log-parts.ts";
 import type { CallShape } from "../partition-verbs.ts";
 
@@ -65,11 +66,10 @@ export class Neighbour {
 
   /** `before`: what was known when the question left. */
   #heard(bounds: PartitionBounds, before: PartitionBounds | null): void {
-    const { highWatermark = -1, logStartOffset = -1 } = this.#bounds ?? {};
+    const last = this.#bounds;
     // A long answer may be overtaken by a later one. Only a neighbour that was restarted really goes back.
-    if (bounds.highWatermark < highWatermark && this.#bounds !== before) return;
+    if (last !== null && bounds.highWatermark < last.highWatermark && last !== before) return;
     this.#bounds = bounds;
-    if (bounds.highWatermark > highWatermark || bounds.logStartOffset > logStartOffset)
-      this.#onAdvance();
+    if (hasAdvanced(bounds, last)) this.#onAdvance();
   }
 }

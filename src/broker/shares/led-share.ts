@@ -46,7 +46,10 @@ export interface Whose extends Place {
 }
 
 export const notLed = refuse("fenced_leader_epoch", "The partition changes its leader");
-export const tooLate = refuse("request_timed_out", "Cannot lease yet: reading has taken too long");
+export const tooLate = refuse(
+  "request_timed_out",
+  "Cannot lease yet: opening or reading has taken too long",
+);
 
 /** Takes the share partition over, where this node leads the log. */
 export async function openShare(parts: LedParts, whose: Whose): Promise<LedShare | Refusal> {

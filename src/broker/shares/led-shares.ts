@@ -32,11 +32,6 @@ const openingMsMax = 10_000;
 const wayMs = 2_000;
 const warningsMax = 5;
 
-const notOpened = refuse(
-  "request_timed_out",
-  "Cannot open the group's partition yet: those before it took all of the time",
-);
-
 interface Entry {
   readonly groupId: string;
   readonly opening: Promise<LedShare | Refusal>;
@@ -164,7 +159,7 @@ export class LedShares {
     const openings = new Semaphore(openingsMax);
     const until = world.monotonic() + openingMsMax;
     const open = (place: Place): Promise<LedShare | Refusal> =>
-      world.monotonic() < until ? this.#open(groupId, place) : Promise.resolve(notOpened);
+      world.monotonic() < until ? this.#open(groupId, place) : Promise.resolve(tooLate);
     return await Promise.all(
       places.map(
         async (place) =>

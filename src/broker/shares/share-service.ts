@@ -75,16 +75,13 @@ export class ShareService implements ShareVerbs {
   }
 
   async lease(request: LeaseRequest): Promise<Leased | Refusal> {
-    const { world, topics, shutdown, sessions } = this.#parts;
+    const { world, shutdown } = this.#parts;
     const until = world.monotonic() + request.waitMs;
     const refusal = this.#refusal() ?? refuseLease(request);
     if (refusal !== null) return refusal;
     for (let { waitMs } = request; ; waitMs = Math.max(0, until - world.monotonic())) {
-      const behind = this.#missing(request.topics) !== undefined && (await sessions.catchUp());
-      if (behind && !behind.ok) return behind;
-      const missing = this.#missing(request.topics);
-      if (missing !== undefined) return unknownTopic(missing);
-      const named = [...new Set(request.topics)].map((name) => topics.byName(name)!);
+      const named = await this.#named(request.topics);
+      if ("ok" in named) return named;
       const before = partitionsOf(named);
       const hasGrown = (): boolean => partitionsOf(named) > before;
       const leased = await this.#lease({ ...request, waitMs, hasGrown }, named);
@@ -93,15 +90,12 @@ export class ShareService implements ShareVerbs {
     }
   }
 
-  readonly begin: ShareVerbs["begin"] = async ({ groupId, topics: names, from }) => {
-    const { topics, known, sessions } = this.#parts;
-    const behind = this.#missing(names) !== undefined && (await sessions.catchUp());
-    if (behind && !behind.ok) return behind;
-    const missing = this.#missing(names);
-    const refusal = this.#refusal() ?? (missing === undefined ? null : unknownTopic(missing));
-    if (refusal !== null) return refusal;
+  readonly begin: ShareVerbs["begin"] = async ({ groupId, topics, from }) => {
+    const { known } = this.#parts;
+    const named = this.#refusal() ?? (await this.#named(topics));
+    if ("ok" in named) return named;
     known.forget(groupId);
-    const used = await known.use(groupId, new Set(names.map((name) => topics.byName(name)!)), from);
+    const used = await known.use(groupId, named, from);
     return "ok" in used ? used : { ok: true };
   };
 
@@ -196,8 +190,14 @@ export class ShareService implements ShareVerbs {
     this.#led.close();
   }
 
-  #missing(names: readonly string[]): string | undefined {
-    return names.find((name) => this.#parts.topics.byName(name) === null);
+  async #named(names: readonly string[]): Promise<readonly Topic[] | Refusal> {
+    const { topics, sessions } = this.#parts;
+    const isMissing = (name: string): boolean => topics.byName(name) === null;
+    const behind = names.some(isMissing) && (await sessions.catchUp());
+    if (behind && !behind.ok) return behind;
+    const missing = names.find(isMissing);
+    if (missing !== undefined) return unknownTopic(missing);
+    return [...new Set(names)].map((name) => topics.byName(name)!);
   }
 
   #refusal(): Refusal | null {
