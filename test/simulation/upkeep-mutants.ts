@@ -205,7 +205,7 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "upkeep: a session is read at a replica that a move has just created",
     file: "src/broker/partition-log.ts",
-    find: "here.replica.highWatermark < (from.endMin ?? 0)",
+    find: "!this.has(from.endMin ?? 0)",
     replace: "false",
     test: "test/broker/partition-log.test.ts",
   },
