@@ -30,7 +30,7 @@ export interface AtomicOptions {
   readonly conditions?: readonly (Place & { readonly expectedOffset: number })[];
   /** It must be the newest of its id; else `producer_fenced`. A commit whose answer is lost is then not sent again. */
   readonly fence?: Fence;
-  /** The same key with the same commit is written once. Default: a new one, unless there is a fence. */
+  /** The same key with the same commit is written once. Default: a new one, but with a fence only in browsers. */
   readonly idempotencyKey?: string;
   readonly signal?: AbortSignal;
 }
@@ -56,8 +56,8 @@ export async function commit(
   records: readonly Encoded[],
   { idempotencyKey, signal, ...rest }: AtomicOptions,
 ): Promise<readonly AtomicReceipt[]> {
-  idempotencyKey ??=
-    rest.fence === undefined ? newIdempotencyKey(transport.environment) : undefined;
+  // Beside a fence a key costs a second commit. Only browsers need it: nothing keeps them from sending a request again.
+  if (!rest.fence || "origin" in globalThis) idempotencyKey ??= newIdempotencyKey(transport.environment);
   const texts = records.map(({ text }) => text);
   // A JSON request may have 16 MiB, and a character takes up to three bytes.
   const isLarge = texts.length > 10_000 || texts.reduce((sum, { length }) => sum + length, 0) > 5e6;
@@ -68,12 +68,12 @@ export async function commit(
     path: "/v1/transactions",
     headers: {
       "content-type": isLarge ? "application/x-ndjson" : "application/json",
-      ...(idempotencyKey !== undefined && conditionHeaders({ idempotencyKey })),
+      ...(idempotencyKey != null && conditionHeaders({ idempotencyKey })),
     },
     body: isLarge
       ? [...texts, `{"commit":${fields}}`].join("\n")
       : `{"records":[${texts.join(",")}]${fields === "{}" ? "" : ","}${fields.slice(1)}`,
-    repeatable: idempotencyKey !== undefined,
+    repeatable: !rest.fence,
     topics: [...new Set(records.map(({ topic }) => topic))],
     signal,
   });

@@ -43,7 +43,7 @@ export const transactionRoutes: readonly Route[] = [
           type: "string",
           pattern: "^[!-~]{1,255}$",
           description:
-            "The same key with the same body is committed once, and answered alike at any node, at least until Idempotency-Expires. Not with a fence",
+            "The same key with the same body is committed once, and answered alike at any node, at least until Idempotency-Expires. With a fence a repeat is refused, with sideEffects unknown",
         },
       },
     },
@@ -100,6 +100,8 @@ async function commit(call: RouteContext, key: string | undefined): Promise<Comm
   if (key === undefined) return await commitBody(call, body, undefined);
   const bodyHash = new Uint8Array(hash!.digest().subarray(0, 16));
   const idempotency = { principal: ownerOf(call.caller), key, bodyHash };
+  if (body.fence !== undefined)
+    return (await spendKey(call, idempotency)) ?? (await commitBody(call, body, undefined));
   const told = await commitBody(call, body, idempotency);
   if (told.ok || codes[told.code].http >= 500 || told.code === "idempotency_key_reused")
     return told;
@@ -107,6 +109,20 @@ async function commit(call: RouteContext, key: string | undefined): Promise<Comm
   if (!(await call.services.broker.atomic.mayHaveCommitted(idempotency))) return told;
   const detail = `${told.detail}; an earlier request with this Idempotency-Key may have been committed`;
   return { ...told, detail, sideEffects: "unknown" };
+}
+
+/** A fence's id knows only its newest commit, and a repeat may come many commits late. So the key is spent on an empty commit
+ *  of its own, and only the request that made that one goes on. */
+async function spendKey(
+  { services: { broker, options } }: RouteContext,
+  idempotency: AtomicCommit["idempotency"],
+): Promise<Refusal | null> {
+  const timeoutMs = options.requestTimeoutMs;
+  const spent = await broker.atomic.commit({ records: [], idempotency, timeoutMs });
+  if (!spent.ok) return spent;
+  if (!spent.duplicate) return null;
+  const detail = "This commit has arrived before: raise the fence again, then read what was committed";
+  return refuse("idempotency_key_reused", detail, { sideEffects: "unknown" });
 }
 
 async function commitBody(

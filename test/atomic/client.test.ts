@@ -43,6 +43,21 @@ test("a commit whose answer is lost is sent again, unless it has a fence", async
   expect(await broker.read("a")).toHaveLength(2);
 });
 
+test("a fenced commit that a browser sends twice is written once", async () => {
+  await using broker = await startBroker();
+  const fence = await connect(broker.url).raiseFence("job");
+  const client = connect(broker.url, {
+    fetch: (url, init) => fetch(url, init).then(() => fetch(url, init)),
+  });
+  Reflect.set(globalThis, "origin", "https://shop.example");
+  const told = await client
+    .atomically([{ topic: "a", value: "x" }], { fence })
+    .catch((thrown: unknown) => thrown);
+  Reflect.deleteProperty(globalThis, "origin");
+  expect(await broker.read("a")).toHaveLength(1);
+  expect(told).toMatchObject({ sideEffects: "unknown" });
+});
+
 test("more records than a JSON request takes are one commit", async () => {
   await using broker = await startBroker();
   const records = numbers(10_001).map((value) => ({ topic: "a", value }));

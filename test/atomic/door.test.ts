@@ -120,6 +120,18 @@ test("what one partition refuses is aborted in the others", async () => {
   expect(await read("a")).toBe("next");
 });
 
+test("a fenced commit with a key counts once: beside its repeat, and before a late one", async () => {
+  const fence = await raise();
+  const write = async (value: string, headers = {}) =>
+    told(await commit({ records: [{ topic: "a", value }], fence }, headers));
+  const repeat = "422 idempotency_key_reused unknown";
+  expect((await Promise.all([write("x", keyed), write("x", keyed)])).sort()).toEqual([repeat, "ok"]);
+  expect([await write("y"), await write("x", keyed)]).toEqual(["ok", repeat]);
+  await raise();
+  expect(await write("x", keyed)).toBe(repeat);
+  expect(await read("a")).toBe("x y");
+});
+
 test("a fence holds for many commits, until it is raised or a Kafka producer takes its id", async () => {
   const under = async (fence: object, headers = {}) =>
     told(await commit({ records: [{ topic: "a", value: "x" }], fence }, headers));
@@ -128,7 +140,7 @@ test("a fence holds for many commits, until it is raised or a Kafka producer tak
   expect(await Promise.all([under(old), under(old)])).toEqual(["ok", "ok"]);
   const fence = await raise();
   expect([await under(old), await under(fence)]).toEqual([fenced, "ok"]);
-  expect(await under(fence, keyed)).toBe("400 invalid_request none");
+  expect(await under(old, keyed)).toBe(fenced);
   expect(told(await commit({ fence }))).toBe("ok");
   await door.broker.transactions.init({ transactionalId: "job/1", timeoutMs: 1, current: null });
   expect([await under(fence), await under({ ...fence, epoch: 0 })]).toEqual([fenced, fenced]);

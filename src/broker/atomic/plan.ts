@@ -2,6 +2,7 @@
 
 import type { Broker, TopicView } from "../broker.ts";
 import { unknownPartition } from "../unknown-names.ts";
+import { assert } from "../../assert.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
 import type { SlabPool } from "../../bytes/slab.ts";
 import { isInternalTopic } from "../../cluster/topic-names.ts";
@@ -66,12 +67,9 @@ export async function planOf(needs: AtomicNeeds, request: AtomicCommit): Promise
 }
 
 function refuseRequest({ conditions = [], fence, idempotency }: AtomicCommit): Refusal | null {
-  if (new Set(conditions.map(nameOf)).size < conditions.length)
-    return refuse("invalid_request", "conditions names a partition twice");
-  if (fence === undefined || idempotency === undefined) return null;
-  const detail =
-    "Either Idempotency-Key or a fence, not both: after a lost answer raise the fence again, then read what was committed";
-  return refuse("invalid_request", detail);
+  assert(fence === undefined || idempotency === undefined, "A fence's id holds no key");
+  if (new Set(conditions.map(nameOf)).size === conditions.length) return null;
+  return refuse("invalid_request", "conditions names a partition twice");
 }
 
 /** The records' topics by name, in order of first appearance; they are created as by any write. */
