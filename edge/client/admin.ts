@@ -211,7 +211,8 @@ export class Admin {
     return this.#transport.json(get(`/v1/groups/${segment(name)}/lag`, signal));
   }
 
-  /** Deletes the records before an offset; resolves to where the log starts now. */
+  /** Deletes the records before an offset; resolves to where the log starts now. It is not sent again when its outcome is
+   *  unknown: the name may be a new topic's by then. */
   async deleteRecords(
     name: string,
     {
@@ -222,7 +223,7 @@ export class Admin {
   ): Promise<number> {
     const path = `${topicPath(name)}/partitions/${partition}/records`;
     const query = queryOf({ before: String(before) });
-    const ask = { method: "DELETE", path, query, repeatable: true, signal } as const;
+    const ask = { method: "DELETE", path, query, repeatable: false, signal } as const;
     return (await this.#transport.json<{ readonly logStartOffset: number }>(ask)).logStartOffset;
   }
 

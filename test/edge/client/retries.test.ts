@@ -361,6 +361,7 @@ test.each([
   `atomically([{ topic: "t", value: 1 }], { fence: { id: "f", epoch: 1 } })`,
   `admin.setFence("t", { partition: 0, token: "mine" })`,
   `admin.deleteTopic("t")`,
+  `admin.deleteRecords("t", { partition: 0, before: 1 })`,
 ])(
   "nor does Deno's fetch send %s again",
   async (call) => {
