@@ -275,8 +275,7 @@ export interface FetchOptions {
   /** Default: GET. */
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE" | undefined;
   readonly headers?: HeaderFields;
-  /** Unless it is a Blob, Deno sends the request again when a kept connection ends. */
-  readonly body?: string | Uint8Array | Blob | undefined;
+  readonly body?: string | Uint8Array | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -42,7 +42,7 @@ export interface Ask {
   readonly query?: URLSearchParams;
   readonly headers?: Readonly<Record<string, string>>;
   /** Borrowed until the answer; every attempt sends the same bytes. */
-  readonly body?: Uint8Array | string | Blob | undefined;
+  readonly body?: Uint8Array | string | undefined;
   /** Twice does no more than once. */
   readonly repeatable: boolean;
   /** Twice at the same time does no more than once either. */
@@ -99,8 +99,6 @@ export class Transport {
 
   /** The whole answer. Rejects with RivuletError, or with the reason of an abort. */
   async request(ask: Ask): Promise<Answer> {
-    // Deno's fetch sends any other body again, unasked, when a kept connection ends.
-    if (!ask.repeatable) ask = { ...ask, body: new Blob([(ask.body ?? "") as BlobPart]) };
     const until = this.environment.monotonic() + this.#options.retryMsMax;
     const link = this.linked(ask.signal);
     let unknown = false;
@@ -299,7 +297,8 @@ export class Transport {
       method: ask.method,
       signal,
       headers,
-      body: ask.body as BodyInit,
+      // Deno's fetch sends any other body again, unasked, when a kept connection ends.
+      body: !ask.repeatable && "Deno" in globalThis ? new Blob([(ask.body ?? "") as BlobPart]) : (ask.body as BodyInit),
       // Bun's fetch sends these two again, unasked, when a kept connection ends.
       keepalive: !ask.repeatable && /PUT|DELETE/.test(ask.method) ? false : undefined,
     };
@@ -349,8 +348,7 @@ export function get(path: string, signal?: AbortSignal, query?: URLSearchParams)
   return { method: "GET", path, query, repeatable: true, signal };
 }
 
-/** Matters only where a request is repeatable, so never of a Blob. */
-const isLong = ({ body = "" }: Ask): boolean => (body as string).length > 65_536;
+const isLong = ({ body = "" }: Ask): boolean => body.length > 65_536;
 
 /** Reads the body. Throws the error that it tells. */
 async function answerOf(response: Response, { raw }: Ask): Promise<Answer> {

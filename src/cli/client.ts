@@ -65,10 +65,8 @@ export class Client {
     const headers: Record<string, string> = { accept: "application/json", ...ask.headers };
     if (body !== undefined) headers["content-type"] = "application/json";
     const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
-    // Deno's fetch sends any other body again, unasked, when a kept connection ends.
-    const once = method === "GET" ? undefined : new Blob([text ?? ""]);
     try {
-      return await this.#nodes.fetch(path, { method, signal, headers, body: once });
+      return await this.#nodes.fetch(path, { method, signal, headers, body: text });
     } catch (fault) {
       const failure = unreachable(this.#base, fault);
       if (method !== "GET" && fault instanceof RivuletError && fault.sideEffects === "unknown")

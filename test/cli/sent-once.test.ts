@@ -13,6 +13,7 @@ test.each([
   ["Bun", `sdk.ask({ method: "PUT", path: "/fence", body: {}, repeatable: false })`],
   ["Deno", `command.ask("/", { method: "DELETE" })`],
   ["Deno", `command.ask("/", { method: "PATCH", body: {} })`],
+  ["Deno", `sdk.fetch("/", { method: "POST", body: "{}" })`],
 ] as const)(
   "%s sends %s once",
   async (runtime, call) => {
