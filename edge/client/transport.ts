@@ -171,8 +171,8 @@ export class Transport {
       try {
         return await this.#fetch(ask, node, signal);
       } catch (thrown) {
-        if (thrown instanceof RivuletError || signal?.aborted) throw thrown;
-        const failure = connectionFailed(thrown, `${ask.method} ${node.url}${ask.path}`);
+        const failure = thrown instanceof RivuletError ? thrown : connectionFailed(thrown, `${ask.method} ${node.url}${ask.path}`);
+        if (!failure.retryable || signal?.aborted) throw thrown;
         this.#failed(node, failure);
         if (others === 0 || (failure.sideEffects === "unknown" && !ask.repeatable)) throw failure;
       }

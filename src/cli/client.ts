@@ -6,6 +6,7 @@
 import { neverConnected, reasonOf } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
 import { defaultEnvironment, type Fetch } from "../../edge/client/environment.ts";
+import { errorOfProblem, isProblem } from "../../edge/client/errors.ts";
 import { Fault } from "../errors.ts";
 import type { Options } from "../options/table.ts";
 import { systemWorld, within, type World } from "../world.ts";
@@ -76,14 +77,14 @@ export class Client {
   }
 }
 
-/** A node that was removed or is stopping, and has done nothing, is passed over like one whose port is closed. */
+/** A node that was removed or is stopping, and has done nothing, is passed over: its refusal is thrown, not answered. */
 export function unlessLeaving(fetch: Fetch, urls: readonly string[]): Fetch {
   if (urls.length === 1) return fetch;
   return async (url, init) => {
     const response = await fetch(url, init);
     const problem = response.status === 503 ? parseJson(await response.clone().text()) : null;
-    if (isObject(problem) && problem.code === "shutting_down" && problem.sideEffects === "none")
-      throw Object.assign(new Error(String(problem.detail)), { code: "ECONNREFUSED" });
+    if (isProblem(problem) && problem.code === "shutting_down" && problem.sideEffects === "none")
+      throw errorOfProblem(problem);
     return response;
   };
 }
@@ -185,6 +186,7 @@ const hints = {
 
 function hintFor(base: string, cause: unknown): string {
   const { code } = Object(cause) as { readonly code?: unknown };
+  if (code === "shutting_down") return hints.isDown;
   if (base.startsWith("https:")) return neverConnected(cause) ? hints.isDown : hints.noTrust;
   return code === "ECONNRESET" ? `${hints.noTls}. ${hints.isDown}` : hints.noNode;
 }
