@@ -57,7 +57,7 @@ export async function commit(
   { idempotencyKey, signal, ...rest }: AtomicOptions,
 ): Promise<readonly AtomicReceipt[]> {
   // Beside a fence a key costs a second commit. Only browsers need it: nothing keeps them from sending a request again.
-  if (!rest.fence || "origin" in globalThis) idempotencyKey ??= newIdempotencyKey(transport.environment);
+  idempotencyKey ??= !rest.fence || "origin" in globalThis ? newIdempotencyKey(transport.environment) : undefined;
   const texts = records.map(({ text }) => text);
   // A JSON request may have 16 MiB, and a character takes up to three bytes.
   const isLarge = texts.length > 10_000 || texts.reduce((sum, { length }) => sum + length, 0) > 5e6;
@@ -68,7 +68,7 @@ export async function commit(
     path: "/v1/transactions",
     headers: {
       "content-type": isLarge ? "application/x-ndjson" : "application/json",
-      ...(idempotencyKey != null && conditionHeaders({ idempotencyKey })),
+      ...(idempotencyKey !== undefined && conditionHeaders({ idempotencyKey })),
     },
     body: isLarge
       ? [...texts, `{"commit":${fields}}`].join("\n")

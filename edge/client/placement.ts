@@ -4,6 +4,7 @@
 // partition while a batch fills, then go on to the next (as Kafka's sticky partitioner does). They avoid partitions that are known to be
 // offline, but what was sent never moves: even after a refusal, a proxy's or a browser's earlier try may have written it.
 
+import type { Environment } from "./environment.ts";
 import { badAnswer } from "./errors.ts";
 import { partitionForKey } from "./murmur2.ts";
 import { refuseOption } from "./options.ts";
@@ -95,11 +96,12 @@ export class TopicPlacement {
   }
 }
 
-/** A new Idempotency-Key whose hash, by which the node places keyless records, avoids the topic's offline partitions. */
-export function keyForWrite(transport: Transport, topic: string): string {
-  const [counts, bits] = transport.sessions.online.get(topic)?.split(";") ?? [];
+/** A new Idempotency-Key whose hash, by which the node places keyless records, avoids offline partitions.
+ *  `online`: the topic's Rivulet-Online. */
+export function keyForWrite(environment: Environment, online?: string | null): string {
+  const [counts, bits] = online?.split(";") ?? [];
   for (let draws = 1; ; draws++) {
-    const key = newIdempotencyKey(transport.environment);
+    const key = newIdempotencyKey(environment);
     const isOnline = (count: string) =>
       isSet(bits, partitionForKey(new TextEncoder().encode(key), Number(count)));
     if (!bits || draws === drawsMax || counts.split(",").every(isOnline)) return key;

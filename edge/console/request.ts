@@ -4,6 +4,9 @@
 
 import { signal } from "@preact/signals";
 import { invisible } from "./visible-text.ts";
+import { defaultEnvironment } from "../client/environment.ts";
+import { keyForWrite } from "../client/placement.ts";
+import { clientHeaders } from "../contract/names.ts";
 import { reasonsIn } from "../contract/schema-text.ts";
 import { prefix } from "./prefix.ts";
 
@@ -69,7 +72,7 @@ export async function send<T>(
     init.headers = { "content-type": "application/json" };
     // A browser sends a request again, unasked, when a kept connection ends.
     if (method === "POST" && /^\/v1\/topics\/[^/]+\/records$/.test(path))
-      init.headers["idempotency-key"] = crypto.getRandomValues(new Uint32Array(4)).join("-");
+      init.headers["idempotency-key"] = await keyFor(path, init.signal);
     init.body = JSON.stringify(body);
   }
   try {
@@ -84,6 +87,13 @@ export async function send<T>(
   }
   const detail = "The node does not answer";
   throw new Problem({ code: "unreachable", detail, retryable: true, sideEffects: "unknown" });
+}
+
+/** It also places a record without a key, so the topic is asked which partitions are online. */
+async function keyFor(path: string, signal: AbortSignal): Promise<string> {
+  const url = prefix + path.replace(/\/records$/, "");
+  const topic = await fetch(url, { cache: "no-store", signal }).catch(() => null);
+  return keyForWrite(defaultEnvironment, topic?.headers.get(clientHeaders.online));
 }
 
 function registryProblem(status: number, json: { error_code: number; message: string }): Problem {
