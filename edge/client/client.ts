@@ -179,7 +179,9 @@ export class Client {
     const list = (Array.isArray(records) ? records : [records]) as readonly NewRecord[];
     const { partition, acks, signal } = options;
     // Also for null, as `headers.get()` gives it: under the key "null" equal records would be written only once.
-    const idempotencyKey = options.idempotencyKey ?? keyForWrite(this.#transport.environment, this.#transport.sessions.online.get(topic));
+    const idempotencyKey =
+      options.idempotencyKey ??
+      keyForWrite(this.#transport.environment, this.#transport.sessions.online.get(topic));
     const headers = conditionHeaders({ ...options, idempotencyKey });
     if (list.length === 0) return [];
     const body = `{"records":[${list.map(recordText).join(",")}]}`;

@@ -204,7 +204,12 @@ export class Producer implements AsyncDisposable {
       const identity =
         idempotence === "producer"
           ? (await this.#identify()).headers(to.name, count)
-          : { [clientHeaders.idempotencyKey]: keyForWrite(this.#transport.environment, this.#transport.sessions.online.get(topic)) };
+          : {
+              [clientHeaders.idempotencyKey]: keyForWrite(
+                this.#transport.environment,
+                this.#transport.sessions.online.get(topic),
+              ),
+            };
       const headers = coded === null ? identity : { ...identity, "content-encoding": "gzip" };
       const ask = writeAsk({ topic, partition, body, headers, acks, signal });
       return placesOf(await this.#transport.request(ask), count);

@@ -171,7 +171,10 @@ export class Transport {
       try {
         return await this.#fetch(ask, node, signal);
       } catch (thrown) {
-        const failure = thrown instanceof RivuletError ? thrown : connectionFailed(thrown, `${ask.method} ${node.url}${ask.path}`);
+        const failure =
+          thrown instanceof RivuletError
+            ? thrown
+            : connectionFailed(thrown, `${ask.method} ${node.url}${ask.path}`);
         if (!failure.retryable || signal?.aborted) throw thrown;
         this.#failed(node, failure);
         if (others === 0 || (failure.sideEffects === "unknown" && !ask.repeatable)) throw failure;
@@ -298,7 +301,10 @@ export class Transport {
       signal,
       headers,
       // Deno's fetch sends any other body again, unasked, when a kept connection ends.
-      body: !ask.repeatable && "Deno" in globalThis ? new Blob([(ask.body ?? "") as BlobPart]) : (ask.body as BodyInit),
+      body:
+        !ask.repeatable && "Deno" in globalThis
+          ? new Blob([(ask.body ?? "") as BlobPart])
+          : (ask.body as BodyInit),
       // Bun's fetch sends these two again, unasked, when a kept connection ends.
       keepalive: !ask.repeatable && /PUT|DELETE/.test(ask.method) ? false : undefined,
     };

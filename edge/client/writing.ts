@@ -1,6 +1,7 @@
 // One write request: its body, its headers, and what became of each record.
 
 import { clientHeaders } from "../contract/names.ts";
+import { toBase64 } from "./base64.ts";
 import type { Environment } from "./environment.ts";
 import { badAnswer, errorOfProblem, isProblem, RivuletError, type Receipt } from "./errors.ts";
 import { refuseOption } from "./options.ts";
@@ -92,9 +93,7 @@ export function warnOfExpiredOnce(): (count: number, topics: readonly string[]) 
 
 /** A key that nobody else has. */
 export function newIdempotencyKey(environment: Environment): string {
-  let key = "";
-  for (const byte of environment.randomBytes(16)) key += byte.toString(16).padStart(2, "0");
-  return key;
+  return toBase64(environment.randomBytes(18));
 }
 
 export type Place = Receipt | RivuletError;

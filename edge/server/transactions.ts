@@ -121,7 +121,8 @@ async function spendKey(
   const spent = await broker.atomic.commit({ records: [], idempotency, timeoutMs });
   if (!spent.ok) return spent;
   if (!spent.duplicate) return null;
-  const detail = "This commit has arrived before: raise the fence again, then read what was committed";
+  const detail =
+    "This commit has arrived before: raise the fence again, then read what was committed";
   return refuse("idempotency_key_reused", detail, { sideEffects: "unknown" });
 }
 

@@ -125,7 +125,10 @@ test("a fenced commit with a key counts once: beside its repeat, and before a la
   const write = async (value: string, headers = {}) =>
     told(await commit({ records: [{ topic: "a", value }], fence }, headers));
   const repeat = "422 idempotency_key_reused unknown";
-  expect((await Promise.all([write("x", keyed), write("x", keyed)])).sort()).toEqual([repeat, "ok"]);
+  expect((await Promise.all([write("x", keyed), write("x", keyed)])).sort()).toEqual([
+    repeat,
+    "ok",
+  ]);
   expect([await write("y"), await write("x", keyed)]).toEqual(["ok", repeat]);
   await raise();
   expect(await write("x", keyed)).toBe(repeat);
