@@ -4,12 +4,13 @@ import { expect, spyOn, test } from "bun:test";
 import { send } from "../../edge/console/request.ts";
 import { partitionForKey } from "../../src/bytes/murmur2.ts";
 
+const node = async (_: string, { method, headers }: RequestInit) => {
+  if (method !== "POST") return Response.json({}, { headers: { "rivulet-online": "4;4" } });
+  const key = new Headers(headers).get("idempotency-key")!;
+  return Response.json(partitionForKey(new TextEncoder().encode(key), 4));
+};
+
 test("a write's key places a keyless record on a partition that is online", async () => {
-  const node = async (_: string, { method, headers }: RequestInit) => {
-    if (method !== "POST") return Response.json({}, { headers: { "rivulet-online": "4;4" } });
-    const key = new Headers(headers).get("idempotency-key")!;
-    return Response.json(partitionForKey(new TextEncoder().encode(key), 4));
-  };
   using _ = spyOn(globalThis, "fetch").mockImplementation(node as typeof fetch);
   const write = { method: "POST", path: "/v1/topics/t/records", body: { records: [] } } as const;
   for (let n = 0; n < 20; n++) expect(await send<number>(write)).toBe(2);
