@@ -6,7 +6,6 @@
 import { neverConnected, reasonOf } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
 import { defaultEnvironment, type Fetch } from "../../edge/client/environment.ts";
-import { errorOfProblem, isProblem } from "../../edge/client/errors.ts";
 import { Fault } from "../errors.ts";
 import type { Options } from "../options/table.ts";
 import { systemWorld, within, type World } from "../world.ts";
@@ -83,8 +82,8 @@ export function unlessLeaving(fetch: Fetch, urls: readonly string[]): Fetch {
   return async (url, init) => {
     const response = await fetch(url, init);
     const problem = response.status === 503 ? parseJson(await response.clone().text()) : null;
-    if (isProblem(problem) && problem.code === "shutting_down" && problem.sideEffects === "none")
-      throw errorOfProblem(problem);
+    if (isObject(problem) && problem.code === "shutting_down" && problem.sideEffects === "none")
+      throw new RivuletError(String(problem.detail), { code: problem.code, retryable: true });
     return response;
   };
 }
