@@ -1,14 +1,16 @@
 // A flipped bit in a row of a state file is reported, or changes no answer.
 
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SqliteStore } from "../../src/dataflow/store/sqlite.ts";
 import type { Rows } from "../../src/dataflow/store/store.ts";
 import { Fault } from "../../src/errors.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
+import type { Changelog } from "../../src/streams/runtime/changelog.ts";
 import { StateFile } from "../../src/streams/runtime/state-file.ts";
+import { systemWorld } from "../../src/world.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 
 const root = mkdtempSync(join(tmpdir(), "rivulet-flips-"));
@@ -97,4 +99,33 @@ test("a file whose counts or pointers leave rows out is begun anew when it is op
   // The root's count of cells, its last child, and a leaf's count: each one less.
   const places = [4096 + 4, 4096 + 11, 3 * 4096 + 4];
   expect(places.map((at) => rowsAfterFlip(at, whole[at] ^ (whole[at] - 1)))).toEqual([0, 0, 0]);
+});
+
+test("so is a file too large for SQLite's own check, before it reads the changelog", async () => {
+  const first = new StateFile(join(root, "large"), systemWorld);
+  first.open();
+  const all = Array.from({ length: 6_000 }, (_, n) => String(n).padStart(4, "0"));
+  write(first.store, [...all, "gone"]);
+  first.store.rows("r").set("gone", undefined);
+  write(first.store, all);
+  openSqlite(join(root, "large"), "ro").exec(`VACUUM INTO '${join(root, "copy")}'`);
+  first.close();
+  const whole = readFileSync(join(root, "copy"));
+  const rowsWith = async (at: number, less: number): Promise<number> => {
+    const path = join(root, `large-${at}`);
+    writeFileSync(path, whole.with(at, whole[at] - less));
+    truncateSync(path, 129 * 1024 * 1024);
+    const file = new StateFile(path, systemWorld);
+    file.open();
+    const changelog = { topicId: "t", read: () => [] } as unknown as Changelog;
+    await file.catchUp(changelog, new AbortController().signal);
+    const { length } = file.store.rows("r").range("", "z");
+    file.close();
+    return length;
+  };
+  expect(await rowsWith(0, 0)).toBe(6_000);
+  // As above, and a child that becomes its neighbour, which has as many rows.
+  const child = 4096 + whole.readUInt16BE(4096 + 12 + 2 * 5) + 3;
+  for (const at of [4096 + 4, 4096 + 11, 5 * 4096 + 4, child])
+    expect(await rowsWith(at, 1), `byte ${at}`).toBe(0);
 });

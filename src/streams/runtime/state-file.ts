@@ -9,12 +9,13 @@ import { restoreRow } from "../../dataflow/state.ts";
 import { SqliteStore } from "../../dataflow/store/sqlite.ts";
 import type { Rows } from "../../dataflow/store/store.ts";
 import { Fault } from "../../errors.ts";
-import { openSqlite, type Connection } from "../../journal/sqlite.ts";
+import { openSqlite, type Connection, type SqlValue } from "../../journal/sqlite.ts";
 import type { World } from "../../world.ts";
 import { tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
 import type { Changelog } from "./changelog.ts";
 import { hasCode } from "./input-topic.ts";
 import type { ViewDefinition } from "./view-row.ts";
+import { pause } from "./waiting.ts";
 
 interface Reach {
   readonly topicId: string;
@@ -27,6 +28,17 @@ interface Reach {
 const writeBehind = { ms: 1_000, rows: 100_000 } as const;
 /** The check of pages holds the thread for about 5 ms a MB, and a member that is silent for 6 s loses its shards. */
 const checkedBytesMax = 128 * 1024 * 1024;
+/** A larger file's rows are counted instead, in slices. Not in another thread: one that is ended within libSQL ends the process. */
+const sliceRows = 5_000;
+/** Once in a thread's life, or a standby would be slow to take over. */
+const checkedPaths = new Set<string>();
+
+const keepRowCount = `CREATE TABLE IF NOT EXISTS row_count AS SELECT count(*) AS n FROM checked_state;
+  CREATE TRIGGER IF NOT EXISTS row_added AFTER INSERT ON checked_state BEGIN UPDATE row_count SET n = n + 1; END;
+  CREATE TRIGGER IF NOT EXISTS row_deleted AFTER DELETE ON checked_state BEGIN UPDATE row_count SET n = n - 1; END`;
+/** Only keys that ascend count: a wrong pointer shows one page twice, in the place of another. */
+const countSlice = `SELECT total(key > before), CAST(max(key) AS BLOB) FROM (SELECT key, lag(key, 1, ?1) OVER () AS before
+  FROM (SELECT key FROM checked_state WHERE key > ?1 ORDER BY key LIMIT ${sliceRows}))`;
 
 export class StateFile {
   readonly #path: string;
@@ -67,6 +79,7 @@ export class StateFile {
         checkPages(this.#db);
       }
       this.#store = new SqliteStore(this.#db);
+      this.#db.exec(keepRowCount);
     } catch (error) {
       if (!(error instanceof Fault && error.code === "storage_damaged")) throw error;
       this.discard();
@@ -79,10 +92,14 @@ export class StateFile {
     for (const ending of ["", "-wal", "-shm"]) rmSync(this.#path + ending, { force: true });
     this.#db = connect(this.#path);
     this.#store = new SqliteStore(this.#db);
+    this.#db.exec(keepRowCount);
   }
 
   /** Reads the changelog to its end; resolves with the number of records. */
   async catchUp(changelog: Changelog, signal: AbortSignal): Promise<number> {
+    const isUnchecked = !checkedPaths.has(this.#path) && isLarge(this.#path);
+    if (isUnchecked && !(await this.#hasAllRows(signal))) this.discard();
+    checkedPaths.add(this.#path);
     const reach = this.#reach.get("");
     const isTrusted =
       reach?.topicId === changelog.topicId &&
@@ -135,6 +152,20 @@ export class StateFile {
     return value === undefined ? null : JSON.parse(textOf(value));
   }
 
+  async #hasAllRows(signal: AbortSignal): Promise<boolean> {
+    const db = this.#db!;
+    let left = Number(db.scalar("SELECT total(n) FROM row_count"));
+    for (let after: SqlValue = new Uint8Array(); left >= 0;) {
+      const [count, last]: readonly SqlValue[] = db.get(countSlice, [after])!;
+      left -= Number(count);
+      if (count !== sliceRows) break;
+      after = last;
+      await pause(this.#world, 0, signal);
+      signal.throwIfAborted();
+    }
+    return left === 0;
+  }
+
   async #readOn(changelog: Changelog, signal: AbortSignal): Promise<number> {
     let reach = this.#reach.get("") ?? {
       topicId: changelog.topicId,
@@ -164,7 +195,9 @@ function connect(path: string): Connection {
 
 /** Throws Fault storage_damaged. A wrong count or pointer of SQLite's leaves whole rows out, which their checksums cannot tell. */
 function checkPages(db: Connection): void {
-  if (statSync(db.path).size > checkedBytesMax) return;
+  if (isLarge(db.path)) return;
   if (db.scalar("SELECT quick_check = 'ok' FROM pragma_quick_check(1)") !== 1)
     throw new Fault("storage_damaged", `Cannot read ${db.path}: its pages do not fit together`);
 }
+
+const isLarge = (path: string): boolean => statSync(path).size > checkedBytesMax;
