@@ -116,6 +116,14 @@ describe("a Protobuf schema is refused", () => {
     expect(() => proto3(text, { loop: 'import "loop";' })).toThrow(message);
   });
 
+  test.each(["message {", "message B { Missing m = 1; }", 'import "none";'])(
+    "in the name of the import that has %s",
+    (text) => {
+      const imports = { a: 'import "b";', b: `syntax = "proto3"; ${text}` };
+      expect(() => proto3('import "a";', imports)).toThrow(/^In the imported b: (?!In the)/);
+    },
+  );
+
   test("in proto2 when two fields choose the same name for JSON", () => {
     const fields = 'optional M a = 1 [json_name = "x"]; optional M b = 2 [json_name = "x"];';
     expect(() => protoOf(`message M { ${fields} }`)).toThrow("called x in JSON");

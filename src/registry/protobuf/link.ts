@@ -51,6 +51,9 @@ export function link(source: SchemaSource): ProtobufSchema {
   }
 }
 
+/** It names the file at fault, so those that import it add nothing. */
+class InvalidImport extends InvalidSchema {}
+
 class Linker {
   readonly #references: ReadonlyMap<string, string>;
   /** Each after those that it imports. */
@@ -111,11 +114,20 @@ class Linker {
       );
     const proto =
       typeof found === "string"
-        ? this.#limit.nested(() => this.#describe(parseFile(this.#sourceText(found)), path).proto)
+        ? this.#limit.nested(() => this.#describeImport(found, path))
         : found;
     for (const dependency of proto.dependency) this.#import(dependency);
     this.#files.set(path, proto);
     return proto;
+  }
+
+  #describeImport(text: string, path: string): FileDescriptorProto {
+    try {
+      return this.#describe(parseFile(this.#sourceText(text)), path).proto;
+    } catch (cause) {
+      if (cause instanceof InvalidImport || !(cause instanceof Error)) throw cause;
+      throw new InvalidImport(`In the imported ${path}: ${cause.message}`, { cause });
+    }
   }
 
   /** Without a registry the standard options, which linking needs; with one the custom options, which need linking. */
