@@ -19,7 +19,10 @@ import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { inPlaceOfLost } from "../journal/lost-entries.ts";
 import { logIndex } from "../quantities.ts";
 import { splitBatches } from "../records/batch-layout.ts";
+import { registryLimits } from "../registry/limits.ts";
+import { maxIdRecord } from "../registry/records.ts";
 import { RegistryState } from "../registry/state.ts";
+import { globalContext } from "../registry/subject-names.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import { basinRecord, CatalogTable as S2Table } from "../s2/catalog.ts";
 import type { World } from "../world.ts";
@@ -28,7 +31,7 @@ import type { Log } from "./logs.ts";
 const rowsLost =
   "Damaged rows of a table are given up. What they made is missing, what they changed or deleted may be back (docs/compaction.md). Leave --accept-loss out from now on";
 const registryHeld =
-  "The registry is read-only now: lost ids that were imported, or of a lost context, could be given again. docs/compaction.md tells how to go on";
+  "The registry is read-only now: the numbers of lost versions could be given again. docs/compaction.md tells how to go on";
 
 const rowsPerBatch = 500;
 
@@ -138,7 +141,10 @@ class SchemasLeft extends RegistryState {
   precautions(): TextRecord[] {
     this.passOver(Infinity);
     const hold = { keytype: "MODE", subject: "", value: { mode: "READONLY_OVERRIDE" } } as const;
-    return [...this.skips(), hold].flatMap((record) => this.encode(record));
+    const floor = Math.max(this.maxIds.get(globalContext) ?? 0, registryLimits.idFloorAfterLoss);
+    return [...this.skips(), maxIdRecord(globalContext, floor), hold].flatMap((record) =>
+      this.encode(record),
+    );
   }
 }
 

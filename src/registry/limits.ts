@@ -23,6 +23,8 @@ export const registryLimits = {
   requestMsMax: 15_000,
   /** Passed over behind a loss of unknown size: more than a registry holds. */
   idsSkipped: 1_000_000,
+  /** After --accept-loss new ids are above it in every context: what is left tells nothing of lost imports and contexts. */
+  idFloorAfterLoss: 2 ** 30,
   /** Of ids and versions, which are int32 in clients. */
   numberMax: 2 ** 31 - 1,
 } as const;

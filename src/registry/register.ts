@@ -20,7 +20,13 @@ import { schemaRecord, tombstoneOf, type Decision, type RegistryRecord } from ".
 import { noTarget, targetOf, type SubjectContent } from "./references.ts";
 import { checkWritable, modeOf } from "./scopes.ts";
 import type { RegistryState } from "./state.ts";
-import { checkSubject, contextOf, defaultContext, qualify } from "./subject-names.ts";
+import {
+  checkSubject,
+  contextOf,
+  defaultContext,
+  globalContext,
+  qualify,
+} from "./subject-names.ts";
 import {
   canonicalOf,
   findEquivalent,
@@ -182,7 +188,8 @@ async function evolved(means: Means, given: SubjectContent, wanted: number): Pro
   const twin = state
     .withGuid(guid)
     .find((one) => contextOf(one.subject) === context && isSameContent(one, content));
-  const id = twin?.id ?? successor(state.maxIds.get(context) ?? 0, "id");
+  const maxId = Math.max(state.maxIds.get(context) ?? 0, state.maxIds.get(globalContext) ?? 0);
+  const id = twin?.id ?? successor(maxId, "id");
   return { ...content, version, id, guid, deleted: false };
 }
 

@@ -25,7 +25,7 @@ export class RegistryState {
   readonly modes = new Map<string, Mode>();
   /** Those with a CONTEXT record. */
   readonly contexts = new Set<string>();
-  /** By context: the highest id that was ever given. */
+  /** By context: the highest id that was ever given. That of the global context is a floor for all. */
   readonly maxIds = new Map<string, number>();
   /** Contexts whose highest id no record tells. */
   readonly #skipped = new Set<string>();

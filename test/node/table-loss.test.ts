@@ -140,7 +140,7 @@ test.each(["fresh", "compacted", "a member's"])(
     expect(await site.backUp()).toStartWith("0 ");
     expect(await register(site, "first")).toContain("read-only");
     expect(await site.run("schema", "mode", "--to", "READWRITE")).toStartWith("0 ");
-    expect(await register(site, "first")).toContain('"id":1000001');
+    expect(await register(site, "first")).toContain('"id":1073741825');
     expect(await site.run("schema", "import", site.file)).toStartWith("0 ");
     expect(await site.send("GET /compat/registry/schemas/ids/1")).toContain("lost");
     await expectAllWork(site, "later");
@@ -170,6 +170,25 @@ test("a lost fork does not cost its deleted source's topic, nor does a fork read
   await send("DELETE /v1/topics/lost-source");
   expect(await send(`PUT ${streams}/lost-source`, [2])).toStartWith("201");
   expect(await send(`GET ${streams}/fork`)).toStartWith("404");
+});
+
+test("no new id is a lost one that was imported, or of a context that is lost whole", async () => {
+  await using site = await startSite();
+  const post = (subject: string, body: object) =>
+    site.send(`POST /compat/registry/subjects/${subject}/versions`, body);
+  const setMode = async (mode: string) => {
+    for (const scope of ["", "/:.eu:"])
+      await site.send(`PUT /compat/registry/mode${scope}`, { mode });
+  };
+  await setMode("IMPORT");
+  expect(await post("subject-lost", { schema: '"int"', id: 1_000_001 })).toStartWith("200");
+  expect(await post(":.eu:subject-lost", { schema: '"int"', id: 1 })).toStartWith("200");
+  for (const id of [2 ** 30 + 1, 2 ** 30 + 1_000_001]) {
+    await site.restart(["--accept-loss"], ["subject-lost"]);
+    await setMode("READWRITE");
+    for (const subject of ["subject-lost", ":.eu:subject-lost"])
+      expect(await post(subject, { schema: '"long"' })).toContain(`"id":${id},`);
+  }
 });
 
 test("added replicas that go on without a schema do not give its id again", async () => {
