@@ -133,6 +133,7 @@ test.each(["fresh", "compacted", "a member's"])(
         new RegExp(`rows of a table are given up.*_${table}.*fromOffset`),
       );
     expect(await site.send(`GET ${streams}/kept`)).toBe('200 ["kept"]');
+    expect(await site.run("status")).toMatch(/known damage +0\n/);
 
     await site.kill();
     await site.restart();
