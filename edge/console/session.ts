@@ -12,6 +12,9 @@ export const auditTopic = "__audit_log";
 /** As it was told last; null: not yet. */
 export const session = signal<Session | null>(null);
 
+/** Why the node serves nobody, in its own words: it was removed, or stops. */
+export const farewell = signal<string | null>(null);
+
 /** Keeps `session` up to date for the page's topic or group. false until the node has answered, or failed to. */
 export function useSession(): boolean {
   const [section, name = null] = path.value;
@@ -30,6 +33,9 @@ export function useSession(): boolean {
     wantsCredential.value = next?.auth === "on";
     if (JSON.stringify(next) !== JSON.stringify(last)) session.value = next;
   }, [value]);
+  useLayoutEffect(() => {
+    farewell.value = problem?.code === "shutting_down" ? problem.message : null;
+  }, [problem]);
   return session.value !== null || problem !== null;
 }
 

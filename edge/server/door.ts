@@ -261,7 +261,7 @@ function passGate(services: Services, routeOf: RouteFinder, context: RequestCont
   const route = isHealthCheck(context)
     ? routeOf("GET", "/readyz")
     : routeOf(request.method, context.path);
-  if (services.broker.cluster.isRemoved() && !outlastsRemoval(request, route))
+  if (services.broker.cluster.isRemoved() && !outlastsRemoval(context, route))
     return finish(services, context, atGate, { refused: removed });
   if (!isProbe(route) && !context.place.take(requestBytes + headBytesOf(context)))
     return finish(services, context, atGate, { refused: tooMuchUnderWay });
@@ -286,11 +286,16 @@ const isProbe = (route: Route | undefined): boolean =>
   route?.path === "/livez" || route?.path === "/readyz";
 
 /** What tells of the node itself, or of its removal. A browser shows no refusal after a preflight that failed. */
-const outlastsRemoval = ({ method }: HttpRequest, route: Route | undefined): boolean =>
+const outlastsRemoval = (
+  { request, path, headers }: RequestContext,
+  route: Route | undefined,
+): boolean =>
   isProbe(route) ||
+  isConsolePath(path) ||
+  (path === "/" && (headers["accept"] ?? "").includes("text/html")) ||
   route?.id === "getMetrics" ||
   route?.id === "removeNode" ||
-  method === "OPTIONS";
+  request.method === "OPTIONS";
 
 const removed = refuse("shutting_down", "This node was removed from its cluster: ask another one");
 

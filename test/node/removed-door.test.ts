@@ -23,7 +23,10 @@ test("a removed node tells only of itself, and the SDK and commands go on at ano
     const refusal = { status: 503, retryable: true, sideEffects: "none" };
     expect(await (await fetch(url + path)).json()).toMatchObject(refusal);
   }
-  for (const path of ["/livez", "/metrics"]) expect((await fetch(url + path)).status).toBe(200);
+  for (const path of ["/livez", "/metrics", "/console/topics"])
+    expect((await fetch(url + path)).status).toBe(200);
+  expect((await fetch(url, { headers: { accept: "text/html" } })).url).toBe(`${url}/console/`);
+  expect((await fetch(url)).status).toBe(503);
   const removal = await fetch(`${url}/v1/cluster/nodes/3`, { method: "DELETE" });
   expect(await removal.json()).toMatchObject({ state: "removed" });
   expect((await runLine(`status --url ${url}`)).out).toContain("was removed");

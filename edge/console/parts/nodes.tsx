@@ -11,7 +11,7 @@ import { get, v1 } from "../request.ts";
 import type { Cluster, Topic } from "../shapes.ts";
 import { toggleTheme } from "../theme.ts";
 import { Icon } from "./marks.tsx";
-import { isAnonymous, may, session, userName } from "../session.ts";
+import { farewell, isAnonymous, may, session, userName } from "../session.ts";
 
 /** As it was told last; null: not yet. */
 export const cluster = signal<Cluster | null>(null);
@@ -39,7 +39,7 @@ export function NodeList() {
   const isShown = may("describe", "cluster");
   const { value } = useAnswer<Cluster>(isShown ? v1(["cluster"]) : null);
   useEffect(() => void (cluster.value = value), [value]);
-  const isKnown = value !== null && silentSince.value === null;
+  const isKnown = value !== null && silentSince.value === null && farewell.value === null;
   return (
     <div class="cluster">
       {session.value && !isAnonymous() && (
@@ -69,13 +69,22 @@ export function NodeList() {
 
 export function ConnectionBanner() {
   useEffect(() => void watchNode(), []);
-  if (silentSince.value === null) return <CutOffBanner />;
   const { nodeId: own, nodes = [] } = cluster.value ?? {};
+  const links = () =>
+    linksTo(nodes.filter(({ nodeId, state }) => nodeId !== own && state === "up"));
+  if (farewell.value !== null)
+    return (
+      <p class="banner" role="alert">
+        <b>{farewell.value}.</b>
+        {links()}
+      </p>
+    );
+  if (silentSince.value === null) return <CutOffBanner />;
   return (
     <p class="banner" role="alert">
       <b>The node does not answer.</b> This page is as of{" "}
       {dateTime(silentSince.value).slice(11, 19)} and goes on when the node is back.
-      {linksTo(nodes.filter(({ nodeId, state }) => nodeId !== own && state === "up"))}
+      {links()}
     </p>
   );
 }

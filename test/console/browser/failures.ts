@@ -48,6 +48,16 @@ test("a page whose node dies says so, offers the others, and goes on without a g
   await tab.sees(".facts", /no controller.*1 without a leader/);
 });
 
+test("a page at a removed node says so, also if it is opened only then", async () => {
+  await using cluster = await startCluster();
+  await using tab = await visit(cluster.node(3), "topics");
+  await tab.sees(".cluster", "node 3 answers");
+  await cluster.node(1).running!.broker.cluster.removeNode(3, { force: true });
+  await tab.sees(".banner", /was removed from its cluster.*Open on node 1/);
+  await tab.page.reload();
+  await tab.sees(".banner", "was removed from its cluster");
+});
+
 test("a node on Deno serves it too; a topic that is made anew is shown anew", async () => {
   const root = join(import.meta.dir, "../../..");
   const data = mkdtempSync(join(tmpdir(), "rivulet-console-"));
