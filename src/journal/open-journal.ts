@@ -414,14 +414,14 @@ class OpenJournal implements Journal {
     keep: { readonly timestampMin: number | null; readonly bytesMax: number | null },
     endIndex: LogIndex,
   ): Promise<LogStart | null> {
-    return this.#reading.retentionPoint(this.#log(replica), keep, endIndex);
+    return this.#reading.retentionPoint(this.#table.living(replica), keep, endIndex);
   }
 
   async readState(
     replica: LocalReplicaId,
     part: { readonly index: LogIndex; readonly number: number },
   ): Promise<StatePart | null> {
-    return this.#reading.statePart(this.#log(replica), part);
+    return this.#reading.statePart(this.#table.living(replica), part);
   }
 
   liveBytes(replica: LocalReplicaId): number {

@@ -250,7 +250,10 @@ class Recovery {
   async #rowsAgain({ frame, file }: PlacedFrame): Promise<LogRow[]> {
     this.#followCheckpoint(frame);
     const from = frame.position + frame.headsBytes;
-    const bytes = await this.#disk.read(file.name, from, frame.bodyBytes);
+    const bytes = await this.#read(
+      file.name,
+      new FrameReader(file.bytes).at(from, frame.bodyBytes),
+    );
     return frame.heads.flatMap((head) => {
       if (head.kind === rowKinds.checkpoint) return [];
       const { log, batchBytes, batchPosition, sum: _, ...row } = head;

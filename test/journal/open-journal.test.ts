@@ -184,3 +184,30 @@ test("while memory is short the cache shrinks, and reads from the disk rest by t
   expect(rests).toContain(49);
   await bench.journal.close();
 });
+
+test("who asks for the state or the retention of a dropped log is refused as a reader is", async () => {
+  const { journal } = await open(createMemoryStore());
+  const replica = journal.createReplica({ logId: "t/0", incarnation: 1 });
+  await journal.drop(replica);
+  const answers = await Promise.allSettled([
+    journal.readState(replica, { index: logIndex(1), number: 0 }),
+    journal.retentionPoint(replica, { timestampMin: 1, bytesMax: 1 }, logIndex(1)),
+  ]);
+  const refused = { reason: { code: "unknown_topic_or_partition" } };
+  expect(answers).toMatchObject([refused, refused]);
+  await journal.close();
+});
+
+test("a start writes the last flush again whole, though reads come back short", async () => {
+  const store = createMemoryStore();
+  const first = await open(store);
+  const replica = first.journal.createReplica({ logId: "t/0", incarnation: 1 });
+  const [plan] = plans(1, 1, { bytes: 6_000 });
+  await append(first, replica, [plan]);
+  await first.journal.close();
+  const read = store.disk.read.bind(store.disk);
+  store.disk.read = (name, position, length) => read(name, position, Math.min(length, 4_096));
+  const { journal } = await open(store);
+  expect(Buffer.compare(await bytesOf(journal, replica, 1), contentOf(plan))).toBe(0);
+  await journal.close();
+});
