@@ -53,7 +53,7 @@ export class FlatRemains {
   readonly #used = new Set<number>();
   /** By log id: the number that it goes on with, of those that segments have. */
   readonly #newest = new Map<string | undefined, number>();
-  readonly #ranges = new Map<number, Omit<SealRange, "log" | "logId">>();
+  readonly #ranges = new Map<number, Entries & Pick<SealRange, "states">>();
 
   /** Cost: the heads of the flat files are read twice, for a replica may be named only behind its rows. */
   constructor(parts: FlatRemainsParts) {
@@ -164,14 +164,22 @@ export class FlatRemains {
   }
 
   #take(head: RowHead, file: number): void {
-    const { log, kind, index, offsetCount } = head;
-    const range = this.#ranges.get(log) ?? { firstIndex: Infinity, lastIndex: 0, states: [] };
+    const { log, kind, index, term, offsetCount } = head;
+    const range = this.#ranges.get(log) ?? {
+      firstIndex: Infinity,
+      lastIndex: 0,
+      lastTerm: 0,
+      states: [],
+    };
     if (kind === rowKinds.part && offsetCount === 1)
       this.#ranges.set(log, { ...range, states: [index] });
     if (entryKindOf(kind) === null) return;
+    // It was cut while it was being moved.
+    if (isMoved(kind) && index > range.lastIndex && term < range.lastTerm) return;
     const lastIndex = isMoved(kind) ? Math.max(index, range.lastIndex) : index;
     const firstIndex = Math.min(this.#isNews(head, file) ? index : Infinity, range.firstIndex);
-    this.#ranges.set(log, { ...range, firstIndex, lastIndex });
+    const lastTerm = isMoved(kind) && index <= range.lastIndex ? range.lastTerm : term;
+    this.#ranges.set(log, { ...range, firstIndex, lastIndex, lastTerm });
     if (offsetCount > 0 && !this.#logIds.has(log) && !this.dropped.has(log))
       this.unnamed.set(log, (this.unnamed.get(log) ?? 0) + offsetCount);
   }

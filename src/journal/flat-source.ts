@@ -7,7 +7,7 @@
 // to others: which entries live and are committed (the journal says so in the job).
 
 import { firstExtent, isIoError } from "./bad-sectors.ts";
-import { BlockBuilder, type Block } from "./block.ts";
+import { BlockBuilder, nextOffsetOf, type Block } from "./block.ts";
 import { entryKindOf, isMoved, rowKinds } from "./control-rows.ts";
 import { batchFault, type RowHead } from "./frame.ts";
 import { damagedEntry, type DamagedRange } from "./replica-log.ts";
@@ -25,7 +25,7 @@ interface FlatRow {
 /** A range of the job and its rows. */
 interface Range extends SealRange {
   /** From the first index on; empty where no frame has the entry. */
-  readonly entries: FlatRow[];
+  readonly entries: (FlatRow | undefined)[];
   parts: FlatRow[];
 }
 
@@ -59,8 +59,9 @@ export function flatSources(job: SealJob, open: (name: string) => FlatFile): Fla
   const builder = new BlockBuilder();
   const logs = ranges.map((range): LogSource => {
     const { log, logId, entries, parts } = range;
+    if (range.terms === undefined) dropMisfits(entries);
     const leaveOut = (lost: DamagedRange) => addDamage(damage, { log, logId, file, ...lost });
-    const bytes = entries.concat(parts).reduce((sum, { head }) => sum + head.batchBytes, 0);
+    const bytes = entries.concat(parts).reduce((sum, row) => sum + (row?.head.batchBytes ?? 0), 0);
     return {
       log,
       logId,
@@ -116,8 +117,10 @@ function takeRow(range: Range, row: FlatRow): void {
   if (entryKind === null || index < range.firstIndex || index > range.lastIndex) return;
   if (row.head.term !== (range.terms?.[index - range.firstIndex] ?? row.head.term)) return;
   // One that was moved is what it was, unless a newer term had replaced it before its copy got here.
-  const known = range.entries[index - range.firstIndex] as FlatRow | undefined;
+  const known = range.entries[index - range.firstIndex];
   if (isMoved(kind) && known !== undefined && known.head.term > row.head.term) return;
+  // Any other was the log's last when it was written.
+  if (!isMoved(kind) && range.terms === undefined) range.entries.splice(index - range.firstIndex);
   range.entries[index - range.firstIndex] =
     entryKind === kind ? row : { ...row, head: { ...row.head, kind: entryKind } };
 }
@@ -127,6 +130,23 @@ function takePart(range: Range, row: FlatRow): void {
   const { index, baseOffset: part } = row.head;
   if (part === 0) range.parts = range.parts.filter(({ head }) => head.index !== index);
   range.parts.push(row);
+}
+
+/** Where no terms are known, rows that gave way to a snapshot, or to a cut whose flush is lost, may still stand before later ones.
+ *  Those go whose offsets show it. */
+function dropMisfits(entries: Range["entries"]): void {
+  let next: RowHead | undefined;
+  for (let i = entries.length - 1; i >= 0; i--) {
+    const head = entries[i]?.head;
+    if (head === undefined) continue;
+    if (next === undefined || canPrecede(head, next)) next = head;
+    else entries[i] = undefined;
+  }
+}
+
+function canPrecede(head: RowHead, next: RowHead): boolean {
+  const between = next.baseOffset - nextOffsetOf(head);
+  return head.index + 1 === next.index ? between === 0 : between >= 0;
 }
 
 function* blocksIn(
@@ -144,7 +164,7 @@ function* blocksIn(
       continue;
     }
     const { head } = row;
-    next = head.baseOffset + head.offsetCount;
+    next = nextOffsetOf(head);
     if (!builder.takes(head, head.batchBytes)) yield builder.finish();
     const problem = readBatch(row, builder.room(head.batchBytes));
     if (problem === null) builder.add(head, head.batchBytes);

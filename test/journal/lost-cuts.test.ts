@@ -6,7 +6,9 @@ import { expect, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import type { Journal, LogEntry } from "../../src/journal/journal.ts";
 import { damageAt } from "../../src/journal/lost-entries.ts";
+import { flatFile } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
+import { salvage } from "../../src/journal/salvage.ts";
 import { localReplicaId, logIndex, offset, term } from "../../src/quantities.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { entryOf } from "./entries.ts";
@@ -135,6 +137,55 @@ test("a lost cut of entries in an older file leaves the log's end behind its las
   harmed.flushes().at(-2)!.garble();
   expect((await open(world, harmed)).state(replica)).toMatchObject({ lastIndex: 3, nextOffset: 7 });
 });
+
+test.each(Object.keys(sequels))(
+  "an accepted loss keeps all of %s behind a tail that gave way, whichever flush is lost",
+  async (then) => {
+    const world = new VirtualWorld(1);
+    const steps = [...tails["many records"], ...sequels[then]];
+    const { store, logs } = await written(world, steps);
+    for (const lost of [-1, ...steps.keys()]) {
+      const harmed = store.copy();
+      if (lost >= 0)
+        harmed
+          .flushes()
+          .at(lost - steps.length - 1)!
+          .garble();
+      const found = await salvaged(world, harmed, 1);
+      const wanted = logs.at(-1)!.filter(({ step }) => lost < 0 || step !== lost);
+      const missing = wanted.filter(({ text }) => !found.includes(text));
+      expect({ lost, missing }).toEqual({ lost, missing: [] });
+      const offsets = found.map((text) => Number(text.split(" ").at(-1)));
+      expect(offsets).toEqual([...new Set(offsets)].sort((a, b) => a - b));
+    }
+  },
+  60_000,
+);
+
+test("an accepted loss leaves out a tail that was cut while it was being moved", async () => {
+  const world = new VirtualWorld(1);
+  const { store } = await written(world, tails["many records"]);
+  const journal = await open(world, store);
+  const entries = [entryOf(slabs, { index: 3, term: 2, baseOffset: 2 })];
+  const read = store.disk.read.bind(store.disk);
+  store.disk.read = async (...range) => {
+    store.disk.read = read;
+    await journal.enqueue({ replica, entries });
+    return read(...range);
+  };
+  await world.run(5_000);
+  expect(await salvaged(world, store.crash("power"), 3)).toEqual(entries.map(textOf));
+});
+
+/** As wholeEntries() after an accepted loss, without the jump of offsets. */
+async function salvaged(world: VirtualWorld, store: SimulatedStore, first: number) {
+  const { disk, segments } = store;
+  const readers = { files: segments.files, openFlat: (name: string) => flatFile(disk, name) };
+  await world.until(salvage({ world, disk, ...readers, metadataLogId: "t/1", logIds: [] }));
+  const journal = await open(world, store);
+  await world.run(1_000);
+  return (await world.until(wholeEntries(journal, first))).slice(0, -1);
+}
 
 /** A crashed store that ends with a flush for each step and one more, and the log's entries after each. */
 async function written(world: VirtualWorld, steps: readonly Step[]) {
