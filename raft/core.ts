@@ -41,7 +41,6 @@ export class Core<P> {
   role: Role = "follower";
   /** The leader of `term` as far as it is known. */
   lead: NodeId = 0;
-  isLearner = false;
 
   /** Who is being handed the leadership; 0 when nobody is. Proposals wait meanwhile. */
   leadTransferee: NodeId = 0;

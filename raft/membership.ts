@@ -27,14 +27,12 @@ export function switchTo<P>(core: Core<P>, changed: Changed): ConfState {
   const { tracker } = core;
   tracker.replace(changed.configuration, changed.members);
   const own = tracker.progress(core.id);
-  core.isLearner = own?.isLearner ?? false;
   const state = tracker.confState();
   if (core.role !== "leader") return state;
   if (own === undefined || own.isLearner) {
     if (core.settings.stepDownOnRemoval) becomeFollower(core, core.term, 0);
     return state;
   }
-  if (state.voters.length === 0) return state;
   // A smaller quorum may have committed more; otherwise new members need not wait for a heartbeat.
   if (maybeCommit(core)) broadcastAppend(core);
   else broadcastNewEntries(core);

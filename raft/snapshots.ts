@@ -7,7 +7,6 @@
 import { bug } from "./bug.ts";
 import { restoreConfiguration } from "./confchange.ts";
 import { switchTo, appliedTo } from "./membership.ts";
-import { becomeFollower } from "./election.ts";
 import { checkSnapshot } from "./replication.ts";
 import { emptyConfiguration } from "./tracker.ts";
 import type { Core } from "./core.ts";
@@ -27,10 +26,6 @@ export function handleSnapshot<P>(core: Core<P>, message: Message<P>): void {
 function restore<P>(core: Core<P>, snapshot: Snapshot): boolean {
   const { log } = core;
   if (snapshot.index <= log.committed) return false;
-  if (core.role !== "follower") {
-    becomeFollower(core, core.term + 1, 0);
-    return false;
-  }
   if (!names(snapshot.confState, core.id)) return false;
   if (log.matches(snapshot.index, snapshot.term)) {
     log.commitTo(snapshot.index);

@@ -21,6 +21,7 @@ import { walNumber } from "./wal.ts";
 import { WorkerPort } from "./worker-port.ts";
 import {
   ballastName,
+  bytesOf,
   errnoOf,
   stateCopyPrefix,
   storageFault,
@@ -239,7 +240,7 @@ function placeOf(piece: Piece, own: Uint8Array[], used: Set<number>): [number, n
     used.add(piece.slab);
     return [piece.slab, piece.start, piece.bytes.length];
   }
-  const bytes = piece instanceof Uint8Array ? piece : piece.bytes;
+  const bytes = bytesOf(piece);
   if (bytes.buffer === zeroBytes.buffer) return [0, 0, bytes.length];
   const known = own.indexOf(bytes);
   const i = known >= 0 ? known : own.push(bytes) - 1;

@@ -42,7 +42,7 @@ export class LogCopies implements Copies {
       read: async (index, { lost }) => {
         const blocks = await this.#read(log, { index, endIndex: cleaned.index + 1 }).catch(
           (error: unknown) => {
-            const range = log.damagedRanges.find((one) => covers(one, index));
+            const range = log.damageAt(index);
             if (lost === "fail" || range === undefined) throw error;
             return [emptyCleanedPart(log, range, { cleaned, lastTime })];
           },
@@ -287,6 +287,3 @@ class Incoming implements IncomingCopy {
 
 const misfit = ({ logId }: ReplicaLog, what: string): Fault =>
   new Fault("invalid_request", `Cannot copy ${logId}: ${what}`);
-
-const covers = ({ firstIndex, lastIndex }: DamagedRange, index: number): boolean =>
-  firstIndex <= index && index <= lastIndex;

@@ -291,7 +291,7 @@ export function nameHoles(log: ReplicaLog): void {
     const firstOffset = rows.baseOffset(index);
     while (index + 1 < rows.end && rows.file(index + 1) === 0)
       rows.offsetOfHole(++index, firstOffset);
-    const nextOffset = index + 1 < rows.end ? rows.baseOffset(index + 1) : log.nextOffset;
+    const nextOffset = log.offsetAt(index + 1);
     const detail = "it is in no flat file";
     log.noteDamage({ firstIndex, lastIndex: index, firstOffset, nextOffset, detail });
   }

@@ -149,16 +149,15 @@ export class ReplicaLog implements ReplicaState {
     return { log: this.sealedAs, logId: this.logId };
   }
 
-  damageAt(index: number): DamagedRange | undefined {
-    return this.damagedRanges.find((one) => one.firstIndex <= index && index <= one.lastIndex);
+  /** The first range that holds all entries from `index` to `last`. */
+  damageAt(index: number, last = index): DamagedRange | undefined {
+    return this.damagedRanges.find((one) => one.firstIndex <= index && last <= one.lastIndex);
   }
 
   /** Remembers a loss once. Returns whether it is news. */
   noteDamage(range: DamagedRange): boolean {
-    const known = this.damagedRanges.some(
-      (one) => one.firstIndex <= range.firstIndex && one.lastIndex >= range.lastIndex,
-    );
-    if (known || this.#isPassed(range)) return false;
+    if (this.damageAt(range.firstIndex, range.lastIndex) !== undefined || this.#isPassed(range))
+      return false;
     this.damagedRanges = [...this.damagedRanges, range];
     this.packed = null;
     return true;
@@ -168,9 +167,7 @@ export class ReplicaLog implements ReplicaState {
    *  range that holds an entry (lost-entries.ts). The wider one stays: nobody has looked at the rest of it. */
   narrowDamage(range: DamagedRange): void {
     const { firstIndex, lastIndex } = range;
-    const noted = this.damagedRanges.find(
-      (one) => one.firstIndex <= firstIndex && one.lastIndex >= lastIndex,
-    );
+    const noted = this.damageAt(firstIndex, lastIndex);
     if (noted === undefined || noted.lastIndex - noted.firstIndex === lastIndex - firstIndex)
       return;
     this.damagedRanges = [range, ...this.damagedRanges];
@@ -204,8 +201,7 @@ export class ReplicaLog implements ReplicaState {
 
   /** Offset of the first entry that is not sealed. */
   get flatOffset(): number {
-    const { rows, nextOffset } = this;
-    return rows.end > rows.first ? rows.baseOffset(rows.first) : nextOffset;
+    return this.offsetAt(this.rows.first);
   }
 
   /** Batch bytes of living entries, as far as whole segments are counted. */

@@ -1,7 +1,7 @@
 // Sealed data: the committed past of every log, in database files that are written once and then only read.
 //
 //   flat file  -- write() -->  segments/0000000123-1.db       a log with 8 MB or more in the job has a file of its own
-//                              segments/0000000123-2.db       all others share one
+//                              segments/0000000123-0.db       all others share one
 //   segments   -- merge() -->  fewer, larger segments
 //   segments   -- clean() -->  segments without the records that compaction removes
 //   a peer     -- adopt() -->  a segment of its blocks

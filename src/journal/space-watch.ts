@@ -24,39 +24,31 @@ export interface SpaceWatchParts {
 }
 
 export class SpaceWatch {
-  readonly #world: World;
-  readonly #disk: Disk;
-  readonly #freeBytesMin: number;
-  readonly #onCrossed: () => void;
-  readonly #onFull: () => void;
+  readonly #parts: SpaceWatchParts;
   #timer: Timer | null = null;
   #closed = false;
   freeBytes = Number.MAX_SAFE_INTEGER;
   usedBytes = 0;
 
   constructor(parts: SpaceWatchParts) {
-    this.#world = parts.world;
-    this.#disk = parts.disk;
-    this.#freeBytesMin = parts.freeBytesMin;
-    this.#onCrossed = parts.onCrossed;
-    this.#onFull = parts.onFull;
+    this.#parts = parts;
   }
 
   get level(): SpaceLevel {
-    if (this.freeBytes < this.#freeBytesMin) return "full";
-    return this.freeBytes < 2 * this.#freeBytesMin ? "low" : "ok";
+    if (this.freeBytes < this.#parts.freeBytesMin) return "full";
+    return this.freeBytes < 2 * this.#parts.freeBytesMin ? "low" : "ok";
   }
 
   async look(): Promise<void> {
     try {
-      const space = await this.#disk.space();
+      const space = await this.#parts.disk.space();
       const wasFull = this.level === "full";
       ({ freeBytes: this.freeBytes, usedBytes: this.usedBytes } = space);
-      if (wasFull !== (this.level === "full")) this.#onCrossed();
+      if (wasFull !== (this.level === "full")) this.#parts.onCrossed();
     } catch {
       // The volume does not answer: the writer meets the same fault and says so; the last figure stays.
     }
-    if (this.level === "full") this.#onFull();
+    if (this.level === "full") this.#parts.onFull();
     if (this.level !== "ok") this.#later(lookMs.short);
   }
 
@@ -72,7 +64,7 @@ export class SpaceWatch {
 
   #later(delayMs: number): void {
     if (this.#closed || this.#timer !== null) return;
-    this.#timer = this.#world.setTimer(delayMs, () => {
+    this.#timer = this.#parts.world.setTimer(delayMs, () => {
       this.#timer = null;
       void this.look();
     });
