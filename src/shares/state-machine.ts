@@ -49,7 +49,7 @@ interface Exchanges {
       readonly leaderEpoch: number;
       /** The high watermark. A state beyond it is of records that a recovery has lost: new ones will get their offsets. */
       readonly endOffset: number;
-      /** A majority has just confirmed this leader: a later term in the state is from before a recovery. */
+      /** A majority has just confirmed this leader: a later term or offset in the state is from before a recovery. */
       readonly isConfirmed: boolean;
     };
     /** null: the group has not begun the topic. */
@@ -117,6 +117,7 @@ const stateBytes = 400;
 /** How often the states of deleted topics are looked for, ms. */
 const sweepMs = 600_000;
 const done = { ok: true } as const;
+const beyondEnd = refuse("fenced_leader_epoch", "The share state lies beyond this end of the log");
 
 export function shareStateMachine(topics: Topics, room = new NodeRoom()): Machine<ShareStates> {
   return {
@@ -190,17 +191,21 @@ function decide(request: ShareStates["request"], at: At): Outcome {
 }
 
 function open(request: StateRequest<"open">, at: At): Outcome {
-  const { groupId, topicId, partition, leaderEpoch } = request;
+  const { groupId, topicId, partition, leaderEpoch, endOffset } = request;
   const key = { groupId, topicId, partition };
   const before = at.states.get(nameOf(key))?.value;
   if (before === undefined && !hasBegun(at.states, key))
     return { answer: { ok: true, state: null } };
-  if (before !== undefined && before.leaderEpoch > leaderEpoch && !request.isConfirmed)
-    return { answer: laterLeader(leaderEpoch, before) };
+  if (before !== undefined && !request.isConfirmed) {
+    if (before.leaderEpoch > leaderEpoch) return { answer: laterLeader(leaderEpoch, before) };
+    // Its own repeat may have overtaken the request: a cut would take back what was acknowledged since.
+    const lastOffset = before.stateBatches.at(-1)?.lastOffset ?? before.startOffset - 1;
+    if (lastOffset >= endOffset) return { answer: beyondEnd };
+  }
   const refusal = noRoomFor([key], at);
   if (refusal !== null) return { answer: refusal };
   // A partition that was added since the group began: all of its records are new to it.
-  const progress = cutAt(before ?? { startOffset: 0, stateBatches: [] }, request.endOffset);
+  const progress = cutAt(before ?? { startOffset: 0, stateBatches: [] }, endOffset);
   const value = snapshotOf(key, { ...progress, leaderEpoch }, at);
   return { records: [{ type: "snapshot", key, value }], answer: { ok: true, state: value } };
 }

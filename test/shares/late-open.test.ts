@@ -1,0 +1,23 @@
+// A leader's request to open a share partition may be repeated, so its first try may arrive last.
+
+import { expect, spyOn, test } from "bun:test";
+import { verbs } from "../../src/broker/partition-verbs.ts";
+import { Queue } from "./queue.ts";
+
+test.each([0, 1])(
+  "an opening that comes late takes back no acknowledgement, behind %d records at work",
+  async (held) => {
+    const queue = await Queue.of();
+    await queue.send(["a"]);
+    using run = spyOn(verbs.coordinate, "run");
+    const first = await queue.lease();
+    const opening = run.mock.calls.find(([, { request }]) => "endOffset" in request)!;
+    await queue.send(["b", "c"]);
+    await queue.settle([...first.slice(held), ...(await queue.lease())], { type: "ack" });
+    const before = await queue.progress();
+    expect(before).toMatchObject([{ lag: held }]);
+    await queue.cluster.until(Promise.resolve(verbs.coordinate.run(...opening)));
+    expect(await queue.progress()).toEqual(before);
+  },
+  60_000,
+);
