@@ -393,11 +393,12 @@ export interface Journal {
   term(replica: LocalReplicaId, index: LogIndex): Term | null;
   /** Where the durable entry at `index` begins, or would begin; for what stands behind the commit index. Cost: O(1). */
   offsetOf(replica: LocalReplicaId, index: LogIndex): Offset;
-  /** First data entry below endIndex whose maxTimestamp >= timestamp; null when there is none. */
+  /** First data entry in [fromIndex, endIndex) whose maxTimestamp >= timestamp; null when there is none. */
   findTimestamp(
     replica: LocalReplicaId,
     timestamp: number,
     endIndex: LogIndex,
+    fromIndex?: LogIndex,
   ): Promise<FoundTimestamp | null>;
   /** Where the log should start so that old entries fall away; null when nothing would. By age no entry goes that is as
    *  young as `timestampMin`, nor one that cannot be read, nor what stands behind it; by size at least `bytesMax` is left.

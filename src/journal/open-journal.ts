@@ -401,10 +401,11 @@ class OpenJournal implements Journal {
     replica: LocalReplicaId,
     timestamp: number,
     endIndex: LogIndex,
+    fromIndex = 0,
   ): Promise<FoundTimestamp | null> {
     return this.#reading.findTimestamp(this.#table.living(replica), {
       timestamp,
-      fromIndex: 0,
+      fromIndex,
       endIndex,
     });
   }

@@ -10,7 +10,7 @@ import { Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { Journal, LogStart, ReadFrom, ReadResult, ReplicaState } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
-import { logIndex, offset, term } from "../quantities.ts";
+import { logIndex, offset, term, type LogIndex } from "../quantities.ts";
 import {
   batchBytesAt,
   maxTimestampAt,
@@ -158,7 +158,7 @@ export class Reader {
   }
 
   async #findLocal(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
-    const { replica, journal } = this.#parts;
+    const { replica } = this.#parts;
     const [start, storedStart] = [replica.logStart.offset, this.#stored.logStart];
     try {
       if ("offset" in sought) {
@@ -166,9 +166,8 @@ export class Reader {
         if (from.offset >= replica.highWatermark) return null;
         return await this.#scan(from, { offset: from.offset, timestamp: -Infinity });
       }
-      const endIndex = logIndex(replica.commitIndex + 1);
-      const found = await journal.findTimestamp(replica.number, sought.timestamp, endIndex);
-      const record = found && (await this.#scan(found, { offset: start, ...sought }));
+      const first = await this.#entrySince(sought.timestamp);
+      const record = await this.#scan(first, { offset: start, ...sought });
       await this.#checkBefore(record?.offset ?? replica.highWatermark);
       return record;
     } catch (thrown) {
@@ -302,21 +301,31 @@ export class Reader {
     return { ok: true, batches, release };
   }
 
+  #entrySince(timestamp: number, fromIndex?: LogIndex): Promise<ReadFrom | null> {
+    const { replica, journal } = this.#parts;
+    const endIndex = logIndex(replica.commitIndex + 1);
+    return journal.findTimestamp(replica.number, timestamp, endIndex, fromIndex);
+  }
+
   /** Nearly always the first entry has it. */
-  async #scan(first: ReadFrom, least: FoundRecord): Promise<FoundRecord | null> {
+  async #scan(first: ReadFrom | null, least: FoundRecord): Promise<FoundRecord | null> {
     const { replica } = this.#parts;
-    for (let from = first; ;) {
+    for (let from = first; from !== null;) {
       const read = await this.#read(from, 1);
       try {
         const entry = read.entries.at(0);
         const found = entry === undefined ? null : await this.#scanEntry(entry, least);
         if (found !== null || entry === undefined || entry.index >= replica.commitIndex)
           return found;
-        from = { index: logIndex(entry.index + 1) };
+        const index = logIndex(entry.index + 1);
+        // Behind a match that was deleted, all the rest of the log may be too old.
+        const isOld = entry.maxTimestamp < least.timestamp;
+        from = isOld ? await this.#entrySince(least.timestamp, index) : { index };
       } finally {
         read.release();
       }
     }
+    return null;
   }
 
   async #scanEntry(entry: BatchRun, least: FoundRecord): Promise<FoundRecord | null> {

@@ -258,9 +258,14 @@ export class ArrayJournal implements Journal {
     replica: LocalReplicaId,
     timestamp: number,
     endIndex: LogIndex,
+    fromIndex = 0,
   ): Promise<FoundTimestamp | null> {
     const found = this.#log(replica).entries.find(
-      (e) => e.kind === entryKinds.data && e.index < endIndex && e.maxTimestamp >= timestamp,
+      (e) =>
+        e.kind === entryKinds.data &&
+        e.index >= fromIndex &&
+        e.index < endIndex &&
+        e.maxTimestamp >= timestamp,
     );
     return found === undefined ? null : { index: found.index, baseOffset: found.baseOffset };
   }

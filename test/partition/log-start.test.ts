@@ -52,6 +52,27 @@ test("a search by time goes on behind a segment whose only young record was dele
   expect(found).toEqual({ offset: 240, timestamp: 9_000 });
 }, 30_000);
 
+test("a search by time whose first match was deleted within its entry does not read all behind it", async () => {
+  await using rig = new FolderJournal({ fileRowsMax: 100 });
+  const journal = await rig.open();
+  const host = createReplicaHost({ world: systemWorld, journal, nodeId: 1 });
+  const partition = createPartition({ host, journal, slabs: rig.slabs, logId: "topic/0" });
+  const append = (timestamp: number) =>
+    partition.append({ batch: batchOf({ values: ["x"], timestamp }, rig.slabs), acks: "all" });
+  await append(1_000);
+  await Promise.all([9_000, 1_000].map(append));
+  for (let i = 3; i < 250; i++) await append(i === 150 ? 5_000 : 1_000);
+  await rig.sealed();
+  await partition.deleteRecords(2);
+  const read = spyOn(journal, "read");
+  const found = await Promise.all(
+    [5_000, 9_000].map((timestamp) => partition.findRecord({ timestamp })),
+  );
+  await host.close();
+  expect(found).toEqual([{ offset: 150, timestamp: 5_000 }, null]);
+  expect(read.mock.calls.length).toBe(5);
+}, 30_000);
+
 /** A partition of three entries, whose next read of the journal waits for goOn(). */
 async function withHeldRead() {
   const world = new VirtualWorld();
