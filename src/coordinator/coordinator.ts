@@ -359,7 +359,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
       return this.#applyRecords(this.#states, recordsIn(bytes, at), baseOffsetAt(bytes, at));
     if (isLossAt(bytes, at)) return;
     const producerId = int64At(bytes, at + field.producerId);
-    this.#states.commit(this.#changesOf({ producerId, ...markerAt(bytes, at) }));
+    this.end({ producerId, ...markerAt(bytes, at) });
   }
 
   #changesOf(marker: Outcome): Changes<T["state"]> {

@@ -1,7 +1,7 @@
 // What administrators ask: which groups there are, who is in them, and that something of them goes.
 
 import { refuse, type Refusal } from "../errors.ts";
-import { nothing, type ClassicGroup } from "./classic/classic-group.ts";
+import { ClassicGroup, nothing } from "./classic/classic-group.ts";
 import { consumerProtocolType, readTopics } from "./consumer-protocol.ts";
 import { assignorOf, namesWanted } from "./consumer/assignment.ts";
 import { removal } from "./consumer/conversion.ts";
@@ -19,7 +19,7 @@ import {
   type MemberState,
   type TopicPartitions,
 } from "./group-state.ts";
-import { pendingOf, pendingOffsets } from "./pending-offsets.ts";
+import { pendingOf, pendingRecordsOf } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type {
   AnswerOf,
@@ -112,19 +112,8 @@ export function describeGroup(
   const state = groupState(turn.states, groupId);
   if (state?.type === "consumer") return { ok: true, ...describedConsumer(turn, groupId, state) };
   const classic = classicGroupOf(turn, groupId);
-  if (classic !== undefined) return { ok: true, ...describedClassic(turn, classic) };
-  if (offsetsState(turn.states, groupId) === undefined) return notFound(groupId);
-  return {
-    ok: true,
-    groupId,
-    type: "classic",
-    state: "Empty",
-    protocolType: "",
-    protocol: "",
-    generation: 0,
-    members: [],
-    rebalance: { reason: "", time: -1 },
-  };
+  if ((classic ?? offsetsState(turn.states, groupId)) === undefined) return notFound(groupId);
+  return { ok: true, ...describedClassic(turn, classic ?? new ClassicGroup(groupId)) };
 }
 
 function describedClassic(turn: Turn, group: ClassicGroup): DescribedGroup {
@@ -203,7 +192,7 @@ export function deleteGroup(
   if (members > 0) return refuse("non_empty_group", `Group ${groupId} has ${members} members`);
   const offsets = offsetsState(turn.states, groupId);
   const ofOffsets = offsets === undefined ? [] : offsetTombstones(groupId, offsets);
-  const pending = pendingOffsets(turn.states).filter(({ key }) => key.group === groupId);
+  const pending = pendingRecordsOf(turn.states, groupId);
   const ofPending = pending.map((record) => ({ ...record, value: null }));
   turn.write([...ofOffsets, ...ofPending, ...groupTombstones(turn, groupId)]);
   turn.memory.usage.groups -= 1;

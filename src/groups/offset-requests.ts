@@ -11,7 +11,7 @@ import { awaitHeartbeat } from "./classic/rebalance.ts";
 import { heldSince } from "./consumer/reconciliation.ts";
 import { offsetOf, offsetsOf, type CommittedOffset, type TopicOffsets } from "./group-offsets.ts";
 import { groupState, offsetsState, type ConsumerState } from "./group-state.ts";
-import { pendingOf, pendingOffsets } from "./pending-offsets.ts";
+import { pendingOf, pendingRecordsOf } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "./requests.ts";
 import { offsetBytes, sumOf, textBytes, topicBytes } from "./sizes.ts";
@@ -183,7 +183,7 @@ function refusalOf(turn: Turn, request: Commit): Refusal | null {
     if (generation < 0) return null;
     const isKnown =
       (state ?? offsetsState(turn.states, groupId)) !== undefined ||
-      pendingOffsets(turn.states).some(({ key }) => key.group === groupId);
+      pendingRecordsOf(turn.states, groupId).length > 0;
     if (isKnown) return notMember(groupId, memberId);
     const detail = `There is no group ${groupId} in generation ${generation}`;
     return refuse(knowsEpochs ? "group_id_not_found" : "illegal_generation", detail);

@@ -18,6 +18,10 @@ export function pendingOffsets(states: ReadStates<GroupState>): readonly OffsetR
   return state?.type === "pending" ? state.records : [];
 }
 
+export function pendingRecordsOf(states: ReadStates<GroupState>, group: string) {
+  return pendingOffsets(states).filter(({ key }) => key.group === group);
+}
+
 /** How many would be pending behind the commit: of its transaction, and of all. */
 export function countPending(
   states: ReadStates<GroupState>,
@@ -43,7 +47,7 @@ export function pendingOffsetOf(
   states: ReadStates<GroupState>,
   group: string,
 ): (topic: string, partition: number) => number | undefined {
-  const own = pendingOffsets(states).filter(({ key }) => key.group === group);
+  const own = pendingRecordsOf(states, group);
   if (own.length === 0) return () => undefined;
   const offsets = new Map(own.map((record) => [placeOf(record), record.value?.offset]));
   return (topic, partition) => offsets.get(placeOf({ key: { group, topic, partition } }));

@@ -126,7 +126,7 @@ export class KeyTable {
   columns(): { readonly hashes: Uint8Array; readonly numbers: Float64Array } {
     const hashes = new Uint8Array(this.size * 2 * hashBytes);
     const numbers = new Float64Array(this.size * numbersPerSlot);
-    this.#copyTo(hashes, numbers, this.#capacity);
+    this.#copyTo(hashes, numbers);
     return { hashes, numbers };
   }
 
@@ -179,10 +179,10 @@ export class KeyTable {
   }
 
   /** Copies the ring, oldest first, to the front of the targets, in one or two runs. */
-  #copyTo(hashes: Uint8Array, numbers: Float64Array, capacity: number): void {
+  #copyTo(hashes: Uint8Array, numbers: Float64Array): void {
     if (this.size === 0) return;
-    const first = this.#head % capacity;
-    const run = Math.min(this.size, capacity - first);
+    const first = this.#head % this.#capacity;
+    const run = Math.min(this.size, this.#capacity - first);
     const rest = this.size - run;
     const h = 2 * hashBytes;
     const n = numbersPerSlot;

@@ -7,7 +7,6 @@
 // Left to others: all that does not depend on how a member speaks (consumer-heartbeat.ts, reconciliation.ts).
 
 import { refuse, type Refusal } from "../../errors.ts";
-import { noPlaceForMember } from "../bounds.ts";
 import { named } from "../classic/rebalance.ts";
 import {
   consumerProtocolType,
@@ -22,6 +21,7 @@ import { assignWhenDue, consumerState } from "./assignment.ts";
 import {
   advance,
   followTopics,
+  knownOrNew,
   memberOf,
   replace,
   sessionMs,
@@ -98,11 +98,7 @@ function joining(turn: Turn, group: ConsumerState, request: Join): MemberState |
     // Refuses: the instance runs under another id.
     return memberOf(group, request);
   }
-  return (
-    group.members.get(memberId) ??
-    noPlaceForMember(turn, request, group.members.size) ??
-    blankMember
-  );
+  return knownOrNew(turn, group, request);
 }
 
 function metadataOf(request: Join, { topics, rackId }: Subscription): MemberState["metadata"] {

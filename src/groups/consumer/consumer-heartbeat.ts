@@ -224,11 +224,12 @@ function joining(turn: Turn, group: ConsumerState, request: Heartbeat): MemberSt
       return refuse("invalid_request", `Member ${memberId} cannot become instance ${instanceId}`);
     return replace(turn, groupId, { former, memberId });
   }
-  return (
-    group.members.get(memberId) ??
-    noPlaceForMember(turn, request, group.members.size) ??
-    blankMember
-  );
+  return knownOrNew(turn, group, request);
+}
+
+/** The member of that id, or a blank one if there is a place for it. */
+export function knownOrNew(turn: Turn, { members }: ConsumerState, key: KeyOf<"consumerMember">) {
+  return members.get(key.memberId) ?? noPlaceForMember(turn, key, members.size) ?? blankMember;
 }
 
 /** The former member's partitions and target become the new one's. */

@@ -7,7 +7,7 @@
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
 import { configsState, groupState, offsetsState, shareState } from "../group-state.ts";
-import { pendingOffsets } from "../pending-offsets.ts";
+import { pendingRecordsOf } from "../pending-offsets.ts";
 import type { AnswerOf, DescribedGroup, GroupRequest, RequestOf } from "../requests.ts";
 import { shareMemberBytes, sumOf } from "../sizes.ts";
 import type { Turn } from "../turn.ts";
@@ -50,7 +50,7 @@ export function useShareGroup(
     const isTaken =
       memory.classic.has(groupId) ||
       (groupState(states, groupId) ?? offsetsState(states, groupId)) !== undefined ||
-      pendingOffsets(states).some(({ key }) => key.group === groupId);
+      pendingRecordsOf(states, groupId).length > 0;
     if (isTaken)
       return refuse("inconsistent_group_protocol", `Group ${groupId} is not a share group.`);
     turn.write([epochRecord(groupId, 0)]);
