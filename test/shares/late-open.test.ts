@@ -21,3 +21,18 @@ test.each([0, 1])(
   },
   60_000,
 );
+
+test("a state that truly lies beyond the log's end is cut back to it", async () => {
+  const queue = await Queue.of({ nodes: 3 });
+  using run = spyOn(verbs.coordinate, "run");
+  await queue.lease();
+  const [log, asked, ...rest] = run.mock.calls.findLast(([, one]) => "endOffset" in one.request)!;
+  const offsets = [{ ...asked.request, startOffset: 9 }];
+  const request = { ...asked.request, kind: "set", offsets };
+  await queue.cluster.until(Promise.resolve(run(log, { ...asked, request }, ...rest)));
+  expect(await queue.progress()).toMatchObject([{ startOffset: 9 }]);
+  await queue.restartAll();
+  await queue.lease({ waitMs: 10_000 });
+  await queue.send(["a"]);
+  expect(await queue.values()).toEqual(["a"]);
+}, 60_000);
