@@ -559,7 +559,7 @@ export class HostedReplica implements Replica, LivenessListener {
       if (this.#ended === null) this.#waiters.failed(error);
       if (!(error instanceof Fault)) throw error;
       // A damaged state is in no list of the journal. Elected, this replica would never become ready.
-      if (error.code === "storage_damaged" && !this.#log.isSoleVoter)
+      if (error.code === "storage_damaged" && this.#takesPart && !this.#log.isSoleVoter)
         this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });
       return error;
     }

@@ -68,7 +68,7 @@ export interface DriverParts {
   /** Committed entries, or a leader's snapshot, are in the log and in the state, if that follows. */
   readonly onApplied: () => void;
   readonly onFlushed: (index: LogIndex, term: Term) => void;
-  /** A write failed: what is not committed is lost, or may be. */
+  /** A write failed, or the read for a start: what is not committed is lost, or may be. */
   readonly onFailed: (fault: Fault) => void;
   /** Nothing is in the way of a start that was put off. */
   readonly onMayStart: () => void;
@@ -125,9 +125,9 @@ export class RaftDriver {
     return this.#run?.storage.awaitedRead ?? 0;
   }
 
-  /** A start was put off. */
+  /** A start was put off, and can still come. */
   get startWanted(): boolean {
-    return this.#startWanted;
+    return this.#startWanted && this.#parts.mayStart();
   }
 
   get busy(): boolean {
@@ -241,7 +241,9 @@ export class RaftDriver {
       if (mayStart() && !log.writing) this.#launch(changes);
     } catch (thrown) {
       this.#starting = false;
-      this.#halt(thrown);
+      // A read may work at the next use or message, and nobody would replace a replica that has ended without damage.
+      if (!(thrown instanceof Fault) || thrown.code === "storage_damaged") this.#halt(thrown);
+      else if (mayStart()) this.#tellFailed(thrown);
     }
   }
 
@@ -407,7 +409,10 @@ export class RaftDriver {
         for (const message of node.ready().messages)
           if (message.type === "MsgStorageApply") this.#apply(node, message);
     });
-    if (this.node !== node) return;
+    if (this.node === node) this.#tellFailed(fault);
+  }
+
+  #tellFailed(fault: Fault): void {
     const { log, onFailed } = this.#parts;
     onFailed(faultOf(failover(refusalOf(fault), log)));
   }

@@ -1,6 +1,6 @@
 // A crash, a refused write or a leader's snapshot between two steps that mostly follow each other at once.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 
 import { newMessage, type Message } from "../../raft/index.ts";
 import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
@@ -316,4 +316,49 @@ test("a state that was being loaded to be saved does not replace a leader's whos
   await third.start();
   await cluster.say(first, ["e"]);
   await cluster.heard(["a", "b", "c", "d", "e"]);
+});
+
+/** Node 3 starts again with a change of members that it has yet to apply, and its first read fails. */
+async function withUnreadChange(fault: Fault): Promise<TestCluster> {
+  const cluster = await three();
+  const node = cluster.node(3);
+  const enqueue = node.journal.enqueue.bind(node.journal);
+  node.journal.enqueue = (write) => (write.entries === undefined ? never() : enqueue(write));
+  await cluster.until(cluster.on(1).replica.changeMembers(withLearner(cluster)));
+  await cluster.world.run(50);
+  node.crash();
+  cluster.network.isolate(3);
+  await node.start();
+  const read = spyOn(node.journal, "read").mockImplementationOnce(() => Promise.reject(fault));
+  cluster.network.heal();
+  await cluster.eventually("the read", () => read.mock.calls.length > 0);
+  return cluster;
+}
+
+test("a replica that fails once to read its changes of members takes part afterwards", async () => {
+  const cluster = await withUnreadChange(new Fault("storage_failed", "too many open files"));
+  await cluster.say(cluster.node(1), ["b"]);
+  await cluster.heard(["a", "b"]);
+  cluster.node(1).crash();
+  await cluster.say(await cluster.leader(), ["c"]);
+  expect(cluster.on(3).replica.members.learners).toHaveLength(1);
+});
+
+test("a replica whose change of members is damaged heaps up no questions for its vote", async () => {
+  const cluster = await withUnreadChange(new Fault("storage_damaged", "a wrong sum"));
+  cluster.node(1).crash();
+  await cluster.world.run(5_000);
+  const { isHalted, idle } = cluster.node(3).host.replica("g")!;
+  expect({ isHalted, idle }).toEqual({ isHalted: true, idle: true });
+});
+
+test("a replica that was set aside and removed says so when it is to be loaded", async () => {
+  const cluster = await three();
+  const node = cluster.node(3);
+  node.crash();
+  cluster.network.isolate(3);
+  await node.start();
+  await cluster.until(node.host.setAside("g", { index: 2, why: "has outlived its log" }));
+  await cluster.until(node.host.remove("g"));
+  expect((await cluster.until(cluster.on(3).replica.load()))?.code).toBe("storage_damaged");
 });
