@@ -10,6 +10,7 @@
 import { pack } from "msgpackr/pack";
 import { unpack } from "msgpackr/unpack";
 
+import { joinBytes } from "../bytes/join.ts";
 import { Fault } from "../errors.ts";
 import type { LogStart, StatePart } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
@@ -30,7 +31,10 @@ export function* partsOf(bytes: Uint8Array): Generator<Uint8Array, void, undefin
 /** Takes parts for a machine that reads its state as one piece of bytes. */
 export function whole(restore: (bytes: Uint8Array) => void): StateSink {
   const parts: Uint8Array[] = [];
-  return { take: (part) => void parts.push(part), end: () => restore(joined(parts)) };
+  return {
+    take: (part) => void parts.push(part),
+    end: () => restore(parts.length === 1 ? parts[0] : joinBytes(parts)),
+  };
 }
 
 /** A machine's frozen state with the host's own few bytes ahead. */
@@ -42,7 +46,7 @@ export function* partsToStore(
   let next = parts.next();
   let bytes = headOf(logStart);
   if (next.done !== true && bytes.length + next.value.length <= statePartBytesMax) {
-    bytes = joined([bytes, next.value]);
+    bytes = joinBytes([bytes, next.value]);
     next = parts.next();
   }
   for (let number = 0; ; number += 1) {
@@ -73,16 +77,5 @@ export function openFirst(bytes: Uint8Array): {
 
 function headOf({ offset: at, index, prevTerm }: LogStart): Uint8Array {
   const packed = pack([version, at, index, prevTerm]);
-  return joined([Uint8Array.of(packed.length), packed]);
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length === 1) return parts[0];
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
-  }
-  return bytes;
+  return joinBytes([Uint8Array.of(packed.length), packed]);
 }

@@ -18,7 +18,7 @@ import {
 } from "./handshake.ts";
 import type { PeerAuth } from "./peer-auth.ts";
 import { proofHeader, sessionHeader } from "./peer-routes.ts";
-import { answeredFault, faultOf, type PeerClient, type WireTarget } from "./peer-client.ts";
+import { answeredFault, type PeerClient, type WireTarget } from "./peer-client.ts";
 
 export interface Handshake {
   readonly answer: HelloAnswer;
@@ -54,7 +54,7 @@ export async function shakeHands(
     strange(who, answer) ??
     (who.purpose === "join" ? auth.check(shown) : auth.checkMember(who.to, shown)) ??
     misfitRefusal(who, answer);
-  if (refused !== null) throw faultOf(refused);
+  if (refused !== null) throw new Fault(refused.code, refused.detail, refused);
   const session = Buffer.from(answer.session).toString("hex");
   return {
     answer,

@@ -97,7 +97,7 @@ export class MemoryNetwork {
   /** Nothing passes from `from` to `to`; the other way goes on. Packets are held until heal(), or lost after stallMs. */
   cutOneWay(from: number, to: number): void {
     this.faults(from, to).cut = true;
-    this.#changed();
+    this.changed();
   }
 
   /** Nothing passes between the two. */
@@ -114,12 +114,12 @@ export class MemoryNetwork {
   /** Packets are held until unclog(), or lost after stallMs, when a new connection is made. */
   clog(from: number, to: number): void {
     this.faults(from, to).clogged = true;
-    this.#changed();
+    this.changed();
   }
 
   unclog(from: number, to: number): void {
     this.faults(from, to).clogged = false;
-    this.#changed();
+    this.changed();
   }
 
   /** Packets already sent keep their time. */
@@ -147,7 +147,7 @@ export class MemoryNetwork {
   heal(a?: number, b?: number): void {
     if (a === undefined || b === undefined) this.#faults.clear();
     else for (const key of [keyOf(a, b), keyOf(b, a)]) this.#faults.delete(key);
-    this.#changed();
+    this.changed();
   }
 
   /** Of one direction; to be changed by the methods above alone. */
@@ -174,7 +174,7 @@ export class MemoryNetwork {
 
   /** A node opened, or a fault came or went: everyone looks again. */
   changed(): void {
-    this.#changed();
+    for (const transport of this.#transports.values()) transport.look();
   }
 
   /** How long something sent now takes from one node to the other, ms. */
@@ -195,10 +195,6 @@ export class MemoryNetwork {
     if (a === b) return 0;
     const trips = this.roundTripMs;
     return typeof trips === "number" ? trips : (trips[`${a} ${b}`] ?? trips[`${b} ${a}`] ?? 0);
-  }
-
-  #changed(): void {
-    for (const transport of this.#transports.values()) transport.look();
   }
 }
 

@@ -1,7 +1,7 @@
 // What a node needs of a connection to a peer port: ask a short question, send a lane's bytes. Over HTTP/2
 // (http2-wire.ts) or, where that does not get through, over HTTP/1.1 (http1-wire.ts).
 
-import { Fault, type Refusal } from "../errors.ts";
+import { Fault } from "../errors.ts";
 import { readFault } from "./call-message.ts";
 import type { PeerTls } from "./peer-auth.ts";
 import type { Lane } from "./transport.ts";
@@ -68,8 +68,4 @@ export function answeredFault(target: WireTarget, { status, body }: WireAnswer):
     "node_unreachable",
     `Cannot talk to ${originOf(target)}: it must be a peer port, got HTTP status ${status}`,
   );
-}
-
-export function faultOf({ code, detail, sideEffects, members }: Refusal): Fault {
-  return new Fault(code, detail, { sideEffects, members });
 }

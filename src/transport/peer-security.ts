@@ -11,18 +11,19 @@ export interface PeerBind extends PeerAuthOptions {
 
 /** Null when a peer port may be opened so: beyond loopback only with a secret or certificates, because who reaches the
  *  port is otherwise believed. Asked by the node before it starts; createHttp2Transport() asserts it. */
-export function peerBindRefusal({ host, loopback, secret, tls }: PeerBind): Refusal | null {
+export function peerBindRefusal(bind: PeerBind): Refusal | null {
+  const { host, loopback, secret = null, tls = null } = bind;
   const what = `Cannot open the peer port on ${host}`;
-  if ((secret ?? null) !== null && (secret ?? "").length < secretCharsMin)
+  if (secret !== null && secret.length < secretCharsMin)
     return refuse(
       "invalid_config",
-      `${what}: the cluster secret must have at least ${secretCharsMin} characters, got ${secret?.length ?? 0}`,
+      `${what}: the cluster secret must have at least ${secretCharsMin} characters, got ${secret.length}`,
     );
-  if (tls !== undefined && tls !== null && tls.cert !== "") {
+  if (tls !== null && tls.cert !== "") {
     const wrong = tlsFault(tls);
     if (wrong !== null) return refuse("invalid_config", `${what}: ${wrong}`);
   }
-  if (loopback || (secret ?? null) !== null || (tls ?? null) !== null) return null;
+  if (loopback || secret !== null || tls !== null) return null;
   return refuse(
     "invalid_config",
     `${what}: beyond loopback there must be a cluster secret or certificates, got neither`,

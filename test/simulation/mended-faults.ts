@@ -182,7 +182,7 @@ export const mendedMutants: readonly Mutant[] = [
     faults: ["large-states", "membership"],
     file: "src/consensus/state-parts.ts",
     find: "  const parts = machine[Symbol.iterator]();",
-    replace: "  const parts = [joined([...machine])][Symbol.iterator]();",
+    replace: "  const parts = [joinBytes([...machine])][Symbol.iterator]();",
     test: "test/consensus/large-states.test.ts",
   },
   {

@@ -12,7 +12,9 @@
 // however many replicas there are; what is read back equals what was written; anything else is refused. Left to others: what
 // follows from it (failure-detector.ts).
 
-import { VarintReader, writeVarlong } from "../../bytes/varint.ts";
+import { joinBytes } from "../../bytes/join.ts";
+import { VarintReader } from "../../bytes/varint.ts";
+import { packNumbers } from "../../journal/control-rows.ts";
 import type { InPacket } from "../../transport/transport.ts";
 import { packetKinds } from "../wire/packet-kinds.ts";
 import { malformed, type PacketRefusal } from "../wire/packet-refusal.ts";
@@ -58,7 +60,6 @@ export interface Heartbeat {
 
 const healthyFlag = 1;
 const states = { untold: 0, full: 1, reachesNone: 2 } as const;
-const beatBytesMax = 2 + 9 * 10;
 
 /** Owned by the caller. */
 export function encodeHeartbeat(heartbeat: Heartbeat): Pick<InPacket, "head" | "body"> {
@@ -73,9 +74,7 @@ function encodeBody(heartbeat: Heartbeat): Uint8Array {
   if (withRoom !== undefined) told.push(state, withRoom.length, ...withRoom);
   else if (state !== states.untold) told.push(state);
   const values = heldMs === undefined ? [time] : [time, heldMs * 1_000, trips.length, ...told];
-  const bytes = new Uint8Array(10 * values.length);
-  const end = values.reduce((at, value) => writeVarlong(bytes, at, Math.round(value)), 0);
-  return bytes.slice(0, end);
+  return packNumbers(values.map(Math.round));
 }
 
 function stateOf({ isFull, reachedCount }: Heartbeat): number {
@@ -84,11 +83,8 @@ function stateOf({ isFull, reachedCount }: Heartbeat): number {
 }
 
 function encodeHead(heartbeat: Heartbeat): Uint8Array {
-  const bytes = new Uint8Array(beatBytesMax);
-  bytes[0] = packetKinds.heartbeat;
-  bytes[1] = heartbeat.healthy ? healthyFlag : 0;
-  let end = 2;
-  for (const value of [
+  const flags = heartbeat.healthy ? healthyFlag : 0;
+  const numbers = packNumbers([
     heartbeat.bootId,
     heartbeat.sequence,
     heartbeat.echoBootId,
@@ -98,10 +94,8 @@ function encodeHead(heartbeat: Heartbeat): Uint8Array {
     heartbeat.led.b,
     Math.round(heartbeat.oldestFlushMs),
     Math.round(heartbeat.appendStalledMs),
-  ]) {
-    end = writeVarlong(bytes, end, value);
-  }
-  return bytes.slice(0, end);
+  ]);
+  return joinBytes([Uint8Array.of(packetKinds.heartbeat, flags), numbers]);
 }
 
 export function decodeHeartbeat({

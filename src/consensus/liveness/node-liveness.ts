@@ -88,7 +88,7 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
         onLeaderTold: (row) => find(row.logId, row.member)?.leaderTold(row),
         onNode: (node) => this.#onNode(node),
         onReach: options.onReach,
-        onFitness: (reason) => this.#onFitness(reason),
+        onFitness: () => this.#offer(),
         onFull: () => this.#onFull(),
       },
     });
@@ -248,10 +248,6 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
       for (const replica of this.#pace.due(this.#options.world.monotonic())) replica.campaignDue();
       this.#planCampaigns();
     });
-  }
-
-  #onFitness(reason: UnfitReason | null): void {
-    if (reason !== null) this.#offer();
   }
 
   #onFull(): void {

@@ -5,7 +5,9 @@
 //
 // Promise: what is read back equals what was written; anything else is refused.
 
-import { VarintReader, writeVarlong } from "../../bytes/varint.ts";
+import { joinBytes } from "../../bytes/join.ts";
+import { VarintReader } from "../../bytes/varint.ts";
+import { packNumbers } from "../../journal/control-rows.ts";
 import type { Levels } from "../../levels.ts";
 import { packetKinds, packetRows } from "../wire/packet-kinds.ts";
 import { malformed, type PacketRefusal } from "../wire/packet-refusal.ts";
@@ -28,7 +30,6 @@ export interface Reach {
 }
 
 const flagBits = { asks: 1, whole: 2 } as const;
-const headBytesMax = 2 + 6 * 10;
 
 export const isReach = (head: Uint8Array): boolean =>
   head[0] === packetKinds.reach || head[0] === packetKinds.reachWithGenerations;
@@ -40,12 +41,9 @@ export const writesGenerations = (levels: Levels): boolean =>
 export function encodeReach(reach: Reach, levels: Levels): Uint8Array {
   const generations = writesGenerations(levels) ? [reach.generation, reach.recalledGeneration] : [];
   const values = [reach.bootId, reach.durable, reach.recalledBootId, reach.recalled];
-  const bytes = new Uint8Array(headBytesMax);
-  bytes[0] = generations.length > 0 ? packetKinds.reachWithGenerations : packetKinds.reach;
-  bytes[1] = (reach.asks ? flagBits.asks : 0) | (reach.whole ? flagBits.whole : 0);
-  let end = 2;
-  for (const value of [...values, ...generations]) end = writeVarlong(bytes, end, value);
-  return bytes.slice(0, end);
+  const kind = generations.length > 0 ? packetKinds.reachWithGenerations : packetKinds.reach;
+  const flags = (reach.asks ? flagBits.asks : 0) | (reach.whole ? flagBits.whole : 0);
+  return joinBytes([Uint8Array.of(kind, flags), packNumbers([...values, ...generations])]);
 }
 
 export function decodeReach(head: Uint8Array): ({ readonly ok: true } & Reach) | PacketRefusal {

@@ -21,7 +21,6 @@ import type { Message, MessageType, Snapshot } from "../../../raft/types.ts";
 import { assert } from "../../assert.ts";
 import type { SlabPool } from "../../bytes/slab.ts";
 import { VarintReader, writeVarlong } from "../../bytes/varint.ts";
-import { offset, type Offset } from "../../quantities.ts";
 import type { InPacket, OutPacket } from "../../transport/transport.ts";
 import { batchPieces, columnsOf, readEntries } from "./entry-codec.ts";
 import { logIdCharsMax, readLogId, writeLogId } from "./log-id.ts";
@@ -36,9 +35,6 @@ export interface DecodedMessage {
   readonly logId: string;
   /** Entries' batches are slices of the given pool, each held once by the receiver. */
   readonly message: Message<Payload>;
-  /** MsgApp with entries: the offset at which the leader's entry `message.index` ends. The follower's must be the same;
-   *  null where nothing tells. */
-  readonly nextOffset: Offset | null;
 }
 
 /** Types that travel, by their number on the wire. Proposals are forwarded by calls, never by Raft. */
@@ -141,7 +137,7 @@ export function decodeMessage(
   if (type === "MsgSnap") return readSnapMessage({ logId, message, reader, body });
   if (type === "MsgApp") return readAppMessage({ logId, message, reader, body }, slabs);
   if (reader.at !== head.length || body.length > 0) return malformed("end");
-  return { ok: true, logId, message, nextOffset: null };
+  return { ok: true, logId, message };
 }
 
 interface Parts {
@@ -162,7 +158,7 @@ function readAppMessage(parts: Parts, slabs: SlabPool): DecodedMessage | PacketR
   const cut = reader.failed || reader.at !== reader.end || count < 0 || firstOffset < 0;
   if (cut || columnBytes < 0 || columnBytes > body.length) return malformed("entries");
   if (count === 0) {
-    return body.length > 0 ? malformed("end") : { ok: true, logId, message, nextOffset: null };
+    return body.length > 0 ? malformed("end") : { ok: true, logId, message };
   }
   const { index, logTerm, term } = message;
   const read = readEntries(
@@ -172,7 +168,7 @@ function readAppMessage(parts: Parts, slabs: SlabPool): DecodedMessage | PacketR
   );
   if (!read.ok) return read;
   message.entries = read.entries;
-  return { ok: true, logId, message, nextOffset: offset(firstOffset) };
+  return { ok: true, logId, message };
 }
 
 function readSnapMessage(parts: Parts): DecodedMessage | PacketRefusal {
@@ -187,7 +183,7 @@ function readSnapMessage(parts: Parts): DecodedMessage | PacketRefusal {
     return refusePacket("order", `it must be a term up to ${message.term}, got ${snapshot.term}`);
   }
   message.snapshot = { ...snapshot, data: body.slice(bytes) };
-  return { ok: true, logId, message, nextOffset: null };
+  return { ok: true, logId, message };
 }
 
 function snapshotPacket(snapshot: Snapshot | null): OutPacket {
