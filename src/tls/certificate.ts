@@ -2,7 +2,7 @@
 
 import { createHash, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { keyFits } from "../transport/peer-auth.ts";
+import { certificatesIn, keyFits } from "../transport/peer-auth.ts";
 
 /** "sha256:" and 64 hexadecimal digits. Throws for a text that is no certificate, as all here do but pairFault(). */
 export function fingerprintOf(pem: string): string {
@@ -27,11 +27,7 @@ export function hasNames(pem: string, names: readonly string[]): boolean {
 /** Whether a client's certificate might pass for a node's, by all authorities in both texts. One whose issuer is not given
  *  may stand anywhere below those of the nodes. Keys are compared: a renewed authority has another certificate. */
 export function mayShareAuthority(pems: Partial<Record<"clients" | "nodes", string>>): boolean {
-  const [clients, nodes] = [pems.clients, pems.nodes].map((pem = "") =>
-    (pem.match(/-----BEGIN (X509 )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g) ?? []).map(
-      (one) => new X509Certificate(one),
-    ),
-  );
+  const [clients, nodes] = [pems.clients, pems.nodes].map((pem = "") => certificatesIn(pem));
   const lacksRoot = clients.some(({ issuer }) => !clients.some((one) => one.subject === issuer));
   return nodes.some(
     (node) => lacksRoot || clients.some((one) => one.publicKey.equals(node.publicKey)),

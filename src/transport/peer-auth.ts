@@ -165,7 +165,7 @@ export class PeerAuth {
 /** The leaf of a chain (PEM) that ends at an authority of `ca` and is valid at `now` (ms), or what is wrong. */
 export function trustedLeaf(pem: string, ca: string, now: number): X509Certificate | string {
   try {
-    return leafOf(certificatesIn(pem), ca, now);
+    return leafOf(certificatesIn(pem, chainMax), ca, now);
   } catch {
     // Keys and names are decoded only when they are used, so any step may throw.
     return "it must show a certificate, got something else";
@@ -194,10 +194,11 @@ function issued(leaf: X509Certificate, authority: X509Certificate): boolean {
   return authority.ca && leaf.checkIssued(authority) && leaf.verify(authority.publicKey);
 }
 
-/** Every certificate of a PEM text, in order; at most chainMax. Throws about one that cannot be read. */
-function certificatesIn(pem: string): X509Certificate[] {
-  const found = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  return found.slice(0, chainMax).map((one) => new X509Certificate(one));
+/** Every certificate of a PEM text, in order; at most `max`. Throws about one that cannot be read. */
+export function certificatesIn(pem: string, max = Infinity): X509Certificate[] {
+  const found =
+    pem.match(/-----BEGIN (X509 )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g) ?? [];
+  return found.slice(0, max).map((one) => new X509Certificate(one));
 }
 
 const chainMax = 16;

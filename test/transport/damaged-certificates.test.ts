@@ -28,3 +28,8 @@ test("the search for a certificate's end stops at the next beginning, or it take
   const text = `${begin.repeat(3)}-----END CERTIFICATE-----`;
   expect(trustedLeaf(text, tlsOf("cluster").ca, Date.now())).toEndWith("got none");
 });
+
+test("every authority of a long bundle is trusted: only a stranger's chain is bounded", () => {
+  const { cert, ca } = tlsOf("cluster");
+  expect(trustedLeaf(cert, tlsOf("other").ca.repeat(40) + ca, Date.now())).toBeObject();
+});
