@@ -75,6 +75,9 @@ export interface ApiOf<Q extends Fields, S extends Fields> {
   readonly beforeLogin?: true;
   /** A few bytes may ask about all that a node or a group has: it counts as a long request (long-requests.ts). */
   readonly isSurvey?: true;
+  /** What it could undo if it came late: it is given up when its client has left (leaving.ts). "transaction": without grace,
+   *  for the client's next one may begin at once. */
+  readonly mayUndo?: "change" | "transaction";
   readonly request: Q;
   readonly response: S;
   handle(request: Read<Q>, call: Call): Answer<S> | Promise<Answer<S>>;

@@ -259,16 +259,11 @@ export class Dispatcher {
   }
 }
 
-const changes = /^(Create|Delete|Alter|Incremental|Renew|Expire|Elect|Offset(Commit|Delete))/;
-/** They have no grace: the client's next transaction may begin at once. */
-const transactional = /Txn|^InitProducerId/;
-
 /** A change is given up when its client has left (leaving.ts). */
 function handle(request: Decoded["request"], call: Call) {
   const { api, signal, services } = call;
-  const isChange = changes.test(api.name);
-  if (!isChange && !transactional.test(api.name)) return api.handle(request, call);
-  const graceEnd = services.world.monotonic() + (isChange ? graceMs : 0);
+  if (api.mayUndo === undefined) return api.handle(request, call);
+  const graceEnd = services.world.monotonic() + (api.mayUndo === "change" ? graceMs : 0);
   return onBehalfOf({ signal, graceEnd }, () => api.handle(request, call));
 }
 

@@ -23,6 +23,7 @@ export const offsetCommit = api({
   name: "OffsetCommit",
   versions: [2, 10],
   flexible: 8,
+  mayUndo: "change",
   request: {
     groupId: string(),
     generationIdOrMemberEpoch: int32({ default: -1 }),

@@ -14,6 +14,7 @@ export const createTopics = api({
   name: "CreateTopics",
   versions: [2, 7],
   flexible: 5,
+  mayUndo: "change",
   request: {
     topics: array(
       {

@@ -11,6 +11,7 @@ export const deleteTopics = api({
   name: "DeleteTopics",
   versions: [1, 6],
   flexible: 4,
+  mayUndo: "change",
   request: {
     topics: array({ name: string({ nullable: 0, default: null }), topicId: uuid() }, { from: 6 }),
     topicNames: list(string(), { to: 5 }),

@@ -10,6 +10,7 @@ export const deleteRecords = api({
   name: "DeleteRecords",
   versions: [0, 2],
   flexible: 2,
+  mayUndo: "change",
   request: {
     topics: array({
       name: string(),

@@ -11,6 +11,7 @@ export const initProducerId = api({
   name: "InitProducerId",
   versions: [0, 6],
   flexible: 2,
+  mayUndo: "transaction",
   request: {
     transactionalId: string({ nullable: 0 }),
     transactionTimeoutMs: int32(),

@@ -26,6 +26,7 @@ export const addPartitionsToTxn = api({
   name: "AddPartitionsToTxn",
   versions: [0, 5],
   flexible: 3,
+  mayUndo: "transaction",
   request: {
     transactions: array(transaction, { from: 4 }),
     v3AndBelowTransactionalId: string({ to: 3 }),

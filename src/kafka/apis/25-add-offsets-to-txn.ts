@@ -10,6 +10,7 @@ export const addOffsetsToTxn = api({
   name: "AddOffsetsToTxn",
   versions: [0, 4],
   flexible: 3,
+  mayUndo: "transaction",
   request: {
     transactionalId: string(),
     producerId: int64(),

@@ -9,6 +9,7 @@ export const endTxn = api({
   name: "EndTxn",
   versions: [0, 5],
   flexible: 3,
+  mayUndo: "transaction",
   request: {
     transactionalId: string(),
     producerId: int64(),

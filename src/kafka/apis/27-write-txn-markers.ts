@@ -31,6 +31,7 @@ export const writeTxnMarkers = api({
   name: "WriteTxnMarkers",
   versions: [1, 2],
   flexible: 1,
+  mayUndo: "transaction",
   request: { markers: array(marker) },
   response: {
     markers: array({

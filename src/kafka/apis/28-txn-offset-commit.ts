@@ -10,6 +10,7 @@ export const txnOffsetCommit = api({
   name: "TxnOffsetCommit",
   versions: [0, 6],
   flexible: 3,
+  mayUndo: "transaction",
   request: {
     transactionalId: string(),
     groupId: string(),

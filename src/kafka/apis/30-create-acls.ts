@@ -12,6 +12,7 @@ export const createAcls = api({
   name: "CreateAcls",
   versions: [1, 3],
   flexible: 2,
+  mayUndo: "change",
   request: {
     creations: array(
       {

@@ -19,6 +19,7 @@ export const deleteAcls = api({
   name: "DeleteAcls",
   versions: [1, 3],
   flexible: 2,
+  mayUndo: "change",
   isSurvey: true,
   request: {
     filters: array(filterFields, shortList),

@@ -14,6 +14,7 @@ export const alterConfigs = api({
   name: "AlterConfigs",
   versions: [0, 2],
   flexible: 2,
+  mayUndo: "change",
   request: {
     resources: array({
       resourceType: int8(),

@@ -11,6 +11,7 @@ export const createPartitions = api({
   name: "CreatePartitions",
   versions: [0, 3],
   flexible: 2,
+  mayUndo: "change",
   request: {
     topics: array({
       name: string(),

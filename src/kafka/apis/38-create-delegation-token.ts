@@ -13,6 +13,7 @@ export const createDelegationToken = api({
   name: "CreateDelegationToken",
   versions: [1, 3],
   flexible: 2,
+  mayUndo: "change",
   request: {
     ownerPrincipalType: string({ from: 3, nullable: 3 }),
     ownerPrincipalName: string({ from: 3, nullable: 3 }),

@@ -9,6 +9,7 @@ export const renewDelegationToken = api({
   name: "RenewDelegationToken",
   versions: [1, 2],
   flexible: 2,
+  mayUndo: "change",
   request: { hmac: bytes(), renewPeriodMs: int64() },
   response: expiryResponse,
   handle: ({ hmac, renewPeriodMs }, call) =>

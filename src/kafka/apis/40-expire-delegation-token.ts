@@ -9,6 +9,7 @@ export const expireDelegationToken = api({
   name: "ExpireDelegationToken",
   versions: [1, 2],
   flexible: 2,
+  mayUndo: "change",
   request: { hmac: bytes(), expiryTimePeriodMs: int64() },
   response: expiryResponse,
   handle: ({ hmac, expiryTimePeriodMs }, call) =>

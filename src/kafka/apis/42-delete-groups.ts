@@ -9,6 +9,7 @@ export const deleteGroups = api({
   name: "DeleteGroups",
   versions: [0, 3],
   flexible: 2,
+  mayUndo: "change",
   request: { groupsNames: list(string()) },
   response: {
     throttleTimeMs: int32({ default: 0 }),

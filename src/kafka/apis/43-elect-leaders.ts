@@ -13,6 +13,7 @@ export const electLeaders = api({
   name: "ElectLeaders",
   versions: [0, 2],
   flexible: 2,
+  mayUndo: "change",
   isSurvey: true,
   request: {
     electionType: int8({ from: 1 }),

@@ -21,6 +21,7 @@ export const incrementalAlterConfigs = api({
   name: "IncrementalAlterConfigs",
   versions: [0, 1],
   flexible: 1,
+  mayUndo: "change",
   request: {
     resources: array({
       resourceType: int8(),

@@ -13,6 +13,7 @@ export const alterPartitionReassignments = api({
   name: "AlterPartitionReassignments",
   versions: [0, 1],
   flexible: 0,
+  mayUndo: "change",
   request: {
     timeoutMs: int32({ default: 60000 }),
     allowReplicationFactorChange: bool({ from: 1, default: true }),

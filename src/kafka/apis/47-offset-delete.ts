@@ -10,6 +10,7 @@ export const offsetDelete = api({
   name: "OffsetDelete",
   versions: [0, 0],
   flexible: Infinity,
+  mayUndo: "change",
   request: {
     groupId: string(),
     topics: array({ name: string(), partitions: array({ partitionIndex: int32() }) }),

@@ -20,6 +20,7 @@ export const alterClientQuotas = api({
   name: "AlterClientQuotas",
   versions: [0, 1],
   flexible: 1,
+  mayUndo: "change",
   request: { entries: array(entry, shortList), validateOnly: bool() },
   response: {
     throttleTimeMs: int32({ default: 0 }),

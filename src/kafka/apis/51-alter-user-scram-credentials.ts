@@ -19,6 +19,7 @@ export const alterUserScramCredentials = api({
   name: "AlterUserScramCredentials",
   versions: [0, 0],
   flexible: 0,
+  mayUndo: "change",
   request: { deletions: array(deletion, shortList), upsertions: array(upsertion, shortList) },
   response: {
     throttleTimeMs: int32({ default: 0 }),

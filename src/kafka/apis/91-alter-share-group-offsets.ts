@@ -13,6 +13,7 @@ export const alterShareGroupOffsets = api({
   name: "AlterShareGroupOffsets",
   versions: [0, 0],
   flexible: 0,
+  mayUndo: "change",
   since: 3,
   request: {
     groupId: string(),

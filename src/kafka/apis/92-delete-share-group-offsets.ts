@@ -11,6 +11,7 @@ export const deleteShareGroupOffsets = api({
   name: "DeleteShareGroupOffsets",
   versions: [0, 0],
   flexible: 0,
+  mayUndo: "change",
   since: 3,
   request: { groupId: string(), topics: array({ topicName: string() }) },
   response: {
