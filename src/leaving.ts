@@ -1,8 +1,8 @@
 // A change whose caller has hung up.
 //
 // A node may seek a leader for seconds. The caller goes on at another node meanwhile, and its old request would undo what it does
-// there. So a door says for whom it works, and the ways to a leader (partition-log.ts, controller-route.ts) ask before each try.
-// The caller travels in the async context: as a parameter, each of dozens of verbs in between could forget it.
+// there. So a door says for whom it works, and the ways to a leader (partition-log.ts, controller-route.ts, folded-log.ts) ask
+// before each try. The caller travels in the async context: as a parameter, each of dozens of verbs in between could forget it.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { refuse } from "./errors.ts";
@@ -27,6 +27,22 @@ export async function onBehalfOf<T>(
   } finally {
     caller.signal = null;
   }
+}
+
+/** For work that others wait for too, or that must follow a step that was made. */
+export function forNobody<T>(work: () => T): T {
+  return callers.run({ signal: null, graceEnd: 0 }, work);
+}
+
+/** hasCallerLeft() of this caller, for a change that is written in a batch with those of others. */
+export function rememberCaller(): typeof hasCallerLeft {
+  return AsyncLocalStorage.bind(hasCallerLeft);
+}
+
+/** The deciding step is made: the rest follows, whether or not the caller stays. */
+export function releaseCaller(): void {
+  const caller = callers.getStore();
+  if (caller !== undefined) caller.signal = null;
 }
 
 /** `now`: monotonic ms. False outside onBehalfOf(). */

@@ -4,6 +4,7 @@ import { Fault, granted } from "../../src/errors.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { authenticate, passwordOf } from "./authenticate.ts";
 import { answerOptions } from "./gate.ts";
+import { runRoute } from "./leaving.ts";
 import type { RequestContext } from "./request-context.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import type { Route } from "./route.ts";
@@ -26,7 +27,7 @@ export async function answerCompat(
   const routes = table.filter(({ pattern }) => pattern.test(context.path)).map((one) => one.route);
   const method = context.request.method === "HEAD" ? "GET" : context.request.method;
   const route = routes.find((one) => one.method === method);
-  if (route !== undefined) return await route.handle(await open(services, context, route));
+  if (route !== undefined) return await runRoute(await open(services, context, route));
   if (routes.length === 0) throw new Fault("not_found", notFound);
   const methods = routes.map((one) => one.method);
   if (method === "OPTIONS") return answerOptions(context, methods);

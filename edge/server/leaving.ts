@@ -10,8 +10,8 @@ const procedures = /^\/v1\/(mirror|backups|cluster\/recovery)/;
 
 /** Calls the route's handler; that of an administrator's change for as long as its caller stays. */
 export function runRoute(call: RouteContext): Answering {
-  const { action, path, handle } = call.route;
-  const isChange = changesSomething(action) && !procedures.test(path);
+  const { action, path, handle, mayUndo } = call.route;
+  const isChange = mayUndo === true || (changesSomething(action) && !procedures.test(path));
   return isChange ? forCaller(call, () => handle(call)) : handle(call);
 }
 

@@ -71,6 +71,8 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   readonly redirects?: true;
   /** The audit log gets a line of the handler's own. Left out: the door writes one when a change has succeeded. */
   readonly auditsItself?: true;
+  /** Late, it could undo a later change, though its action is only to read or write (leaving.ts). */
+  readonly mayUndo?: boolean;
   /** The rate whose debt it waits for, beside request_percentage. Left out: the byte rate of a write or of a topic's read;
    *  a public route is exempt. */
   readonly quota?: RateName | "exempt";

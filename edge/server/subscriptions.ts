@@ -19,7 +19,7 @@ type Call = Pick<RouteContext, "services" | "name" | "may" | "forbidden" | "forb
 
 const path = "/v1/subscriptions/{name}";
 const one = { query: {}, headers: {}, resource: "group", of: "any", since: 3 } as const;
-const change = { ...one, action: "read", auditsItself: true } as const;
+const change = { ...one, action: "read", auditsItself: true, mayUndo: true } as const;
 const stored = { 200: { description: "As it is now", shape: "Subscription" } } as const;
 
 /** Each is a question to its node, and one to its group. */

@@ -6,6 +6,7 @@
 import type { SlabPool } from "../bytes/slab.ts";
 import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
+import { givenUp, hasCallerLeft, releaseCaller } from "../leaving.ts";
 import { limits } from "../limits.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { isLossAt } from "../records/loss-batch.ts";
@@ -95,12 +96,16 @@ export class FoldedLog<State extends Folding> {
   }
 
   /** One batch, if the log still ends where the fold did. False: it does not, and nothing was written. */
-  append(
+  async append(
     { topicId, offset }: Pick<Fold<State>, "topicId" | "offset">,
     records: ReturnType<FoldedLog<State>["encode"]>,
   ): Promise<boolean> {
     const end = { topic: this.#topic, topicId: topicId ?? "", offset, internal: true } as const;
-    return appendIfEndsAt(this.#parts, end, records);
+    // Asked once: however long the append is held, its expected offset keeps it from coming behind a later one.
+    if (hasCallerLeft(this.#parts.world.monotonic())) throw faultOf(givenUp);
+    const isWritten = await appendIfEndsAt(this.#parts, end, records);
+    if (isWritten) releaseCaller();
+    return isWritten;
   }
 
   async #catchUp(): Promise<Fold<State>> {

@@ -37,7 +37,9 @@ export function maintenanceVerbs(parts: BrokerParts): MaintenanceVerbs {
     rebalancePlan: () => rebalancer.plan(),
     async alterRebalance({ paused }) {
       const outcome = await controller.submit({ kind: "pauseRebalance", paused });
-      return outcome.ok ? await rebalancer.plan() : outcome;
+      if (!outcome.ok) return outcome;
+      const plan = await rebalancer.plan();
+      return "code" in plan ? { ...plan, sideEffects: "unknown" } : plan;
     },
   };
 }

@@ -25,6 +25,7 @@ import {
 import { isTiered, tierFault } from "../cluster/tier-settings.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
+import { forNobody } from "../leaving.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { within, type World } from "../world.ts";
@@ -240,7 +241,9 @@ export class TopicAdmin {
   async internal(name: string): Promise<Topic | Refusal> {
     const underWay = this.#making.get(name);
     if (underWay !== undefined) return await underWay;
-    const making = this.#makeInternal(name).finally(() => this.#making.delete(name));
+    const making = forNobody(() => this.#makeInternal(name)).finally(() =>
+      this.#making.delete(name),
+    );
     this.#making.set(name, making);
     return await making;
   }

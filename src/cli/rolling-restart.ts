@@ -73,8 +73,10 @@ export class RollingRestart {
     const [during, after] = maintenance === "drain" ? drained : restarted;
     terminal.say(`Node ${nodeId}: hands its leaderships over`);
     const notReady = `Node ${nodeId} is not ready to stop`;
+    let isSet = false;
     await this.#until(notReady, async () => {
-      const { pending } = await this.#client.maintenance(nodeId, during);
+      const { pending } = await this.#client.maintenance(nodeId, isSet ? undefined : during);
+      isSet = true;
       return pending > 0 ? `leaderships or replicas still to move: ${pending}` : null;
     });
     // In an idle cluster, the change of mode is the first entry that a node with a failed disk lacks.

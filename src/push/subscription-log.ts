@@ -5,7 +5,8 @@
 import { FoldedLog } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { subscriptionsTopic } from "../cluster/topic-names.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, faultOf, granted } from "../errors.ts";
+import { forNobody, givenUp, rememberCaller } from "../leaving.ts";
 import { checkShare } from "../fair-share.ts";
 import { pause, sleep, type World } from "../world.ts";
 import { Slots } from "./slots.ts";
@@ -54,9 +55,14 @@ export class SubscriptionLog {
 
   /** Stores what `decide` makes of the subscription; null deletes it. It may be asked several times, and may throw. */
   change<After extends Subscription | null>(name: string, decide: Decide<After>): Promise<After> {
+    const hasLeft = rememberCaller();
+    const ifWanted: Decide<After> = (before, all) => {
+      if (hasLeft(this.#world.monotonic())) throw faultOf(givenUp);
+      return decide(before, all);
+    };
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ name, decide, resolve: resolve as Change["resolve"], reject });
-      void this.#writer.during(() => this.#writeWaiting());
+      this.#waiting.push({ name, decide: ifWanted, resolve: resolve as Change["resolve"], reject });
+      void this.#writer.during(() => forNobody(() => this.#writeWaiting()));
     });
   }
 

@@ -78,6 +78,9 @@ export async function createToken(
   const credentials = await hashing.run(requester, () =>
     credentialsOfPassword(hmac.toString("base64"), world),
   );
+  // A token that is dead by old rows may have been renewed.
+  const behind = await security.catchUp();
+  if (behind !== null) return behind;
   if (
     liveTokens(security).filter((one) => one.requester === requester).length >=
     tokensPerRequesterMax

@@ -36,6 +36,8 @@ interface Play {
   readonly isLearner?: (story: string) => boolean;
   /** The node without which a partition stops. */
   readonly needed?: number;
+  /** Leaderships still to move, look by look. */
+  readonly pending?: number[];
   readonly command?: string;
 }
 
@@ -71,7 +73,10 @@ async function upgrade(play: Play, ...flags: readonly string[]) {
         const { id } = request.params;
         if (request.method === "PUT")
           appendFileSync(file, `${((await request.json()) as { mode: string }).mode} ${id}\n`);
-        return Response.json({ pending: 0, neededBy: Number(id) === play.needed ? 4 : 0 });
+        return Response.json({
+          pending: play.pending?.shift() ?? 0,
+          neededBy: Number(id) === play.needed ? 4 : 0,
+        });
       },
     },
   });
@@ -143,6 +148,10 @@ test("it does not begin when a restart would stop a partition, unless that is al
 test("a node that a person has drained stays drained", async () => {
   const nodes = [node(1, { maintenance: "drain" })];
   expect((await upgrade({ nodes: () => nodes })).story).toBe("drain 1, ran host-1, drain 1");
+});
+
+test("the mode is set once, however long the handover takes", async () => {
+  expect((await upgrade({ nodes: () => [node(1)], pending: [3, 2, 1] })).story).toBe(turnOf(1));
 });
 
 test("a command that names no node is refused", async () => {

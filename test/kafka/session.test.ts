@@ -143,3 +143,20 @@ test("a node whose clock is off removes no delegation token for its age", async 
   clock.mockRestore();
   expect(liveTokens(security)).toHaveLength(2);
 });
+
+test("a node that has not heard of a renewal does not remove the delegation token", async () => {
+  const { world, security } = open();
+  const caller = { ...anonymous, principal: "User:ann", mechanism: "certificate" };
+  const wanted = { owner: caller.principal, renewers: [], lifetimeMs: -1 };
+  await createToken(security, caller, wanted);
+  const [token] = liveTokens(security);
+  const old = new Map([[token.id, { ...token, expiresAt: world.now() }]]);
+  const lag = spyOn(security, "rows").mockReturnValue(old);
+  spyOn(security, "catchUp").mockImplementation(async () => {
+    lag.mockRestore();
+    return null;
+  });
+  await createToken(security, caller, wanted);
+  lag.mockRestore();
+  expect(liveTokens(security)).toHaveLength(2);
+});

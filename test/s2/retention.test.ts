@@ -2,6 +2,7 @@
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
+import { onBehalfOf } from "../../src/leaving.ts";
 import { S2 } from "../../src/s2/s2.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 
@@ -78,5 +79,15 @@ test("a longer retention reaches the topic although the controller's leader dies
     return submit(command);
   });
   await cluster.until(near.streams.reconfigure(row, forEver));
+  await expectKept();
+});
+
+test("the topic follows the catalog also when the caller leaves between the two", async () => {
+  const { cluster, middle, near, row, expectKept } = await oneStream();
+  await cluster.until(near.streams.reconfigure(row, brief));
+  const caller = new AbortController();
+  cluster.broker(middle).topics.subscribe("__s2", () => caller.abort());
+  const change = () => near.streams.reconfigure(row, forEver);
+  await cluster.until(onBehalfOf({ signal: caller.signal, graceEnd: 0 }, change));
   await expectKept();
 });

@@ -46,6 +46,7 @@ const table = operations.map((operation) => {
     path: registryPath,
     summary: line,
     action,
+    mayUndo: action === "write",
     resource: on === "cluster" || on === "public" ? on : "named_in_body",
     query: {},
     takesAnyQuery: true,

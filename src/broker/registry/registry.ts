@@ -11,6 +11,7 @@
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Fault, granted } from "../../errors.ts";
+import { forNobody } from "../../leaving.ts";
 import { deleteConfig, deleteMode, setConfig, setMode } from "../../registry/config.ts";
 import type { Version } from "../../registry/content.ts";
 import { deleteContext, deleteSubject, deleteVersion } from "../../registry/delete.ts";
@@ -123,7 +124,7 @@ export class Registry implements SchemaLookup {
         [writerConfig]: writer,
       }),
     );
-    if (writer === "rivulet") await this.change("keepMaxIds", undefined);
+    if (writer === "rivulet") await forNobody(() => this.change("keepMaxIds", undefined));
   }
 
   async byId(id: number, subject = "", shows?: Shows): Promise<FoundSchema | undefined> {

@@ -23,7 +23,9 @@ export async function askState<K extends StateKind>(
   if ("ok" in log) return log;
   // A second try of these could undo a later change, and what workers have done since.
   const changesNothing = request.kind !== "set" && request.kind !== "delete";
-  const answer = await log.atLeader(verbs.coordinate, { request, changesNothing });
+  // A late beginning would bring back offsets that were deleted since.
+  const mayUndo = () => !changesNothing || request.kind === "begin";
+  const answer = await log.atLeader({ ...verbs.coordinate, mayUndo }, { request, changesNothing });
   if (answer.ok || answer.code !== "not_leader_or_follower") return answer;
   // Whoever hears that one looks for the leader of his own partition.
   return refuse("coordinator_not_available", answer.detail, { sideEffects: answer.sideEffects });

@@ -52,6 +52,7 @@ const table = operations.map((operation) => {
     path: durableStreamsPath,
     summary: line,
     action: isOpen ? "describe" : right,
+    mayUndo: right === "read" && method !== "GET",
     resource: isOpen ? "public" : path.includes("{id}") ? "group" : "topic",
     ...(isOpen ? {} : { of: "each" }),
     query: {},

@@ -9,7 +9,6 @@ import { Fault, granted } from "../../../../src/errors.ts";
 import { changesSomething } from "../../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import type { CompatApi } from "../../compat-route.ts";
-import { forCaller } from "../../leaving.ts";
 import type { RouteContext } from "../../route-context.ts";
 import type { Method, Route } from "../../route.ts";
 import { throttle } from "../../throttling.ts";
@@ -84,8 +83,7 @@ async function perform(
   const http = on === "topic" || on === "group" ? about(opened, on, params[on]) : opened;
   // Before the body is charged: else one that is larger than a second's quota could never be written.
   if (action === "write") granted((await throttle(http, "producer_byte_rate")) ?? {});
-  const run = () => handle({ http, params, query: new URLSearchParams(context.search) });
-  const answer = await (changesSomething(action) ? forCaller(http, run) : run());
+  const answer = await handle({ http, params, query: new URLSearchParams(context.search) });
   if (changesSomething(action) && services.security.mode !== "off") {
     const { path, search: query } = context;
     services.security.audit.changed(caller, route.id, { method: route.method, path, query });
