@@ -108,3 +108,16 @@ test("any node tells a group's configs", async () => {
     expect(told).toMatchObject({ results: [{ errorCode: 0 }] });
   }
 }, 60_000);
+
+test("a group's type is listed in lower case, as by Kafka 4.4", async () => {
+  await using broker = await startBroker();
+  const kafka = clientOf(broker.kafka);
+  await write(kafka, numbered(0, 1));
+  const member = await join(kafka);
+  await member.committed(1);
+  await member.leave();
+  await using client = await WireClient.connect(broker.kafka);
+  const body = { typesFilter: ["Classic"] };
+  const { groups } = await client.ask({ name: "ListGroups", version: 5, body });
+  expect(groups).toMatchObject([{ groupId: "billing", groupType: "classic" }]);
+}, 30_000);

@@ -6,8 +6,6 @@ import { groupErrorCode } from "../errors.ts";
 import { array, int16, int32, list, string } from "../../schema/field.ts";
 import { theCluster } from "../../authorize.ts";
 
-const typeNames = { classic: "Classic", consumer: "Consumer", share: "Share" };
-
 export const listGroups = api({
   key: 16,
   name: "ListGroups",
@@ -46,7 +44,7 @@ export const listGroups = api({
           groupId,
           protocolType,
           groupState: state,
-          groupType: typeNames[type],
+          groupType: type,
         })),
     };
   },
