@@ -165,6 +165,21 @@ export class LineRecords {
   }
 }
 
+export function cutBefore(batch: LineBatch, end: number, follows: LineBatch["follows"]): LineBatch {
+  const [records, lines] = [batch.records.slice(0, end), batch.lines.slice(0, end)];
+  return { ...batch, records, lines, follows, line: batch.lines[end] };
+}
+
+/** For records that a schema has made longer than their lines: halves them until each part has at most `bytesMax`, or one record. */
+export function cutToFit(batch: LineBatch, bytesMax: number): readonly LineBatch[] {
+  const { records, lines } = batch;
+  if (records.length <= 1 || batchBytes(records) + records.length * distanceBytes <= bytesMax)
+    return [batch];
+  const half = records.length >> 1;
+  const rest = { ...batch, records: records.slice(half), lines: lines.slice(half) };
+  return [cutBefore(batch, half, "more"), rest].flatMap((part) => cutToFit(part, bytesMax));
+}
+
 export function isBlank(text: string): boolean {
   return !(text.charCodeAt(0) > 0x20) && text.trim() === "";
 }

@@ -35,7 +35,8 @@ import { bodyEncoding } from "./content-encoding.ts";
 import type { Deadline } from "./deadlines.ts";
 import { isProxied, streamed } from "./streamed.ts";
 import { LineIntake } from "./ndjson-intake.ts";
-import { LineRecords, parseJsonLine, type LineBatch, type ParseLine } from "./ndjson-records.ts";
+import { cutBefore, cutToFit, LineRecords, parseJsonLine } from "./ndjson-records.ts";
+import type { LineBatch, ParseLine } from "./ndjson-records.ts";
 import { objectBytes, objectsIn } from "./object-turn.ts";
 import {
   checkRecords,
@@ -282,22 +283,29 @@ class LineWriter {
       const view = topics.withId(topicId);
       if (view === null)
         return this.#ending(deletedTopic(name), { line: lines.lines[0], receipts: "" });
-      const encoded = usesSchemas(view, lines.records)
-        ? await this.#encoded(lines, view, holder)
-        : lines;
-      const batch = this.#placeable(this.#permitted(encoded), view);
-      if (batch.records.length === 0) return this.#told(batch, []);
-      const placed = this.#call.lapsed() ?? placeRecords(this.#call, view, batch.records);
-      if (!placed.ok) return this.#ending(placed, { line: batch.lines[0], receipts: "" });
-      const outcomes = await this.#append(view, placed);
-      if (turn !== null) await this.#call.step();
-      return this.#told(batch, outcomesByPlace(placed, outcomes));
+      if (!usesSchemas(view, lines.records)) return await this.#write(lines, view);
+      const parts = cutToFit(await this.#encoded(lines, view, holder), room);
+      for (let at = 0, text = ""; ; at += 1) {
+        const step = await this.#write(parts[at], view);
+        text += step.text;
+        if (step.over || at === parts.length - 1) return { ...step, text };
+      }
     } catch (thrown) {
       return this.#ending(refusalOf(thrown), { line: this.#lines.line + 1, receipts: "" });
     } finally {
       holder.turn?.end();
       place.end();
     }
+  }
+
+  async #write(lines: LineBatch, view: TopicView): Promise<Step> {
+    const batch = this.#placeable(this.#permitted(lines), view);
+    if (batch.records.length === 0) return this.#told(batch, []);
+    const placed = this.#call.lapsed() ?? placeRecords(this.#call, view, batch.records);
+    if (!placed.ok) return this.#ending(placed, { line: batch.lines[0], receipts: "" });
+    const outcomes = await this.#append(view, placed);
+    if (batch.turn !== null) await this.#call.step();
+    return this.#told(batch, outcomesByPlace(placed, outcomes));
   }
 
   /** Ends before the first record that does not fit its schema. */
@@ -468,19 +476,4 @@ function failureOf(outcomes: readonly PlaceOutcome[], failed: number): Refusal {
   const refusal = outcomes[failed].of as Refusal;
   const more = outcomes.slice(failed).some(({ of }) => of.ok || of.sideEffects === "unknown");
   return more ? { ...refusal, sideEffects: "unknown" } : refusal;
-}
-
-function cutBefore(
-  { records, lines, bytes, turn }: LineBatch,
-  index: number,
-  follows: Refusal,
-): LineBatch {
-  return {
-    records: records.slice(0, index),
-    lines: lines.slice(0, index),
-    bytes,
-    follows,
-    line: lines[index],
-    turn,
-  };
 }

@@ -230,3 +230,17 @@ test("JSON is checked and encoded even if a header that it was read with names a
   await client.send("again", { value: order, headers });
   expect(await decoded("again")).toMatchObject([{ valueJson: order, headers: [] }]);
 });
+
+test("lines that grow when they are encoded are cut into batches that the topic takes", async () => {
+  const configs = { ...schemaConfigs("vectors"), "max.message.bytes": "4000" };
+  await client.admin.createTopic("vectors", { partitions: 1, configs });
+  await register(broker, "vectors-value", { schema: '{"type":"array","items":"double"}' });
+  const line = (length: number) => `{"valueJson":[${Array.from({ length }, () => 0).join()}]}\n`;
+  const body = line(100).repeat(30) + line(600) + line(1);
+  const text = await (await post("vectors/records", "x-ndjson", body)).text();
+  expect(Bun.JSONL.parse(text)).toMatchObject([
+    ...Array.from({ length: 30 }, (_, offset) => ({ offset })),
+    { error: { code: "message_too_large", sideEffects: "none" }, line: 31 },
+  ]);
+  expect(await decoded("vectors")).toHaveLength(30);
+});
