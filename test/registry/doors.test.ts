@@ -244,3 +244,21 @@ test("lines that grow when they are encoded are cut into batches that the topic 
   ]);
   expect(await decoded("vectors")).toHaveLength(30);
 });
+
+test("a commit that is repeated after a new key schema gets no receipts of other places", async () => {
+  const configs = { "key.schema.subject": "moved-key" };
+  await client.admin.createTopic("moved", { partitions: 3, configs });
+  const records = Array.from({ length: 30 }, (_, keyJson) => {
+    return { topic: "moved", keyJson, value: "x" };
+  });
+  const commit = async (): Promise<unknown> => {
+    const headers = { "content-type": "application/json", "idempotency-key": "moved" };
+    const body = JSON.stringify({ records });
+    return (await client.fetch("/v1/transactions", { method: "POST", headers, body })).json();
+  };
+  await register(broker, "moved-key", { schema: '"int"' });
+  expect(await commit()).toEqual(await commit());
+  await register(broker, "moved-key", { schema: '"long"' });
+  expect(await commit()).toMatchObject({ code: "idempotency_key_reused", sideEffects: "unknown" });
+  expect(await decoded("moved")).toHaveLength(30);
+});

@@ -15,7 +15,7 @@ import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
 import { internalPrefix } from "../../transactions/internal-ids.ts";
 import type { AtomicCommit, AtomicReceipt, AtomicVerbs, Committed } from "./atomic.ts";
 import { Attempt, interrupted, retryUntil, type Outcome } from "./attempt.ts";
-import { partsOf, receiptsOf } from "./layout.ts";
+import { partsOf, receiptsOf, sumOf } from "./layout.ts";
 import { about, isOneWrite, planOf, type AtomicNeeds, type Plan } from "./plan.ts";
 
 /** How long an answer waits for older transactions that keep committed readers from its records. Other atomic commits end
@@ -95,8 +95,9 @@ export class AtomicCommits implements AtomicVerbs {
     return outcome;
   }
 
-  async #committed(plan: Plan, { written, duplicate }: Outcome): Promise<Committed> {
+  async #committed(plan: Plan, { written, duplicate }: Outcome): Promise<Committed | Refusal> {
     const parts = duplicate ? partsOf(plan.records, written) : plan.parts;
+    if (written.sum !== undefined && written.sum !== sumOf(parts)) return keysMoved;
     const receipts = receiptsOf(parts, written.batches);
     const lasts = parts.map(({ places }) => receipts[places.at(-1)!]);
     const shown = await Promise.all(lasts.map((last) => this.#awaitVisible(last)));
@@ -128,6 +129,12 @@ export class AtomicCommits implements AtomicVerbs {
     return one.ok ? { partition, offset: one.highWatermark } : null;
   }
 }
+
+const keysMoved = refuse(
+  "idempotency_key_reused",
+  "This was committed before, but its receipts cannot be told again: its keys' schema has changed since",
+  { sideEffects: "unknown" },
+);
 
 function idOfKey(idempotency: Key): string {
   const hash = createHash("sha256").update(`${idempotency.principal}\n${idempotency.key}`);

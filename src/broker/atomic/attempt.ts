@@ -19,7 +19,7 @@ import { codes, refuse, type Code, type Refusal } from "../../errors.ts";
 import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
 import { sleep, type World } from "../../world.ts";
 import type { Condition } from "./atomic.ts";
-import type { Written, WrittenBatch } from "./layout.ts";
+import { sumOf, type Written, type WrittenBatch } from "./layout.ts";
 import { about, type AtomicNeeds, type Plan, type PlannedPart } from "./plan.ts";
 
 /** So long a commit whose node has died holds up committed readers; a large one has a millisecond more for each KiB. */
@@ -155,7 +155,8 @@ export class Attempt {
 
   /** Asks until every partition has its marker. */
   async #commit(open: Open, written: Written): Promise<Outcome | Refusal> {
-    const receipts = this.#plan.idempotency === undefined ? "" : JSON.stringify(written);
+    const { idempotency, parts } = this.#plan;
+    const receipts = idempotency ? JSON.stringify({ ...written, sum: sumOf(parts) }) : "";
     const heard = { committed: false };
     const answer = await this.#retry(async () => {
       const ended = await this.#end(open, "commit", receipts);

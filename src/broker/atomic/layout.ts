@@ -4,7 +4,8 @@
 // request the receipts of the first, also when its topics have grown since.
 
 import type { TopicPartition } from "../transactions.ts";
-import { partitionForKey } from "../../bytes/murmur2.ts";
+import { murmur2, partitionForKey } from "../../bytes/murmur2.ts";
+import { encodeUtf8 } from "../../bytes/unicode.ts";
 import { batchBytes } from "../../records/batch-builder.ts";
 import type { AtomicReceipt, AtomicRecord } from "./atomic.ts";
 
@@ -28,6 +29,8 @@ export type WrittenBatch = readonly [baseOffset: number, count: number, logAppen
 
 /** What the coordinator stores with an idempotency key, as JSON: a format of __transaction_state. */
 export interface Written extends Placement {
+  /** sumOf() the parts; older nodes have left it out. */
+  readonly sum?: number;
   /** Of each part. */
   readonly batches: readonly (readonly WrittenBatch[])[];
 }
@@ -49,6 +52,11 @@ export function partsOf(
     part.places.push(place);
   }
   return [...topics.values()].flatMap(({ parts }) => [...parts.values()]);
+}
+
+/** Of which record goes to which partition: the same body has other keys once their schema has a new version. */
+export function sumOf(parts: readonly Part[]): number {
+  return murmur2(encodeUtf8(parts.map((part) => `${part.partition}:${part.places.join()}`).join()));
 }
 
 /** Halves the records until each batch has at most `bytesMax`, or one record. */
