@@ -190,6 +190,10 @@ export function refuse(
   return { ok: false, code, detail, sideEffects: "none", ...more };
 }
 
+/** The outcome of a request of which a part, or an earlier try, may have been applied. */
+export const doubted = <T extends { readonly ok: true } | Refusal>(outcome: T): T =>
+  outcome.ok ? outcome : { ...outcome, sideEffects: "unknown" };
+
 /** A fault of disk, socket or worker: thrown. The cause is kept for the log. */
 export class Fault extends Error {
   override readonly name = "Fault";

@@ -10,7 +10,7 @@
 
 import { pause } from "../../src/world.ts";
 import type { HttpAnswer } from "../http/message.ts";
-import { codes, type Refusal } from "../../src/errors.ts";
+import { codes, doubted, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, type Held } from "./group-member.ts";
 import { hasMoved, readGroupPage, type GroupPage } from "./group-page.ts";
@@ -81,7 +81,7 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
 /** A debt may outlast the session: without this commit the same records would come, and be paid for, for ever. */
 async function commitInDebt(member: GroupMember, throttled: Refusal): Promise<Refusal> {
   const kept = await member.keepAlive(member.held.map((one) => ({ ...one, offset: one.next })));
-  return "ok" in kept ? kept : { ...throttled, sideEffects: "unknown" };
+  return "ok" in kept ? kept : doubted(throttled);
 }
 
 class GroupPolling {
@@ -108,7 +108,9 @@ class GroupPolling {
   async run(): Promise<Refusal | null> {
     for (;;) {
       const refusal =
-        (await this.#member.speakSoon()) ?? (await this.#place()) ?? (await this.#read());
+        (await this.#member.speakSoon()) ??
+        (await placeNew(this.#call, this.#member)) ??
+        (await this.#read());
       if (refusal !== null || this.#records.length > 0 || this.#left <= 0) return refusal;
     }
   }
@@ -127,10 +129,6 @@ class GroupPolling {
 
   get #left(): number {
     return this.wait.signal.aborted ? 0 : this.wait.leftMs;
-  }
-
-  #place(): Promise<Refusal | null> {
-    return placeNew(this.#call, this.#member);
   }
 
   /** Pages until there is enough; for the first record it waits, at most until the member has to be heard again. */

@@ -1,7 +1,7 @@
 // What the routes of groups have in common: asking the coordinator, and who speaks.
 
 import type { AnswerOf, OfTopic, RequestKind, RequestOf } from "../../src/broker/groups.ts";
-import { codes, refuse, type Refusal } from "../../src/errors.ts";
+import { codes, doubted, refuse, type Refusal } from "../../src/errors.ts";
 import { hasCallerLeft } from "../../src/leaving.ts";
 import { pause } from "../../src/world.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -25,7 +25,7 @@ export async function askGroup<K extends RequestKind>(
     isInDoubt ||= answer.sideEffects === "unknown";
     const now = world.monotonic();
     if (!mayRepeat(answer) || closing.aborted || hasCallerLeft(now) || now >= until)
-      return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
+      return isInDoubt ? doubted(answer) : answer;
     await pause(world, againMs, closing);
   }
 }

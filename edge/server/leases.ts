@@ -5,7 +5,7 @@
 
 import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
 import { encodeUtf8All, type Utf8Text } from "../../src/bytes/unicode.ts";
-import { refuse, type Refusal } from "../../src/errors.ts";
+import { doubted, refuse, type Refusal } from "../../src/errors.ts";
 import { mediaTypes } from "../contract/names.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -91,7 +91,7 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     (await settle(call, body.value));
   if ("ok" in failed) return call.refuse(failed);
   // Only now: a debt may outlast the leases that it came to settle.
-  if (throttled !== null) return call.refuse({ ...throttled, sideEffects: "unknown" });
+  if (throttled !== null) return call.refuse(doubted(throttled));
   const wait = new LongPoll(call, waitMs);
   const request = {
     groupId: call.group,

@@ -22,7 +22,7 @@ import type {
 } from "../../src/broker/broker.ts";
 import { deletedTopic } from "../../src/broker/unknown-names.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
-import { refuse, refusalOf, type Refusal } from "../../src/errors.ts";
+import { doubted, refuse, refusalOf, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/batch-builder.ts";
 import { requestBytes } from "../../src/sockets/under-way.ts";
@@ -427,7 +427,7 @@ class LineWriter {
     const text = `${at.receipts}{"error":${problem},"line":${at.line}${counted}}\n`;
     const refused = { ...why, members: { ...why.members, line: at.line } };
     if (this.#count === 0) return { text, over: true, refused, failed: refused };
-    return { text, over: true, refused: null, failed: { ...refused, sideEffects: "unknown" } };
+    return { text, over: true, refused: null, failed: doubted(refused) };
   }
 }
 
@@ -475,5 +475,5 @@ function outcomesByPlace(placed: Placed, outcomes: readonly Produced[]): readonl
 function failureOf(outcomes: readonly PlaceOutcome[], failed: number): Refusal {
   const refusal = outcomes[failed].of as Refusal;
   const more = outcomes.slice(failed).some(({ of }) => of.ok || of.sideEffects === "unknown");
-  return more ? { ...refusal, sideEffects: "unknown" } : refusal;
+  return more ? doubted(refusal) : refusal;
 }

@@ -21,7 +21,7 @@ import type {
 } from "../../src/broker/broker.ts";
 import { freeBytes } from "../../src/bytes/free.ts";
 import { decodeUtf8 } from "../../src/bytes/unicode.ts";
-import { refuse, type Refusal } from "../../src/errors.ts";
+import { doubted, refuse, type Refusal } from "../../src/errors.ts";
 import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { fenceSchema, offsetSchema, timestampSchema } from "../contract/schemas.ts";
@@ -269,9 +269,6 @@ async function writeBody(
     for (const { batch } of request.appends) batch.release();
   }
 }
-
-const doubted = <T extends Produced | Refusal>(outcome: T): T =>
-  outcome.ok ? outcome : { ...outcome, sideEffects: "unknown" };
 
 /** An answer for so few records is no long work, however large they are. */
 const shortAnswerRecordsMax = 256;

@@ -13,7 +13,7 @@
 // Left to others: who leads (leader-finder.ts), what is decided there (partition).
 
 import type { AgreedClock } from "../consensus/liveness/agreed-clock.ts";
-import { refuse, type Refusal } from "../errors.ts";
+import { doubted, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { int32At, int64At } from "../bytes/big-endian.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
@@ -275,7 +275,7 @@ export class OrderedAppends {
     const { append, isInDoubt, answer } = waiting;
     if (waiting.isCounted) this.#take(-append.batch.bytes.length);
     append.batch.release();
-    answer(isInDoubt && !outcome.ok ? { ...outcome, sideEffects: "unknown" } : outcome);
+    answer(isInDoubt ? doubted(outcome) : outcome);
   }
 
   /** False when there is no room. */

@@ -15,7 +15,7 @@ import { hasCallerLeft } from "../../leaving.ts";
 import { catchUpWith } from "../late-metadata.ts";
 import type { Producer } from "../transactions.ts";
 import { unknownPartition } from "../unknown-names.ts";
-import { codes, refuse, type Code, type Refusal } from "../../errors.ts";
+import { codes, doubted, refuse, type Code, type Refusal } from "../../errors.ts";
 import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
 import { sleep, type World } from "../../world.ts";
 import type { Condition } from "./atomic.ts";
@@ -228,7 +228,7 @@ export async function retryUntil<A extends Answer>(
     if (answer.ok) return answer;
     isInDoubt ||= answer.sideEffects === "unknown";
     if (isLasting(answer) || world.monotonic() >= deadline || hasCallerLeft(world.monotonic()))
-      return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
+      return isInDoubt ? doubted(answer) : answer;
     await sleep(world, retryMs);
   }
 }
