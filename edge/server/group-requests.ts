@@ -85,13 +85,17 @@ export function byTopic<P extends Omit<OfTopic<T>, "partitions">, T>(
   );
 }
 
-/** The first partition that was refused by itself. */
+/** The first partition that was refused by itself; the others were changed all the same. */
 export function refusedPlace(
   topics: readonly OfTopic<{ readonly partition: number; readonly code: Refusal["code"] | null }>[],
 ): Refusal | null {
+  const isPartly = topics.some(({ partitions }) => partitions.some(({ code }) => code === null));
   for (const { topic, partitions } of topics)
     for (const { partition, code } of partitions)
       if (code !== null)
-        return refuse(code, `Refused for ${topic}-${partition}`, { members: { topic, partition } });
+        return refuse(code, `Refused for ${topic}-${partition}`, {
+          sideEffects: isPartly ? "unknown" : "none",
+          members: { topic, partition },
+        });
   return null;
 }

@@ -92,6 +92,8 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   if ("ok" in failed) return call.refuse(failed);
   // Only now: a debt may outlast the leases that it came to settle.
   if (throttled !== null) return call.refuse(doubted(throttled));
+  const refused = (why: Refusal) =>
+    call.refuse(settlementsOf(body.value).length > 0 ? doubted(why) : why);
   const wait = new LongPoll(call, waitMs);
   const request = {
     groupId: call.group,
@@ -105,7 +107,7 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     order: body.value.keyOrder ? "key" : "none",
   } as const;
   const leased = await wait.during(() => leaseInTurn(call, request), unreadable);
-  if (!leased.ok) return call.refuse(leased);
+  if (!leased.ok) return refused(leased);
   const { services, context } = call;
   const decoding = { services, context, stepAside: () => endTurn(context) };
   const taken = body.value.decode
@@ -114,7 +116,7 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   const lapsed = call.lapsed() ?? unreadable();
   if (lapsed !== null) {
     await handBack(services.broker, call.group, taken);
-    return call.refuse(lapsed);
+    return refused(lapsed);
   }
   const { records, count } = await textOf(call, taken, shown.as);
   await handBack(services.broker, call.group, taken.slice(count));
