@@ -14,10 +14,11 @@ afterEach(() => node.close());
 const ask = async (verb: string, body: object) =>
   (await node.ask(`POST /v1/groups/g/${verb}`, body)).json;
 
+const remove = async () => (await node.ask("DELETE /v1/groups/g/offsets?topic=a&topic=b")).json;
+
 test("a deletion of offsets that spares a member's topic", async () => {
   await ask("offsets", { offsets: [{ topic: "b", partition: 0, offset: 1 }] });
   await ask("join", { topics: ["a"] });
-  const remove = async () => (await node.ask("DELETE /v1/groups/g/offsets?topic=a&topic=b")).json;
   const code = "group_subscribed_to_topic";
   expect(await remove()).toMatchObject({ code, sideEffects: "unknown" });
   expect(await remove()).toMatchObject({ code, sideEffects: "none" });

@@ -231,11 +231,12 @@ test("JSON is checked and encoded even if a header that it was read with names a
   expect(await decoded("again")).toMatchObject([{ valueJson: order, headers: [] }]);
 });
 
+const line = (length: number) => `{"valueJson":[${Array.from({ length }, () => 0).join()}]}\n`;
+
 test("lines that grow when they are encoded are cut into batches that the topic takes", async () => {
   const configs = { ...schemaConfigs("vectors"), "max.message.bytes": "4000" };
   await client.admin.createTopic("vectors", { partitions: 1, configs });
   await register(broker, "vectors-value", { schema: '{"type":"array","items":"double"}' });
-  const line = (length: number) => `{"valueJson":[${Array.from({ length }, () => 0).join()}]}\n`;
   const body = line(100).repeat(30) + line(600) + line(1);
   const text = await (await post("vectors/records", "x-ndjson", body)).text();
   expect(Bun.JSONL.parse(text)).toMatchObject([
