@@ -147,8 +147,8 @@ interface Placed {
   readonly settled: boolean;
   /** See soleSource(). */
   readonly source: number | null;
-  /** Those that may be the log's only voter. After a recovery that may be a node which was never assigned. */
-  readonly sole: readonly number[];
+  /** May have its records without being assigned: the retained ones, and those that may be the log's only voter. */
+  readonly former: readonly number[];
 }
 
 const nobody: ReadonlySet<number> = new Set();
@@ -215,16 +215,17 @@ class Plan {
     const changes: ReassignedPartition[] = [];
     for (const [partition, assignment] of topic.assignments.entries()) {
       if (changes.length === limit) break;
+      const { settled = true, sole = [], retained = [] } = topic.moves.get(partition) ?? {};
       const placed: Placed = {
         factor: chosenFactor(topic, partition),
         voters: idsOf(assignment),
         readers: idsOf(readersOf(topic, partition)),
         readIn: this.#readIn(layout, topic, partition),
-        settled: topic.moves.get(partition)?.settled ?? true,
+        settled,
         source: soleSource(topic, partition),
-        sole: idsOf(topic.moves.get(partition)?.sole ?? []),
+        former: idsOf([...sole, ...retained]),
       };
-      const key = `${placed.factor} ${placed.settled} ${placed.source} ${placed.sole.join()} ${placed.voters.join()} ${placed.readers.join()} ${placed.readIn.join()}`;
+      const key = `${placed.factor} ${placed.settled} ${placed.source} ${placed.former.join()} ${placed.voters.join()} ${placed.readers.join()} ${placed.readIn.join()}`;
       const change = resting.has(key) ? null : this.#change(layout, placed);
       if (change === null) resting.add(key);
       const next = change ?? this.#wayBack(topic, partition);
@@ -247,7 +248,9 @@ class Plan {
       return incarnation < target.incarnation && allows(rules, node.region);
     });
     if (source === undefined) return null;
-    return { nodes: [...voters.filter((nodeId) => nodeId !== target.nodeId), source.nodeId] };
+    const nodes = [...voters.filter((nodeId) => nodeId !== target.nodeId), source.nodeId];
+    // The state would refuse it again and again, and the planner get no further.
+    return nodes.every((nodeId) => this.#state.nodes.has(nodeId)) ? { nodes } : null;
   }
 
   #layoutOf({ configs }: TopicState) {
@@ -275,7 +278,7 @@ class Plan {
     const before = [...placed.voters, ...placed.readers];
     const from = this.#withoutLostTarget(placed);
     // Nobody is left who has the data: it would begin anew, empty, under the same name.
-    const holders = [...from.voters, ...from.readers, ...from.sole];
+    const holders = [...from.voters, ...from.readers, ...from.former];
     if (!holders.some((nodeId) => this.#state.nodes.has(nodeId))) return null;
     const chosen = this.#voters(layout, from);
     if (chosen === null) return null;
