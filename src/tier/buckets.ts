@@ -151,11 +151,9 @@ export class Buckets {
    *  False: one was left out, because it is not known that no copy of this node runs. */
   async sweep(id: string, isDead: IsDead): Promise<boolean> {
     const prefix = this.#prefixOf(id);
-    const regions = this.regions.filter((region) => this.#claims.get(region)!.isSole);
-    const swept = regions.map((region) => this.#sweep({ region, prefix }, isDead));
+    const swept = this.regions.map((region) => this.#sweep({ region, prefix }, isDead));
     await Promise.allSettled(swept);
-    await Promise.all(swept);
-    return regions.length === this.regions.length;
+    return !(await Promise.all(swept)).includes(false);
   }
 
   close(): void {
@@ -203,7 +201,9 @@ export class Buckets {
     );
   }
 
-  async #sweep({ region, prefix }: Listing, isDead: IsDead): Promise<void> {
+  async #sweep({ region, prefix }: Listing, isDead: IsDead): Promise<boolean> {
+    const isSole = (): boolean => this.#claims.get(region)!.isSole;
+    if (!isSole()) return false;
     const listed = new Set(await Array.fromAsync(this.#keys({ region, prefix })));
     for (const keys of Map.groupBy(listed, (key) => key.replace(/\.\w+$/, "")).values()) {
       const own = keys.filter((key) => parseKey(key) !== null);
@@ -211,11 +211,13 @@ export class Buckets {
       if (!(await isDead({ ...parseKey(own[0])!, region, isWhole: own.length === 2 }))) continue;
       // A power cut must not bring back a manifest that names it.
       await this.#parts.journal.sync();
+      if (!isSole()) return false;
       for (const key of own)
         await this.#request({ action: "delete", region, key }, (store, signal) =>
           store.delete(key, signal),
         );
     }
+    return true;
   }
 
   /** Only those with the prefix, whatever the store lists. */
