@@ -29,16 +29,29 @@ interface DoorNeeds {
   readonly jobs: NodeJobs;
 }
 
+/** If a port does not open, those that did are closed, and so is the security. */
 export async function openDoors(parts: DoorParts, broker: LocalBroker) {
   const hasTls = (parts.options.tls ?? parts.options.peer?.tls ?? null) !== null;
   const tls = hasTls ? (await import("./door-tls.ts")).doorTls(parts, broker) : undefined;
   let kafka: KafkaPort | null = null;
   const onKafkaClient = wrongPortWarning(parts, () => kafka);
   const jobs = new NodeJobs(parts, broker);
-  const { door, served: http } = await openDoor(parts, broker, { told: tls, onKafkaClient, jobs });
-  const served = await jobs.start(door, await withRegistryPort(parts, { broker, door, http }));
-  kafka = await openKafka(parts, broker, { door, served });
-  return { door, served, tls, kafka };
+  let open: Served | undefined;
+  try {
+    const needs = { told: tls, onKafkaClient, jobs };
+    const { door, served: http } = await openDoor(parts, broker, needs);
+    open = http;
+    const ports = await withRegistryPort(parts, { broker, door, http });
+    open = ports;
+    const served = await jobs.start(door, ports);
+    open = served;
+    kafka = await openKafka(parts, broker, { door, served });
+    return { door, served, tls, kafka };
+  } catch (fault) {
+    await open?.stop({ graceMs: 0 });
+    await parts.security.close();
+    throw fault;
+  }
 }
 
 export function reachedAt({ url, port, registry, jobs }: HttpPorts, kafka: KafkaPort | null) {
@@ -133,49 +146,38 @@ async function withRegistryPort(
 ): Promise<Omit<HttpPorts, "jobs">> {
   const { registry = null, tls, proxies, settings } = options;
   if (registry === null) return { ...http, registry: http.url + registryPath };
-  try {
-    const { openRegistryPort } = await import("./registry-port.ts");
-    const hasSchemas = broker.topics.named(schemasTopic) !== null;
-    // The two doors have most of the process's descriptors.
-    const connectionsMax = Math.ceil(doorConnectionsMax(settings).http / 8);
-    const own = await openRegistryPort(registry, {
-      door,
-      tls,
-      proxies,
-      connectionsMax,
-      dir,
-      hasSchemas,
-      world,
-      log,
-    });
-    const stop: Served["stop"] = async (how) =>
-      void (await Promise.all([http.stop(how), own.stop(how)]));
-    return { ...http, registry: own.url, stop };
-  } catch (fault) {
-    await http.stop({ graceMs: 0 });
-    throw fault;
-  }
+  const { openRegistryPort } = await import("./registry-port.ts");
+  const hasSchemas = broker.topics.named(schemasTopic) !== null;
+  // The two doors have most of the process's descriptors.
+  const connectionsMax = Math.ceil(doorConnectionsMax(settings).http / 8);
+  const own = await openRegistryPort(registry, {
+    door,
+    tls,
+    proxies,
+    connectionsMax,
+    dir,
+    hasSchemas,
+    world,
+    log,
+  });
+  const stop: Served["stop"] = async (how) =>
+    void (await Promise.all([http.stop(how), own.stop(how)]));
+  return { ...http, registry: own.url, stop };
 }
 
-/** A door that does not open lets go of the one that did. */
 async function openKafka(
   { options: { kafka = null, settings = {}, tls }, opened, slabs, world, log, security }: DoorParts,
   broker: LocalBroker,
   { door, served }: { readonly door: Door; readonly served: Served },
 ): Promise<KafkaPort | null> {
   if (kafka === null) return null;
-  try {
-    const { openKafkaPort } = await import("./kafka-port.ts");
-    const logDir = opened.dir ?? "memory";
-    const given = { broker, security, slabs, world, log, httpUrl: served.url, settings, logDir };
-    const port = await openKafkaPort(kafka, { ...given, tls, deferDear: door.precedence.defer });
-    if (opened.dir !== null) rememberPort(opened.dir, kafka, port.port);
-    closeWhenRemoved(port, broker, world);
-    return port;
-  } catch (fault) {
-    await served.stop({ graceMs: 0 });
-    throw fault;
-  }
+  const { openKafkaPort } = await import("./kafka-port.ts");
+  const logDir = opened.dir ?? "memory";
+  const given = { broker, security, slabs, world, log, httpUrl: served.url, settings, logDir };
+  const port = await openKafkaPort(kafka, { ...given, tls, deferDear: door.precedence.defer });
+  if (opened.dir !== null) rememberPort(opened.dir, kafka, port.port);
+  closeWhenRemoved(port, broker, world);
+  return port;
 }
 
 /** A removed node hears no news, and Kafka's clients go on asking a node for as long as it answers. */

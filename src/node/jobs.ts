@@ -67,7 +67,7 @@ export class NodeJobs {
       for (const api of ["connect", "ksql", "s2"] as const)
         own.push(...(await this.#openPort(api, door)));
     } catch (fault) {
-      await Promise.all([ports, ...own].map((port) => port.stop({ graceMs: 0 })));
+      await Promise.all(own.map((port) => port.stop({ graceMs: 0 })));
       throw fault;
     }
     this.#door.resolve(door);
