@@ -4,7 +4,7 @@
 // synonym (log.retention.hours for retention.ms, ...) becomes that config's default. Pure.
 // Left to others: where settings come from (flags, environment, a test), what they do (broker/).
 
-import { Fault, refuse, type Refusal } from "../errors.ts";
+import { granted, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { numberOf, parseValue, type ParsedValue, type ValueRule } from "./config-values.ts";
 import { nearestName } from "./nearest-name.ts";
@@ -315,9 +315,7 @@ export function parseBrokerSettings(
 
 /** parseBrokerSettings(), which throws its refusal. */
 export function settingsOrFault(given: ConfigValues = {}): BrokerSettings {
-  const parsed = parseBrokerSettings(given);
-  if (!parsed.ok) throw new Fault(parsed.code, parsed.detail);
-  return parsed.settings;
+  return granted(parseBrokerSettings(given)).settings;
 }
 
 function parseSetting(name: string, text: string): ParsedValue {

@@ -22,6 +22,14 @@ export function logIdOf({ topicId, partition }: LogPlace): string {
   return `${topicId}/${partition}`;
 }
 
+/** All partitions, by topic name. */
+export function placesIn(state: ClusterState): readonly LogPlace[] {
+  return state.names.flatMap((name) => {
+    const { topicId, assignments } = state.topic(name)!;
+    return assignments.map((_, partition) => ({ topicId, partition }));
+  });
+}
+
 /** null: not the log of a partition. */
 export function placeOf(logId: string): LogPlace | null {
   const slash = logId.lastIndexOf("/");

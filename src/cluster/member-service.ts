@@ -19,7 +19,7 @@ import type { World } from "../world.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
-import { logIdOf } from "./initial-members.ts";
+import { logIdOf, placesIn } from "./initial-members.ts";
 import type { JoinAnswer, Joined, JoinRequest, Removing, SoleReplica } from "./membership.ts";
 import { admissionOf, malformedNode, registrationOf } from "./node-registry.ts";
 import { soleHoldings } from "./placement.ts";
@@ -355,18 +355,12 @@ export function replacements(
   state: ClusterState,
   nodeId: number,
 ): readonly (Command & { readonly kind: "replaceReplica" })[] {
-  const commands: (Command & { readonly kind: "replaceReplica" })[] = [];
-  for (const name of state.names) {
-    const { topicId, assignments, moves } = state.topic(name)!;
-    for (const partition of assignments.keys())
-      for (const replica of [
-        ...replicasOf(state.topic(name), partition),
-        ...(moves.get(partition)?.removing ?? []),
-      ])
-        if (replica.nodeId === nodeId)
-          commands.push({ kind: "replaceReplica", topicId, partition, replica, lost: true });
-  }
-  return commands;
+  return placesIn(state).flatMap(({ topicId, partition }) => {
+    const topic = state.topicById(topicId)!;
+    return [...replicasOf(topic, partition), ...(topic.moves.get(partition)?.removing ?? [])]
+      .filter((replica) => replica.nodeId === nodeId)
+      .map((replica) => ({ kind: "replaceReplica", topicId, partition, replica, lost: true }));
+  });
 }
 
 /** Members that can be reached by others. */

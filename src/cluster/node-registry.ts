@@ -302,7 +302,7 @@ function isOvertaken(command: Command & { kind: "registerNode" }, row: NodeState
   return expected !== row.registeredAt || incarnation !== row.controllerIncarnation;
 }
 
-const tellsSame = (node: NodeInfo, row: NodeState): boolean =>
+export const tellsSame = (node: NodeInfo, row: NodeState): boolean =>
   JSON.stringify(knownFields(node)) === JSON.stringify(knownFields(row));
 
 /** The command that makes the node a member. Nothing else that the object holds gets into the log. */

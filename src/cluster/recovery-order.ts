@@ -14,8 +14,9 @@ import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-
 import type { SavedStateOf } from "./sole-survivor.ts";
 import { granted } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
-import { logIdOf, type LogPlace } from "./initial-members.ts";
+import { logIdOf, placesIn, type LogPlace } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
+import { metadataIn } from "./older-metadata.ts";
 import { isSame, replicasOf } from "./topic-state.ts";
 
 /** Their commands share flushes. */
@@ -49,8 +50,7 @@ export interface RecoveryOrder {
 export function isOutdated({ alone, aside, obeyed }: RecoveryOrder, journal: Journal): boolean {
   const told = new Map(alone).get(controllerLogId) ?? aside;
   if (told === undefined || obeyed === true) return false;
-  const here = [...journal.replicas()].findLast(({ logId }) => logId === controllerLogId);
-  return (here?.incarnation ?? 0) !== told;
+  return (metadataIn(journal)?.incarnation ?? 0) !== told;
 }
 
 /** The controller's only voter goes on without what its learners alone may have (consensus/lost-commands.ts), and their replicas
@@ -108,11 +108,7 @@ export async function endOrder(order: RecoveryOrder, controller: Controller): Pr
     return await replaceOthersMetadata(controller, used);
   }
   if (stay === null) return await replaced(controller, aside);
-  const { state } = controller;
-  const places = state.names.flatMap((name) => {
-    const { topicId, assignments } = state.topic(name)!;
-    return assignments.map((_, partition) => ({ topicId, partition }));
-  });
+  const places = placesIn(controller.state);
   const replace = (place: LogPlace) => replaceBeside(controller, place, stay[logIdOf(place)]);
   for (let at = 0; at < places.length; at += partitionsAtOnce)
     await Promise.all(places.slice(at, at + partitionsAtOnce).map(replace));

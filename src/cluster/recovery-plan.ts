@@ -5,7 +5,7 @@
 import { controllerLogId, type ReplicaIdentity } from "../consensus/identity.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { HoledCopy } from "./holes.ts";
-import { initialMembersOf, logIdOf, placeOf } from "./initial-members.ts";
+import { initialMembersOf, logIdOf, placeOf, placesIn } from "./initial-members.ts";
 import { bestOf, isIntact, isLost } from "./lost-majority.ts";
 import type { RecoveryOrder } from "./recovery-order.ts";
 import type { ScrubbedCopy } from "./scrub.ts";
@@ -81,12 +81,7 @@ export function isLostForGood(
   return isLost(copies, new Set([...silent.intersection(voters), ...behind]));
 }
 
-export function logIdsOf(state: ClusterState): readonly string[] {
-  return state.names.flatMap((name) => {
-    const { topicId, assignments } = state.topic(name)!;
-    return assignments.map((_, partition) => logIdOf({ topicId, partition }));
-  });
-}
+export const logIdsOf = (state: ClusterState): readonly string[] => placesIn(state).map(logIdOf);
 
 /** Partitions that survivors hold or know of, and this node's metadata, which may be behind theirs, does not name. */
 export function unheardOf(

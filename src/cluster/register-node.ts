@@ -3,11 +3,11 @@
 // Promise: alone it is done when the answer comes, and costs no write when nothing has changed; among others it goes on
 // behind the start, for it needs a leader that may not be there yet. Left to others: joining (member-service.ts).
 
-import { Fault, type Code, type Refusal } from "../errors.ts";
-import { firstRange } from "../levels.ts";
+import { Fault, type Code } from "../errors.ts";
 import { sleep, type World } from "../world.ts";
 import type { Command, NodeInfo } from "./commands.ts";
 import type { Controller } from "./controller.ts";
+import { tellsSame } from "./node-registry.ts";
 import { uuidV4 } from "./uuid.ts";
 
 /** Between two tries of a node among others. */
@@ -64,7 +64,7 @@ async function register(of: Registration, { evenIfKnown = false } = {}): Promise
   const isDue = (): boolean => evenIfKnown || !isKnown(controller, nodeId, told);
   while (isDue()) {
     const outcome = await controller.submit({ kind: "registerNode", nodeId, ...told });
-    if (outcome.ok || isFinal(outcome)) return;
+    if (outcome.ok || finalCodes.has(outcome.code)) return;
     await sleep(world, againMs);
   }
 }
@@ -77,28 +77,9 @@ const finalCodes: ReadonlySet<Code> = new Set([
   "unsupported_version",
 ]);
 
-function isFinal({ code }: Refusal): boolean {
-  return finalCodes.has(code);
-}
-
 function isKnown({ state }: Controller, nodeId: number, told: NodeInfo): boolean {
   const row = state.nodes.get(nodeId);
-  if (row === undefined) return false;
-  const { version, http = null, peer = null, region = null, kafka = null } = told;
-  const { levels = firstRange, machine = null, kernel = null } = told;
-  return (
-    row.version === version &&
-    row.levels[0] === levels[0] &&
-    row.levels[1] === levels[1] &&
-    row.http === http &&
-    row.region === region &&
-    row.machine === machine &&
-    row.kernel === kernel &&
-    row.kafka === kafka &&
-    row.key === (told.key ?? row.key) &&
-    row.peer?.host === peer?.host &&
-    row.peer?.port === peer?.port
-  );
+  return row !== undefined && tellsSame({ ...told, key: told.key ?? row.key }, row);
 }
 
 export function removedFault(nodeId: number): Fault {

@@ -5,7 +5,7 @@
 // transferring (the replica).
 
 import type { MemberProgress, Replica, ReplicaHost } from "../consensus/replica.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 
 /** Logs that are handed over at once. */
 const atOnce = 32;
@@ -25,12 +25,6 @@ export async function handOver(
   if (led.length === 0) return { handed: 0, kept: 0 };
   let [isLate, handed] = [false, 0];
   const given = new Map<number, number>();
-  const late = new Promise<void>((resolve) => {
-    world.setTimer(timeoutMs, () => {
-      isLate = true;
-      resolve();
-    });
-  });
   const queue = led.values();
   const work = async (): Promise<void> => {
     for (const replica of queue) {
@@ -38,8 +32,8 @@ export async function handOver(
       if (await handOverOne(replica, given)) handed += 1;
     }
   };
-  const all = Promise.all(Array.from({ length: atOnce }, work));
-  await Promise.race([all, late]);
+  await within(world, timeoutMs, Promise.all(Array.from({ length: atOnce }, work)));
+  isLate = true;
   return { handed, kept: led.length - handed };
 }
 

@@ -2,43 +2,24 @@
 
 import type { Host } from "../consensus/host.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
-import type { InPacket, Lane, TransportEvents } from "../transport/transport.ts";
+import type { TransportEvents } from "../transport/transport.ts";
 
-export class PeerEventRouter implements TransportEvents {
-  readonly #ears: readonly TransportEvents[];
-  readonly #calls: TransportEvents;
-  readonly #host: TransportEvents;
-  readonly #heard: (nodeId: number) => void;
-  readonly #onSender: (nodeId: number) => void;
-
-  constructor(
-    calls: RpcChannel,
-    host: Host,
-    heard: (nodeId: number) => void,
-    onSender: (nodeId: number) => void,
-  ) {
-    this.#onSender = onSender;
-    this.#calls = calls;
-    this.#host = host;
-    this.#ears = [calls, host];
-    this.#heard = heard;
-  }
-
-  onPacket(packet: InPacket): void {
-    if (packet.lane === "control") this.#onSender(packet.from);
-    (packet.lane === "call" ? this.#calls : this.#host).onPacket(packet);
-  }
-
-  onUp(nodeId: number): void {
-    this.#heard(nodeId);
-    for (const ear of this.#ears) ear.onUp(nodeId);
-  }
-
-  onBroken(nodeId: number, lane: Lane): void {
-    for (const ear of this.#ears) ear.onBroken(nodeId, lane);
-  }
-
-  onDown(nodeId: number): void {
-    for (const ear of this.#ears) ear.onDown(nodeId);
-  }
+export function routeEvents(
+  calls: RpcChannel,
+  host: Host,
+  { onUp, onSender }: Record<"onUp" | "onSender", (nodeId: number) => void>,
+): TransportEvents {
+  const ears: readonly TransportEvents[] = [calls, host];
+  return {
+    onPacket(packet) {
+      if (packet.lane === "control") onSender(packet.from);
+      (packet.lane === "call" ? calls : host).onPacket(packet);
+    },
+    onUp(nodeId) {
+      onUp(nodeId);
+      for (const ear of ears) ear.onUp(nodeId);
+    },
+    onBroken: (nodeId, lane) => ears.forEach((ear) => ear.onBroken(nodeId, lane)),
+    onDown: (nodeId) => ears.forEach((ear) => ear.onDown(nodeId)),
+  };
 }

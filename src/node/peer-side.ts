@@ -22,7 +22,7 @@ import { PeerList } from "../cluster/peer-list.ts";
 import { WantedIncarnation } from "../cluster/wanted-incarnation.ts";
 import { codes, refuse, type Fault, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 import { AuthorityHandover } from "./authority-handover.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 import { isFounder, isMember, nameOfCluster, recoveryIn, type Identity } from "./data-folder.ts";
@@ -37,7 +37,7 @@ import {
   type AddressChange,
 } from "./address-change.ts";
 import type { Log } from "./logs.ts";
-import { PeerEventRouter } from "./peer-event-router.ts";
+import { routeEvents } from "./peer-event-router.ts";
 import { starting, type Owner } from "./peer-owner.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
@@ -193,10 +193,9 @@ export class PeerSide {
    *  folder. */
   async open(host: Host, peers: readonly Peer[]): Promise<void> {
     this.#host = host;
-    const heard = (nodeId: number): void => void this.#refusals.delete(nodeId);
-    await this.transport.open(
-      new PeerEventRouter(this.calls, host, heard, (from) => this.#onSender(from)),
-    );
+    const onUp = (nodeId: number): void => void this.#refusals.delete(nodeId);
+    const onSender = (from: number): void => this.#onSender(from);
+    await this.transport.open(routeEvents(this.calls, host, { onUp, onSender }));
     const refusal = this.#dir === null ? null : readRefusal(this.#dir);
     if (refusal !== null) {
       // Members may call to say that they were recovered since: then this node begins anew by itself.
@@ -334,13 +333,9 @@ export class PeerSide {
     if (ending?.next === "stop") throw ending.why;
   }
 
-  /** Waits as long as members need to call. Null: none has ended this node. */
-  async #listen(): Promise<Ending | null> {
-    const silence = Promise.withResolvers<null>();
-    const timer = this.#world.setTimer(this.#network.callMsMax ?? 0, () => silence.resolve(null));
-    const ending = await Promise.race([this.ended, silence.promise]);
-    timer.cancel();
-    return ending;
+  /** Waits as long as members need to call. Undefined: none has ended this node. */
+  #listen(): Promise<Ending | undefined> {
+    return within(this.#world, this.#network.callMsMax ?? 0, this.ended);
   }
 
   /** The cluster's metadata is known, and who takes in new nodes. */
