@@ -132,9 +132,14 @@ export class ClusterTls implements PeerTls {
     return true;
   }
 
+  /** After a fault of the disk the key stays, so it is tried again. */
   dropAuthorityKey(): void {
-    rmSync(join(this.#folder, "ca.key"), { force: true });
-    this.#authorityKey = null;
+    try {
+      rmSync(join(this.#folder, "ca.key"), { force: true });
+      this.#authorityKey = null;
+    } catch (fault) {
+      this.#needs.log.write("warn", "Cannot delete the authority's key", { fault });
+    }
   }
 
   /** Why this node must not make an authority; null: it may. */

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -87,6 +87,16 @@ test("a lost ca.pem does not cost the authority's key", async () => {
   const refusal = await new ClusterTls(needs).open(alone).catch(String);
   expect(readFileSync(join(needs.dir, "tls", "ca.key"), "utf8")).toBe(first.authorityKey!);
   expect(refusal).toContain("ca.pem is missing");
+}, 60_000);
+
+test("a key that the disk does not let go is kept for the next round", async () => {
+  const dir = join(folder, "stuck");
+  const tls = new ClusterTls({ ...handWorld(), log, names: ["a"], dir, ca: null });
+  await tls.open({ nodeId: 1, peers: () => [], ask: async () => null });
+  rmSync(join(dir, "tls", "ca.key"));
+  mkdirSync(join(dir, "tls", "ca.key"));
+  tls.dropAuthorityKey();
+  expect(tls.authorityKey).not.toBeNull();
 }, 60_000);
 
 test("no authority is made while a member has no key, with which it would ask for its certificate", async () => {
