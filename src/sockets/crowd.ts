@@ -20,7 +20,7 @@ import { isOffender, shortageOf, type World } from "../world.ts";
 export interface Member {
   /** Whose it is (networkOf() of ../hosts.ts); the same as long as it takes anything. */
   readonly address: string;
-  /** It has shown a credential. Never false again; counts from its next take(). */
+  /** It has shown a credential. A change counts from its next take(). */
   readonly isLoggedIn?: boolean;
   /** Others need the room: it lets go soon. Called once for each time that it came. */
   drop(): void;
@@ -158,7 +158,7 @@ export class Crowd {
   /** The member does something, and takes `amount` from now on. */
   take(member: Member, amount = 1): void {
     const side = member.isLoggedIn === true ? this.#users : this.#strangers;
-    if (side === this.#users) remove(member, this.#strangers);
+    remove(member, side === this.#users ? this.#strangers : this.#users);
     const group = side.byAddress.get(member.address) ?? { amount: 0, members: new Map() };
     const place = group.members.get(member) ?? { amount: 0, newAt: 0, taken: 0 };
     const more = amount - place.amount;

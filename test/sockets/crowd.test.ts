@@ -184,3 +184,14 @@ test("an address that begins to flood soon makes room itself", () => {
   for (let i = 0; i < 1_000; i += 1) crowd.take(member("flood", "flood"));
   expect(dropped.filter((name) => name === "honest").length).toBeLessThan(25);
 });
+
+test("a user who becomes a stranger when auth is turned on counts once, and leaves nothing behind", () => {
+  const { dropped, crowd, member } = setup(100);
+  const one = { ...member("a", "one"), isLoggedIn: true };
+  crowd.take(member("b", "other"), 40);
+  crowd.take(one, 35);
+  one.isLoggedIn = false;
+  crowd.take(one, 35);
+  crowd.leave(one);
+  expect([dropped, crowd.taken]).toEqual([[], 40]);
+});
