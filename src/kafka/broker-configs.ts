@@ -72,16 +72,19 @@ function describe(
   };
 }
 
-function factsOf(nodeId: number, { reachedAt, session }: Call): ReadonlyMap<string, string> {
+function factsOf(
+  nodeId: number,
+  { reachedAt, session, services }: Call,
+): ReadonlyMap<string, string> {
   const mechanisms = session.mechanisms.map(({ name }) => name).join();
   const protocol = `${mechanisms && "SASL_"}${session.isSecured ? "SSL" : "PLAINTEXT"}`;
-  const listener = `${protocol}://${addressText(reachedAt)}`;
+  const advertised = services.addresses.all(reachedAt).find((one) => one.nodeId === nodeId);
   return new Map([
     ["node.id", String(nodeId)],
     ["broker.id", String(nodeId)],
     ["process.roles", "broker,controller"],
-    ["listeners", listener],
-    ["advertised.listeners", listener],
+    ["listeners", `${protocol}://${addressText(reachedAt)}`],
+    ["advertised.listeners", `${protocol}://${addressText(advertised ?? reachedAt)}`],
     ["sasl.enabled.mechanisms", mechanisms],
     // User interfaces show their ACL pages by it.
     [

@@ -29,6 +29,11 @@ test("a gateway shows one node, number 0 at the address in front, that leads eve
       controllerId: 0,
       topics: [{ name: "orders", partitions: [partition, partition] }],
     });
+    const configurationKeys = ["advertised.listeners"];
+    const resources = [{ resourceType: 4, resourceName: "0", configurationKeys }];
+    expect(
+      await client.ask({ name: "DescribeConfigs", version: 4, body: { resources } }),
+    ).toMatchObject({ results: [{ configs: [{ value: "PLAINTEXT://kafka.example:443" }] }] });
     // Clients find epochs in batches and committed offsets, and ask where they end.
     const topics = [{ topic: "orders", partitions: [{ partition: 0, leaderEpoch: 1 }] }];
     const ends = await client.ask({ name: "OffsetForLeaderEpoch", version: 3, body: { topics } });
