@@ -120,6 +120,14 @@ describe("validateBatch() of gzip that librdkafka cannot read", () => {
     expect([judge(bytes), judge(bytes, { copied: true })]).toEqual(["invalid_record", "ok"]);
   });
 
+  test("refuses bytes behind the member that gunzip passes over, unless a log has them", () => {
+    const member = gzipSync(records);
+    for (const tail of [Uint8Array.of(0), Uint8Array.of(0, ...member.subarray(-8))]) {
+      const bytes = packed(member, tail);
+      expect([judge(bytes), judge(bytes, { copied: true })]).toEqual(["invalid_record", "ok"]);
+    }
+  });
+
   test("takes one gzip member, also with extra field, name and comment", () => {
     const member = gzipSync(records, { level: 0 });
     const head = Buffer.from("1f8b081c0000000000030200000061006200", "hex");
