@@ -9,6 +9,7 @@
 
 import { parseAddress } from "../address.ts";
 import type { Broker } from "../broker/broker.ts";
+import { int32, string } from "../schema/field.ts";
 
 export interface BrokerAddress {
   readonly nodeId: number;
@@ -17,6 +18,13 @@ export interface BrokerAddress {
   /** Kafka's word for a region. */
   readonly rack: string | null;
 }
+
+export const addressFields = {
+  nodeId: int32(),
+  host: string(),
+  port: int32(),
+  rack: string({ nullable: 0, default: null }),
+};
 
 export interface HostPort {
   readonly host: string;

@@ -12,8 +12,8 @@ import { nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import type { Call } from "./api.ts";
 import { stepsPerCall } from "./budget.ts";
 
-type Asked = Omit<FetchRequest, "where">;
-type Fetched = FetchResponse | Refusal;
+export type Asked = Omit<FetchRequest, "where">;
+export type Fetched = FetchResponse | Refusal;
 type Partition = FetchResponse["partitions"][number];
 
 /** Earlier versions of Fetch get no empty batch: kafka-go's Reader asks in version 10. */

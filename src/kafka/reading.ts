@@ -3,21 +3,18 @@
 // Promise: the broker is asked about a few hundred partitions in a turn, however many the request names; only the first batch
 // of an answer may exceed its limits (KIP-74). Left to others: sessions and the answer's form (apis/01-fetch.ts).
 
-import type { FetchRequest, FetchResponse } from "../broker/broker.ts";
+import type { FetchResponse } from "../broker/broker.ts";
 import { waitingBatchesMax } from "../broker/fetch.ts";
 import { ReadLimit } from "../broker/read-limit.ts";
-import type { Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { nextOffsetAt } from "../records/batch-layout.ts";
 import { sleep } from "../world.ts";
 import type { Call } from "./api.ts";
 import { stepsPerTurn } from "./budget.ts";
-import { readPastEmpty } from "./empty-batches.ts";
+import { readPastEmpty, type Asked, type Fetched } from "./empty-batches.ts";
 import { portions } from "./request-lists.ts";
 import { entriesOf, type Listing, type Wait } from "./waiting-fetches.ts";
 
-type Asked = Omit<FetchRequest, "where">;
-type Fetched = FetchResponse | Refusal;
 type Partitions = FetchResponse["partitions"];
 
 interface Waiting {

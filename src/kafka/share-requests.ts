@@ -4,6 +4,7 @@ import { ownerOf } from "../authorize.ts";
 import type { PartitionAcks, Place } from "../broker/shares.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { array, int32, int64, int8, list, string, struct, type Read } from "../schema/field.ts";
+import { addressFields } from "./addresses.ts";
 import type { Call } from "./api.ts";
 import { currentLeader } from "./errors.ts";
 import { longList } from "./request-lists.ts";
@@ -25,12 +26,7 @@ export const partitionFields = {
 
 export const leaderField = struct({ leaderId: int32(), leaderEpoch: int32() });
 
-export const endpointsField = array({
-  nodeId: int32(),
-  host: string(),
-  port: int32(),
-  rack: string({ nullable: 0, default: null }),
-});
+export const endpointsField = array(addressFields);
 
 export interface ShareRequest extends Read<typeof sessionFields> {
   readonly isRenewAck: boolean;

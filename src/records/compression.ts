@@ -50,10 +50,7 @@ const rows: Readonly<Record<Codec, CodecRow>> = {
     compress: (bytes) => plain(lz4().compressFrameSync(own(bytes))),
     decompress: lz4Decompress,
   },
-  zstd: {
-    compress: zstdCompress,
-    decompress: zstdDecompress,
-  },
+  zstd: { compress: (bytes) => plain(zlib().zstdCompressSync(bytes)), decompress: zstdDecompress },
 };
 
 /** Compressed bytes, owned by the caller (with `none` the very same array). */
@@ -123,10 +120,6 @@ function gunzip(bytes: Uint8Array, bytesMax: number, calls: DecoderCalls): Uint8
   } catch (thrown) {
     return refusalOfCodec(thrown, { codec: "gzip", bytesMax });
   }
-}
-
-function zstdCompress(bytes: Uint8Array): Uint8Array {
-  return plain(zlib().zstdCompressSync(bytes));
 }
 
 /** Both runtimes return what they have of a frame that is cut off, and pass over what follows it in silence; Deno stops

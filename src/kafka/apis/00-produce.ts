@@ -3,6 +3,8 @@
 import type { Acks, Appended, PartitionAppend } from "../../broker/broker.ts";
 import type { Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
+import { codecNumbers, field } from "../../records/batch-layout.ts";
+import { addressFields } from "../addresses.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import { stepsPerCall, stepsPerTurn } from "../budget.ts";
 import type { BatchUnderWay } from "../../broker/batch-order.ts";
@@ -50,15 +52,7 @@ export const produce = api({
       }),
     }),
     throttleTimeMs: int32({ default: 0 }),
-    nodeEndpoints: array(
-      {
-        nodeId: int32(),
-        host: string(),
-        port: int32(),
-        rack: string({ nullable: 0, default: null }),
-      },
-      { from: 10, tag: 0 },
-    ),
+    nodeEndpoints: array(addressFields, { from: 10, tag: 0 }),
   },
   handle: async (request, call) => {
     const { budget, services } = call;
@@ -100,8 +94,7 @@ const acksOf = new Map<number, Acks>([
   [1, "leader"],
 ]);
 /** Byte of a batch whose low bits name its codec. */
-const attributesAt = 22;
-const zstd = 4;
+const attributesAt = field.attributes + 1;
 
 /** Checking so many bytes of a batch is one step. */
 const bytesPerStep = 2_048;
@@ -242,7 +235,7 @@ function judge(
   if (records === null)
     return { error: errorCodes.invalidRecord, detail: "There must be one record batch, got none" };
   // Clients that ask in older versions could not read it.
-  if (call.version < 7 && (records[attributesAt] & 7) === zstd)
+  if (call.version < 7 && (records[attributesAt] & 7) === codecNumbers.zstd)
     return { error: errorCodes.unsupportedCompressionType, detail: "zstd needs Produce 7" };
   const underWay = batchOrder.begin(call.connection, place, records);
   const conditions = underWay?.followsAnother === true ? { followsAnother: true } : undefined;

@@ -4,6 +4,7 @@ import { ownerOf } from "../../authorize.ts";
 import type { FetchedPartition } from "../../broker/broker.ts";
 import { limits } from "../../limits.ts";
 import type { Refusal } from "../../errors.ts";
+import { addressFields } from "../addresses.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import type { Budget } from "../budget.ts";
 import { readOrWait, releaseWhenSent } from "../reading.ts";
@@ -95,15 +96,7 @@ export const fetch = api({
         records: records({ nullable: 0 }),
       }),
     }),
-    nodeEndpoints: array(
-      {
-        nodeId: int32(),
-        host: string(),
-        port: int32(),
-        rack: string({ nullable: 0, default: null }),
-      },
-      { from: 16, tag: 0 },
-    ),
+    nodeEndpoints: array(addressFields, { from: 16, tag: 0 }),
   },
   handle: async (request, call) => {
     const { services, budget } = call;
