@@ -384,15 +384,17 @@ export class PartitionLogs {
     const coming = recordMachine?.(assignments.topicOf(logId), this.#closing.signal);
     // An ordinary partition opens without a wait.
     const records = coming === undefined ? undefined : await coming;
+    if (coming !== undefined && assignments.isQuarantined(logId)) return null;
     const initialMembers = assignments.initialMembersHere(logId);
     const held = partitions.incarnationOf(logId);
     if (held !== null && held !== initialMembers?.incarnation) {
       // Out of the log for good: the one that is wanted now begins empty. Else it stays until a record says so.
       if (assignments.isGone(logId, held) && !(await this.#drop(logId))) return null;
-      if (initialMembers === null) return null;
     }
+    // Also one that was moved away during the wait: made without members, it would lead beside the real log.
+    if (initialMembers === null) return null;
     const partition = await partitions.open(logId, {
-      initialMembers: initialMembers ?? undefined,
+      initialMembers,
       records,
       isCopy: assignments.isCopy(logId),
       place: { topic: assignments.topicOf(logId), partition: placeOf(logId)?.partition ?? 0 },
