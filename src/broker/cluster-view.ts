@@ -4,11 +4,10 @@
 // Left to others: placing replicas and moving them (cluster/), reaching their leaders (partition-log.ts).
 
 import { addressText } from "../address.ts";
-import type { Controller } from "../cluster/controller.ts";
+import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import { chosenFactor, idsOf, Layout } from "../cluster/layout.ts";
 import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
-import { controllerLogId } from "../cluster/controller.ts";
 import type { NodeState } from "../cluster/cluster-state.ts";
 import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
@@ -121,7 +120,7 @@ export class ClusterView {
     const { controller, topics, nodeId, logs } = this.#parts;
     const named = of.topic === undefined ? null : topics.byName(of.topic);
     if (of.topic !== undefined && named === null) return unknownTopic(of.topic);
-    const all = allTopics(topics);
+    const all = topics.all();
     const asked = named === null ? all.filter(({ name }) => of.shows?.(name) !== false) : [named];
     const shown = pageOf(asked, of);
     const logIds = shown.map(({ topic, partition }) => topic.logId(partition));
@@ -167,12 +166,14 @@ export class ClusterView {
   }
 
   needs(nodeIds: readonly number[]): boolean {
-    return allTopics(this.#parts.topics).some(({ state }) =>
-      state.assignments.some(
-        (all) =>
-          all.filter(({ nodeId }) => !nodeIds.includes(nodeId)).length < majorityOf(all.length),
-      ),
-    );
+    return this.#parts.topics
+      .all()
+      .some(({ state }) =>
+        state.assignments.some(
+          (all) =>
+            all.filter(({ nodeId }) => !nodeIds.includes(nodeId)).length < majorityOf(all.length),
+        ),
+      );
   }
 
   likelyLeader(voters: readonly number[]): number {
@@ -274,8 +275,8 @@ export class ClusterView {
   #leads(topics: readonly Topic[]): ReadonlyMap<number, number> {
     const leads = new Map<number, number>();
     for (const topic of topics)
-      for (let partition = 0; partition < topic.partitions; partition += 1) {
-        const leader = this.#reachedLeader(topic.logId(partition));
+      for (const logId of topic.logIds()) {
+        const leader = this.#reachedLeader(logId);
         if (leader !== null) leads.set(leader, (leads.get(leader) ?? 0) + 1);
       }
     return leads;
@@ -286,7 +287,7 @@ export class ClusterView {
   async #learnLeaders(topics: readonly Topic[]): Promise<void> {
     const { logs } = this.#parts;
     const unheard = topics
-      .flatMap((topic) => topic.state.assignments.map((_, partition) => topic.logId(partition)))
+      .flatMap((topic) => topic.logIds())
       .filter((logId) => !logs.isFollowed(logId));
     const isFew = unheard.length <= limits.listPageMax;
     await logs.learnLeaders(unheard.filter((id) => isFew || this.#reachedLeader(id) === null));
@@ -362,11 +363,4 @@ function pageOf(topics: readonly Topic[], query: ClusterQuery): readonly Place[]
     }
   }
   return places;
-}
-
-function allTopics(topics: Topics): readonly Topic[] {
-  return topics
-    .names()
-    .map((name) => topics.byName(name))
-    .filter((topic) => topic !== null);
 }

@@ -97,10 +97,9 @@ export class Compaction {
   #candidates(): Candidate[] {
     const { topics, journal } = this.#parts;
     const compacted = new Map<string, Topic>();
-    for (const name of topics.names()) {
-      const topic = topics.byName(name);
-      if (topic === null || isCoordinated(name) || topic.settings.compaction === null) continue;
-      for (let i = 0; i < topic.partitions; i += 1) compacted.set(topic.logId(i), topic);
+    for (const topic of topics.all()) {
+      if (isCoordinated(topic.name) || topic.settings.compaction === null) continue;
+      for (const logId of topic.logIds()) compacted.set(logId, topic);
     }
     if (compacted.size === 0) return [];
     return [...journal.replicas()].flatMap((state) => {

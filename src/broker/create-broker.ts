@@ -7,7 +7,7 @@
 //   leftovers   replicas of deleted topics that a crash left behind are dropped, behind the first answers
 //   read model  is filled in a Worker, and nobody waits for it
 //   retention   and compaction begin their rounds
-//   rebalancers      what brings about the level and, in a cluster, the placement that the metadata wants
+//   rebalancers what brings about the level and, in a cluster, the placement that the metadata wants
 //   calls       last: other nodes are answered (until then: that this node leads nothing)
 //
 // Partitions open on first use, so that a start costs the same with one of them and with thousands.
@@ -260,7 +260,7 @@ async function openMetadata(
   const quarantine = stranded && (await Quarantine.open({ ...guarded, stranded }));
   const assignments = new Assignments(controller, nodeId, quarantine, access?.survivor);
   const departures = access?.outlet?.keep === undefined ? null : new Departures(guarded);
-  return { listen, controller, assignments, quarantine, departures };
+  return { listen, controller, assignments, quarantine, departures, isRecovering };
 }
 
 /** Of a single node alone: a member's metadata may be behind, and its partitions may have other voters by now. */
@@ -321,6 +321,7 @@ interface BuildNeeds extends Needs {
   readonly controller: Controller;
   readonly assignments: Assignments;
   readonly quarantine: Quarantine | null;
+  readonly isRecovering: () => boolean;
   readonly listen: Listen;
   readonly transactionMetrics: TransactionMetrics;
   readonly large: LargeBatches;
@@ -351,7 +352,7 @@ async function build(needs: BuildNeeds): Promise<{
   const seen = { controller, topics, logs, nodeId, lagMsMax, reachable, clock: host.clock };
   const cluster = new ClusterView({ ...seen, assignments, trips: host, boots: host, health: host });
   const { calls } = access ?? { calls: alone };
-  const stats = new Stats({ ...seen, world, calls, partitions: needs.partitions });
+  const stats = new Stats({ ...needs, ...seen, calls });
   const shutdown = new Shutdown();
   const schemas: Schemas = () => broker.schemas();
   const services = servicesOf(needs, { topics, schemas, shutdown, reachable, cluster });
@@ -384,7 +385,6 @@ async function build(needs: BuildNeeds): Promise<{
       watchCoordinators(markers, listen),
       ...(tier ? [tier] : []),
     ],
-    transactionMetrics: needs.transactionMetrics,
     peerMetrics: () => access?.metrics?.() ?? {},
     disconnectReason: () => access?.disconnectReason?.() ?? null,
     readModel,
@@ -440,9 +440,8 @@ function servicesOf(
   const { topics, shutdown, schemas } = of;
   const { regions } = logs;
   const sessions = new Sessions({ world, topics, controller, regions });
-  const isRecovering = () => needs.access?.survivor?.isRecovering === true;
   const hasTier = options.tier !== undefined;
-  const admin = new TopicAdmin({ ...needs, ...of, sessions, hasTier, isRecovering });
+  const admin = new TopicAdmin({ ...needs, ...of, sessions, hasTier });
   const transactions = transactionVerbs({ ...of, world, admin, levels: host.levels });
   const calls = needs.access?.calls ?? alone;
   const reads = new ReadSurvey({ world, controller, calls, nodeId: options.nodeId });
@@ -452,7 +451,6 @@ function servicesOf(
     reads,
     plannerView: new PlannerView(controller, calls, options.nodeId),
     rebalancer: new Rebalancer({ ...needs, calls, nodeId: options.nodeId }),
-    large,
     admin,
     transactions,
     producing: new Producing({ world, regions, topics, shutdown, large, transactions, schemas }),
@@ -473,12 +471,11 @@ function moversOf(
     plannerView,
   }: { reads: ReadSurvey; rebalancer: Rebalancer; plannerView: PlannerView },
 ) {
-  const { world, controller, host, journal, options, logs, quarantine } = needs;
+  const { world, controller, host, journal, options, logs, quarantine, isRecovering } = needs;
   const rise = new LevelRise({ world, controller, clock: host.clock });
   if (quarantine === null) return [rise, reads];
   const { nodeId } = options;
   const damaged = damagedPartitions(journal);
-  const isRecovering = () => needs.access?.survivor?.isRecovering === true;
   const reconciled = { world, controller, host, journal, logs, nodeId, damaged, isRecovering };
   const planner = new Planner({
     world,

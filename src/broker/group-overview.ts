@@ -54,10 +54,7 @@ export interface GroupOverview {
   readonly lagMs: number | null;
 }
 
-interface Owned {
-  readonly member: Omit<GroupMemberView, "lag">;
-  readonly partitions: GroupMemberView["partitions"];
-}
+type Member = Omit<GroupMemberView, "lag">;
 
 /** Searches for ages that one caller has under way. A node refuses those beyond its lines (partition/search-lines.ts), and a
  *  hundred groups on 64 partitions are more than that. */
@@ -133,7 +130,7 @@ async function overviewOf(
     }
   }
   const timed = await Promise.all(partitions);
-  const members = owned.map(({ member }) => ({
+  const members = owned.map((member) => ({
     ...member,
     partitions: member.partitions.filter(({ topic }) => shows(topic)),
     lag: lagOf(timed, member.memberId),
@@ -180,17 +177,13 @@ const lagOf = (partitions: readonly GroupPartition[], memberId?: string): number
     .filter((one) => memberId === undefined || one.memberId === memberId)
     .reduce((sum, { lag }) => sum + lag, 0);
 
-function membersOf(group: DescribedGroup): readonly Owned[] {
+function membersOf(group: DescribedGroup): readonly Member[] {
   if (group.type !== "classic")
-    return group.members.map((member) => ({
-      member: viewOf(member, member.rackId, member.assigned),
-      partitions: member.assigned,
-    }));
+    return group.members.map((member) => viewOf(member, member.rackId, member.assigned));
   return group.members.map((member) => {
     const isConsumer = group.protocolType === "consumer";
     const assignment = isConsumer ? readAssignment(member.assignment) : null;
-    const partitions = assignment?.assignedPartitions ?? [];
-    return { member: viewOf(member, null, partitions), partitions };
+    return viewOf(member, null, assignment?.assignedPartitions ?? []);
   });
 }
 
@@ -198,7 +191,7 @@ function viewOf(
   { memberId, instanceId, clientId, clientHost, silentMs }: DescribedGroup["members"][number],
   region: string | null,
   assigned: GroupMemberView["partitions"],
-): Owned["member"] {
+): Member {
   const partitions = assigned.map((one) => ({ topic: one.topic, partitions: one.partitions }));
   const host = clientHost.replace(/^\//, "");
   return { memberId, instanceId, clientId, host, region, partitions, silentMs };
@@ -211,7 +204,7 @@ interface Place {
 
 /** By topic and partition. */
 function placesOf(
-  owned: readonly Owned[],
+  owned: readonly Member[],
   committed: readonly OfTopic<PartitionOffset>[],
 ): ReadonlyMap<string, ReadonlyMap<number, Place>> {
   const places = new Map<string, Map<number, Place>>();
@@ -222,9 +215,9 @@ function placesOf(
   };
   for (const { topic, partitions } of committed)
     for (const { partition, offset } of partitions) set(topic, partition, { offset });
-  for (const { member, partitions: assigned } of owned)
+  for (const { memberId, partitions: assigned } of owned)
     for (const { topic, partitions } of assigned)
-      for (const partition of partitions) set(topic, partition, { memberId: member.memberId });
+      for (const partition of partitions) set(topic, partition, { memberId });
   return places;
 }
 

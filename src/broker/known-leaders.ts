@@ -80,15 +80,13 @@ export class KnownLeaders {
   /** For who must not act on what is only remembered. */
   async learn(topic: Topic): Promise<void> {
     const { logs } = this.#parts;
-    const logIds = topic.state.assignments.map((_, at) => topic.logId(at));
-    await logs.learnLeaders(logIds.filter((logId) => !logs.isFollowed(logId)));
+    await logs.learnLeaders(topic.logIds().filter((logId) => !logs.isFollowed(logId)));
   }
 
   /** Only logs that lie here: one that was never used stays without cost. */
   wake(topic: Topic): void {
     const { logs } = this.#parts;
-    for (let partition = 0; partition < topic.partitions; partition += 1) {
-      const logId = topic.logId(partition);
+    for (const logId of topic.logIds()) {
       if (logs.leaderOf(logId) !== null || logs.incarnationOf(logId) === null) continue;
       this.#named.add(logId);
       this.#askSoon(logId);

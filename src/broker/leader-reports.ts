@@ -29,12 +29,11 @@ export async function askLeaders(
   known: PartitionReports,
 ): Promise<PartitionReports> {
   const told = new Map(known);
-  const asked = new Map<string, Set<number>>();
   const unknown = logIds.filter((logId) => !told.has(logId));
   let wanted = new Map(unknown.map((logId) => [logId, believed(parts, logId)]));
   for (let round = 0; round < 2 && wanted.size > 0; round += 1) {
     const answers = await Promise.all(
-      pages(parts, wanted, asked).map(([to, page]) => {
+      pages(parts, wanted).map(([to, page]) => {
         const of = { to, timeoutMs: describeMs };
         return parts.logs.peers.ask(describeCall, { logIds: page }, of);
       }),
@@ -43,7 +42,9 @@ export async function askLeaders(
     for (const { reports } of found)
       for (const [logId, report] of reports)
         told.set(logId, withDoubts(parts.assignments, logId, report));
-    wanted = new Map(found.flatMap(({ elsewhere }) => elsewhere));
+    const named = found.flatMap(({ elsewhere }) => elsewhere);
+    // Nobody is asked twice of one log.
+    wanted = new Map(named.filter(([logId, node]) => wanted.get(logId) !== node));
   }
   return told;
 }
@@ -61,17 +62,14 @@ export function withDoubts(
   return { ...report, members };
 }
 
-/** Logs by the node that is to be asked of them, at most describedMax a call; nobody is asked twice of one. */
+/** Logs by the node that is to be asked of them, at most describedMax a call. */
 function pages(
   { nodeId }: ReportParts,
   wanted: ReadonlyMap<string, number | null>,
-  asked: Map<string, Set<number>>,
 ): readonly (readonly [number, readonly string[]])[] {
   const byNode = new Map<number, string[]>();
   for (const [logId, node] of wanted) {
-    const before = asked.get(logId) ?? new Set();
-    if (node === null || node === nodeId || before.has(node)) continue;
-    asked.set(logId, before.add(node));
+    if (node === null || node === nodeId) continue;
     const logs = byNode.get(node);
     if (logs === undefined) byNode.set(node, [logId]);
     else logs.push(logId);

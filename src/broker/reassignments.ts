@@ -61,10 +61,9 @@ export class Reassignments {
   /** By topic name and partition, as far as this node knows the metadata. */
   async underWay(): Promise<readonly MovingPartition[]> {
     const { topics, logs } = this.#parts;
-    const places = topics.names().flatMap((name) => {
-      const topic = topics.byName(name);
-      return topic === null ? [] : movesOf(topic).map((partition) => ({ topic, partition }));
-    });
+    const places = topics
+      .all()
+      .flatMap((topic) => movesOf(topic).map((partition) => ({ topic, partition })));
     if (places.length === 0) return [];
     const logIdOf = ({ topic, partition }: (typeof places)[number]) => topic.logId(partition);
     const reports = await reportsAwake(logs, places.map(logIdOf));

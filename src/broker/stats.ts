@@ -14,7 +14,7 @@ import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import type { CallResult, Calls, IncomingCall } from "../transport/calls.ts";
 import type { World } from "../world.ts";
-import { Assignments } from "./assignments.ts";
+import type { Assignments } from "./assignments.ts";
 import { fieldsOf, list, number, oneOf, shape, text, yes } from "./call-fields.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
@@ -69,6 +69,7 @@ export interface StatsParts {
   readonly calls: Calls;
   readonly controller: Controller;
   readonly topics: Topics;
+  readonly assignments: Assignments;
   readonly logs: PartitionLogs;
   readonly partitions: Partitions;
   readonly reachable: (nodeId: number) => boolean;
@@ -105,13 +106,11 @@ const writtenCall: CallShape<
 export class Stats implements StatsVerbs {
   readonly #parts: StatsParts;
   readonly #history: WrittenHistory;
-  readonly #assignments: Assignments;
   #isWide = false;
 
   constructor(parts: StatsParts) {
     this.#parts = parts;
-    const { world, partitions, calls, controller, nodeId } = parts;
-    this.#assignments = new Assignments(controller, nodeId);
+    const { world, partitions, calls } = parts;
     this.#history = new WrittenHistory({
       world,
       partitions: () => partitions.all(),
@@ -138,10 +137,10 @@ export class Stats implements StatsVerbs {
   async ends(names: readonly string[]): Promise<readonly TopicEnds[]> {
     const { logs } = this.#parts;
     const topics = this.#topicsOf(names);
-    const away = topics.flatMap((topic) => logIdsOf(topic).filter((logId) => !this.#holds(logId)));
+    const away = topics.flatMap((topic) => topic.logIds().filter((logId) => !this.#holds(logId)));
     const told: PartitionReports = away.length === 0 ? new Map() : await logs.reports(away);
     return topics.map((topic) => {
-      const now = logIdsOf(topic).map((logId) => {
+      const now = topic.logIds().map((logId) => {
         const { bounds, bytes } = told.get(logId) ?? {
           bounds: logs.bounds(logId),
           bytes: logs.bytes(logId),
@@ -160,7 +159,7 @@ export class Stats implements StatsVerbs {
   async written(names: readonly string[], step: Step) {
     const topics = this.#topicsOf(names);
     const isWide = this.#lookHowWide();
-    const namesOf = (topic: Topic) => (isWide ? [topic.state.topicId] : logIdsOf(topic));
+    const namesOf = (topic: Topic) => (isWide ? [topic.state.topicId] : topic.logIds());
     const wanted = topics.flatMap(namesOf);
     const told = await this.#askOthers(wanted, step);
     const own = this.#told(wanted, step);
@@ -192,7 +191,7 @@ export class Stats implements StatsVerbs {
   }
 
   #holds(logId: string): boolean {
-    return this.#assignments.isAlone || this.#parts.logs.incarnationOf(logId) !== null;
+    return this.#parts.assignments.isAlone || this.#parts.logs.incarnationOf(logId) !== null;
   }
 
   /** Whether partitions are counted by topic: the same at every node, as it follows from the cluster's metadata. */
@@ -250,7 +249,7 @@ export class Stats implements StatsVerbs {
     const byNode = new Map<number, string[]>();
     for (const logId of names) {
       if (isWhole && this.#holds(logId)) continue;
-      const holders = this.#assignments
+      const holders = this.#parts.assignments
         .of(logId)
         .map((one) => one.nodeId)
         .filter(isOther);
@@ -260,10 +259,6 @@ export class Stats implements StatsVerbs {
     }
     return byNode;
   }
-}
-
-function logIdsOf(topic: Topic): readonly string[] {
-  return topic.state.assignments.map((_, partition) => topic.logId(partition));
 }
 
 const nothing = (reach: number): Written => ({

@@ -248,7 +248,7 @@ export class TopicAdmin {
     return await making;
   }
 
-  #command(command: Parameters<Controller["submit"]>[0]) {
+  #command(command: Command) {
     const { controller, logs } = this.#parts;
     const submit = () => this.#unlessFull(controller.submit(command));
     return logs.regions.withController(submit, "unknown");
@@ -388,19 +388,12 @@ export class TopicAdmin {
     first: number,
     how?: { readonly atOnce: number },
   ): Promise<void> {
-    const { logs } = this.#parts;
-    const logIds = topic.state.assignments
-      .map((replicas, partition) => ({ replicas, logId: topic.logId(partition) }))
-      .slice(first)
-      .filter(({ replicas }) => replicas.length > 1)
-      .map(({ logId }) => logId);
-    await logs.untilLed(logIds, electionsMs, how);
+    const { assignments } = topic.state;
+    const logIds = topic.logIds().filter((_, at) => at >= first && assignments[at].length > 1);
+    await this.#parts.logs.untilLed(logIds, electionsMs, how);
   }
 
-  async #change(
-    topic: Topic,
-    command: Parameters<Controller["submit"]>[0],
-  ): Promise<TopicDescription | Refusal> {
+  async #change(topic: Topic, command: Command): Promise<TopicDescription | Refusal> {
     const { topics } = this.#parts;
     const applied = await this.#command(command);
     if (!applied.ok) return applied;

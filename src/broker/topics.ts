@@ -124,6 +124,11 @@ export class Topic {
     return logId;
   }
 
+  /** In order of partition. */
+  logIds(): readonly string[] {
+    return this.#state.assignments.map((_, partition) => this.logId(partition));
+  }
+
   /** Node id of its leader as far as this node knows; null: it does not know, or there is no such partition. */
   leaderOf(partition: number): number | null {
     return this.has(partition) ? this.#logs.leaderOf(this.logId(partition)) : null;
@@ -161,9 +166,7 @@ export class Topic {
   /** Wakes everyone; the logs refuse from now on. Settles when every partition's bytes are dead. */
   async delete(): Promise<void> {
     this.#deleted = true;
-    const removals = this.#state.assignments.map((_, partition) =>
-      this.#logs.remove(this.logId(partition)),
-    );
+    const removals = this.logIds().map((logId) => this.#logs.remove(logId));
     this.#wake();
     await Promise.all(removals);
   }
@@ -182,8 +185,7 @@ export class Topic {
 
   /** The value itself when every partition is led here. */
   describePartitions(): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
-    const logIds = this.#state.assignments.map((_, partition) => this.logId(partition));
-    const reports = reportsAwake(this.#logs, logIds);
+    const reports = reportsAwake(this.#logs, this.logIds());
     return reports instanceof Promise
       ? reports.then((told) => this.#described(told))
       : this.#described(reports);
@@ -276,6 +278,11 @@ export class Topics {
   byId(topicId: string): Topic | null {
     const state = this.#cluster().topicById(topicId);
     return state === null ? null : this.#topicOf(state);
+  }
+
+  /** In order of name. */
+  all(): readonly Topic[] {
+    return this.#cluster().names.map((name) => this.byName(name)!);
   }
 
   messageBytesMax(name: string): number {

@@ -102,7 +102,7 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
     ...placementVerbs(controller),
     ...maintenanceVerbs(parts),
     nodes: () => cluster.nodes(),
-    reaches: (nodeId) => cluster.reaches(nodeId),
+    reaches,
     isInMinority: () => cluster.isInMinority(),
     isRemoved: () => controller.state.removedNodes.has(parts.nodeId),
     needs: (nodeIds) => cluster.needs(nodeIds),
