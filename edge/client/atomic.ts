@@ -57,8 +57,9 @@ export async function commit(
   { idempotencyKey, signal, ...rest }: AtomicOptions,
 ): Promise<readonly AtomicReceipt[]> {
   // Beside a fence a key costs a second commit. Only browsers need it: nothing keeps them from sending a request again.
+  // Their workers have no `document`, and workerd has an `origin`.
   idempotencyKey ??=
-    !rest.fence || "origin" in globalThis ? newIdempotencyKey(transport.environment) : undefined;
+    !rest.fence || "indexedDB" in globalThis ? newIdempotencyKey(transport.environment) : undefined;
   const texts = records.map(({ text }) => text);
   // A JSON request may have 16 MiB, and a character takes up to three bytes.
   const isLarge = texts.length > 10_000 || texts.reduce((sum, { length }) => sum + length, 0) > 5e6;

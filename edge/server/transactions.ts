@@ -101,7 +101,9 @@ async function commit(call: RouteContext, key: string | undefined): Promise<Comm
   const bodyHash = new Uint8Array(hash!.digest().subarray(0, 16));
   const idempotency = { principal: ownerOf(call.caller), key, bodyHash };
   if (body.fence !== undefined)
-    return (await spendKey(call, idempotency)) ?? (await commitBody(call, body, undefined));
+    return (
+      (await spendKey(call, idempotency)) ?? asLastTry(await commitBody(call, body, undefined))
+    );
   const told = await commitBody(call, body, idempotency);
   if (told.ok || codes[told.code].http >= 500 || told.code === "idempotency_key_reused")
     return told;
@@ -124,6 +126,13 @@ async function spendKey(
   const detail =
     "This commit has arrived before: raise the fence again, then read what was committed";
   return refuse("idempotency_key_reused", detail, { sideEffects: "unknown" });
+}
+
+/** Under a spent key a retry would hear "unknown" in place of the cause. */
+function asLastTry(told: Committed | Refusal): Committed | Refusal {
+  if (told.ok) return told;
+  const { code, detail, sideEffects, members } = told;
+  return refuse(code, detail, { sideEffects, members: { ...members, retryable: false } });
 }
 
 async function commitBody(

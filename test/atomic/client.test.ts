@@ -49,13 +49,30 @@ test("a fenced commit that a browser sends twice is written once", async () => {
   const client = connect(broker.url, {
     fetch: (url, init) => fetch(url, init).then(() => fetch(url, init)),
   });
-  Reflect.set(globalThis, "origin", "https://shop.example");
+  Reflect.set(globalThis, "indexedDB", {});
   const told = await client
     .atomically([{ topic: "a", value: "x" }], { fence })
     .catch((thrown: unknown) => thrown);
-  Reflect.deleteProperty(globalThis, "origin");
+  Reflect.deleteProperty(globalThis, "indexedDB");
   expect(await broker.read("a")).toHaveLength(1);
   expect(told).toMatchObject({ sideEffects: "unknown" });
+});
+
+test("a Worker, which has an origin too, sends no key beside a fence", async () => {
+  await using broker = await startBroker();
+  const fence = await connect(broker.url).raiseFence("job");
+  const keys: unknown[] = [];
+  const client = connect(broker.url, {
+    fetch: (url, init) => {
+      keys.push(new Headers(init.headers).get("idempotency-key"));
+      return fetch(url, init);
+    },
+  });
+  Reflect.set(globalThis, "origin", "null");
+  await client
+    .atomically([], { fence })
+    .finally(() => Reflect.deleteProperty(globalThis, "origin"));
+  expect(keys).toEqual([null]);
 });
 
 test("more records than a JSON request takes are one commit", async () => {

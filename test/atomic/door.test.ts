@@ -135,6 +135,18 @@ test("a fenced commit with a key counts once: beside its repeat, and before a la
   expect(await read("a")).toBe("x y");
 });
 
+test("a refusal of a fenced commit is retryable only until its key is spent", async () => {
+  const body = { records: both("x"), fence: await raise() };
+  const busy = refuse("overloaded", "Busy", { retryAfterMs: 100 });
+  const refused = { code: "overloaded", sideEffects: "none" };
+  spyOn(door.broker.atomic, "commit").mockResolvedValueOnce(busy);
+  expect((await commit(body, keyed)).json).toMatchObject({ ...refused, retryable: true });
+  spyOn(door.broker.topics, "forWrite").mockReturnValueOnce(Promise.resolve(busy));
+  const { json, headers } = await commit(body, keyed);
+  expect(json).toMatchObject({ ...refused, retryable: false });
+  expect(headers.has("retry-after")).toBe(false);
+});
+
 test("a fence holds for many commits, until it is raised or a Kafka producer takes its id", async () => {
   const under = async (fence: object, headers = {}) =>
     told(await commit({ records: [{ topic: "a", value: "x" }], fence }, headers));
