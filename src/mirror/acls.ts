@@ -24,7 +24,13 @@ export async function copyAcls(
     security,
     mirror: { name: mirror },
   } = parts;
-  const copied = [...security.rows(mirroredAclTable)].filter(([, row]) => row.mirror === mirror);
+  const arrived = [...security.rows(mirroredAclTable)];
+  // A deleted mirror's go with their topic. A group of the same name may be another source's: its ACLs are taken over only
+  // where this source has them too.
+  const left = new Map(arrived.filter(([, row]) => !security.rows(mirrorTable).has(row.mirror)));
+  const copied = arrived.filter(
+    ([key, row]) => row.mirror === mirror || (left.has(key) && row.acl.resourceType === "topic"),
+  );
   // A group whose offsets are gone at the source must still lose its rights here.
   const group = new Set(groupIds);
   for (const [, { acl }] of copied) if (acl.resourceType === "group") group.add(acl.name);
@@ -34,7 +40,7 @@ export async function copyAcls(
     narrowed(security.rows(aclTable).values(), scope),
   ];
   const added = [...wanted]
-    .filter(([key]) => !held.has(key))
+    .filter(([key]) => !held.has(key) || left.has(key))
     .map(([key, acl]) => ({ key, acl, adds: true }));
   const removed = copied
     .filter(([key, { acl }]) => !wanted.has(key) && scope[acl.resourceType]?.has(acl.name))

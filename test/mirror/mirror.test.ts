@@ -199,6 +199,23 @@ test("offsets are held back to the copy's end, and ACLs to its names", async () 
   expect(findAcls(b.security, {})).toMatchObject([{ principal: "User:y" }]);
 });
 
+test("a mirror under a new name removes the ACLs that the deleted one brought", async () => {
+  const { world, a, b } = await mirrored();
+  const early = aclOf("x", "read", "topic", "t");
+  const late = [aclOf("y", "read", "topic", "t"), aclOf("y", "read", "group", "g")];
+  await world.until(addAcls(a.security, theNode, [early, ...late]));
+  await commit(a, 1);
+  await world.run(7_000);
+  expect(findAcls(b.security, {})).toHaveLength(3);
+  await world.until(b.mirrors.delete("m"));
+  await world.until(removeAcls(a.security, theNode, [early]));
+  await b.mirror(a, "new");
+  await world.run(7_000);
+  await world.until(removeAcls(a.security, theNode, late));
+  await world.run(7_000);
+  expect(findAcls(b.security, {}).map(aclText)).toEqual([]);
+});
+
 test("a group that was rewound at the source goes on there after a switch", async () => {
   const { world, a, b } = await mirrored();
   await commit(a, 2);
