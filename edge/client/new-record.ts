@@ -100,7 +100,7 @@ function refuse(why: string): never {
   throw new RivuletError(`Cannot write the record: ${why}`, { code: "invalid_record" });
 }
 
-/** A key's bytes, which decide its partition; null: no key. */
-export function keyBytes({ key }: NewRecord): Uint8Array | null {
-  return typeof key === "string" ? new TextEncoder().encode(key) : bytesOf(key);
+/** A key's bytes, which decide its partition; undefined: no key. Owned: the record may have to wait for its place. */
+export function keyBytes({ key }: NewRecord): Uint8Array | undefined {
+  return typeof key === "string" ? new TextEncoder().encode(key) : bytesOf(key)?.slice();
 }

@@ -18,7 +18,7 @@ const drawsMax = 256;
 
 /** A record that is to be placed: placed(where) or refused(why). */
 export interface Unplaced {
-  readonly key: Uint8Array | null;
+  readonly key: Uint8Array | undefined;
   placed(partition: number): void;
   refused(error: unknown): void;
 }
@@ -69,7 +69,7 @@ export class TopicPlacement {
     if (this.#sticky % this.#partitions === partition) this.#sticky = partition + 1;
   }
 
-  #partitionOf(key: Uint8Array | null): number {
+  #partitionOf(key: Uint8Array | undefined): number {
     const partitions = this.#partitions;
     if (key) return partitionForKey(key, partitions);
     const bits = this.#transport.sessions.online.get(this.#topic)?.split(";")[1];
@@ -80,19 +80,15 @@ export class TopicPlacement {
   }
 
   async #ask(): Promise<void> {
-    let failure: unknown = null;
     try {
       this.#partitions = await askPartitions(this.#transport, this.#topic, this.#signal);
       this.#knownUntil = this.#transport.environment.monotonic() + countAgeMsMax;
       this.#topicId = this.#transport.sessions.topicId(this.#topic);
+      for (const record of this.#waiting.splice(0)) record.placed(this.#partitionOf(record.key));
     } catch (thrown) {
-      failure = thrown;
+      for (const record of this.#waiting.splice(0)) record.refused(thrown);
     }
     this.#asking = null;
-    for (const record of this.#waiting.splice(0)) {
-      if (failure === null) record.placed(this.#partitionOf(record.key));
-      else record.refused(failure);
-    }
   }
 }
 

@@ -55,7 +55,7 @@ export class TailConnection {
     } finally {
       cancel();
     }
-    throw lost("ended", undefined);
+    throw lost("ended");
   }
 
   /** Idempotent. */
@@ -65,7 +65,7 @@ export class TailConnection {
   }
 }
 
-function lost(how: string, cause: unknown): RivuletError {
+function lost(how: string, cause?: unknown): RivuletError {
   return new RivuletError(`The tail's connection was ${how}`, {
     code: "connection_failed",
     retryable: true,

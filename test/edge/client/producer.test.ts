@@ -266,6 +266,18 @@ describe("against a node", () => {
     }
   });
 
+  test("a key is placed by the bytes that it had when it was sent", async () => {
+    await using broker = await startBroker();
+    await broker.createTopic("t", { partitions: 16 });
+    const client = connect(broker.url);
+    await using placing = client.producer({ idempotence: "producer" });
+    const record = { key: Buffer.from("user-1"), value: 1 };
+    const { partition } = await client.send("t", record);
+    const sent = placing.send("t", record);
+    record.key.write("user-2");
+    expect((await sent).partition).toBe(partition);
+  });
+
   test("a producer that places records wants the topic to be there", async () => {
     await using broker = await startBroker();
     const producer = connect(broker.url).producer({ idempotence: "producer" });
