@@ -2,13 +2,11 @@
 
 import { isBeingRestored } from "../cluster/topic-owner.ts";
 import { Fault, granted } from "../errors.ts";
-import { configsOf } from "../mirror/clients.ts";
-import { committedOf, startOffsetsOf } from "../mirror/groups.ts";
+import { addConfigs, configsOf } from "../mirror/clients.ts";
+import { anywhere, commit, committedOf, startOffsetsOf } from "../mirror/groups.ts";
 import { mapBounded } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
 import { hasOffsets, type SavedGroup } from "./manifest.ts";
-
-const anywhere = { where: "anywhere" } as const;
 
 /** Those with offsets in one of the topics, without configs. Throws group_authorization_failed if the caller may not describe one of them. */
 export async function savedGroups(
@@ -55,58 +53,28 @@ export async function withConfigs(
 export async function restoreGroup(asked: Asked, group: SavedGroup): Promise<object> {
   const { broker } = asked;
   const { groupId } = group;
-  const own = new Map(group.configs.length === 0 ? [] : await configsOf(asked, groupId));
-  const changes = group.configs.flatMap(([name, value]) => (own.has(name) ? [] : { name, value }));
-  if (changes.length > 0) {
-    const request = { kind: "alterConfigs", groupId, changes, validateOnly: false } as const;
-    granted(await broker.groups.ask<"alterConfigs">(request, anywhere));
-  }
+  if (group.configs.length > 0) await addConfigs(asked, groupId, group.configs);
   granted(await broker.cluster.catchUp());
-  if (group.offsets.length > 0) await commit(asked, group);
+  const topicIdOf = (name: string) => restoringIdOf(asked, name);
+  if (group.offsets.length > 0 && !(await commit(asked, topicIdOf, group)))
+    throw hasMembers(groupId);
   if (group.startOffsets.length > 0) await setStartOffsets(asked, group);
   return {};
 }
 
 async function setStartOffsets(asked: Asked, { groupId, startOffsets }: SavedGroup): Promise<void> {
-  const offsets = byTopic(asked, startOffsets).flatMap(({ topicId, partitions }) =>
-    partitions.map(({ partition, offset: startOffset }) => ({ topicId, partition, startOffset })),
-  );
+  const offsets = startOffsets.map(({ topic, partition, offset: startOffset }) => {
+    return { topicId: restoringIdOf(asked, topic), partition, startOffset };
+  });
   const done = await (await asked.broker.shares()).setOffsets(groupId, offsets);
   if (!done.ok && done.code === "non_empty_group") throw hasMembers(groupId);
   granted(done);
 }
 
-async function commit(asked: Asked, { groupId, offsets }: SavedGroup): Promise<void> {
-  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
-  const done = await asked.broker.groups.ask<"commitOffsets">(
-    { kind: "commitOffsets", groupId, topics: byTopic(asked, offsets), ...nobody },
-    anywhere,
-  );
-  if (!done.ok && done.code === "unknown_member_id") throw hasMembers(groupId);
-  for (const { code } of granted(done).topics.flatMap(({ partitions }) => partitions))
-    if (code !== null) throw new Fault(code, `Cannot restore the offsets of ${groupId}: ${code}`);
-}
-
-function byTopic({ broker }: Asked, offsets: SavedGroup["offsets"]) {
-  return Array.from(
-    Map.groupBy(offsets, ({ topic }) => topic),
-    ([name, some]) => {
-      const topic = broker.controller.state.topic(name);
-      if (topic === null || !isBeingRestored(topic))
-        throw new Fault(
-          "precondition_failed",
-          `Cannot set offsets in ${name}: it is not being restored`,
-        );
-      // The old cluster's leader epochs mean nothing here.
-      const partitions = some.map(({ partition, offset, metadata }) => ({
-        partition,
-        offset,
-        metadata,
-        leaderEpoch: -1,
-      }));
-      return { topic: name, topicId: topic.topicId, partitions };
-    },
-  );
+function restoringIdOf({ broker }: Asked, name: string): string {
+  const topic = broker.controller.state.topic(name);
+  if (topic !== null && isBeingRestored(topic)) return topic.topicId;
+  throw new Fault("precondition_failed", `Cannot set offsets in ${name}: it is not being restored`);
 }
 
 const hasMembers = (groupId: string): Fault =>

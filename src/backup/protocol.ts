@@ -3,17 +3,7 @@
 //
 // Promise: both sides read the other's words field by field. Left to others: answering (answers.ts), asking (cluster-client.ts).
 
-import {
-  flag,
-  list,
-  nullable,
-  number,
-  oneOf,
-  shape,
-  text,
-  unreadable,
-  type Reader,
-} from "../broker/call-fields.ts";
+import { bytes, flag, list, nullable, number, oneOf, shape, text } from "../broker/call-fields.ts";
 import {
   clusterFields,
   count,
@@ -35,10 +25,7 @@ export const pageBatchesMax = 2_000;
 export const rowsMax = 100;
 
 /** Whole batches, back to back. */
-const batches: Reader<Uint8Array> = (value, name) => {
-  if (value instanceof Uint8Array) return value;
-  throw unreadable(`${name} must be bytes`);
-};
+const batches = bytes;
 
 const selection = {
   /** Names, or prefixes that end in "*"; empty: all. */

@@ -52,6 +52,12 @@ export const yes: Reader<true> = (value, name) => {
   throw unreadable(`${name} must be true`);
 };
 
+/** Borrowed from the message. */
+export const bytes: Reader<Uint8Array> = (value, name) => {
+  if (value instanceof Uint8Array) return value;
+  throw unreadable(`${name} must be bytes`);
+};
+
 /** A copy: what the caller keeps must not hold the whole message. */
 export const hash: Reader<Uint8Array> = (value, name) => {
   if (value instanceof Uint8Array && value.length === 16) return Uint8Array.from(value);

@@ -5,7 +5,14 @@
 import { startConfig } from "../broker/shares.ts";
 import { Fault, granted, refusalOf, type Code } from "../errors.ts";
 import { copyAcls } from "./acls.ts";
-import { copyGroup, groupsIn, hasShareGroups, type Copies, type Footholds } from "./groups.ts";
+import {
+  anywhere,
+  copyGroup,
+  groupsIn,
+  hasShareGroups,
+  type Copies,
+  type Footholds,
+} from "./groups.ts";
 import type { Answer } from "./protocol.ts";
 import { mapBounded, type MirrorParts } from "./site.ts";
 import type { GroupOffset, Mirror } from "./tables.ts";
@@ -17,7 +24,8 @@ export interface CopiedClients {
   readonly ahead: readonly GroupOffset[];
 }
 
-const anywhere = { where: "anywhere" } as const;
+/** For topics that a share group has not begun yet. No other value is copied: it could make a group of this cluster skip records. */
+const earliest = [[startConfig, "earliest"]] as const;
 /** No second try mends these, and nobody takes writes while a switch waits. */
 const lastingCodes: ReadonlySet<Code> = new Set([
   "group_id_not_found",
@@ -53,7 +61,7 @@ export async function copyClients(
   const fromEarliest = hasShareGroups(parts) ? (told.shares?.fromEarliest ?? []) : [];
   const steps = [
     ...groups.map((group) => () => copyGroup(parts, here, group)),
-    ...fromEarliest.map((groupId) => () => beginAtEarliest(parts, groupId).then(() => [])),
+    ...fromEarliest.map((groupId) => () => addConfigs(parts, groupId, earliest).then(() => [])),
   ];
   const outcomes = await mapBounded(steps, (step) => step().catch(refusalOf));
   const refusals = outcomes.filter((outcome) => "ok" in outcome);
@@ -65,10 +73,15 @@ export async function copyClients(
   };
 }
 
-/** For topics that a share group has not begun yet. No other value is copied: it could make a group of this cluster skip records. */
-async function beginAtEarliest(parts: MirrorParts, groupId: string): Promise<void> {
-  if ((await configsOf(parts, groupId)).some(([name]) => name === startConfig)) return;
-  const changes = [{ name: startConfig, value: "earliest" }];
+/** Those that were set for the group here stay. */
+export async function addConfigs(
+  parts: MirrorParts,
+  groupId: string,
+  configs: readonly (readonly [name: string, value: string])[],
+): Promise<void> {
+  const own = new Map(await configsOf(parts, groupId));
+  const changes = configs.flatMap(([name, value]) => (own.has(name) ? [] : { name, value }));
+  if (changes.length === 0) return;
   const request = { kind: "alterConfigs", groupId, changes, validateOnly: false } as const;
   granted(await parts.broker.groups.ask<"alterConfigs">(request, anywhere));
 }

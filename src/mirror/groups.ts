@@ -33,7 +33,7 @@ export type Footholds = Map<string, number>;
 /** A group's offset here, by keyOf(); `floor`: as far as it can move back. */
 type Positions = Map<string, { readonly offset: number; readonly floor: number }>;
 
-const anywhere = { where: "anywhere" } as const;
+export const anywhere = { where: "anywhere" } as const;
 
 export async function committedOf({ broker }: MirrorParts, groupId: string): Promise<Offsets> {
   const request = {
@@ -102,7 +102,8 @@ export async function copyGroup(
   if (moved.length > 0) {
     await checkSameOwners(parts, [...new Set(moved.map((one) => copyOf(one).topic))]);
     const set = kind === "share" ? setStartOffsets : commit;
-    if (await set(parts, copies, { ...group, offsets: moved }))
+    const topicIdOf = (topic: string) => copies.get(topic)!.topic.topicId;
+    if (await set(parts, topicIdOf, { ...group, offsets: moved }))
       for (const one of moved) ours.set(keyOf(one), { offset: one.offset, floor: 0 });
     else ours = await positionsOf(parts, group);
   }
@@ -172,14 +173,14 @@ export async function moveBack(
 }
 
 /** false: the group has members. */
-async function commit(
+export async function commit(
   parts: MirrorParts,
-  copies: Copies,
-  { groupId, offsets }: Group,
+  topicIdOf: (topic: string) => string,
+  { groupId, offsets }: Omit<Group, "kind">,
 ): Promise<boolean> {
   const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topic, some]) => ({
     topic,
-    topicId: copies.get(topic)!.topic.topicId,
+    topicId: topicIdOf(topic),
     // The source's leader epochs mean nothing here.
     partitions: some.map(({ partition, offset, metadata }) => ({
       partition,
@@ -203,13 +204,13 @@ async function commit(
 /** false: the group has members. */
 async function setStartOffsets(
   parts: MirrorParts,
-  copies: Copies,
+  topicIdOf: (topic: string) => string,
   { groupId, offsets }: Group,
 ): Promise<boolean> {
   const shares = await parts.broker.shares();
   const topics = [...new Set(offsets.map(({ topic }) => topic))];
   const starts = offsets.map(({ topic, partition, offset: startOffset }) => {
-    return { topicId: copies.get(topic)!.topic.topicId, partition, startOffset };
+    return { topicId: topicIdOf(topic), partition, startOffset };
   });
   // setOffsets() is refused while there are members, who would begin a new topic at its end, past all that waits.
   const begun = await shares.begin({ groupId, topics, from: "earliest" });

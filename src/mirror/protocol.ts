@@ -4,6 +4,7 @@
 
 import { actions } from "../authorize.ts";
 import {
+  bytes,
   flag,
   list,
   nullable,
@@ -13,7 +14,6 @@ import {
   pair,
   shape,
   text,
-  unreadable,
   upTo,
   type Reader,
 } from "../broker/call-fields.ts";
@@ -27,10 +27,6 @@ export const pollMs = 1_000;
 
 const count: Reader<number> = (value, name) => Math.max(0, offset(value, name));
 const short: Reader<string> = (value, name) => text(value, name).slice(0, 512);
-const bytes: Reader<Uint8Array> = (value, name) => {
-  if (value instanceof Uint8Array) return value;
-  throw unreadable(`${name} must be bytes`);
-};
 
 const cluster = shape({ clusterId: short, url: short });
 const sourceTopic = shape({
