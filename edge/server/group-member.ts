@@ -10,7 +10,7 @@ import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import { ownerOf } from "../../src/authorize.ts";
 import { topicsToForbid } from "../../src/broker/forbidden-topics.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "../../src/broker/groups.ts";
-import { refuse, type Refusal } from "../../src/errors.ts";
+import { doubted, refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import {
   askGroup,
@@ -67,6 +67,7 @@ export class GroupMember {
   /** Of topics that were deleted. The token keeps them until nothing is in hand, for the caller may still name them as done. */
   #deleted: readonly InHand[] = [];
   #assigned: readonly OfTopic<number>[] = [];
+  #hasCommitted = false;
 
   private constructor(
     call: RouteContext,
@@ -208,6 +209,7 @@ export class GroupMember {
     });
     if (heartbeatMs !== null) {
       [this.heartbeatMs, this.#assigned] = [heartbeatMs, owned];
+      this.#hasCommitted ||= request.done.length > 0;
       this.#held = this.#held.map((one) => ({
         ...one,
         start: one.next,
@@ -270,6 +272,11 @@ export class GroupMember {
     await this.leave();
   }
 
+  /** The refusal as its caller must hear it: what the request has committed before stays so. */
+  told(refusal: Refusal): Refusal {
+    return this.#hasCommitted ? doubted(refusal) : refusal;
+  }
+
   /** The position goes back: the log does not reach so far any more. */
   takeBack(position: Held): Promise<Refusal | null> {
     return this.commit(offsetsOf([position]));
@@ -281,6 +288,7 @@ export class GroupMember {
     if ("ok" in request) return request;
     await this.#call.services.groupCommits.forget(this.#key);
     const answer = await forCaller(this.#call, () => askGroup(this.#call, request));
+    this.#hasCommitted ||= answer.ok;
     return answer.ok ? refusedPlace(answer.topics) : fenced(answer, placesOf(topics));
   }
 
@@ -384,6 +392,7 @@ export class GroupMember {
     await call.services.groupCommits.forget(this.#key);
     const answer = await askGroup(call, this.#pollRequest(of));
     if (!answer.ok) return answer;
+    this.#hasCommitted ||= of.done.length > 0;
     const topics = this.#toForbid(answer);
     const who = { groupId: call.group, memberId: this.#memberId };
     // If this is refused, the next poll tries again.

@@ -14,7 +14,7 @@ export async function handleJoin(call: RouteContext): Promise<HttpAnswer> {
   if ("ok" in member) return call.refuse(member);
   const refusal = (await member.speak()) ?? (await placeNew(call, member));
   await member.leaveIfUntold(refusal);
-  if (refusal !== null) return call.refuse(refusal);
+  if (refusal !== null) return call.refuse(member.told(refusal));
   const { token, assignment, heartbeatMs, held } = member;
   const positions = held.map(({ topic, partition, next }) => ({ topic, partition, offset: next }));
   return call.json(200, { token, assignment, heartbeatMs, positions });
@@ -39,5 +39,5 @@ export async function handleLeave(call: RouteContext): Promise<HttpAnswer> {
   const member = await memberOf(call, body.value);
   if ("ok" in member) return call.refuse(member);
   const refusal = await member.leave();
-  return refusal === null ? call.json(200, { left: true }) : call.refuse(refusal);
+  return refusal === null ? call.json(200, { left: true }) : call.refuse(member.told(refusal));
 }

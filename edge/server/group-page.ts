@@ -16,6 +16,9 @@ import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import { decodeAhead } from "./decode-ahead.ts";
 
+/** How soon a partition that cannot be read is tried again, ms. */
+export const againMs = 200;
+
 export interface GroupPage {
   readonly records: readonly string[];
   readonly bytes: number;

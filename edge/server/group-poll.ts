@@ -13,7 +13,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import { codes, doubted, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, type Held } from "./group-member.ts";
-import { hasMoved, readGroupPage, type GroupPage } from "./group-page.ts";
+import { againMs, hasMoved, readGroupPage, type GroupPage } from "./group-page.ts";
 import { placeAgain, placeNew } from "./group-start.ts";
 import { followingConsistency } from "./session.ts";
 import { takeGroupTurn, weightOfJoin, weightOfPartitions } from "./heavy-requests.ts";
@@ -27,8 +27,6 @@ type Poll = Omit<BodyTypes["GroupPoll"], "as"> & { readonly as: ShownAs };
 
 /** Text that is made in one go. */
 const pageBytes = 131_072;
-/** How soon a partition that cannot be read is tried again, ms. */
-const againMs = 200;
 
 /** The member that a request is about, when it wants something that there is. */
 export async function memberOf(
@@ -75,7 +73,7 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
     call.lapsed() ??
     unreadable();
   await member.leaveIfUntold(refusal);
-  return refusal === null ? call.text(200, poll.answer()) : call.refuse(refusal);
+  return refusal === null ? call.text(200, poll.answer()) : call.refuse(member.told(refusal));
 }
 
 /** A debt may outlast the session: without this commit the same records would come, and be paid for, for ever. */

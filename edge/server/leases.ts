@@ -5,7 +5,7 @@
 
 import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
 import { encodeUtf8All, type Utf8Text } from "../../src/bytes/unicode.ts";
-import { doubted, refuse, type Refusal } from "../../src/errors.ts";
+import { doubted, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
 import { mediaTypes } from "../contract/names.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -111,8 +111,9 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   const { services, context } = call;
   const decoding = { services, context, stepAside: () => endTurn(context) };
   const taken = body.value.decode
-    ? await decodeLeased(decoding, call.group, leased.records)
+    ? await decodeLeased(decoding, call.group, leased.records).catch(refusalOf)
     : leased.records;
+  if ("ok" in taken) return refused(taken);
   const lapsed = call.lapsed() ?? unreadable();
   if (lapsed !== null) {
     await handBack(services.broker, call.group, taken);

@@ -1,6 +1,7 @@
 // A request that is refused after a part of it was applied does not say sideEffects "none".
 
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
+import { Fault, refuse } from "../../src/errors.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 
 let node: DoorUnderTest;
@@ -30,4 +31,45 @@ test("a lease that has settled others", async () => {
   expect(await ask("lease", { topics })).toMatchObject({ status: 404, sideEffects: "none" });
   const refusal = await ask("lease", { topics, ack });
   expect(refusal).toMatchObject({ status: 404, sideEffects: "unknown" });
+}, 30_000);
+
+test("a poll that has committed", async () => {
+  const { token } = await ask("poll", { topics: ["a"] });
+  await writeUndecodable();
+  const refusal = await ask("poll", { token, decode: true });
+  expect(refusal).toMatchObject({ code: "request_timed_out", sideEffects: "unknown" });
+}, 30_000);
+
+test("a leave that has committed", async () => {
+  const { token } = await ask("poll", { topics: ["a"] });
+  const { groups } = node.broker;
+  const usual = groups.ask.bind(groups);
+  spyOn(groups, "ask")
+    .mockImplementationOnce(usual)
+    .mockResolvedValueOnce(refuse("policy_violation", "No"));
+  expect(await ask("leave", { token })).toMatchObject({
+    code: "policy_violation",
+    sideEffects: "unknown",
+  });
+}, 30_000);
+
+test("a poll that has committed nothing", async () => {
+  const refusal = await ask("poll", { topics: ["a"], from: "none" });
+  expect(refusal).toMatchObject({ code: "no_committed_offset", sideEffects: "none" });
+}, 30_000);
+
+async function writeUndecodable(): Promise<void> {
+  await node.ask("POST /v1/topics/a/partitions/0/records", {
+    records: [{ value: "\0\0\0\0\x01x" }],
+  });
+  spyOn(node.broker, "schemas").mockImplementation(() =>
+    Promise.reject(new Fault("request_timed_out", "The registry is silent")),
+  );
+}
+
+test("a lease that has settled others, and cannot decode", async () => {
+  const ack = (await ask("lease", { topics: ["a"] })).records.map((one) => one["lease"]);
+  await writeUndecodable();
+  const refusal = await ask("lease", { topics: ["a"], ack, decode: true });
+  expect(refusal).toMatchObject({ code: "request_timed_out", sideEffects: "unknown" });
 }, 30_000);

@@ -13,7 +13,7 @@ import { limits } from "../../../../src/limits.ts";
 import { pause } from "../../../../src/world.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
-import { hasMoved } from "../../group-page.ts";
+import { againMs, hasMoved } from "../../group-page.ts";
 import { placeNew } from "../../group-start.ts";
 import { takeGroupTurn, weightOfJoin, weightOfPartitions } from "../../heavy-requests.ts";
 import { LongPoll } from "../../long-poll.ts";
@@ -34,8 +34,6 @@ export interface Consuming {
   readonly maxBytes?: number | undefined;
 }
 
-/** How soon a partition that cannot be read is tried again, ms. */
-const againMs = 200;
 /** How often a request that waits looks whether its instance has changed, where no heartbeat is due, ms. */
 const lookMs = 5_000;
 
