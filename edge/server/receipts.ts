@@ -1,8 +1,10 @@
 // Receipts: where a record went, as JSON text; and ranges of them for those who want no line a record.
 
-import type { Appended, TopicView } from "../../src/broker/broker.ts";
+import type { Appended, Produced, TopicView } from "../../src/broker/broker.ts";
 import type { World } from "../../src/world.ts";
+import { headerNames } from "../contract/names.ts";
 import type { RecordInput } from "./record-json.ts";
+import type { RouteContext } from "./route-context.ts";
 
 export function receiptText(partition: number, offset: number, timestamp: number): string {
   return `{"partition":${partition},"offset":${offset},"timestamp":${timestamp}}`;
@@ -28,6 +30,21 @@ export function countExpired(
   let expired = 0;
   for (const { timestamp } of records) if (timestamp >= 0 && timestamp < oldest) expired++;
   return expired;
+}
+
+export function setIdempotencyHeaders(
+  call: Pick<RouteContext, "setHeader">,
+  outcomes: readonly Produced[],
+): void {
+  let expires = Infinity;
+  let replayed = true;
+  for (const outcome of outcomes) {
+    if (!outcome.ok || !outcome.duplicate) replayed = false;
+    if (outcome.ok && outcome.idempotencyExpires !== null)
+      expires = Math.min(expires, outcome.idempotencyExpires);
+  }
+  if (replayed) call.setHeader(headerNames.idempotencyReplayed, "true");
+  if (expires < Infinity) call.setHeader(headerNames.idempotencyExpires, String(expires));
 }
 
 interface Range {

@@ -37,6 +37,7 @@ import { outOfRange } from "./positions.ts";
 import { sessionOffset } from "./record-reader.ts";
 import { problemOf, worstOf } from "./problem.ts";
 import { setReachedHeader } from "./reached.ts";
+import { setIdempotencyHeaders } from "./receipts.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { storedBytes } from "./filter-ahead.ts";
@@ -182,8 +183,7 @@ function tellWritten(
   const { partition, baseOffset, recordCount, leaderEpoch } = appended.at(-1)!;
   call.setTermHeader(partition, leaderEpoch);
   call.setSessionHeader(view.topicId, [{ partition, offset: baseOffset + recordCount }]);
-  if (appended.every((one) => one.duplicate))
-    call.setHeader(headerNames.idempotencyReplayed, "true");
+  setIdempotencyHeaders(call, appended);
   const ranges = outcomes.map((one) =>
     one.ok ? rangeOf(one) : { error: problemOf(one, call.context.requestId) },
   );

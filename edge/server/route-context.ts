@@ -22,7 +22,7 @@ import type { RateName } from "../../src/security/quota-table.ts";
 import { covers } from "../../src/security/rights.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { mergeSessions, sessionText, type Session } from "../contract/session.ts";
-import { faultsOf } from "./validate.ts";
+import { clipped, faultsOf } from "./validate.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import { nodeIdSchema, partitionSchema, shapes, type BodyTypes } from "../contract/schemas.ts";
 import { respond } from "./response-headers.ts";
@@ -37,7 +37,6 @@ import type { Fields, Parsed, Route } from "./route.ts";
 import type { Services } from "./services.ts";
 import { decodeUtf8 } from "../../src/bytes/unicode.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
-import { clipped } from "./validate.ts";
 
 /** Parameters of the path; "" and -1 where the route has none. */
 interface PathValues {

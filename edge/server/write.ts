@@ -39,7 +39,7 @@ import {
 import { takeObjectTurn, objectsIn, weighObjects } from "./object-turn.ts";
 import { problemOf, worstOf } from "./problem.ts";
 import { correctedCommand, rawRecord } from "./raw-record.ts";
-import { countExpired, receiptText, timestampOf } from "./receipts.ts";
+import { countExpired, receiptText, setIdempotencyHeaders, timestampOf } from "./receipts.ts";
 import { writeBatches, type BatchesPlan } from "./record-batches.ts";
 import { parseRecords, type RecordsInput } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
@@ -517,18 +517,6 @@ function receiptsOf(call: WriteCall, placed: Placed, outcomes: readonly Produced
     }
   });
   return texts.join(",");
-}
-
-function setIdempotencyHeaders(call: WriteCall, outcomes: readonly Produced[]): void {
-  let expires = Infinity;
-  let replayed = true;
-  for (const outcome of outcomes) {
-    if (!outcome.ok || !outcome.duplicate) replayed = false;
-    if (outcome.ok && outcome.idempotencyExpires !== null)
-      expires = Math.min(expires, outcome.idempotencyExpires);
-  }
-  if (replayed) call.setHeader(headerNames.idempotencyReplayed, "true");
-  if (expires < Infinity) call.setHeader(headerNames.idempotencyExpires, String(expires));
 }
 
 /** How far the partitions go that were written. */

@@ -186,3 +186,9 @@ test("acks=0 does not count a refused batch as accepted", async () => {
   expect((await write(large)).status).toBe(413);
   expect((await write(joinBytes([large, batchOf(["a"])]))).json["accepted"]).toBe(1);
 });
+
+test("a batch under an Idempotency-Key is told how long that is remembered", async () => {
+  const keyed = { ...asBatches, "idempotency-key": "k" };
+  const { headers } = await node.ask(`POST ${path}`, batchOf(["a"]), keyed);
+  expect(Number(headers.get("idempotency-expires"))).toBeGreaterThan(0);
+});
