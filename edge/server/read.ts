@@ -63,7 +63,8 @@ const pageFields = {
       minimum: 0,
       maximum: limits.responseBytesMax,
       default: 1,
-      description: "Stored bytes for which a wait goes on",
+      description:
+        "Stored bytes for which a wait goes on. A full page ends it too: as JSON that is about 128 KiB",
     },
   },
   waitMs: {
