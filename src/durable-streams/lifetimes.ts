@@ -10,6 +10,7 @@ import type { Fold } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
 import { faultOf, granted } from "../errors.ts";
+import { forNobody } from "../leaving.ts";
 import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
 import { rows, type CatalogTable, type Stream } from "./catalog-table.ts";
@@ -42,7 +43,12 @@ export class Lifetimes {
   }
 
   /** The row of a path, once all is done that is due. A deleted one has forks. */
-  async settled(path: string): Promise<Stream | undefined> {
+  settled(path: string): Promise<Stream | undefined> {
+    // Else a row written here would count as the caller's deciding step, and its own change would go on after it has left.
+    return forNobody(() => this.#settle(path));
+  }
+
+  async #settle(path: string): Promise<Stream | undefined> {
     for (;;) {
       const fold = await this.#catalog.current();
       const stream = fold.state.streams.get(path);

@@ -6,6 +6,7 @@ import { create } from "../../src/durable-streams/creation.ts";
 import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
 import { Streams } from "../../src/durable-streams/streams.ts";
 import { Fault } from "../../src/errors.ts";
+import { onBehalfOf } from "../../src/leaving.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 
 const values = [new Uint8Array(1)];
@@ -42,4 +43,21 @@ test("a creation that fails frees its path at once", async () => {
   spyOn(slow.streams, "append").mockImplementationOnce(() => Promise.reject(timedOut));
   expect(await cluster.until(create(slow, wish).catch((fault: unknown) => fault))).toBe(timedOut);
   expect(await cluster.until(other.lifetimes.settled("s"))).toBeUndefined();
+}, 60_000);
+
+test("a held deletion that has tidied an expired stream away spares the next of its path", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  await cluster.until(create(other, { ...wish, ttlSeconds: 1 }));
+  await cluster.world.run(5_000);
+  const caller = new AbortController();
+  const change = slow.catalog.change.bind(slow.catalog);
+  spyOn(slow.catalog, "change").mockImplementationOnce(async (decide) => {
+    await change(decide);
+    caller.abort();
+    return (await create(other, wish)).isNew;
+  });
+  const remove = async () => await slow.lifetimes.delete(await slow.streams.find("s"));
+  await cluster.until(onBehalfOf({ signal: caller.signal, graceEnd: 0 }, remove).catch(() => {}));
+  const stream = await cluster.until(other.lifetimes.settled("s"));
+  expect(stream).toMatchObject({ state: "live", ttlSeconds: null });
 }, 60_000);
