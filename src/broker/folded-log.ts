@@ -12,7 +12,7 @@ import { isControlAt } from "../records/control-batch.ts";
 import { isLossAt } from "../records/loss-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import { sharedRun } from "../shared-run.ts";
-import type { World } from "../world.ts";
+import { nextTurn, type World } from "../world.ts";
 import type { Broker } from "./broker.ts";
 import { appendIfEndsAt } from "./conditional-append.ts";
 import { isSoleTable } from "./internal-shapes.ts";
@@ -82,6 +82,15 @@ export class FoldedLog<State extends Folding> {
   /** What is in memory, however old. */
   known(): State {
     return this.#fold.topicId === this.#topicId() ? this.#fold.state : this.#newState();
+  }
+
+  /** Until there is a record at the offset, the signal aborts, or 10 s have passed. */
+  async waitFor(offset: number, signal: AbortSignal): Promise<void> {
+    const positions = [{ topic: this.#topic, partition: 0, offset, maxBytes: 1 }];
+    const wait = { maxBytes: 1, minBytes: 1, maxWaitMs: 10_000, signal };
+    const fetched = granted(await this.#parts.broker.records.fetch({ positions, ...wait }));
+    fetched.release();
+    granted(fetched.partitions[0]);
   }
 
   /** As append() writes them. */
@@ -156,7 +165,7 @@ export class FoldedLog<State extends Folding> {
    *  replica here, which after a long absence has values whose tombstones the leader no longer has. */
   async #page(offset: number) {
     const { topics, world } = this.#parts;
-    await new Promise<void>((resolve) => world.defer(resolve));
+    await nextTurn(world);
     const topic = topics.byName(this.#topic);
     const log = granted(topic?.log(0) ?? unknownTopic(this.#topic));
     const from = { offset, maxBytes: pageBytes, consistency: "leader" } as const;

@@ -12,7 +12,7 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, refusalOf, type Refusal } from "../errors.ts";
 import type { CallResult, IncomingCall } from "../transport/calls.ts";
-import { sleep } from "../world.ts";
+import { sleep, within } from "../world.ts";
 import type {
   JobName,
   Jobs,
@@ -186,8 +186,7 @@ export class ClusterJobs implements Jobs {
   async close(graceMs: number): Promise<void> {
     this.#closing.abort();
     const ended = this.#local.close();
-    if (graceMs > 0)
-      await Promise.race([ended, sleep(this.#parts.world, Math.min(graceMs, stopMs))]);
+    if (graceMs > 0) await within(this.#parts.world, Math.min(graceMs, stopMs), ended);
     await this.#launcher.close();
   }
 

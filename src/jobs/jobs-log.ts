@@ -102,11 +102,7 @@ export class JobsLog {
       try {
         const { offset } = await this.#fold();
         if (this.#leads) await this.#place();
-        const positions = [{ topic: jobsTopic, partition: 0, offset, maxBytes: 1 }];
-        const wait = { maxBytes: 1, minBytes: 1, maxWaitMs: 10_000, signal };
-        const fetched = granted(await this.#broker.records.fetch({ positions, ...wait }));
-        fetched.release();
-        granted(fetched.partitions[0]);
+        await this.#log.waitFor(offset, signal);
       } catch {
         // No topic yet, or no leader. Tasks go on meanwhile: their fences keep them safe.
         await sleep(this.#world, planMs);

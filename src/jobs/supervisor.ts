@@ -5,7 +5,7 @@
 
 import { mkdirSync } from "node:fs";
 import { Fault } from "../errors.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 import type { Ending, Run, RunEvents } from "./child.ts";
 import { fenceIdOf } from "./fence.ts";
 import type { JobSpec, LogLine, TaskState, TaskStatus } from "./job.ts";
@@ -80,7 +80,7 @@ export class Supervisor {
   async running(): Promise<Run> {
     const isDue = this.#wanted?.target === "running" && this.#trace === null;
     if (isDue && this.#run?.spec !== this.#wanted)
-      await this.#within(10_000, this.#started.promise);
+      await within(this.#parts.world, 10_000, this.#started.promise);
     if (this.#run !== null) return this.#run.run;
     const why = this.#trace === null ? "" : `: ${this.#trace.split("\n")[0]}`;
     throw new Fault("task_unavailable", `The task is ${this.#state()}${why}`);
@@ -108,7 +108,7 @@ export class Supervisor {
         trace: traceOf(thrown),
         withProcess: false,
       }));
-      if (ending !== null) await this.#within(this.#noteFailure(ending), changed);
+      if (ending !== null) await within(this.#parts.world, this.#noteFailure(ending), changed);
     }
     this.#parts.gone();
   }
@@ -163,12 +163,5 @@ export class Supervisor {
 
   #log(line: LogLine): void {
     if (this.lines.push(line) > linesMax) this.lines.shift();
-  }
-
-  #within(ms: number, event: Promise<unknown>): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#parts.world.setTimer(ms, resolve);
-      void event.then(() => timer.cancel()).then(resolve);
-    });
   }
 }

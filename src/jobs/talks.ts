@@ -2,7 +2,7 @@
 // asker comes again and again, and what is between two calls is kept here.
 
 import { Fault } from "../errors.ts";
-import type { Timer, World } from "../world.ts";
+import { within, type Timer, type World } from "../world.ts";
 
 /** An answer as JSON text, the end of them, or nothing yet. */
 export type Fetched = { readonly text: string } | "done" | "waiting";
@@ -43,16 +43,13 @@ export class Talks {
       throw new Fault("task_unavailable", "The task's node has forgotten the question");
     talk.expiry?.cancel();
     talk.expiry = this.#world.setTimer(forgottenMs, () => this.end(id));
-    const late = Promise.withResolvers<null>();
-    const timer = this.#world.setTimer(talkWaitMs, () => late.resolve(null));
-    let result: IteratorResult<string, void> | null = { done: true, value: undefined };
+    let result: IteratorResult<string, void> | undefined = { done: true, value: undefined };
     try {
-      result = await Promise.race([(talk.next ??= talk.answers.next()), late.promise]);
-      if (result === null) return "waiting";
+      result = await within(this.#world, talkWaitMs, (talk.next ??= talk.answers.next()));
+      if (result === undefined) return "waiting";
       talk.next = null;
       return result.done === true ? "done" : { text: result.value };
     } finally {
-      timer.cancel();
       if (result?.done === true) this.end(id);
     }
   }

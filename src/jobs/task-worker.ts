@@ -4,7 +4,7 @@ import { format } from "node:util";
 import { parentPort } from "node:worker_threads";
 import { connect } from "../../edge/client/client.ts";
 import { codes, Fault, type Code } from "../errors.ts";
-import { systemWorld as world } from "../world.ts";
+import { systemWorld as world, within } from "../world.ts";
 import { fenceIdOf, takeFence } from "./fence.ts";
 import { kinds } from "./kinds.ts";
 import { beatMs, messageCharsMax, traceOf } from "./messages.ts";
@@ -135,12 +135,10 @@ async function next({ id, question }: ToWorker & { type: "next" }): Promise<Step
 }
 
 /** A task that is just starting is waited for. */
-function answering(): Promise<Answerer> {
-  return new Promise((resolve, reject) => {
-    const late = new Fault("task_unavailable", "The task is not ready for questions yet");
-    const timer = world.setTimer(10_000, () => reject(late));
-    void answerer.promise.then(resolve).then(() => timer.cancel());
-  });
+async function answering(): Promise<Answerer> {
+  const answer = await within(world, 10_000, answerer.promise);
+  if (answer !== undefined) return answer;
+  throw new Fault("task_unavailable", "The task is not ready for questions yet");
 }
 
 function leave(id: number): void {

@@ -12,7 +12,7 @@ import { Outbound } from "../outbound.ts";
 import { seal, unseal } from "../sealed-secrets.ts";
 import { callerFor, ownerFrom } from "../security/owners.ts";
 import type { CallResult, IncomingCall } from "../transport/calls.ts";
-import { sleep } from "../world.ts";
+import { within } from "../world.ts";
 import type { DriverParts } from "./driver.ts";
 import { Drivers } from "./drivers.ts";
 import { History, type Report } from "./history.ts";
@@ -197,7 +197,7 @@ export class Push {
   /** Requests that are under way have `graceMs` for their answers. */
   async close(graceMs: number): Promise<void> {
     const closed = this.#drivers.close();
-    if (graceMs > 0) await Promise.race([closed, sleep(this.#parts.world, graceMs)]);
+    if (graceMs > 0) await within(this.#parts.world, graceMs, closed);
     this.#closing.abort();
     this.#parts.outbound.close();
   }

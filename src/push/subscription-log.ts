@@ -75,11 +75,7 @@ export class SubscriptionLog {
           continue;
         }
         const { offset } = await this.#fold();
-        const positions = [{ topic: subscriptionsTopic, partition: 0, offset, maxBytes: 1 }];
-        const wait = { maxBytes: 1, minBytes: 1, maxWaitMs: 10_000, signal };
-        const fetched = granted(await this.#broker.records.fetch({ positions, ...wait }));
-        fetched.release();
-        granted(fetched.partitions[0]);
+        await this.#log.waitFor(offset, signal);
       } catch {
         // No leader. Deliveries go on meanwhile.
         await pause(this.#world, againMs, signal);

@@ -9,8 +9,8 @@
 import type { Broker } from "../broker/broker.ts";
 import { Fault } from "../errors.ts";
 import { tags } from "../streams/runtime/changelog-format.ts";
-import { Bell, pause } from "../streams/runtime/waiting.ts";
-import { nextTurn, type World } from "../world.ts";
+import { Bell } from "../streams/runtime/waiting.ts";
+import { nextTurn, pause, type World } from "../world.ts";
 import type { Copy, LoggedRecord } from "./copy.ts";
 import { readPages, type LogPage } from "./log-pages.ts";
 import { TooNarrow } from "./rows.ts";

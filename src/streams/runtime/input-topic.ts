@@ -15,8 +15,8 @@ import {
 import type { InputRecord } from "../../dataflow/ports.ts";
 import { Fault } from "../../errors.ts";
 import { CursorWriter } from "../../records/cursor.ts";
-import type { World } from "../../world.ts";
-import { pause, withDeadline } from "./waiting.ts";
+import { pause, type World } from "../../world.ts";
+import { withDeadline } from "./waiting.ts";
 
 export interface TimedRecord extends InputRecord {
   /** What it counts for in stream time, ms; -1: nothing. */

@@ -7,13 +7,13 @@ import process from "node:process";
 import { connect, type Client } from "../../../edge/client/client.ts";
 import type { Graph } from "../../dataflow/graph.ts";
 import { lockFolder, type FolderLock } from "../../journal/folder-lock.ts";
-import { keepProcessAlive, systemWorld } from "../../world.ts";
+import { keepProcessAlive, pause, systemWorld } from "../../world.ts";
 import { openChangelog } from "./changelog.ts";
 import { messageOf } from "./epochs.ts";
 import { heartbeatMs, Membership } from "./membership.ts";
 import { checkRunnable, type RunOptions } from "./run-options.ts";
 import { mayPass, runTask, standBy, type Task } from "./task.ts";
-import { pause, withDeadline } from "./waiting.ts";
+import { withDeadline } from "./waiting.ts";
 
 type Common = Omit<Task, "shard" | "signal" | "owns">;
 

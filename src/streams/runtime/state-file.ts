@@ -10,12 +10,11 @@ import { SqliteStore } from "../../dataflow/store/sqlite.ts";
 import type { Rows } from "../../dataflow/store/store.ts";
 import { Fault } from "../../errors.ts";
 import { openSqlite, type Connection, type SqlValue } from "../../journal/sqlite.ts";
-import type { World } from "../../world.ts";
+import { pause, type World } from "../../world.ts";
 import { tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
 import type { Changelog } from "./changelog.ts";
 import { hasCode } from "./input-topic.ts";
 import type { ViewDefinition } from "./view-row.ts";
-import { pause } from "./waiting.ts";
 
 interface Reach {
   readonly topicId: string;

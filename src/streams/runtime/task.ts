@@ -10,7 +10,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { RivuletError, type Client } from "../../../edge/client/client.ts";
 import { Fault } from "../../errors.ts";
-import type { World } from "../../world.ts";
+import { pause, type World } from "../../world.ts";
 import { openChangelog, type Shard } from "./changelog.ts";
 import { checkShape } from "./compatibility.ts";
 import { messageOf, type Processing } from "./epochs.ts";
@@ -20,7 +20,6 @@ import { EpochRefused, Ownership, shapeOf } from "./ownership.ts";
 import type { AppSettings, RunOptions } from "./run-options.ts";
 import { StateFile } from "./state-file.ts";
 import type { ViewLayout } from "./view-row.ts";
-import { pause } from "./waiting.ts";
 
 export interface TaskOptions
   extends Processing, Pick<AppSettings, "shards" | "onError">, Pick<RunOptions, "report"> {

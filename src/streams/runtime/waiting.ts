@@ -3,11 +3,6 @@
 import { RivuletError } from "../../../edge/client/client.ts";
 import type { World } from "../../world.ts";
 
-/** Resolves after `ms`, or when the signal aborts. */
-export function pause(world: World, ms: number, signal: AbortSignal): Promise<void> {
-  return new Bell(world).wait(ms, signal);
-}
-
 /** Aborts the signal of `work` after `ms`. */
 export async function withDeadline<T>(
   world: World,
