@@ -76,6 +76,15 @@ test("a Content-Type alone is no body", async () => {
   await door.close();
 }, 30_000);
 
+test("a misspelt filter does not widen REST Proxy's deletion of ACLs", async () => {
+  const door = await openDoor();
+  const acls = `/compat/rest-proxy/v3/clusters/${door.broker.status().clusterId}/acls`;
+  const all = "resource_type=ANY&pattern_type=ANY&operation=ANY&permission=ANY";
+  const answer = await door.send(`DELETE ${acls}?${all}&principle=User:ann`);
+  expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining("principle")]);
+  await door.close();
+}, 30_000);
+
 test("a DELETE by id spares a topic that took the name while the body came", async () => {
   const door = await openDoor();
   const { json } = await door.ask("POST /v1/topics", { name: "t" });

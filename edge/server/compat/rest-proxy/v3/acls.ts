@@ -2,6 +2,7 @@
 
 import { actions, resourceTypes } from "../../../../../src/authorize.ts";
 import { Fault, granted } from "../../../../../src/errors.ts";
+import { fail } from "../../../../../src/registry/errors.ts";
 import { objectOf, oneOf, text } from "../../../../../src/registry/json-fields.ts";
 import {
   addAcls,
@@ -113,6 +114,8 @@ async function createAcls({ http }: RestCall) {
 async function deleteAcls({ http, query }: RestCall) {
   granted((await refusedDeleteBody(http)) ?? {});
   for (const name of enumerated) required(query.get(name) || undefined, name);
+  const unknown = [...query.keys()].find((name) => !Object.hasOwn(readers, name));
+  if (unknown !== undefined) fail("bad_request", `Cannot delete ACLs: ${unknown} is no filter`);
   const made = new Resources(http);
   granted(await http.services.broker.cluster.catchUp());
   const acls = findAcls(securityOf(http), filterOf(query));
