@@ -29,7 +29,7 @@ export interface Call {
   /** What answers of records may weigh. */
   readonly answerRoom: AnswerRoom;
   readonly waitingFetches: WaitingFetches;
-  /** Aborted when nobody waits for the answer any more. */
+  /** Aborted when nobody waits for the answer any more, or the node stops: then the answer is still sent. */
   readonly signal: AbortSignal;
   readonly session: Session;
   /** Who asks. */

@@ -80,7 +80,7 @@ async function matching(
     if (compiled.matches(one.transactionalId)) found.push(one);
     if (world.monotonic() < until) continue;
     await nextTurn(world);
-    if (signal.aborted) break;
+    if (signal.aborted) return refuse("coordinator_not_available", "The search was cut short");
     until = world.monotonic() + sliceMs;
   }
   return found;
