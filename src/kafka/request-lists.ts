@@ -53,3 +53,18 @@ export async function distinctPartitions<T extends NamedPartitions>(
     partitionIndexes: [...indexes],
   }));
 }
+
+/** The same, where a request has other names for the two. */
+export async function distinctTopicPartitions(
+  topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
+  budget: Budget,
+): Promise<typeof topics> {
+  const named = await budget.map(topics, (one) => ({
+    name: one.topic,
+    partitionIndexes: one.partitions,
+  }));
+  return await budget.map(await distinctPartitions(named, budget), (one) => ({
+    topic: one.name,
+    partitions: one.partitionIndexes,
+  }));
+}

@@ -82,3 +82,16 @@ test("lists within lists are answered in order, and leave the thread to others",
   expect(await budget.each(rows, (row) => budget.each(row, answer))).toEqual(rows);
   expect(begunInFirstTurn).toBeLessThanOrEqual(128);
 });
+
+test("ElectLeaders and DescribeLogDirs answer for all entries of a topic", async () => {
+  await using client = await WireClient.connect(broker.kafka);
+  await broker.createTopic("two", { partitions: 2 });
+  const topics = [0, 1].map((index) => ({ topic: "two", partitions: [index] }));
+  expect([
+    await client.ask({ name: "ElectLeaders", version: 2, body: { topicPartitions: topics } }),
+    await client.ask({ name: "DescribeLogDirs", version: 4, body: { topics } }),
+  ]).toMatchObject([
+    { replicaElectionResults: [{ partitionResult: [{ partitionId: 0 }, { partitionId: 1 }] }] },
+    { results: [{ topics: [{ partitions: [{ partitionIndex: 0 }, { partitionIndex: 1 }] }] }] },
+  ]);
+});

@@ -5,7 +5,7 @@ import type { Refusal } from "../../errors.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import type { Services, ShownLeadership } from "../services.ts";
 import { api } from "../api.ts";
-import { distinct } from "../request-lists.ts";
+import { distinctTopicPartitions } from "../request-lists.ts";
 import { array, int16, int32, int8, list, string } from "../../schema/field.ts";
 
 export const electLeaders = api({
@@ -37,13 +37,13 @@ export const electLeaders = api({
       return { errorCode: errorCodes.clusterAuthorizationFailed, replicaElectionResults: [] };
     // The order of replicas may just have been changed through another node.
     const caughtUp = await services.broker.cluster.catchUp();
-    const asked: readonly {
+    const topics: readonly {
       readonly topic: string;
       readonly partitions: readonly number[] | null;
     }[] =
-      topicPartitions ??
-      services.broker.topics.names().map((topic) => ({ topic, partitions: null }));
-    const topics = await distinct(asked, ({ topic }) => topic, call.budget);
+      topicPartitions === null
+        ? services.broker.topics.names().map((topic) => ({ topic, partitions: null }))
+        : await distinctTopicPartitions(topicPartitions, call.budget);
     const replicaElectionResults = await call.budget.each(topics, async ({ topic, partitions }) => {
       if (caughtUp.ok) await services.broker.topics.learnLeaders(topic);
       const known = services.realLeaders(topic);
