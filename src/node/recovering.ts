@@ -35,10 +35,15 @@ export function writeOrder(dir: string, order: RecoveryOrder): void {
 
 export const readOrder = (dir: string): RecoveryOrder | null => orderIn(orderFile(dir));
 
-/** null: there is none. */
+/** null: there is none. Throws Fault storage_failed: storage_damaged would be taken for the journal's. */
 function orderIn(file: string): Written | null {
   const text = readOrNull(file);
-  return text === null ? null : (JSON.parse(text) as Written);
+  try {
+    return text === null ? null : (JSON.parse(text) as Written);
+  } catch (cause) {
+    const detail = `Cannot tell how far a recovery of the cluster has come: ${file} is damaged`;
+    throw new Fault("storage_failed", detail, { cause });
+  }
 }
 
 /** The order that waits here, and the node's identity under its recovery number: from now on no former member is let in. */
