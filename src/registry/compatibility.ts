@@ -8,6 +8,7 @@ import type { Incompatibility } from "./format.ts";
 import { sourceOf, type SubjectContent } from "./references.ts";
 import { configOf } from "./scopes.ts";
 import type { RegistryState } from "./state.ts";
+import { reasonsMax } from "./work-limit.ts";
 
 /** What schemas are judged with. */
 export interface Means {
@@ -45,7 +46,6 @@ export async function incompatibilities(
   return [...messages, `{validateFields: '${validateFields}', compatibility: '${level}'}`];
 }
 
-const reasonsMax = 100;
 const reasonCharsMax = 4_000;
 
 async function compare(

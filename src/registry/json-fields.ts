@@ -3,6 +3,7 @@
 
 import { objectFrom } from "../bytes/numeric-names.ts";
 import { fail, type ErrorKind } from "./errors.ts";
+import { isJsonObject } from "./exact-json.ts";
 
 /** Throws RegistryError. `at` names the place for the message. */
 export type Reader<T> = (value: unknown, at: string) => T;
@@ -72,9 +73,7 @@ export function objectOf<T extends object>(readers: {
 }
 
 export const members: Reader<Readonly<Record<string, unknown>>> = (value, at) =>
-  typeof value === "object" && value !== null && !Array.isArray(value)
-    ? (value as Record<string, unknown>)
-    : wrong(at, "an object");
+  isJsonObject(value) ? value : wrong(at, "an object");
 
 export function sortedEntries<T>(map: Readonly<Record<string, T>> = {}): [string, T][] {
   return Object.entries(map).sort(([a], [b]) => (a < b ? -1 : 1));

@@ -5,6 +5,7 @@
 // Left to others: where records come from (broker/registry/schemas-log.ts), and the rules for writing them.
 
 import { unreachable } from "../assert.ts";
+import { Sums } from "../sums.ts";
 import type { Version } from "./content.ts";
 import { registryLimits } from "./limits.ts";
 import {
@@ -40,18 +41,18 @@ export class RegistryState {
   /** By key as we write it: the other spellings under which the log holds a value. */
   readonly #spellings = new Map<string, Set<string>>();
   /** Of versions, by subject. */
-  readonly #subjectBytes = new Map<string, number>();
-  /** Of versions and configs. */
-  #bytes = 0;
+  readonly #subjectBytes = new Sums<string>();
+  #configBytes = 0;
 
   /** About what it takes of memory. */
   get bytes(): number {
-    return this.#bytes + entryBytes * (this.modes.size + this.contexts.size + this.maxIds.size);
+    const entries = this.modes.size + this.contexts.size + this.maxIds.size;
+    return this.#subjectBytes.total + this.#configBytes + entryBytes * entries;
   }
 
   /** The same of one subject's versions. */
   bytesOf(subject: string): number {
-    return this.#subjectBytes.get(subject) ?? 0;
+    return this.#subjectBytes.of(subject);
   }
 
   /** Sorted, the soft-deleted ones included. */
@@ -142,7 +143,7 @@ export class RegistryState {
       case "SCHEMA":
         return this.#replace(this.version(subject, record.version), value);
       case "CONFIG":
-        this.#bytes += configBytes(value) - configBytes(this.configs.get(subject) ?? null);
+        this.#configBytes += configBytes(value) - configBytes(this.configs.get(subject) ?? null);
         return put(this.configs, subject, value);
       case "MODE":
         return put(this.modes, subject, value?.mode ?? null);
@@ -182,8 +183,7 @@ export class RegistryState {
 
   #index(one: Version, verb: "add" | "remove"): void {
     const grown = verb === "add" ? versionBytes(one) : -versionBytes(one);
-    this.#bytes += grown;
-    put(this.#subjectBytes, one.subject, this.bytesOf(one.subject) + grown || null);
+    this.#subjectBytes.add(one.subject, grown);
     if (!one.deleted) this.#live[verb](one.subject, one);
     else for (const scope of scopesOf(one)) this.#deleted[verb](scope, one);
     this.#list(one, verb);

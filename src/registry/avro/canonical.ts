@@ -2,6 +2,7 @@
 // the specification's Parsing Canonical Form: docs, defaults and properties stay.
 
 import { isJsonObject } from "../exact-json.ts";
+import { sortedEntries } from "../json-fields.ts";
 import {
   namespaceOf,
   simpleName,
@@ -80,7 +81,7 @@ function aliasesJson(aliases: readonly string[], { sorted }: Scope): unknown {
 
 function inOrder(properties: Properties, scope: Scope): Properties {
   if (!scope.sorted) return properties;
-  const entries = Object.entries(properties).sort(([a], [b]) => (a < b ? -1 : 1));
+  const entries = sortedEntries(properties);
   return Object.fromEntries(
     entries.map(([name, value]) => [name, isJsonObject(value) ? inOrder(value, scope) : value]),
   );

@@ -2,6 +2,7 @@
 // Java's SchemaCompatibility gives. Each pair of types is compared once, so the cost is at most their product.
 
 import { InvalidSchema, type CompareOptions, type Incompatibility } from "../format.ts";
+import { reasonsMax } from "../work-limit.ts";
 import {
   nameOf,
   simpleName,
@@ -12,7 +13,6 @@ import {
   type NamedType,
 } from "./schema.ts";
 
-const reasonsMax = 100;
 const pairsMax = 500_000;
 const depthMax = 1_000;
 
