@@ -23,3 +23,9 @@ export const rowSchemaOf = (envelope: Schema | undefined): Schema | undefined =>
 
 /** What stands for a large value that an update left as it was, and that PostgreSQL therefore does not send. */
 export const unavailableValue = "__debezium_unavailable_value";
+
+/** On the event that makes a row anew under a changed key. */
+export const oldKeyHeader = "__debezium.oldkey";
+
+/** The days that stand for PostgreSQL's dates -infinity and infinity. Both are negative: Debezium's overflow an int32. */
+export const infiniteDays = [-2_147_472_691, -2_147_472_692] as const;

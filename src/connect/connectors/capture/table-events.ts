@@ -5,6 +5,7 @@
 //   update of the key: d and a tombstone under the old key, c under the new one; a header on each names the other key
 
 import { isDeepStrictEqual } from "node:util";
+import { oldKeyHeader } from "../../change-event.ts";
 import {
   optional,
   setMember,
@@ -162,7 +163,7 @@ export class TableEvents {
       events.push({ op: "d", key: oldKey, before, after: null, source, transaction, headers });
     }
     if (hasNew) {
-      const headers = [{ key: "__debezium.oldkey", value: oldKey, schema }];
+      const headers = [{ key: oldKeyHeader, value: oldKey, schema }];
       events.push({ op: "c", key, before: null, after, source, transaction, headers });
     }
     return events;
@@ -224,9 +225,12 @@ export class TableEvents {
   #convert(member: Member, cell: Row[number]): unknown {
     if (cell === null) return null;
     if (cell === undefined) return member.isOptional ? null : (member.default ?? member.type.zero);
-    if (cell === unchanged) return member.placeholder ?? null;
     try {
-      return member.type.convert(cell);
+      if (cell !== unchanged) return member.type.convert(cell);
+      if (member.placeholder !== undefined) return member.placeholder;
+      throw new Error(
+        `the log does not repeat a large one. Run ALTER TABLE ${this.table.id} REPLICA IDENTITY FULL`,
+      );
     } catch (cause) {
       const column = `${this.table.id}.${member.name}`;
       const fault = `Cannot capture a value of ${column}: ${(cause as Error).message}`;

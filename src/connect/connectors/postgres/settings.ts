@@ -1,5 +1,6 @@
 // The settings of the PostgreSQL source: those of Debezium's PostgresConnector that it honours.
 
+import { unavailableValue } from "../../change-event.ts";
 import { bool, int, oneOf, password, text, type ConfigOf } from "../../config.ts";
 import type { SourceContext } from "../../plugin.ts";
 import { nameFilter, patterns, tableSettings } from "../capture/settings.ts";
@@ -72,7 +73,7 @@ export const postgresSettings = {
     doc: "A column of a type that is not supported comes as the bytes of its text, instead of being left out.",
   }),
   "unavailable.value.placeholder": text({
-    default: "__debezium_unavailable_value",
+    default: unavailableValue,
     doc: "Stands for a large value that an update did not touch, unless the replica identity is FULL.",
   }),
   "message.prefix.include.list": patterns("Only these prefixes of pg_logical_emit_message()."),

@@ -1,6 +1,7 @@
 // PostgreSQL's types as those of Debezium's events, read from the text that the server prints (see connection.ts).
 
 import { Buffer } from "node:buffer";
+import { infiniteDays } from "../../change-event.ts";
 import { DataError, optional, structSchema, type Schema } from "../../data.ts";
 import { decimalToBytes } from "../../decimal.ts";
 import {
@@ -58,7 +59,7 @@ const makers = new Map<string, Maker>(
     uuid: () => textType(named("string", "data.Uuid")),
     ltree: () => textType(named("string", "data.Ltree")),
     tsvector: () => textType(named("string", "data.Tsvector")),
-    date: (config) => withInfinity(dateType(config), [-2_147_472_691, -2_147_472_692]),
+    date: (config) => withInfinity(dateType(config), infiniteDays),
     time: (config, digits) => timeType(config, digits < 0 ? 6 : digits),
     timestamp: (config, digits) => plainTimestampType(config, digits < 0 ? 6 : digits),
     timestamptz: (_, digits) => zonedTimestampType(digits < 0 ? 6 : digits),
@@ -95,7 +96,7 @@ export function placeholderOf(config: PostgresConfig, schema: Schema): unknown {
   if (schema.type === "bytes" && schema.name === undefined) return Buffer.from(text);
   if (schema.type === "map") return { [text]: text };
   if (schema.items === undefined) return undefined;
-  if (schema.items.type === "int32" || schema.items.type === "int64") return [...Buffer.from(text)];
+  if (/^(int|float)/.test(schema.items.type)) return [...Buffer.from(text)];
   const item = placeholderOf(config, schema.items);
   return item === undefined ? undefined : [item];
 }

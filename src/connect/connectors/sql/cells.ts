@@ -1,5 +1,6 @@
 // Connect's types as a database's, and its values as that database takes them.
 
+import { infiniteDays } from "../../change-event.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import { readableJson } from "../../converters/readable.ts";
 import { dayMs } from "../../converters/value-text.ts";
@@ -45,10 +46,10 @@ function elementOf(cell: Cell): string {
   return `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }
 
-/** Debezium writes PostgreSQL's infinities as the largest numbers, far beyond any calendar. */
+/** Debezium writes PostgreSQL's infinities as numbers far beyond any calendar. */
 function dateText(days: number): string {
   const date = new Date(days * dayMs);
-  if (Number.isNaN(+date)) return days < 0 ? "-infinity" : "infinity";
+  if (Number.isNaN(+date)) return days < 0 && days !== infiniteDays[1] ? "-infinity" : "infinity";
   const year = date.getUTCFullYear();
   const text =
     String(year > 0 ? year : 1 - year).padStart(4, "0") + date.toISOString().slice(-20, -14);

@@ -1,6 +1,6 @@
 // What a record does to a table. A change event is taken for what it says, with no transform.
 
-import { changeEventOf, rowSchemaOf, unavailableValue } from "../../change-event.ts";
+import { changeEventOf, oldKeyHeader, rowSchemaOf, unavailableValue } from "../../change-event.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import type { Typed } from "../../converters/wire.ts";
 import { DataError, isStruct, kindOf, memberOf, type Schema, type SinkRecord } from "../../data.ts";
@@ -21,7 +21,7 @@ export interface Change {
 
 const coordinates: readonly Schema[] = [{ type: "string" }, { type: "int32" }, { type: "int64" }];
 const coordinateNames = ["__connect_topic", "__connect_partition", "__connect_offset"];
-const unavailableBytes = new TextEncoder().encode(unavailableValue).toHex();
+const unavailableBytes = new TextEncoder().encode(unavailableValue);
 
 /** null: nothing. Throws DataError. */
 export function changeOf(record: SinkRecord, context: SqlSinkContext): Change | null {
@@ -49,8 +49,15 @@ export function changeOf(record: SinkRecord, context: SqlSinkContext): Change | 
   );
   const others = wanted.filter(({ value }) => !isUnavailable(value));
   if (key.length + others.length === 0) throw new DataError("The record has no field to write");
+  const lacksValue = others.length < wanted.length;
+  const isMoved = lacksValue && record.headers?.some((header) => header.key === oldKeyHeader);
+  if (isMoved)
+    context.warn(
+      "large values",
+      `A row of ${table.join(".")} has lost a large value, which PostgreSQL did not send when its key changed. At the source, run ALTER TABLE … REPLICA IDENTITY FULL, and update that row`,
+    );
   // The row is there, with the large value that the event leaves out; an INSERT would stumble over its NOT NULL.
-  const isPartial = others.length < wanted.length && config["insert.mode"] === "upsert";
+  const isPartial = lacksValue && !isMoved && config["insert.mode"] === "upsert";
   return { table, kind: isPartial ? "update" : config["insert.mode"], key, others };
 }
 
@@ -140,8 +147,13 @@ function isWanted(name: string, topic: string, config: SinkSettings): boolean {
   return !isIn(never) && (only.length === 0 || isIn(only));
 }
 
+/** The placeholder as a text, as a map's entry, as an array's one item, or as its bytes, also in an array of numbers. */
 function isUnavailable(value: unknown): boolean {
-  if (Array.isArray(value)) return value.length === 1 && isUnavailable(value[0]);
-  if (!(value instanceof Uint8Array)) return value === unavailableValue;
-  return value.length === unavailableValue.length && value.toHex() === unavailableBytes;
+  if (isStruct(value)) return value[unavailableValue] === unavailableValue;
+  if (!Array.isArray(value) && !(value instanceof Uint8Array)) return value === unavailableValue;
+  if (value.length === 1) return isUnavailable(value[0]);
+  return (
+    value.length === unavailableBytes.length &&
+    unavailableBytes.every((byte, at) => byte === value[at])
+  );
 }

@@ -1,0 +1,104 @@
+// What the PostgreSQL source writes in place of a value, as the SQL sink takes it.
+
+import { expect, test } from "bun:test";
+import { Batch } from "../../../src/connect/connectors/capture/batch.ts";
+import {
+  TableEvents,
+  unchanged,
+  type Row,
+} from "../../../src/connect/connectors/capture/table-events.ts";
+import { postgres } from "../../../src/connect/connectors/postgres/postgres.ts";
+import { postgresSource } from "../../../src/connect/connectors/postgres/source-block.ts";
+import {
+  columnType,
+  placeholderOf,
+  type PostgresType,
+} from "../../../src/connect/connectors/postgres/types.ts";
+import { cellOf } from "../../../src/connect/connectors/sql/cells.ts";
+import { changeOf } from "../../../src/connect/connectors/sql/changes.ts";
+import type { Dialect } from "../../../src/connect/connectors/sql/database.ts";
+import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
+import { contextOf } from "../../../src/connect/harness.ts";
+import { chainOf } from "../../../src/connect/transforms/chain.ts";
+
+const { signal } = new AbortController();
+const source = contextOf(
+  postgres,
+  {
+    "database.hostname": "db",
+    "database.user": "u",
+    "database.dbname": "shop",
+    "topic.prefix": "shop",
+    "hstore.handling.mode": "map",
+  },
+  signal,
+);
+const sink = contextOf(
+  sqlSink,
+  { "connection.url": "file:x", "insert.mode": "upsert", "pk.mode": "record_key" },
+  signal,
+);
+
+function typeOf(name: string): PostgresType {
+  const element = name.endsWith("[]") ? typeOf(name.slice(0, -2)) : null;
+  return { name, modifier: -1, labels: null, element };
+}
+
+/** What the sink does for an update of the row 1 that does not touch its large value. */
+function updated(large: string, before: Row | null = null, transforms = {}) {
+  const warnings: string[] = [];
+  const warn = (_: string, message: string | null) => void (message && warnings.push(message));
+  const columns = Object.entries({ id: "int4", note: "text", large }).map(([name, typeName]) => {
+    const type = columnType(source.config, typeOf(typeName))!;
+    return {
+      name,
+      typeName,
+      type,
+      isOptional: true,
+      placeholder: placeholderOf(source.config, type.schema),
+    };
+  });
+  const context = { ...source, warn, offset: () => null, preview: false };
+  const events = new TableEvents(context, { id: "t", columns, primaryKey: ["id"] }, postgresSource);
+  const batch = new Batch(source.config);
+  events.change(batch, {
+    op: "u",
+    before,
+    after: ["1", "new", unchanged],
+    source: {},
+    transaction: null,
+  });
+  const origin = { topic: "t", partition: 0, offset: 0 };
+  const record = chainOf(transforms).apply({ ...batch.take().at(-1)!, origin })!;
+  const { kind, others } = changeOf(record, { ...sink, warn, partitions: [], rewinds: 0 })!;
+  return { kind, written: others.map(({ name }) => name), warnings };
+}
+
+const cure = [expect.stringContaining("REPLICA IDENTITY FULL")];
+
+test.each(
+  "text bytea text[] int2[] int4[] int8[] date[] float4[] float8[] vector hstore".split(" "),
+)("a large %s that an update did not touch stays as it is", (type) => {
+  expect(updated(type)).toEqual({ kind: "update", written: ["note"], warnings: [] });
+});
+
+test("a large value whose type holds no placeholder is warned of", () => {
+  expect(updated("numeric[]").warnings).toEqual(cure);
+});
+
+test.each([{}, { transforms: "row", "transforms.row.type": "ExtractNewRecordState" }])(
+  "a row with a large value outlives a change of its key (%j)",
+  (transforms) => {
+    expect(updated("text", ["0"], transforms)).toEqual({
+      kind: "upsert",
+      written: ["note"],
+      warnings: cure,
+    });
+  },
+);
+
+test.each(["date", "timestamp"])("an infinite %s keeps its sign", (name) => {
+  const type = columnType(source.config, typeOf(name))!;
+  for (const text of ["infinity", "-infinity"])
+    expect(cellOf({} as Dialect, type.schema, type.convert(text))).toBe(text);
+});
