@@ -3,12 +3,12 @@
 // Promise: no digit of an int64 or a decimal is lost. Unlike Kafka's JsonConverter, which reads "abc" as the number 0 and
 // 300 as the int8 44, a value that does not fit its schema is refused.
 
-import { Mismatch, parseValue, valueDepthMax, within } from "../../registry/codec.ts";
+import { Mismatch, parseValue, valueDepthMax } from "../../registry/codec.ts";
 import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
 import { int64, logical, memberOf, oncePerSchema, scaleOf, setMember } from "../data.ts";
 import type { Schema } from "../data.ts";
 import { decimalFromBytes, decimalText, unscaledOf } from "../decimal.ts";
-import { fail, wrong } from "./json-writer.ts";
+import { fail, member, wrong } from "./json-writer.ts";
 
 /** Of parsed JSON. Throws Mismatch. */
 export type Reader = (json: unknown) => unknown;
@@ -164,14 +164,6 @@ function struct({ fields = [] }: Schema, dialect: ReaderDialect): Reader {
       setMember(value, name, member(name, read, memberOf(json, name)));
     return value;
   };
-}
-
-function member(step: string | number, read: Reader, json: unknown): unknown {
-  try {
-    return read(json);
-  } catch (thrown) {
-    throw within(step, thrown);
-  }
 }
 
 function hasDecimal({ name, items, keys, values, fields = [] }: Schema): boolean {

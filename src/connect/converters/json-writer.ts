@@ -183,9 +183,10 @@ function struct({ fields = [] }: Schema, dialect: WriterDialect): Writer {
   };
 }
 
-function member(step: unknown, write: Writer, value: unknown): string {
+/** `convert(value)`; a Mismatch gets the step into its path. */
+export function member<T>(step: unknown, convert: (value: unknown) => T, value: unknown): T {
   try {
-    return write(value);
+    return convert(value);
   } catch (thrown) {
     throw within(String(step), thrown);
   }

@@ -12,7 +12,7 @@ import { deadLetterOf, noteOf, type Letter } from "./dead-letters.ts";
 import type { Instance } from "./instance.ts";
 import { isDataError, type Stage } from "./pipeline.ts";
 import type { Progress } from "./progress.ts";
-import { tooLargeAmong } from "./too-large.ts";
+import { tooLargeAmong } from "./refused-records.ts";
 
 export interface DeliveryParts {
   readonly instance: Instance;

@@ -3,6 +3,7 @@
 // Promise: values are read from the database's own text, so no digit is lost to a Date or a float on the way.
 
 import { Buffer } from "node:buffer";
+import { dayMs } from "../../converters/value-text.ts";
 import {
   DataError,
   dateSchema,
@@ -115,8 +116,6 @@ export function timestampType(config: TableConfig, precision: number): ColumnTyp
     zero: 0,
   };
 }
-
-const dayMs = 86_400_000;
 
 function epochMicrosOf(text: string): number | bigint {
   const [days, micros] = [daysOf(text), microsOf(clockOf(text))];

@@ -3,7 +3,7 @@
 // Promise: no setting of a pasted configuration is passed over in silence. One that would hide or change data is refused;
 // any other that has no effect here is named in the connector's status, as for every connector.
 
-import { bool, int, list, oneOf, text } from "../../config.ts";
+import { bool, faultOf, int, list, oneOf, text } from "../../config.ts";
 import type { ConfigErrors, ConfigOf, RawConfig, Setting } from "../../config.ts";
 
 /** A list of regular expressions, each for a whole name, in any case. */
@@ -168,10 +168,7 @@ export function keyRules(given: string): (readonly [table: string, columns: stri
 const wholeName = (source: string): RegExp => new RegExp(`^(?:${source})$`, "i");
 
 function patternFault(source: string): string | null {
-  try {
-    wholeName(source);
-    return null;
-  } catch {
-    return `must hold regular expressions, which ${source} is not`;
-  }
+  return (
+    faultOf(() => wholeName(source)) && `must hold regular expressions, which ${source} is not`
+  );
 }

@@ -4,6 +4,7 @@
 // MongoDB's Extended JSON.
 
 import { Buffer } from "node:buffer";
+import { floatText } from "../../converters/value-text.ts";
 
 /** One value, borrowed. */
 export interface Element {
@@ -169,14 +170,9 @@ function dateJson(ms: bigint, { mode }: Style): string {
   return `"${new Date(Number(ms)).toISOString().replace(/\.?0*Z$/, "Z")}"`;
 }
 
-/** As Java prints it: always a point, and an exponent outside of 10^-3 to 10^7. */
 function doubleJson(value: number, { mode }: Style): string {
-  if (!Number.isFinite(value))
-    return mode === "strict" ? String(value) : `{"$numberDouble": "${value}"}`;
-  if (value === 0) return Object.is(value, -0) ? "-0.0" : "0.0";
-  const isPlain = Math.abs(value) >= 1e-3 && Math.abs(value) < 1e7;
-  const [digits, exponent] = isPlain ? [String(value)] : value.toExponential().split("e");
-  return `${digits}${digits.includes(".") ? "" : ".0"}${isPlain ? "" : `E${Number(exponent)}`}`;
+  const text = floatText(value, "float64");
+  return Number.isFinite(value) || mode === "strict" ? text : `{"$numberDouble": "${text}"}`;
 }
 
 /** Java's driver escapes, by UTF-16 units, all but letters, numbers, punctuation, symbols and blanks. */

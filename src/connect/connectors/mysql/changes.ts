@@ -249,9 +249,8 @@ function gtidsOf({
   server,
   offset,
 }: ChangesOptions): { add(gtid: string): void; toString(): string } | null {
-  if (server.flavor === "mysql")
-    return offset.gtids === null ? null : zongji.GtidSet.parse(offset.gtids);
   if (offset.gtids === null) return null;
+  if (server.flavor === "mysql") return zongji.GtidSet.parse(offset.gtids);
   const position = zongji.MariadbGtidPosition.parse(offset.gtids);
   const add = (gtid: string): void => {
     const [domainId, serverId, seqNo] = gtid.split("-");

@@ -1,6 +1,7 @@
 // The types of MySQL and MariaDB as those of Debezium's events.
 
-import { Buffer } from "node:buffer";
+import { uuidText } from "../../../bytes/uuid-text.ts";
+import { shortestFloat } from "../../converters/value-text.ts";
 import { decimalSchema, int64 } from "../../data.ts";
 import {
   bigintType,
@@ -57,7 +58,11 @@ export function columnType(
     case "bigint":
       return isUnsigned ? unsignedBigintType(config) : bigintType;
     case "float":
-      return { schema: { type: "float32" }, convert: shortestFloat, zero: 0 };
+      return {
+        schema: { type: "float32" },
+        convert: (cell) => shortestFloat(Number(cell)),
+        zero: 0,
+      };
     case "double":
       return numberType({ type: "float64" });
     case "decimal":
@@ -67,7 +72,7 @@ export function columnType(
     case "json":
       return textType(named("string", "data.Json"));
     case "uuid":
-      return { ...textType(named("string", "data.Uuid")), convert: uuidText };
+      return { ...textType(named("string", "data.Uuid")), convert: uuidOf };
     case "enum":
     case "set":
       return textType(
@@ -136,20 +141,5 @@ function bitsType(length: number): ColumnType {
   };
 }
 
-/** 0.1, not the 0.10000000149011612 that the same four bytes are as a double. */
-function shortestFloat(cell: Cell): number {
-  const exact = Math.fround(Number(cell));
-  for (let digits = 6; digits < 9; digits += 1) {
-    const short = Number(exact.toPrecision(digits));
-    if (Math.fround(short) === exact) return short;
-  }
-  return Number(exact.toPrecision(9));
-}
-
 /** MariaDB's log has the 16 bytes. */
-export function uuidText(cell: Cell): string {
-  if (!(cell instanceof Uint8Array)) return String(cell);
-  return Buffer.from(cell)
-    .toString("hex")
-    .replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
-}
+const uuidOf = (cell: Cell): string => (cell instanceof Uint8Array ? uuidText(cell) : String(cell));

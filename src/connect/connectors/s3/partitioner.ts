@@ -1,6 +1,6 @@
 // In which folder a record's file lies, and which time a record has.
 
-import { instantOf, valueText } from "../../converters/value-text.ts";
+import { dayMs, instantOf, valueText } from "../../converters/value-text.ts";
 import type { Typed } from "../../converters/wire.ts";
 import { DataError, isStruct, memberOf, type SinkRecord } from "../../data.ts";
 import { meaningOf } from "../../meaning.ts";
@@ -81,7 +81,7 @@ function msOf({ schema, value }: Typed): number {
       : NaN;
   if (value === null) return NaN;
   const meaning = schema && meaningOf(schema);
-  if (meaning?.kind === "date") return Number(value) * 86_400_000;
+  if (meaning?.kind === "date") return Number(value) * dayMs;
   if (meaning?.kind === "timestamp") return Math.floor(Number(value) / 10 ** (meaning.digits - 3));
   return instantOf(schema, value) ?? Number(value);
 }
