@@ -4,6 +4,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { openDatabase } from "../../../src/connect/connectors/sql/connection.ts";
 import { Positions } from "../../../src/connect/connectors/sql/positions.ts";
 import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
+import { structSchema } from "../../../src/connect/data.ts";
 import { contextOf, writeSink } from "../../../src/connect/harness.ts";
 import { mariadbPrograms, mysqlPrograms, startMariadb, startMysql } from "../servers/mysql.ts";
 import { isFound } from "../servers/packages.ts";
@@ -44,6 +45,7 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
   describe(name, () => {
     afterAll(() => server.stop());
     sqlSuite(target);
+    if (target.kind === "postgres") intervalTest(target);
 
     test("a task that sleeps within its transaction neither locks its heir out nor commits", async () => {
       const partitions = [partitionOf("held")];
@@ -77,5 +79,22 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
         "See to connection.url",
       );
     });
+  });
+}
+
+function intervalTest(target: Target): void {
+  test("a duration keeps its length in a column of intervals, and stays a number in others", async () => {
+    await target.query("CREATE TABLE spans (one interval, many interval[], micros bigint)");
+    const duration = { type: "int64", name: "io.debezium.time.MicroDuration" } as const;
+    const valueSchema = structSchema(undefined, [
+      ["one", duration],
+      ["many", { type: "array", items: duration }],
+      ["micros", duration],
+    ]);
+    const value = { one: 90_000_000_001, many: [-1_500_000], micros: 7 };
+    await writeSink(sqlSink, target.connection, [{ topic: "spans", value, valueSchema }]);
+    expect(await target.query("SELECT one::text, many::text, micros FROM spans")).toEqual([
+      { one: "25:00:00.000001", many: "{-00:00:01.5}", micros: "7" },
+    ]);
   });
 }

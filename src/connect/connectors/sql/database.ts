@@ -11,6 +11,8 @@ export interface Column {
   readonly name: string;
   /** undefined: SQLite does not know it. */
   readonly schema: Schema | undefined;
+  /** Of PostgreSQL's intervals, which take a bare number for seconds. */
+  readonly isInterval?: boolean;
 }
 
 export interface Rows {

@@ -62,6 +62,8 @@ const types: Readonly<Record<number, Reading>> = {
   1184: readings.timestamp,
 };
 const numericOid = 1700;
+/** interval and interval[] */
+const intervalOids = new Set([1186, 1187]);
 
 export async function connect(server: Server): Promise<Database> {
   const pg = await driver("pg", () => import("pg"));
@@ -113,7 +115,11 @@ function databaseOf(client: Client, server: Server): Database {
         const { fields, rows } = await query(`FETCH ${rowsMax} FROM scan`);
         count = rows.length;
         yield rowsOf(
-          fields.map((field) => ({ name: field.name, ...readingOf(field) })),
+          fields.map((field) => ({
+            name: field.name,
+            isInterval: intervalOids.has(field.dataTypeID),
+            ...readingOf(field),
+          })),
           rows,
         );
       }

@@ -1,7 +1,7 @@
 // Changes as SQL statements, in their order: those that follow each other and look alike share one.
 
 import { weightOf } from "../../batches.ts";
-import { DataError } from "../../data.ts";
+import { DataError, type Schema } from "../../data.ts";
 import { cellOf } from "./cells.ts";
 import { identityOf, type Change, type Member } from "./changes.ts";
 import { quoted, type Cell, type Dialect } from "./database.ts";
@@ -82,12 +82,24 @@ export function statementsOf(
 
 function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
   const isFraction = typeof value === "number" && !Number.isInteger(value);
-  const column = isFraction && dialect.roundsFractions ? columnOf(table, name)!.schema : undefined;
-  if (column?.type.startsWith("int") && column.name === undefined)
+  const { schema: column, isInterval } = columnOf(table, name)!;
+  if (
+    isFraction &&
+    dialect.roundsFractions &&
+    column?.type.startsWith("int") &&
+    column.name === undefined
+  )
     throw new DataError(
       `The column ${name} of ${table.name} holds whole numbers, and the record has a fraction: change its type`,
     );
-  return cellOf(dialect, schema, value);
+  return cellOf(dialect, isInterval && schema ? asClock(schema) : schema, value);
+}
+
+/** So that a duration's microseconds are written as hours:minutes:seconds. */
+function asClock(schema: Schema): Schema {
+  if (schema.items !== undefined) return { ...schema, items: asClock(schema.items) };
+  const isDuration = schema.name === "io.debezium.time.MicroDuration";
+  return isDuration ? { ...schema, name: "io.debezium.time.MicroTime" } : schema;
 }
 
 function statementOf({ table, kind, names, keyCount, rows }: Run, dialect: Dialect): Statement {
