@@ -8,7 +8,7 @@
 
 import { firstExtent, isIoError } from "./bad-sectors.ts";
 import { BlockBuilder, nextOffsetOf, type Block } from "./block.ts";
-import { entryKindOf, isMoved, rowKinds } from "./control-rows.ts";
+import { entryKindOf, isMoved, rowKinds, unpackSinceCut, type SinceCut } from "./control-rows.ts";
 import { batchFault, type RowHead } from "./frame.ts";
 import { damagedEntry, type DamagedRange } from "./replica-log.ts";
 import type { Part } from "./segment-file.ts";
@@ -47,6 +47,9 @@ export function flatSources(job: SealJob, open: (name: string) => FlatFile): Fla
       files.push(file);
       eachHead(file, endNumber, (head) => {
         for (const range of byRows.get(head.log) ?? []) takeRow(range, { file, head });
+        if (head.kind !== rowKinds.truncate || head.meta === null) return;
+        const [log, since] = unpackSinceCut(head);
+        for (const range of byRows.get(log) ?? []) dropReplaced(range, since);
       });
     }
   } catch (error) {
@@ -132,8 +135,16 @@ function takePart(range: Range, row: FlatRow): void {
   range.parts.push(row);
 }
 
-/** Where no terms are known, rows that gave way to a snapshot, or to a cut whose flush is lost, may still stand before later ones.
- *  Those go whose offsets show it. */
+/** Where no terms are known, rows may have given way to a snapshot, or to a cut whose flush is lost. Later flushes tell of it: rows go
+ *  from the end until one has the log's term, for logs that agree in an entry agree before it. */
+function dropReplaced({ terms, entries }: Range, { epochs }: SinceCut): void {
+  if (terms !== undefined) return;
+  const agrees = ({ index, term }: RowHead): boolean =>
+    term === (epochs.findLast((epoch) => epoch.index <= index)?.term ?? term);
+  entries.length = 1 + entries.findLastIndex((row) => row !== undefined && agrees(row.head));
+}
+
+/** Of replaced rows of which no flush has told in time, those go whose offsets show it. */
 function dropMisfits(entries: Range["entries"]): void {
   let next: RowHead | undefined;
   for (let i = entries.length - 1; i >= 0; i--) {

@@ -139,11 +139,12 @@ test("a lost cut of entries in an older file leaves the log's end behind its las
 });
 
 test.each(Object.keys(sequels))(
-  "an accepted loss keeps all of %s behind a tail that gave way, whichever flush is lost",
+  "an accepted loss keeps all of %s and none of the tail that gave way, whichever flush is lost",
   async (then) => {
     const world = new VirtualWorld(1);
     const steps = [...tails["many records"], ...sequels[then]];
     const { store, logs } = await written(world, steps);
+    const finals = logs.at(-1)!.map(({ text }) => text);
     for (const lost of [-1, ...steps.keys()]) {
       const harmed = store.copy();
       if (lost >= 0)
@@ -154,7 +155,9 @@ test.each(Object.keys(sequels))(
       const found = await salvaged(world, harmed, 1);
       const wanted = logs.at(-1)!.filter(({ step }) => lost < 0 || step !== lost);
       const missing = wanted.filter(({ text }) => !found.includes(text));
-      expect({ lost, missing }).toEqual({ lost, missing: [] });
+      const isReplaced = (text: string) => logs[2].slice(1).some((one) => one.text === text);
+      const stale = found.filter(isReplaced).filter((text) => !finals.includes(text));
+      expect({ lost, stale, missing }).toEqual({ lost, stale: [], missing: [] });
       const offsets = found.map((text) => Number(text.split(" ").at(-1)));
       expect(offsets).toEqual([...new Set(offsets)].sort((a, b) => a - b));
     }
