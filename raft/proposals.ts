@@ -20,7 +20,10 @@ export function propose<P>(core: Core<P>, drafts: readonly EntryDraft<P>[]): Pro
   for (let i = 0; i < drafts.length; i++) {
     if (drafts[i].type === "confChange") accepted = checkChange(core, accepted, i);
   }
-  if (!appendAsLeader(core, accepted)) return { ok: false, reason: "uncommittedFull" };
+  if (!appendAsLeader(core, accepted)) {
+    core.pendingConfIndex = pendingConfIndex;
+    return { ok: false, reason: "uncommittedFull" };
+  }
   if (core.pendingConfIndex !== pendingConfIndex && core.settings.commitsStopAtChange)
     core.commitMax = core.pendingConfIndex;
   const proposed = { ok: true, index: core.log.lastIndex(), term: core.term } as const;

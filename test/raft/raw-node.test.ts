@@ -192,6 +192,18 @@ describe("proposals", () => {
     expect(leader.propose("x", 1)).toEqual({ ok: false, reason: "transferring" });
   });
 
+  test("leave no change pending when one is refused for its size", () => {
+    const storage = storageOf(three);
+    const leader = leaderOf(storage, { maxUncommittedBytes: 100 });
+    leader.step(from(2, "MsgAppResp", { term: 2, index: storage.lastIndex() }));
+    drive(leader, storage);
+    leader.propose("large", 1000);
+    const change = { transition: "auto", steps: [{ type: "remove", id: 3 }] } as const;
+    const refused = leader.proposeConfChange(change, { data: "why", bytes: 1 });
+    expect(refused).toEqual({ ok: false, reason: "uncommittedFull" });
+    expect(leader.proposeConfChange(change).ok).toBe(true);
+  });
+
   test("are bounded by maxUncommittedBytes, but for one, and for those without bytes", () => {
     const storage = storageOf(three);
     const leader = leaderOf(storage, { maxUncommittedBytes: 100 });
