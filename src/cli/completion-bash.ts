@@ -14,7 +14,9 @@ export function bashScript(known: readonly KnownCommand[]): string {
 _rivulet_listed() {
   local limit=""
   if type timeout >/dev/null 2>&1; then limit="timeout 2"; fi
-  $limit "\${COMP_WORDS[0]}" "$1" list \${2:+--prefix "$2"} 2>/dev/null </dev/null | cut -f1
+  # Only plain words: clients choose the names of groups, compgen -W runs what is in one, and bash inserts it unquoted.
+  $limit "\${COMP_WORDS[0]}" "$1" list \${2:+--prefix "$2"} 2>/dev/null </dev/null | cut -f1 |
+    LC_ALL=C grep -ax '[A-Za-z0-9._/+,:@=-]*'
 }
 
 _rivulet_words() {

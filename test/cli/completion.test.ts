@@ -1,7 +1,7 @@
 // The completion scripts, run by the shells that they are for. A shell that is not installed is told and skipped.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { commands } from "../../src/cli/commands.ts";
@@ -26,6 +26,10 @@ beforeAll(async () => {
   broker = await startBroker();
   await broker.createTopic("orders");
   await broker.createTopic("clicks");
+  for (const group of ["billing", "$(>ran)", "`>ran`", "b;>ran", "*"])
+    expect(
+      (await runLine(`groups reset ${group} --topic orders --to 0 --url ${broker.url}`)).code,
+    ).toBe(0);
 });
 afterAll(async () => {
   await broker[Symbol.asyncDispose]();
@@ -137,6 +141,15 @@ for (const [shell, complete] of Object.entries(shells)) {
       );
       expect(await completed("rivulet topics delete or")).toEqual(["orders"]);
       expect(await completed("rivulet bench --topic cl")).toEqual(["clicks"]);
+    }, 20_000);
+
+    test("a group's name, which any client chooses, never becomes shell code", async () => {
+      let names: readonly string[] = [];
+      await until(async () => (names = await completed("rivulet groups describe ")).length > 0);
+      expect(existsSync(join(folder, "ran"))).toBe(false);
+      expect(names).toContain("billing");
+      // The others quote what they put on the line.
+      if (shell === "bash") expect(names).toEqual(["billing"]);
     }, 20_000);
 
     test("the shells themselves", async () => {
