@@ -47,10 +47,14 @@ export function targetOf(
   const isNamed = node.nodeId === cluster.nodeId;
   if (isNamed && (node.http === null || !target.url.includes(","))) return target;
   if (node.http === null) return null;
-  const isWeaker = isHttps(target.url) && !node.http.split(",").every(isHttps);
-  const isWithheld = isWeaker || (!isNamed && isLocalKey(target.token));
+  const isWithheld =
+    losesTls({ from: target.url, to: node.http }) || (!isNamed && isLocalKey(target.token));
   return { ...target, url: node.http, token: isWithheld ? undefined : target.token };
 }
+
+/** Then a key that was given for `from` must not go to `to`. */
+export const losesTls = ({ from, to }: Readonly<Record<"from" | "to", string>>): boolean =>
+  isHttps(from) && !to.split(",").every(isHttps);
 
 const isHttps = (url: string): boolean => /^https:/i.test(url);
 

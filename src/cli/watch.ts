@@ -14,6 +14,7 @@ import type { Target } from "./client.ts";
 import { ClusterClient } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { isLocalKey } from "./credential.ts";
+import { losesTls } from "./node-visits.ts";
 import type { Terminal } from "./terminal.ts";
 import { lookMs, WatchModel, type WatchEvent } from "./watch-model.ts";
 import { eventLines, tableOf, type Clocks } from "./watch-view.ts";
@@ -84,9 +85,11 @@ class Watcher {
       if (url !== this.#firstOwn && !this.#asked.has(url)) this.#ask(url);
   }
 
-  /** Of the members now. */
+  /** Of the members now, as far as the key may go there. */
   #urls(): readonly string[] {
-    return [...this.model.nodes.values()].flatMap(({ row }) => row.http ?? []);
+    return [...this.model.nodes.values()]
+      .flatMap(({ row }) => row.http ?? [])
+      .filter((to) => this.#access.token === undefined || !losesTls({ from: this.#first, to }));
   }
 
   clocks(): Clocks {

@@ -7,8 +7,11 @@ import type {
   MemberRow,
   PartitionsAnswer,
 } from "../../src/cli/cluster-answers.ts";
+import type { Invocation } from "../../src/cli/commands.ts";
+import { ClosedPipe } from "../../src/cli/failure.ts";
 import { WatchModel, type WatchEvent } from "../../src/cli/watch-model.ts";
 import { eventLines, tableOf } from "../../src/cli/watch-view.ts";
+import { watch } from "../../src/cli/watch.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { runLine } from "./memory-terminal.ts";
 
@@ -427,6 +430,24 @@ describe("rivulet status --watch", () => {
     } finally {
       await Promise.all(doors.map((door) => door.stop(true)));
     }
+  });
+
+  test("sends no key that was given for https to a node's plain address", async () => {
+    const { cluster, partitions } = new MadeUp().told(1);
+    const doors = ["http://n1", "http://n2", "https://n3"];
+    const nodes = doors.map((http, i) => ({ ...cluster.nodes[i], http }));
+    const withKey = new Set<string>();
+    const fetch = async (url: string, { headers }: RequestInit) => {
+      if (new Headers(headers).has("authorization")) withKey.add(new URL(url).origin);
+      return Response.json(url.includes("partitions") ? partitions : { ...cluster, nodes });
+    };
+    const out = async () => {
+      if (withKey.has("https://n3")) throw new ClosedPipe();
+    };
+    const terminal = { out, pause, screen: () => ({ columns: 100, rows: 30 }) };
+    const call = { options: { url: "https://proxy", token: "key", fetch }, terminal };
+    await expect(watch(call as unknown as Invocation)).rejects.toBeInstanceOf(ClosedPipe);
+    expect([...withKey]).toEqual(["https://proxy", "https://n3"]);
   });
 
   test("fails when nobody is there", async () => {
