@@ -49,6 +49,8 @@ test("the URL's password goes as Basic, and no failure tells it or the path", as
   const ran = await runLine(`alerts --send-test --alert-webhook http://ann:p%40ss@${host}/T0/B1`);
   expect([ran.code, ran.err.trim()]).toEqual([1, `rivulet: ${host} answered 403`]);
   expect(seen).toEqual([`Basic ${btoa("ann:p@ss")}`]);
+  await runLine(`alerts --send-test --alert-webhook http://ann:50%off@${host}/T0/B1`);
+  expect(seen[1]).toBe(`Basic ${btoa("ann:50%off")}`);
 });
 
 test("--send-test sends an alert and its end", async () => {

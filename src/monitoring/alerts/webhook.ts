@@ -9,6 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
+import querystring from "node:querystring";
 import { Fault } from "../../errors.ts";
 import type { World } from "../../world.ts";
 import type { Alert } from "./alert-book.ts";
@@ -104,7 +105,8 @@ export function webhookUrl(text: string): URL {
 
 function credentialOf({ username, password }: URL): Readonly<Record<string, string>> {
   if (username === "" && password === "") return {};
-  const pair = Buffer.from(decodeURIComponent(`${username}:${password}`));
+  // Unlike decodeURIComponent(), it takes a % that stands for itself.
+  const pair = Buffer.from(querystring.unescape(`${username}:${password}`));
   return { authorization: `Basic ${pair.toString("base64")}` };
 }
 
