@@ -3,7 +3,9 @@
 // Promise: a run is bounded in time, in records, in bytes written and in requests under way; what cannot be done is
 // refused here, with the words that make it possible. Pure.
 
+import { isLoopback } from "../address.ts";
 import type { Options } from "../options/table.ts";
+import { urlsOf } from "./client.ts";
 import { Failure } from "./failure.ts";
 
 const phaseNames = ["write", "read", "tail"] as const;
@@ -54,7 +56,7 @@ export function planOf(options: Options): BenchPlan {
     throw new Failure(
       "There is nothing to read in a new topic: name one (--topic NAME), or let the bench write too (--only write,read)",
     );
-  if (!options.yes && !isLoopback(options.url))
+  if (!options.yes && !urlsOf(options.url).map(hostOf).every(isLoopback))
     throw new Failure(
       `${options.url} is another machine, and a bench loads it as much as it can. If that is meant: --yes`,
     );
@@ -66,10 +68,4 @@ export function writes({ phases }: BenchPlan): boolean {
   return phases.includes("write") || phases.includes("tail");
 }
 
-/** What is no URL is not judged here; the client says what is wrong with it. */
-function isLoopback(url: string): boolean {
-  const withScheme = url.includes("://") ? url : `http://${url}`;
-  if (!URL.canParse(withScheme)) return true;
-  const host = new URL(withScheme).hostname.replace(/^\[|\]$/g, "");
-  return host === "localhost" || host === "::1" || /^127(\.\d+){3}$/.test(host);
-}
+const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, "");

@@ -33,7 +33,7 @@ export interface Ask {
 export type Target = Pick<Options, "url" | "token" | "fetch">;
 
 export class Client {
-  readonly #base: string;
+  readonly #asked = new Set<string>();
   readonly #nodes: Nodes;
 
   /** `url` is the node's address, or those of several, parted by commas. Throws Failure when it is none. */
@@ -42,9 +42,17 @@ export class Client {
     world: World = systemWorld,
   ) {
     const urls = urlsOf(url);
-    this.#base = urls.join(", ");
     const watched = unlessSilent(unlessLeaving(fetch, urls), urls, world);
-    this.#nodes = connect(urls, { token, fetch: watched });
+    const noted: Fetch = (asked, init) => {
+      this.#asked.add(baseOf(asked, urls));
+      return watched(asked, init);
+    };
+    this.#nodes = connect(urls, { token, fetch: noted });
+  }
+
+  /** For messages. Not all that were given: a write that may have arrived goes to no second node. */
+  get #base(): string {
+    return [...this.#asked].join(", ") || "the node";
   }
 
   /** An answer with its JSON read. */
@@ -98,7 +106,7 @@ function unlessSilent(fetch: Fetch, urls: readonly string[], world: World): Fetc
   return async (url, init) => {
     const cut = new AbortController();
     const signal = init.signal ? AbortSignal.any([init.signal, cut.signal]) : cut.signal;
-    const base = urls.find((one) => url.startsWith(`${one}/`)) ?? new URL(url).origin;
+    const base = baseOf(url, urls);
     const watch = async <T extends object>(asked: Promise<T>): Promise<T> => {
       while (!(await within(world, overdueMs, asked))) {
         const over = new AbortController();
@@ -125,6 +133,9 @@ function unlessSilent(fetch: Fetch, urls: readonly string[], world: World): Fetc
     return new Response(body, { status, headers });
   };
 }
+
+const baseOf = (url: string, urls: readonly string[]): string =>
+  urls.find((one) => url.startsWith(`${one}/`)) ?? new URL(url).origin;
 
 /** Nodes' addresses as a person types them, parted by commas, made URLs. Throws Failure when one is none. */
 export function urlsOf(text: string): readonly string[] {

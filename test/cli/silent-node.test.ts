@@ -46,3 +46,13 @@ test("a command gives up a node that hangs in the middle of an answer", async ()
 test("a command waits for the rest of an answer while its node lives", async () => {
   expect((await outcomeOf("http://slow", /slow/, new ReadableStream())).told).toBe("waits");
 });
+
+test("a node that was never asked is not said to give no answer", async () => {
+  const client = new Client({
+    url: "http://a,http://b",
+    fetch: () => Promise.reject(new Error("reset")),
+  });
+  const told = await client.ask("/v1/topics", { method: "POST" }).catch(String);
+  expect(told).toContain("No answer from http://a (reset)");
+  expect(await client.ask("/v1/topics").catch(String)).toContain("http://a, http://b (reset)");
+});
