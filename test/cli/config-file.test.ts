@@ -66,6 +66,11 @@ describe("a value comes from", () => {
 });
 
 describe("a file", () => {
+  test("that `rivulet config` has printed with a duration is read again", async () => {
+    const { out } = await runLine("config --auth on --auth-stale-max 15m");
+    expect((await told(out)).options["auth-stale-max"].value).toBe(900_000);
+  });
+
   test("may hold every type, and broker settings in either form", async () => {
     const all = await told(
       'insecure = true\nstop-timeout-ms = 5_000\ncors-origin = ["http://a", "http://b"]\n' +
