@@ -118,7 +118,7 @@ function warnOfUnknownVariables(env: Invocation["terminal"]["env"], log: Log): v
   for (const name of Object.keys(env)) {
     if (!name.startsWith("RIVULET_") || known.includes(name)) continue;
     if (["RIVULET_LAUNCHER_PIPE", "RIVULET_TOKEN", "RIVULET_SQL_HISTORY"].includes(name)) continue;
-    if (name.startsWith("RIVULET_SECRET_")) continue;
+    if (/^RIVULET_(?:OIDC_)?SECRET_/.test(name)) continue;
     log.write("warn", "Unknown variable has no effect", {
       name,
       nearest: nearestName(name, known) ?? undefined,

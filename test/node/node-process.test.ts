@@ -121,7 +121,11 @@ describe("rivulet start", () => {
   }, 20_000);
 
   test("warns of a misspelt variable", async () => {
-    await using node = await startNodeProcess({ data, env: { RIVULET_DURABILTY: "os" } });
+    await using node = await startNodeProcess({
+      data,
+      env: { RIVULET_OIDC_SECRET_CORP: "x", RIVULET_DURABILTY: "os" },
+    });
+    expect(node.output()).not.toContain("RIVULET_OIDC_SECRET_CORP");
     expect(node.output()).toContain('"nearest":"RIVULET_DURABILITY"');
   }, 20_000);
 
