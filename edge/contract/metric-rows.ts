@@ -132,7 +132,6 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_slab_bytes_allocated: gauge("Shared memory that the node keeps"),
   rivulet_journal_flat_pages_read_total: counter("Pages of entries read from flat files"),
   rivulet_journal_sealed_pages_read_total: counter("Pages of entries read from segments"),
-  rivulet_journal_damage: gauge("Replicas with known damage that is neither mended nor given up"),
   rivulet_journal_damaged_rows_met_total: counter("Losses that were met since the start"),
   rivulet_journal_ranges_mended_total: counter(
     "Damaged ranges that were fetched again from a peer",

@@ -241,8 +241,6 @@ export class LocalBroker implements Broker {
       compaction_failures_total: this.#parts.compaction.failures,
       read_model_failed: readModel === null || readModel.failure === null ? 0 : 1,
       ...renamed(journal.metrics(), journalMetricNames),
-      // The journal's own number never falls.
-      journal_damage: this.replicasWithDamage,
       ...renamed(host.metrics(), { ...hostMetricNames, ...livenessMetricNames }),
       ...this.#parts.transactionMetrics.read(this.#parts.world.now()),
       ...this.#shares.counters,

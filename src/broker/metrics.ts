@@ -22,7 +22,6 @@ export const journalMetricNames = {
   slab_bytes_allocated: "slab_bytes_allocated",
   flat_pages_read: "journal_flat_pages_read_total",
   sealed_pages_read: "journal_sealed_pages_read_total",
-  damage: "journal_damage",
   damaged_rows_met: "journal_damaged_rows_met_total",
   ranges_mended: "journal_ranges_mended_total",
   files: "journal_files",

@@ -1,17 +1,18 @@
 // rivulet status: what a node says of itself; --watch is another command behind the same word (watch.ts).
 
+import { readPage } from "../monitoring/samples.ts";
 import { byteText } from "./format.ts";
 import { Client, isObject } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 
-/** Numbers of /metrics that tell a person something, and what to call them. */
-const shown: readonly (readonly [metric: string, label: string, text: (n: number) => string])[] = [
-  ["rivulet_topics", "topics", String],
-  ["rivulet_partitions", "partitions", String],
-  ["rivulet_journal_damage", "known damage", String],
-  ["rivulet_journal_used_bytes", "on disk", byteText],
-  ["rivulet_disk_free_bytes", "disk free", byteText],
-];
+/** Numbers of /metrics that tell a person something, and what to call them; by their names in --json. */
+const shown = {
+  topics: ["rivulet_topics", "topics", String],
+  partitions: ["rivulet_partitions", "partitions", String],
+  journalDamage: ["rivulet_replicas_with_damage", "known damage", String],
+  journalUsedBytes: ["rivulet_journal_used_bytes", "on disk", byteText],
+  diskFreeBytes: ["rivulet_disk_free_bytes", "disk free", byteText],
+} as const;
 
 export async function status(call: Invocation): Promise<number> {
   const { options, terminal } = call;
@@ -21,7 +22,8 @@ export async function status(call: Invocation): Promise<number> {
   const cluster = await clusterOf(client);
   const { json, headers } = await client.ask("/readyz", { accept: [503] });
   const answer = isObject(json) ? json : {};
-  const metrics = readMetrics(await (await client.send("/metrics")).text());
+  const samples = readPage(await (await client.send("/metrics")).text());
+  const metrics = new Map(samples.map(({ name, value }) => [name, value]));
   const told = {
     url: options.url,
     ready: answer.ready === true,
@@ -31,7 +33,9 @@ export async function status(call: Invocation): Promise<number> {
     node: headers.get("rivulet-node"),
     term: headers.get("rivulet-term"),
     cluster,
-    ...Object.fromEntries(shown.map(([metric]) => [camel(metric), metrics.get(metric) ?? null])),
+    ...Object.fromEntries(
+      Object.entries(shown).map(([name, [metric]]) => [name, metrics.get(metric) ?? null]),
+    ),
   };
   if (options.json) await terminal.out(`${JSON.stringify(told)}\n`);
   else await terminal.out(`${forPerson(told, metrics)}\n`);
@@ -51,7 +55,7 @@ function forPerson(
   metrics: ReadonlyMap<string, number>,
 ): string {
   const state = told.ready ? "is ready" : `is not ready: ${told.reason ?? "it does not say why"}`;
-  const rows = shown.flatMap(([metric, label, text]) => {
+  const rows = Object.values(shown).flatMap(([metric, label, text]) => {
     const value = metrics.get(metric);
     return value === undefined ? [] : [`  ${label.padEnd(14)} ${text(value)}`];
   });
@@ -86,18 +90,4 @@ function clusterText({ nodes, down }: Neighbours): string {
   if (nodes === 1) return "alone";
   const away = down.length === 0 ? "all are up" : `DOWN: ${down.join(", ")}`;
   return `${nodes} nodes, ${away}`;
-}
-
-/** Samples without labels of a Prometheus text page. */
-function readMetrics(page: string): ReadonlyMap<string, number> {
-  const samples = page.split("\n").map((line) => /^([a-z_]+) (\S+)$/.exec(line));
-  return new Map(
-    samples.flatMap((sample) => (sample === null ? [] : [[sample[1], Number(sample[2])] as const])),
-  );
-}
-
-function camel(metric: string): string {
-  return metric
-    .replace(/^rivulet_/, "")
-    .replaceAll(/_(\w)/g, (_, letter: string) => letter.toUpperCase());
 }

@@ -13,7 +13,10 @@ afterEach(stopNodes);
 
 test("every number of journal and host is shown, and every shown one is described", async () => {
   const { broker, journal, host } = await startNode();
-  expect(Object.keys(journalMetricNames).sort()).toEqual(Object.keys(journal.metrics()).sort());
+  // Its `damage` never falls: rivulet_replicas_with_damage is told instead.
+  expect([...Object.keys(journalMetricNames), "damage"].sort()).toEqual(
+    Object.keys(journal.metrics()).sort(),
+  );
   expect(Object.keys(hostMetricNames).sort()).toEqual(Object.keys(host.metrics()).sort());
   const shown = Object.keys(broker.metrics()).map((name) => `rivulet_${name}`);
   expect(shown.filter((name) => !Object.hasOwn(metricRows, name))).toEqual([]);
