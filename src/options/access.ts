@@ -1,11 +1,10 @@
 // Options about credentials, API keys and ACLs: rows of the one table (table.ts).
 
 import { actions } from "../authorize.ts";
-import type { Option } from "./option.ts";
+import { flag, type Option } from "./option.ts";
 
 const text = { env: null, kind: "text", default: null } as const;
 const list = { env: null, kind: "list", default: null } as const;
-const flag = { env: null, kind: "flag", default: false, unit: "" } as const;
 const yearMs = 365 * 24 * 3_600_000;
 
 export const accessOptions = {
@@ -63,6 +62,6 @@ export const accessOptions = {
     unit: "PATTERN",
     why: "Transactional ids, as in --topic",
   },
-  aclCluster: { ...flag, flag: "cluster", why: "The cluster itself" },
+  aclCluster: flag("cluster", "The cluster itself"),
   aclHost: { ...text, flag: "from-host", unit: "IP", why: "Only for callers at this address" },
 } as const satisfies Record<string, Option>;

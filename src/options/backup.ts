@@ -1,9 +1,6 @@
 // Options about backups and restores: rows of the one table (table.ts).
 
-import { text, type Option } from "./option.ts";
-
-const flag = (name: string, why: string) =>
-  ({ flag: name, env: null, kind: "flag", default: false, unit: "", why }) as const;
+import { flag, text, type Option } from "./option.ts";
 
 export const backupOptions = {
   backupTopics: {

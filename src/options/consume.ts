@@ -1,6 +1,6 @@
 // Options that choose the records of `rivulet consume`: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
+import { flag, text, type Option } from "./option.ts";
 
 export const consumeOptions = {
   last: {
@@ -23,36 +23,19 @@ export const consumeOptions = {
     unit: "N",
     why: "Stop after N records",
   },
-  untilEnd: {
-    flag: "until-end",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Stop at the end of the topic as it is now, instead of waiting for more",
-  },
-  uncommitted: {
-    flag: "uncommitted",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Records of open and aborted transactions too",
-  },
-  consistency: {
-    flag: "consistency",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "LEVEL",
-    why: "What --until-end takes for the end: leader (default), linearizable, bounded=5s, or local, which a region that is cut off answers too",
-  },
-  where: {
-    flag: "where",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "FILTER",
-    why: "Only records that match, chosen at the node: text, field:value, field>number, key:prefix*, -term",
-  },
+  untilEnd: flag(
+    "until-end",
+    "Stop at the end of the topic as it is now, instead of waiting for more",
+  ),
+  uncommitted: flag("uncommitted", "Records of open and aborted transactions too"),
+  consistency: text(
+    "consistency",
+    "LEVEL",
+    "What --until-end takes for the end: leader (default), linearizable, bounded=5s, or local, which a region that is cut off answers too",
+  ),
+  where: text(
+    "where",
+    "FILTER",
+    "Only records that match, chosen at the node: text, field:value, field>number, key:prefix*, -term",
+  ),
 } as const satisfies Record<string, Option>;

@@ -1,6 +1,6 @@
 // Options that say where a node stands, and what lies on it: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
+import { flag, text, type Option } from "./option.ts";
 
 export const machineOptions = {
   region: {
@@ -39,36 +39,12 @@ export const machineOptions = {
     unit: "NODE",
     why: "With --join and an empty folder: become this member, whose machine is lost for good",
   },
-  file: {
-    flag: "file",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "PATH",
-    why: "Read a folder or a .log file in a node's set-aside/ instead of the cluster",
-  },
-  forRestart: {
-    flag: "for-restart",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Give away the leaderships only",
-  },
-  pause: {
-    flag: "pause",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Move nothing for the balance until --resume",
-  },
-  resume: {
-    flag: "resume",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "End a --pause",
-  },
+  file: text(
+    "file",
+    "PATH",
+    "Read a folder or a .log file in a node's set-aside/ instead of the cluster",
+  ),
+  forRestart: flag("for-restart", "Give away the leaderships only"),
+  pause: flag("pause", "Move nothing for the balance until --resume"),
+  resume: flag("resume", "End a --pause"),
 } as const satisfies Record<string, Option>;

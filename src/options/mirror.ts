@@ -1,6 +1,6 @@
 // Options about mirrors: rows of the one table (table.ts).
 
-import { text, type Option } from "./option.ts";
+import { flag, text, type Option } from "./option.ts";
 
 export const mirrorOptions = {
   mirrorFrom: text("from", "URL", "A node of the source, or several parted by commas"),
@@ -11,11 +11,7 @@ export const mirrorOptions = {
   ),
   fromTokenFile: text("from-token-file", "FILE", "Holds an API key of the source"),
   fromCa: text("from-ca", "FILE|sha256:HEX", "The source's authority"),
-  skipAcls: {
-    ...text("skip-acls", "", "Copy no ACLs: user names mean other people here"),
-    kind: "flag",
-    default: false,
-  },
+  skipAcls: flag("skip-acls", "Copy no ACLs: user names mean other people here"),
   backUrl: text("back-url", "URL", "Where the source reaches this cluster; the default is --url"),
   backTokenFile: text(
     "back-token-file",

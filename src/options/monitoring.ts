@@ -1,8 +1,6 @@
 // Options of alerts: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
-
-const flag = { env: null, kind: "flag", default: false, unit: "" } as const;
+import { flag, type Option } from "./option.ts";
 
 export const monitoringOptions = {
   alertWebhook: {
@@ -21,10 +19,6 @@ export const monitoringOptions = {
     unit: "CHANGE",
     why: "Change an alert rule: NAME=off, NAME.threshold=600, NAME.for=5m or NAME.severity=page",
   },
-  prometheus: { ...flag, flag: "prometheus", why: "Print the rules as a file for Prometheus" },
-  sendTest: {
-    ...flag,
-    flag: "send-test",
-    why: "Send one made-up alert, and its end, to the webhook",
-  },
+  prometheus: flag("prometheus", "Print the rules as a file for Prometheus"),
+  sendTest: flag("send-test", "Send one made-up alert, and its end, to the webhook"),
 } as const satisfies Record<string, Option>;

@@ -30,3 +30,7 @@ export interface Option {
 /** One command's option that takes any text and has no default. */
 export const text = (flag: string, unit: string, why: string) =>
   ({ flag, env: null, kind: "text", default: null, unit, why }) as const;
+
+/** One command's option that takes no value. */
+export const flag = (name: string, why: string) =>
+  ({ flag: name, env: null, kind: "flag", default: false, unit: "", why }) as const;

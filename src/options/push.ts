@@ -1,6 +1,6 @@
 // Options about leases and subscriptions: rows of the one table (table.ts).
 
-import { text, type Option } from "./option.ts";
+import { flag, text, type Option } from "./option.ts";
 
 const count = (flag: string, max: number, why: string) =>
   ({ ...text(flag, "N", why), kind: "integer", min: 1, max }) as const;
@@ -21,17 +21,9 @@ export const pushOptions = {
   leaseRecords: count("max", 2_000, "At most so many records; default 10"),
   leaseFor: time("for", "How long the leases last from now; default: as the group says"),
   leaseWait: time("wait", "How long to wait for a first record, up to 30s"),
-  keyOrder: {
-    ...text("key-order", "", "No record while an earlier one of its key is not done"),
-    kind: "flag",
-    default: false,
-  },
+  keyOrder: flag("key-order", "No record while an earlier one of its key is not done"),
   nackDelay: time("delay", "They come again after this at the earliest"),
-  reject: {
-    ...text("reject", "", "Give them up now, as dead letters"),
-    kind: "flag",
-    default: false,
-  },
+  reject: flag("reject", "Give them up now, as dead letters"),
   reason: text("reason", "TEXT", "For the headers of the dead letter"),
   pushOrder: text("ordered", "HOW", "none (default), key or partition"),
   pushBatch: count("batch", 1_000, "Records of one request at most; default 100"),

@@ -1,10 +1,9 @@
 // Options of `rivulet schema`, and those of produce and consume about schemas: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
+import { flag, type Option } from "./option.ts";
 
 const text = { env: null, kind: "text", default: null } as const;
 const list = { ...text, kind: "list" } as const;
-const flag = { env: null, kind: "flag", default: false, unit: "" } as const;
 const number = { ...text, kind: "integer", min: 1, max: 2 ** 31 - 1, unit: "N" } as const;
 
 export const schemaOptions = {
@@ -25,13 +24,12 @@ export const schemaOptions = {
     unit: "NAME=SUBJECT",
     why: "A schema that this one imports under NAME: the latest version, or SUBJECT@VERSION",
   },
-  normalize: { ...flag, flag: "normalize", why: "Ignore the order of what has no order" },
-  deleted: { ...flag, flag: "deleted", why: "What is soft-deleted too" },
-  permanent: {
-    ...flag,
-    flag: "permanent",
-    why: "Remove what is soft-deleted for good: its records can no longer be decoded",
-  },
+  normalize: flag("normalize", "Ignore the order of what has no order"),
+  deleted: flag("deleted", "What is soft-deleted too"),
+  permanent: flag(
+    "permanent",
+    "Remove what is soft-deleted for good: its records can no longer be decoded",
+  ),
   compatibility: {
     ...text,
     flag: "compatibility",
@@ -50,8 +48,8 @@ export const schemaOptions = {
     unit: "MODE",
     why: "READWRITE, READONLY, READONLY_OVERRIDE or IMPORT",
   },
-  forceMode: { ...flag, flag: "force", why: "IMPORT although there are schemas" },
-  inherit: { ...flag, flag: "inherit", why: "Remove what is set here, so that the default holds" },
+  forceMode: flag("force", "IMPORT although there are schemas"),
+  inherit: flag("inherit", "Remove what is set here, so that the default holds"),
   otherRegistry: {
     ...text,
     form: "url",
@@ -65,18 +63,14 @@ export const schemaOptions = {
     unit: "NAME",
     why: "The type's name; without it, the subject's",
   },
-  release: {
-    ...flag,
-    flag: "release",
-    why: "The other way: let another registry write, and only read here",
-  },
+  release: flag("release", "The other way: let another registry write, and only read here"),
   schemaFile: {
     ...text,
     flag: "schema",
     unit: "FILE",
     why: "Register this schema for the topic's values, and encode each line's JSON by it",
   },
-  decode: { ...flag, flag: "decode", why: "Give Avro, Protobuf and JSON Schema records as JSON" },
+  decode: flag("decode", "Give Avro, Protobuf and JSON Schema records as JSON"),
   properties: {
     ...list,
     flag: "property",

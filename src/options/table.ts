@@ -14,7 +14,7 @@ import { jobOptions } from "./job.ts";
 import { machineOptions } from "./machine.ts";
 import { mirrorOptions } from "./mirror.ts";
 import { monitoringOptions } from "./monitoring.ts";
-import type { Option } from "./option.ts";
+import { flag, text, type Option } from "./option.ts";
 import { pushOptions } from "./push.ts";
 import { registryOptions } from "./registry.ts";
 import { schemaOptions } from "./schema.ts";
@@ -264,22 +264,8 @@ export const optionTable = {
     unit: "NAME",
     why: "A config that goes back to its default; may be given more than once",
   },
-  prefix: {
-    flag: "prefix",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "TEXT",
-    why: "Only names with this prefix",
-  },
-  internal: {
-    flag: "internal",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Show the topics that Rivulet keeps for itself too",
-  },
+  prefix: text("prefix", "TEXT", "Only names with this prefix"),
+  internal: flag("internal", "Show the topics that Rivulet keeps for itself too"),
   partition: {
     flag: "partition",
     env: null,
@@ -290,14 +276,11 @@ export const optionTable = {
     unit: "N",
     why: "Only this partition",
   },
-  from: {
-    flag: "from",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "WHERE",
-    why: "earliest, latest, an offset, or a time as RFC 3339; the default is latest, with --until-end earliest",
-  },
+  from: text(
+    "from",
+    "WHERE",
+    "earliest, latest, an offset, or a time as RFC 3339; the default is latest, with --until-end earliest",
+  ),
   ...accessOptions,
   ...tokenOptions,
   ...userOptions,
@@ -310,14 +293,7 @@ export const optionTable = {
   ...groupOptions,
   ...pushOptions,
   ...consumeOptions,
-  noOpen: {
-    flag: "no-open",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Do not open the console in a browser",
-  },
+  noOpen: flag("no-open", "Do not open the console in a browser"),
   printAs: {
     flag: "format",
     env: null,
@@ -336,46 +312,22 @@ export const optionTable = {
     unit: "value|json",
     why: "value: a line is a value. json: a line is a record, as `consume --format json` prints it",
   },
-  keySeparator: {
-    flag: "key-separator",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "TEXT",
-    why: "What separates key and value in a line; \\t is a tab",
-  },
-  topic: {
-    flag: "topic",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "TOPIC",
-    why: "Use this topic instead of a temporary one. An existing topic is written to only with --yes, and is kept",
-  },
-  ofTopic: {
-    flag: "topic",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "TOPIC",
-    why: "The topic to act on",
-  },
-  controller: {
-    flag: "controller",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Act on the controller, which holds the metadata of nodes and topics",
-  },
-  force: {
-    flag: "force",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Remove it now, and lose the records that only this node has",
-  },
+  keySeparator: text(
+    "key-separator",
+    "TEXT",
+    "What separates key and value in a line; \\t is a tab",
+  ),
+  topic: text(
+    "topic",
+    "TOPIC",
+    "Use this topic instead of a temporary one. An existing topic is written to only with --yes, and is kept",
+  ),
+  ofTopic: text("topic", "TOPIC", "The topic to act on"),
+  controller: flag(
+    "controller",
+    "Act on the controller, which holds the metadata of nodes and topics",
+  ),
+  force: flag("force", "Remove it now, and lose the records that only this node has"),
   tier: {
     flag: "tier",
     env: "RIVULET_TIER",
@@ -384,39 +336,17 @@ export const optionTable = {
     unit: "[REGION=]URL",
     why: "s3://BUCKET/PREFIX for the older records of topics with remote.storage.enable",
   },
-  acceptLoss: {
-    flag: "accept-loss",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Give up the records that only lost nodes or files have, including acknowledged ones",
-  },
-  clusterId: {
-    flag: "cluster-id",
-    env: null,
-    kind: "text",
-    default: null,
-    unit: "ID",
-    why: "Confirms which cluster is meant, instead of typing it",
-  },
-  plan: {
-    flag: "plan",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Print the steps, and change nothing",
-  },
+  acceptLoss: flag(
+    "accept-loss",
+    "Give up the records that only lost nodes or files have, including acknowledged ones",
+  ),
+  clusterId: text("cluster-id", "ID", "Confirms which cluster is meant, instead of typing it"),
+  plan: flag("plan", "Print the steps, and change nothing"),
   ...upgradeOptions,
-  watch: {
-    flag: "watch",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Go on until Ctrl-C: a live table of nodes, leaders, lags and gaps; one line per event when piped",
-  },
+  watch: flag(
+    "watch",
+    "Go on until Ctrl-C: a live table of nodes, leaders, lags and gaps; one line per event when piped",
+  ),
   durationMs: {
     flag: "duration",
     env: null,
@@ -466,22 +396,8 @@ export const optionTable = {
     unit: "PART,...",
     why: "Measure only these: write, read, tail; the default is all three",
   },
-  yes: {
-    flag: "yes",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Confirm acting on another machine, an existing topic or a running node",
-  },
-  json: {
-    flag: "json",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Answer in JSON on standard output",
-  },
+  yes: flag("yes", "Confirm acting on another machine, an existing topic or a running node"),
+  json: flag("json", "Answer in JSON on standard output"),
 } as const satisfies Record<string, Option>;
 
 export type OptionName = keyof typeof optionTable;

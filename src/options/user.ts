@@ -1,18 +1,14 @@
 // Options about SCRAM users and quotas: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
+import { flag, type Option } from "./option.ts";
 
 const text = { env: null, kind: "text", default: null } as const;
 
 export const userOptions = {
-  passwordStdin: {
-    flag: "password-stdin",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Read the password from standard input; without it the node makes one",
-  },
+  passwordStdin: flag(
+    "password-stdin",
+    "Read the password from standard input; without it the node makes one",
+  ),
   quotaUser: { ...text, flag: "user", unit: "NAME", why: "A user, or <default> for each user" },
   quotaClient: {
     ...text,
