@@ -29,6 +29,9 @@ export interface Ask {
   readonly signal?: AbortSignal;
 }
 
+/** For `accept`, where the caller judges the answer. */
+export const everyRefusal = Array.from({ length: 200 }, (_, i) => 400 + i);
+
 /** Whom a command asks, and with which credential. */
 export type Target = Pick<Options, "url" | "token" | "fetch">;
 
@@ -66,6 +69,18 @@ export class Client {
     if (accepted) return { status: response.status, headers: response.headers, json };
     const problem = describeProblem(response.status, json, this.#base);
     throw response.status === 403 ? new Denied(problem) : new Failure(problem);
+  }
+
+  /** Of every page of a list. */
+  async *items<T>(path: string, filter = {}): AsyncGenerator<T> {
+    const query = new URLSearchParams({ ...filter, limit: "1000" });
+    for (;;) {
+      const { json } = await this.ask(`${path}?${query}`);
+      const page = json as { readonly items: readonly T[]; readonly next: string | null };
+      yield* page.items;
+      if (page.next === null) return;
+      query.set("after", page.next);
+    }
   }
 
   /** The answer as it comes, its body unread. Throws Failure only when there is no answer. */

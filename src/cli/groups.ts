@@ -46,24 +46,15 @@ interface Group extends ListedGroup {
   readonly rebalance: { readonly reason: string; readonly time: number } | null;
 }
 
-const pageSize = 1_000;
-
 export async function listGroups({ options, terminal }: Invocation): Promise<number> {
   const client = new Client(options);
   let count = 0;
-  let after: string | null = "";
-  while (after !== null) {
-    const query = new URLSearchParams({ limit: String(pageSize), after });
-    if (options.prefix !== null) query.set("prefix", options.prefix);
-    const { json } = await client.ask(`/v1/groups?${query}`);
-    const page = json as { readonly items: readonly ListedGroup[]; readonly next: string | null };
-    for (const group of page.items) {
-      const { name, type, state } = group;
-      const line = options.json ? JSON.stringify(group) : [name, type, state].join("\t");
-      await terminal.out(`${line}\n`);
-    }
-    count += page.items.length;
-    after = page.next;
+  const filter = options.prefix === null ? {} : { prefix: options.prefix };
+  for await (const group of client.items<ListedGroup>("/v1/groups", filter)) {
+    const { name, type, state } = group;
+    const line = options.json ? JSON.stringify(group) : [name, type, state].join("\t");
+    await terminal.out(`${line}\n`);
+    count++;
   }
   if (count === 0 && !options.json)
     terminal.say(

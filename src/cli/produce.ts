@@ -10,7 +10,15 @@
 import { errorOfAnswer, type RivuletError } from "../../edge/client/errors.ts";
 import { headerNames } from "../../edge/contract/names.ts";
 import { systemWorld } from "../world.ts";
-import { Client, describeProblem, isObject, segment, Unreachable, type Answer } from "./client.ts";
+import {
+  Client,
+  describeProblem,
+  everyRefusal,
+  isObject,
+  segment,
+  Unreachable,
+  type Answer,
+} from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { ClosedPipe, Failure } from "./failure.ts";
 import { listenForInterrupt } from "./interrupt.ts";
@@ -257,9 +265,6 @@ async function pauseUnlessInterrupted({ call, interrupted }: Sender, ms: number)
   await Promise.race([call.terminal.pause(ms), woken.promise]);
   interrupted.removeEventListener("abort", wake);
 }
-
-/** Every status that holds a problem: the answer is judged here, not by the client. */
-const everyRefusal = Array.from({ length: 200 }, (_, i) => 400 + i);
 
 /** As the client judges them: a proxy's 502 is a node that is away. */
 function errorsOf(

@@ -2,11 +2,11 @@
 
 import { Buffer } from "node:buffer";
 import { decoding } from "../../edge/client/reading.ts";
-import { Client, segment } from "./client.ts";
+import { Client, isObject, parseJson, segment } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
-import { nameValues } from "./name-value.ts";
+import { configChanges } from "./topics.ts";
 
 interface Settled {
   readonly settled: number;
@@ -46,10 +46,7 @@ export const extend: Run = (call) =>
   settle(call, "extend", { leaseMs: call.options.leaseFor ?? undefined });
 
 export const groupConfigs: Run = async ({ options, positionals, terminal }) => {
-  const body = {
-    ...nameValues(options.set, "--set"),
-    ...Object.fromEntries(options.reset.map((name) => [name, null])),
-  };
+  const body = configChanges(options);
   const change = Object.keys(body).length === 0 ? {} : ({ method: "PATCH", body } as const);
   const path = `/v1/groups/${segment(positionals[0])}/configs`;
   const { json } = await new Client(options).ask(path, change);
@@ -85,12 +82,8 @@ async function leasesIn({ terminal }: Invocation): Promise<readonly string[]> {
 
 function leaseIn(line: string): string {
   if (!line.startsWith("{")) return line;
-  try {
-    const { lease: found } = JSON.parse(line) as { readonly lease?: unknown };
-    if (typeof found === "string") return found;
-  } catch {
-    // Told below.
-  }
+  const record = parseJson(line);
+  if (isObject(record) && typeof record.lease === "string") return record.lease;
   throw new Failure(`This line names no lease: ${line.slice(0, 80)}`);
 }
 

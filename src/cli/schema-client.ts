@@ -1,10 +1,17 @@
 // A schema registry as the commands see it: Confluent's API, with its refusals as Failures in sentences.
 
 import { reasonsIn, type SchemaVersion } from "../../edge/contract/schema-text.ts";
-import { Client, describeProblem, isObject, segment, type Ask, type Target } from "./client.ts";
+import {
+  Client,
+  describeProblem,
+  everyRefusal,
+  isObject,
+  segment,
+  type Ask,
+  type Target,
+} from "./client.ts";
 import { Failure } from "./failure.ts";
 
-const everyRefusal = Array.from({ length: 200 }, (_, i) => 400 + i);
 const pageItems = 500;
 
 export class SchemaClient {

@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { referredSubject, type SchemaVersion } from "../../edge/contract/schema-text.ts";
-import { isObject } from "./client.ts";
+import { isObject, parseJson } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { plural } from "./format.ts";
@@ -134,12 +134,8 @@ function referencesFirst(versions: readonly SchemaVersion[]): SchemaVersion[] {
 
 function parseLine(text: string, index: number): (Version | Settings)[] {
   if (text.trim() === "") return [];
-  try {
-    const line: unknown = JSON.parse(text);
-    if (isObject(line) && "subject" in line) return [line as unknown as Version | Settings];
-  } catch {
-    // Told below.
-  }
+  const line = parseJson(text);
+  if (isObject(line) && "subject" in line) return [line as unknown as Version | Settings];
   throw new Failure(`Line ${index + 1} is not a line of rivulet schema export`);
 }
 

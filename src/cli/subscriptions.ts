@@ -55,17 +55,12 @@ export const put: Run = async (call) => {
 };
 
 export const list: Run = async ({ options, terminal }) => {
-  const client = new Client(options);
-  for (let after: string | null = ""; after !== null;) {
-    const { json } = await client.ask(`/v1/subscriptions?limit=1000&after=${segment(after)}`);
-    const page = json as { readonly items: readonly Subscription[]; readonly next: string | null };
-    if (after === "" && page.items.length === 0 && !options.json)
-      terminal.say("There are no subscriptions. See: rivulet subscriptions put --help");
-    for (const one of page.items) {
-      const cells = [one.name, one.state, one.topics.join(), one.url];
-      await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
-    }
-    after = page.next;
+  const all = await Array.fromAsync(new Client(options).items<Subscription>("/v1/subscriptions"));
+  if (all.length === 0 && !options.json)
+    terminal.say("There are no subscriptions. See: rivulet subscriptions put --help");
+  for (const one of all) {
+    const cells = [one.name, one.state, one.topics.join(), one.url];
+    await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
   }
   return 0;
 };

@@ -25,9 +25,6 @@ interface Partition {
   readonly highWatermark: number;
 }
 
-/** One page of a list asks for this many. */
-const pageSize = 1_000;
-
 export async function listTopics({ options, terminal }: Invocation): Promise<number> {
   const client = new Client(options);
   let count = 0;
@@ -35,7 +32,7 @@ export async function listTopics({ options, terminal }: Invocation): Promise<num
     ...(options.prefix !== null && { prefix: options.prefix }),
     ...(options.internal && { internal: "true" }),
   };
-  for await (const topic of allItems<Topic>(client, "/v1/topics", query)) {
+  for await (const topic of client.items<Topic>("/v1/topics", query)) {
     count++;
     const line = options.json
       ? JSON.stringify(topic)
@@ -52,18 +49,6 @@ export async function listTopics({ options, terminal }: Invocation): Promise<num
         : `No topic${which} begins with ${options.prefix}`,
     );
   return 0;
-}
-
-/** Of every page of a list. */
-async function* allItems<T>(client: Client, path: string, filter = {}): AsyncGenerator<T> {
-  const query = new URLSearchParams({ ...filter, limit: String(pageSize) });
-  for (;;) {
-    const { json } = await client.ask(`${path}?${query}`);
-    const page = json as { readonly items: readonly T[]; readonly next: string | null };
-    yield* page.items;
-    if (page.next === null) return;
-    query.set("after", page.next);
-  }
 }
 
 export async function createTopic({ options, positionals, terminal }: Invocation): Promise<number> {
@@ -97,7 +82,7 @@ export async function describeTopic({
   const topic = (await new Client(options).ask(path)).json as Topic;
   const client = new Client(options);
   const configs = itemsOf((await client.ask(`${path}/configs`, { accept: [403] })).json);
-  const partitions = await Array.fromAsync(allItems<Partition>(client, `${path}/partitions`));
+  const partitions = await Array.fromAsync(client.items<Partition>(`${path}/partitions`));
   if (options.json) {
     await terminal.out(
       `${JSON.stringify({ ...topic, configList: configs, partitionList: partitions })}\n`,
