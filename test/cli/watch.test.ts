@@ -446,7 +446,7 @@ describe("rivulet status --watch", () => {
     };
     const terminal = { out, pause, screen: () => ({ columns: 100, rows: 30 }) };
     const call = { options: { url: "https://proxy", token: "key", fetch }, terminal };
-    await expect(watch(call as unknown as Invocation)).rejects.toBeInstanceOf(ClosedPipe);
+    expect(await watch(call as unknown as Invocation).catch(String)).toBe("ClosedPipe");
     expect([...withKey]).toEqual(["https://proxy", "https://n3"]);
   });
 
