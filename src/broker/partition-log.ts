@@ -305,6 +305,7 @@ export class PartitionLog {
     const { world } = this.#parts;
     const { finder } = this;
     const until = world.monotonic() + timeoutMs;
+    const mayUndo = verb.mayUndo?.(question) ?? !verb.repeatable(question);
     /** A try may have had its effect, whatever the later ones hear. */
     let isInDoubt = false;
     const refused = (refusal: Refusal): Refusal =>
@@ -313,7 +314,7 @@ export class PartitionLog {
       const left = Math.max(1, until - world.monotonic());
       const leader = finder.now() ?? (await finder.find(left, { skipsOffline }));
       if (typeof leader !== "number") return refused(leader);
-      if (verb.mayUndo?.(question) && hasCallerLeft(world.monotonic())) return refused(givenUp);
+      if (mayUndo && hasCallerLeft(world.monotonic())) return refused(givenUp);
       const answerMs = left + (verb.answerMs?.(question) ?? 0);
       const outcome = await this.#askAt(leader, verb, question, answerMs);
       // The replica here was dropped meanwhile.

@@ -58,7 +58,8 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   repeatable(question: Question): boolean;
   /** How long the leader may take beyond the wait for one, ms; left out: no longer. */
   answerMs?(question: Question): number;
-  /** Late, it could undo a later change: it is not tried for a caller that has left (leaving.ts). */
+  /** Late, it could undo a later change: it is not tried for a caller that has left (leaving.ts). Left out: whatever is not
+   *  repeatable. */
   mayUndo?(question: Question): boolean;
   /** `origin`: the node that asks, unless it is this one. */
   run(
@@ -251,7 +252,6 @@ export const verbs = {
     answer: done,
     // Either try could come behind another writer's change, and let in again whom that has shut out.
     repeatable: never,
-    mayUndo: always,
     run: (partition, { token, expected, isExpected }) =>
       partition.setFence(token, isExpected ? expected : undefined),
   }),
