@@ -320,16 +320,17 @@ export class PartitionLogs {
     timeoutMs: number,
     { atOnce = electionsAtOnce } = {},
   ): Promise<void> {
+    const { assignments, world } = this.#parts;
     // Alone, each leads as soon as it is used.
-    if (this.#parts.assignments.isAlone) return;
-    const { world } = this.#parts;
+    if (assignments.isAlone) return;
     const until = world.monotonic() + timeoutMs;
     const left = [...logIds];
     const wait = async (): Promise<void> => {
       for (let next = left.shift(); next !== undefined; next = left.shift()) {
         const ms = until - world.monotonic();
         if (ms <= 0 || this.#shutdown.isOver) return;
-        await this.log(next).finder.find(ms);
+        // Nothing would remove the log of a topic that was deleted meanwhile.
+        if (assignments.of(next).length > 0) await this.log(next).finder.find(ms);
       }
     };
     await Promise.all(Array.from({ length: atOnce }, wait));
@@ -385,14 +386,14 @@ export class PartitionLogs {
     // An ordinary partition opens without a wait.
     const records = coming === undefined ? undefined : await coming;
     if (coming !== undefined && assignments.isQuarantined(logId)) return null;
-    const initialMembers = assignments.initialMembersHere(logId);
     const held = partitions.incarnationOf(logId);
-    if (held !== null && held !== initialMembers?.incarnation) {
+    if (held !== null && held !== assignments.initialMembersHere(logId)?.incarnation) {
       // Out of the log for good: the one that is wanted now begins empty. Else it stays until a record says so.
       if (assignments.isGone(logId, held) && !(await this.#drop(logId))) return null;
     }
-    // Also one that was moved away during the wait: made without members, it would lead beside the real log.
-    if (initialMembers === null) return null;
+    // Behind the last wait: the replica may have been moved away meanwhile.
+    const initialMembers = assignments.initialMembersHere(logId);
+    if (initialMembers === null || assignments.isQuarantined(logId)) return null;
     const partition = await partitions.open(logId, {
       initialMembers,
       records,

@@ -193,6 +193,8 @@ export class Host implements ReplicaHost {
   create(logId: string, machine: StateMachine, initialMembers?: InitialMembers): Replica {
     this.#checkOpen();
     assert(!this.#numbers.has(logId), () => `Log ${logId} is there already`);
+    const mayFound = this.#context.liveness === null || logId === controllerLogId;
+    assert(mayFound || initialMembers !== undefined, () => `Log ${logId} needs its members`);
     const incarnation = initialMembers?.incarnation ?? this.#incarnation;
     const number = this.#journal.createReplica({ logId, incarnation });
     this.#numbers.set(logId, number);

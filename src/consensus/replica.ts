@@ -242,7 +242,8 @@ export interface ReplicaHost extends TripTimes {
   bootIdOf(nodeId: number): number | null;
   /** In which formats this node writes: for all who write into its replicas' logs, or to other nodes. */
   readonly levels: Levels;
-  /** A new replica. Without `initialMembers`: of a log whose only voter is this node, in its first incarnation. */
+  /** A new replica. Without `initialMembers`: of a log whose only voter is this node, in its first incarnation. A host with a
+   *  transport allows that only for the metadata, which founds a cluster: a partition would lead beside its real log. */
   create(logId: string, machine: StateMachine, initialMembers?: InitialMembers): Replica;
   /** Puts a sole voter into the journal in place of one whose every write may be lost: its offsets begin far behind (lost-tail.ts).
    *  It is not open. Rejects as the journal's writes. */

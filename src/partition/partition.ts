@@ -96,8 +96,7 @@ type Done = Refusal | { readonly ok: true };
 
 const termEnded = refuse("not_leader_or_follower", "Cannot append: the term ended meanwhile");
 
-/** A new partition, empty. Nothing is written before its first append. Without `initialMembers` this node is its only
- *  voter. */
+/** A new partition, empty. Nothing is written before its first append. `initialMembers`: see ReplicaHost.create(). */
 export function createPartition(
   options: PartitionOptions,
   initialMembers?: InitialMembers,

@@ -35,7 +35,7 @@ export interface PartitionsOptions {
 }
 
 export interface OpenOptions {
-  readonly initialMembers?: InitialMembers;
+  readonly initialMembers: InitialMembers;
   /** What its records mean on this node. */
   readonly records?: RecordMachine;
   /** See StateMachine. */
@@ -55,10 +55,9 @@ export class Partitions {
     this.#options = { ...options, room };
   }
 
-  /** The partition; an empty one is created when the journal has none (without `initialMembers`, this node is its only
-   *  voter).
+  /** The partition; an empty one is created when the journal has none.
    *  Called once until remove(). Rejects with storage_damaged when acknowledged entries are gone. */
-  async open(logId: string, wanted: OpenOptions = {}): Promise<Partition> {
+  async open(logId: string, wanted: OpenOptions): Promise<Partition> {
     const { initialMembers, records, isCopy = false, place } = wanted;
     const options = { ...this.#options, logId, records, isCopy, place, tier: this.tier };
     const known = options.host.stored(logId) !== null;

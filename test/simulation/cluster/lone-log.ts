@@ -47,12 +47,15 @@ export class LoneLog {
 
   /** One client of one process. `rest` waits so many ms; false: it is time to end. */
   async run(
-    parts: Pick<Parameters<typeof openPartition>[0], "host" | "journal" | "slabs">,
+    parts: Pick<Parameters<typeof openPartition>[0], "host" | "journal" | "slabs"> & {
+      nodeId: number;
+    },
     rest: (ms: number) => Promise<boolean>,
   ): Promise<void> {
     const options = { ...parts, logId: loneLogId };
     const exists = parts.host.logIds().includes(loneLogId);
-    const partition = exists ? await openPartition(options) : createPartition(options);
+    const members = { incarnation: 1, voters: [{ nodeId: parts.nodeId, incarnation: 1 }] };
+    const partition = exists ? await openPartition(options) : createPartition(options, members);
     this.#damaged.clear();
     while (await rest(this.#random.below(restMsMax))) {
       const { logStartOffset: start, highWatermark: end } = partition.bounds();

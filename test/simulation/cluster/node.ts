@@ -340,7 +340,8 @@ export class SimulatedNode {
     life.transport.setPeers(this.#peers());
     this.reconcile();
     const rest = (ms: number) => sleep(life.world, ms).then(() => !life.stopping);
-    if (!life.stopping) await lone?.run({ host, journal, slabs: disk.slabs }, rest);
+    if (!life.stopping)
+      await lone?.run({ host, journal, slabs: disk.slabs, nodeId: this.id }, rest);
   }
 
   /** Keeps nothing: what is simulated is that a leader's messages are dropped or held back meanwhile. */
