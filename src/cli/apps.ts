@@ -96,10 +96,11 @@ export async function resetApp(call: Invocation): Promise<number> {
   // Who may not see deployed apps may still reset one of their own processes.
   const deployed = await client.ask(pathOf(name), { accept: [403, 404] });
   const wasRunning = deployed.status === 200 && (deployed.json as App).target === "running";
-  if (wasRunning) {
-    await client.ask(pathOf(name), { method: "PATCH", body: { target: "stopped" } });
-    await statusOnce(call, name, ({ state }) => state === "stopped");
-  }
+  if (wasRunning) await client.ask(pathOf(name), { method: "PATCH", body: { target: "stopped" } });
+  if (deployed.status === 200 && !(await statusOnce(call, name, hasEnded)).tasks.every(hasEnded))
+    throw new Failure(
+      `Cannot reset ${name}: a shard has not stopped yet. Nothing was deleted. Reset it again, then deploy it again`,
+    );
   const sdk = connect(urlsOf(options.url), { token: options.token, fetch: options.fetch });
   const deleted = await (
     await import("../streams/runtime/reset.ts")
@@ -184,5 +185,8 @@ async function show({ options, terminal }: Invocation, status: Status): Promise<
 /** A Fault says all in its words. The stack of anything else may be in the app's own code. */
 const withoutOurStack = (trace: string): string =>
   trace.replace(/^Fault: (.*?)(?:\n +at [^\n]*)+$/s, "$1");
+
+const hasEnded = ({ state }: Status["tasks"][number]): boolean =>
+  state === "stopped" || state === "paused";
 
 const pathOf = (name: string): string => `/v1/apps/${segment(name)}`;

@@ -141,3 +141,27 @@ test("a node without --allow-deploy takes no code", async () => {
     said: expect.stringContaining("without --allow-deploy"),
   });
 }, 30_000);
+
+test("a deployed app that does not stop is not reset", async () => {
+  const changes: string[] = [];
+  await using node = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ method }) {
+      if (method !== "GET") changes.push(method);
+      const tasks = [{ state: "stopped" }, { state: "running" }];
+      return Response.json({
+        name: "words",
+        target: changes.length === 0 ? "running" : "stopped",
+        tasks,
+        items: [],
+        next: null,
+      });
+    },
+  });
+  for (let tries = 0; tries < 2; tries++) {
+    const ran = await runLine(`apps reset words --url ${node.url.origin}`);
+    expect(changes).toEqual(["PATCH"]);
+    expect(ran).toMatchObject({ code: 1, err: expect.stringContaining("Nothing was deleted") });
+  }
+});
