@@ -73,7 +73,8 @@ function layerOf(path: string, text: string, table: Table): ReadConfigFile {
     const values = textsOf(option, value);
     if (values === null)
       return wrong(`${origin()}: ${key} must be ${wantedTypes[option.kind]}, got ${shown(value)}`);
-    const onDisk = option.unit === "DIR" || option.unit === "FILE";
+    const isCaFile = option === optionTable.ca && !/^(?:sha256:|-----BEGIN|$)/.test(values[0]);
+    const onDisk = option.unit === "DIR" || option.unit === "FILE" || isCaFile;
     const found = onDisk ? values.map((name) => resolve(dirname(path), name)) : values;
     layer.push({ flag: option.flag, values: found, origin: origin() });
   }

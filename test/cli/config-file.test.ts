@@ -93,6 +93,13 @@ describe("a file", () => {
     expect((await told(peer)).options["cluster-secret-file"].value).toBe(join(folder, "secret"));
   });
 
+  test("means ca from where it lies, unless that is no file", async () => {
+    writeFileSync(file, 'ca = "ca.pem"');
+    expect((await runLine(`status --config-file ${file}`)).err).toContain(join(folder, "ca.pem"));
+    for (const ca of [`sha256:${"0".repeat(64)}`, "-----BEGIN CERTIFICATE-----"])
+      expect((await told(`ca = "${ca}"`)).options.ca.value).toBe(ca);
+  });
+
   test("serves the commands that ask a node too", async () => {
     writeFileSync(file, 'url = "http://127.0.0.1:1"\nhttp = "127.0.0.1:1"\n');
     const { err } = await runLine("status", { env: { RIVULET_CONFIG_FILE: file } });
