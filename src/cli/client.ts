@@ -154,6 +154,10 @@ const baseOf = (url: string, urls: readonly string[]): string =>
 
 /** Nodes' addresses as a person types them, parted by commas, made URLs. Throws Failure when one is none. */
 export function urlsOf(text: string): readonly string[] {
+  if (/(?:^|,|\/\/)[^/]*@/.test(text))
+    throw new Failure(
+      "The node's URL takes no user or password. Give a key by RIVULET_TOKEN or --token-file FILE",
+    );
   return text.split(",").map((url) => {
     const withScheme = /^[a-z]+:\/\//i.test(url) ? url : `http://${url}`;
     if (/^https?:\/\//i.test(withScheme) && URL.canParse(withScheme))

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { Client } from "../../src/cli/client.ts";
 import { nextTurn } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
+import { runLine } from "./memory-terminal.ts";
 
 /** What a request has come to after a minute, when only the URLs that match answer. */
 async function outcomeOf(url: string, answering: RegExp, body?: ReadableStream) {
@@ -56,3 +57,12 @@ test("a node that was never asked is not said to give no answer", async () => {
   expect(told).toContain("No answer from http://a (reset)");
   expect(await client.ask("/v1/topics").catch(String)).toContain("http://a, http://b (reset)");
 });
+
+test.each(["http://me:secret@host", "me:sec,ret@host", "ftp://me:secret@host"])(
+  "%s is refused in one line without its password",
+  async (url) => {
+    expect((await runLine(`status --url ${url}`)).err).toBe(
+      "rivulet: The node's URL takes no user or password. Give a key by RIVULET_TOKEN or --token-file FILE",
+    );
+  },
+);
