@@ -18,6 +18,7 @@ import {
 import type { FoundSchema } from "../../src/registry/lookup.ts";
 import { qualify } from "../../src/registry/subject-names.ts";
 import { firstForeign, subjectOf } from "../../src/registry/topic-schemas.ts";
+import { word } from "../../src/shell-word.ts";
 import { errorsMax, type RecordInput } from "./record-json.ts";
 import { endTurn, sentBytesOf } from "./request-context.ts";
 import type { Holder } from "./turns.ts";
@@ -96,7 +97,7 @@ export async function applySchemas(
       else
         last = {
           index,
-          detail: `subject ${subject} has no schema: rivulet schema register ${subject} FILE`,
+          detail: `subject ${subject} has no schema: rivulet schema register ${word(subject)} FILE`,
         };
     }
     if (schema !== undefined) data.push({ schema, bytes: records[index][part]! });

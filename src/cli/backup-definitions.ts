@@ -5,6 +5,7 @@
 
 import type { SavedDefinition } from "../backup/manifest.ts";
 import { findBackup } from "../backup/upkeep.ts";
+import { word } from "../shell-word.ts";
 import { archiveOf, dateOf, printable, untilOf } from "./backup.ts";
 import type { Invocation } from "./commands.ts";
 
@@ -92,15 +93,4 @@ function putOf(
   );
   const path = `/v1/${kind}s/${encodeURIComponent(name.toWellFormed())}`;
   return `put ${word(path)} ${word(JSON.stringify(settings).slice(0, -1))}${secrets.join("")}'}'`;
-}
-
-const octal = (char: string) => Array.from(Buffer.from(char), (byte) => `\\${byte.toString(8)}`);
-
-/** One word of sh. What could steer a terminal is spelled as bytes. */
-export function word(text: string): string {
-  if (/^[\w./:=-]+$/.test(text)) return text;
-  const quoted = text
-    .replaceAll("'", "'\\''")
-    .replaceAll(/[^\P{C}\n\t]/gu, (char) => `'"$(printf '${octal(char).join("")}')"'`);
-  return `'${quoted}'`;
 }

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { decodeFile } from "../bytes/unicode.ts";
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
+import { word } from "../shell-word.ts";
 import { Client, isObject, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
@@ -31,7 +32,7 @@ export async function createConnector(call: Invocation): Promise<number> {
   const body = { ...settingsOf(call, file), name };
   const { status, json } = await askConnect(call, "/config", { method: "PUT", body });
   const done = status === 201 ? "Created" : "Updated";
-  return await tell(call, json, `${done} ${name}. See: rivulet connect status ${name}`);
+  return await tell(call, json, `${done} ${name}. See: rivulet connect status ${word(name)}`);
 }
 
 export async function previewConnector(call: Invocation): Promise<number> {
@@ -68,7 +69,11 @@ export async function offsets(call: Invocation): Promise<number> {
   const file = call.positionals.at(1);
   if (file !== undefined) {
     const { json } = await askConnect(call, "/offsets", { method: "PATCH", body: read(file) });
-    return await tell(call, json, `Set. Go on with: rivulet connect resume ${call.positionals[0]}`);
+    return await tell(
+      call,
+      json,
+      `Set. Go on with: rivulet connect resume ${word(call.positionals[0])}`,
+    );
   }
   const json = (await askConnect(call, "/offsets", {})).json as { offsets: object[] };
   if (call.options.json) return await tell(call, json, "");

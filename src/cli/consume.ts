@@ -22,6 +22,7 @@ import { decoding, type ReadOptions } from "../../edge/client/reading.ts";
 import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
 import { parseIsoTime } from "../iso-time.ts";
 import { systemWorld } from "../world.ts";
+import { word } from "../shell-word.ts";
 import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
@@ -415,7 +416,7 @@ async function checkRest(client: Client, call: Invocation, endOf: EndOf): Promis
       return call.terminal.say(`Left to other members: partition ${unread.join(", ")}`);
     if (view.members.length === 0 || waitedMs >= silentMsMax)
       throw new Failure(
-        `Not read to the end: partition ${unread.join(", ")}, and no other member reads on. Run it again, or see: rivulet groups describe ${group}`,
+        `Not read to the end: partition ${unread.join(", ")}, and no other member reads on. Run it again, or see: rivulet groups describe ${word(group)}`,
       );
     await call.terminal.pause(askEveryMs);
   }

@@ -3,7 +3,7 @@
 import { bytesOf, objectsOf } from "../backup/manifest.ts";
 import { planRestore, restore, type Plan, type RestoreWish } from "../backup/restore.ts";
 import { findBackup } from "../backup/upkeep.ts";
-import { word } from "./backup-definitions.ts";
+import { word } from "../shell-word.ts";
 import {
   archiveOf,
   dateOf,

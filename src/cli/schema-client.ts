@@ -60,13 +60,18 @@ export class SchemaClient {
   }
 }
 
-export const versionsPath = (subject: string): string => `/subjects/${segment(subject)}/versions`;
+export const versionsPath = (subject: string): string => `${subjectPath(subject)}/versions`;
+
+export const subjectPath = (subject: string): string => `/subjects/${subjectSegment(subject)}`;
+
+/** A URL drops "." and "..", however escaped, and /config/ is the whole registry's. With their context before them they stay. */
+const subjectSegment = (subject: string): string => segment(subject.replace(/^\.\.?$/, ":.:$&"));
 
 /** Without a subject: of the whole registry. */
 export const settingPath = (
   setting: "config" | "mode",
   subject: string | null | undefined,
-): string => (subject ? `/${setting}/${segment(subject)}` : `/${setting}`);
+): string => (subject ? `/${setting}/${subjectSegment(subject)}` : `/${setting}`);
 
 export const notCompatible = (message: string): string =>
   ["The schema is not compatible:", ...reasonsIn(message)].join("\n  ");

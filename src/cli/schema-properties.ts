@@ -4,7 +4,7 @@ import { Client, segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
 import type { LineFormat, PrintFormat } from "./record-line.ts";
-import { SchemaClient, versionsPath } from "./schema-client.ts";
+import { SchemaClient, subjectPath, versionsPath } from "./schema-client.ts";
 import { schemaBody } from "./schema-file.ts";
 
 const parts = ["key", "value"] as const;
@@ -90,9 +90,7 @@ async function schemaIdOf(
     (json as { configs?: Record<string, string> } | null)?.configs?.[`${part}.schema.subject`] ||
     `${topic}-${part}`;
   const path =
-    given.get("auto.register") === "false"
-      ? `/subjects/${segment(subject)}`
-      : versionsPath(subject);
+    given.get("auto.register") === "false" ? subjectPath(subject) : versionsPath(subject);
   const body = await schemaBody(call, from);
   return (await new SchemaClient(call.options).ask<{ id: number }>(path, { method: "POST", body }))
     .id;

@@ -11,7 +11,7 @@ import { segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
-import { notCompatible, SchemaClient, versionsPath } from "./schema-client.ts";
+import { notCompatible, SchemaClient, subjectPath, versionsPath } from "./schema-client.ts";
 import { schemaBody } from "./schema-file.ts";
 
 export async function listSchemas(call: Invocation): Promise<number> {
@@ -92,9 +92,7 @@ export async function deleteSchema(call: Invocation): Promise<number> {
   const { schemaVersion, permanent } = call.options;
   const [subject] = call.positionals;
   const path =
-    schemaVersion === null
-      ? `/subjects/${segment(subject)}`
-      : `${versionsPath(subject)}/${schemaVersion}`;
+    schemaVersion === null ? subjectPath(subject) : `${versionsPath(subject)}/${schemaVersion}`;
   const versions = [
     await new SchemaClient(call.options).ask(`${path}?permanent=${permanent}`, {
       method: "DELETE",

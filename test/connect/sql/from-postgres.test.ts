@@ -102,3 +102,9 @@ test.each(["date", "timestamp"])("an infinite %s keeps its sign", (name) => {
   for (const text of ["infinity", "-infinity"])
     expect(cellOf({} as Dialect, type.schema, type.convert(text))).toBe(text);
 });
+
+test("the statement that a warning suggests holds no name that a table's owner chose", () => {
+  const { warnings } = updated("int4", [undefined, "old", unchanged]);
+  const statements = warnings.flatMap((warning) => /Run (.*FULL)/.exec(warning)?.[1] ?? []);
+  expect([...new Set(statements)]).toEqual(["ALTER TABLE … REPLICA IDENTITY FULL"]);
+});

@@ -144,7 +144,7 @@ test("a node without --allow-deploy takes no code", async () => {
 
 test("a deployed app that does not stop is not reset", async () => {
   const changes: string[] = [];
-  await using node = Bun.serve({
+  using node = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     fetch({ method }) {

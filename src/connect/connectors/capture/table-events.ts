@@ -199,7 +199,7 @@ export class TableEvents {
       const { id } = this.table;
       this.#context.warn(
         `key of ${id}`,
-        `The log lacks the old keys of ${id}, so its deletes have none. Run ALTER TABLE ${id} REPLICA IDENTITY FULL`,
+        `The log lacks the old keys of ${id}, so its deletes have none. Run ALTER TABLE … REPLICA IDENTITY FULL`,
       );
       return null;
     }
@@ -229,7 +229,7 @@ export class TableEvents {
       if (cell !== unchanged) return member.type.convert(cell);
       if (member.placeholder !== undefined) return member.placeholder;
       throw new Error(
-        `the log does not repeat a large one. Run ALTER TABLE ${this.table.id} REPLICA IDENTITY FULL`,
+        "the log does not repeat a large one. Run ALTER TABLE … REPLICA IDENTITY FULL",
       );
     } catch (cause) {
       const column = `${this.table.id}.${member.name}`;
