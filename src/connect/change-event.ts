@@ -24,6 +24,9 @@ export const rowSchemaOf = (envelope: Schema | undefined): Schema | undefined =>
 /** What stands for a large value that an update left as it was, and that PostgreSQL therefore does not send. */
 export const unavailableValue = "__debezium_unavailable_value";
 
+/** With a field's name behind it: that field stands for such a value, though its type can hold no placeholder. */
+export const unavailableHeader = "__rivulet.unavailable.";
+
 /** On the event that makes a row anew under a changed key. */
 export const oldKeyHeader = "__debezium.oldkey";
 

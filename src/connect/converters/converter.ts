@@ -36,7 +36,10 @@ const jsonSettings = {
     default: "BASE64",
     doc: "How decimals are written; both are read.",
   }),
-  "replace.null.with.default": bool({ default: true, doc: "Null becomes a field's default." }),
+  "replace.null.with.default": bool({
+    default: true,
+    doc: "Null becomes a field's default. Where no converter is named, the default is false.",
+  }),
 };
 
 /** Kafka's SimpleHeaderConverter: a value as its text. What is no UTF-8 stays bytes. */
@@ -122,7 +125,10 @@ function localConverter(side: Side, config: RawConfig, { warn }: ConverterContex
   // People write schemas.enable=false behind every converter.
   warnOfOthers(jsonSettings, config, { prefix, warn });
   if (kind !== "json") return plain[kind];
-  const unnamed = named === null && { [`${prefix}schemas.enable`]: "false" };
+  const unnamed = named === null && {
+    [`${prefix}schemas.enable`]: "false",
+    [`${prefix}replace.null.with.default`]: "false",
+  };
   const settings = parseConfig(jsonSettings, { ...unnamed, ...config }, prefix);
   const options = {
     schemas: settings["schemas.enable"],

@@ -18,6 +18,8 @@ import { cellOf } from "../../../src/connect/connectors/sql/cells.ts";
 import { changeOf } from "../../../src/connect/connectors/sql/changes.ts";
 import type { Dialect } from "../../../src/connect/connectors/sql/database.ts";
 import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
+import { converterOf } from "../../../src/connect/converters/converter.ts";
+import { structSchema } from "../../../src/connect/data.ts";
 import { contextOf } from "../../../src/connect/harness.ts";
 import { chainOf } from "../../../src/connect/transforms/chain.ts";
 
@@ -82,9 +84,12 @@ test.each(
   expect(updated(type)).toEqual({ kind: "update", written: ["note"], warnings: [] });
 });
 
-test("a large value whose type holds no placeholder is warned of", () => {
-  expect(updated("numeric[]").warnings).toEqual(cure);
-});
+test.each(["numeric[]", "bool[]", "numeric", "varbit"])(
+  "a large %s, which holds no placeholder, is warned of and stays as it is",
+  (type) => {
+    expect(updated(type)).toEqual({ kind: "update", written: ["note"], warnings: cure });
+  },
+);
 
 test.each([{}, { transforms: "row", "transforms.row.type": "ExtractNewRecordState" }])(
   "a row with a large value outlives a change of its key (%j)",
@@ -107,4 +112,27 @@ test("the statement that a warning suggests holds no name that a table's owner c
   const { warnings } = updated("int4", [undefined, "old", unchanged]);
   const statements = warnings.flatMap((warning) => /Run (.*FULL)/.exec(warning)?.[1] ?? []);
   expect([...new Set(statements)]).toEqual(["ALTER TABLE … REPLICA IDENTITY FULL"]);
+});
+
+test.each([
+  ["date", "5874897-12-31"],
+  ["date", "4713-01-01 BC"],
+  ["timestamp", "294246-12-31 23:59:59.999999"],
+  ["timestamp", "1684-07-28 00:12:25.259009"],
+])("the %s %s stays what it is", (name, text) => {
+  const type = columnType(source.config, typeOf(name))!;
+  expect(cellOf({} as Dialect, type.schema, type.convert(text))).toBe(text);
+});
+
+test.each([
+  ["00:00:08.2", 8_200_000],
+  ["-00:00:01.000001", -1_000_001],
+  ["200000 days 00:00:00.000001", 17_280_000_000_000_001n],
+])("the interval %s loses no microsecond", (text, micros) => {
+  expect(columnType(source.config, typeOf("interval"))!.convert(text)).toBe(micros);
+});
+
+test("where no converter is named, a null does not become its column's default", async () => {
+  const schema = structSchema(undefined, [["n", { type: "int32", optional: true, default: 5 }]]);
+  expect((await converterOf("value", {})).encode("t", schema, { n: null })).toBe('{"n":null}');
 });

@@ -46,6 +46,7 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
     afterAll(() => server.stop());
     sqlSuite(target);
     if (target.kind === "postgres") intervalTest(target);
+    columnTests(target);
 
     test("a task that sleeps within its transaction neither locks its heir out nor commits", async () => {
       const partitions = [partitionOf("held")];
@@ -96,5 +97,36 @@ function intervalTest(target: Target): void {
     expect(await target.query("SELECT one::text, many::text, micros FROM spans")).toEqual([
       { one: "25:00:00.000001", many: "{-00:00:01.5}", micros: "7" },
     ]);
+  });
+}
+
+function columnTests({ kind, connection, query }: Target): void {
+  const isMysql = kind === "mysql";
+  test("bits keep their order, and the year 0 is not 2000", async () => {
+    await query(`CREATE TABLE flags (one bit(1), many bit(12), y ${isMysql ? "year" : "int"})`);
+    const valueSchema = structSchema(undefined, [
+      ["one", { type: "boolean" }],
+      ["many", { type: "bytes", name: "io.debezium.data.Bits", parameters: { length: "12" } }],
+      ["y", { type: "int32", name: "io.debezium.time.Year" }],
+    ]);
+    const value = { one: true, many: Uint8Array.of(2, 1), y: 0 };
+    await writeSink(sqlSink, connection, [{ topic: "flags", value, valueSchema }]);
+    expect(await query("SELECT y FROM flags WHERE one = b'1' AND many = b'000100000010'")).toEqual([
+      { y: 0 },
+    ]);
+  });
+
+  test.each([
+    ["date", 120_530],
+    ["time", 101_112],
+    [isMysql ? "datetime" : "interval", 20_260_101],
+    [isMysql ? "blob" : "bytea", "AP8="],
+  ])("a change event without a schema is not misread by a column of %s", async (type, v) => {
+    const topic = `bare_${type}`;
+    await query(`CREATE TABLE ${topic} (v ${type})`);
+    const value = { op: "c", source: {}, after: { v } };
+    expect(await failureOf(writeSink(sqlSink, connection, [{ topic, value }]))).toContain(
+      "without a schema",
+    );
   });
 }

@@ -42,6 +42,7 @@ export function sqlSuite(target: Target): void {
   typeTests(target);
   onceTests(target);
   changeTests(target);
+  againTests(target);
   refusalTests(target);
   sourceTests(target);
 }
@@ -140,6 +141,34 @@ function onceTests(target: Target): void {
     expect([await startOf("anew", 0), await startOf("other", 0), await startOf("anew", 1)]).toEqual(
       [1, 0, 0],
     );
+  });
+}
+
+function againTests(target: Target): void {
+  test("a row that is deleted and made anew in one reduced batch keeps no old column", async () => {
+    const topic = "reborn";
+    await using sink = await open(target, topic, { ...keyed, "use.reduction.buffer": "true" });
+    const values = [{ a: "old", b: "old" }, null, { a: "new" }];
+    const records = placed(
+      { topic },
+      values.map((value) => ({ key: { id: 1 }, value })),
+    );
+    await sink.write(records.slice(0, 1));
+    await sink.write(records.slice(1));
+    expect(await target.query("SELECT a, b FROM reborn")).toEqual([{ a: "new", b: null }]);
+  });
+
+  test("a dead letter that is tried again is keyed by its first place", async () => {
+    await using sink = await open(target, "dead", {
+      ...evolving,
+      "pk.mode": "kafka",
+      "pk.fields": "t,p,o",
+    });
+    const [letter] = placed({ topic: "dead" }, [{ value: { a: 1 } }]);
+    await sink.write([
+      { ...letter, topic: "tried", first: { topic: "tried", partition: 2, offset: 7 } },
+    ]);
+    expect(await linesOf(target, "SELECT t, p, o FROM tried")).toEqual(["tried 2 7"]);
   });
 }
 

@@ -5,7 +5,7 @@
 //   update of the key: d and a tombstone under the old key, c under the new one; a header on each names the other key
 
 import { isDeepStrictEqual } from "node:util";
-import { oldKeyHeader } from "../../change-event.ts";
+import { oldKeyHeader, unavailableHeader } from "../../change-event.ts";
 import {
   optional,
   setMember,
@@ -151,10 +151,11 @@ export class TableEvents {
     this.#needsLenience = false;
     const [before, after] = [this.#value(change.before), this.#value(change.after)];
     const [oldKey, key] = [this.#key(change.before), this.#key(change.after)];
+    const marks = this.#marksOfUnavailable(change.after);
     if (op !== "u" || oldKey === null || isDeepStrictEqual(oldKey, key)) {
       const skipsSame = op === "u" && this.#context.config["skip.messages.without.change"];
       if (skipsSame && isDeepStrictEqual(before, after)) return [];
-      return [{ op, key: key ?? oldKey, before, after, source, transaction }];
+      return [{ op, key: key ?? oldKey, before, after, source, transaction, headers: marks }];
     }
     const schema = this.#currentSchemas().key;
     const events: Event[] = [];
@@ -163,10 +164,17 @@ export class TableEvents {
       events.push({ op: "d", key: oldKey, before, after: null, source, transaction, headers });
     }
     if (hasNew) {
-      const headers = [{ key: oldKeyHeader, value: oldKey, schema }];
+      const headers = [{ key: oldKeyHeader, value: oldKey, schema }, ...(marks ?? [])];
       events.push({ op: "c", key, before: null, after, source, transaction, headers });
     }
     return events;
+  }
+
+  #marksOfUnavailable(row: Row | null): Header[] | undefined {
+    if (!row?.includes(unchanged)) return undefined;
+    return this.#members
+      .filter(({ index, placeholder }) => row[index] === unchanged && placeholder === undefined)
+      .map(({ field }) => ({ key: unavailableHeader + field, value: null }));
   }
 
   #record({ op, key, before, after, source, transaction, headers }: Event): ConnectRecord {

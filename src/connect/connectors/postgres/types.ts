@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { infiniteDays } from "../../change-event.ts";
-import { DataError, optional, structSchema, type Schema } from "../../data.ts";
+import { DataError, int64, optional, structSchema, type Schema } from "../../data.ts";
 import { decimalToBytes } from "../../decimal.ts";
 import {
   bigintType,
@@ -207,10 +207,11 @@ function intervalType(config: PostgresConfig): ColumnType {
     const [hours, minutes, seconds] = clock.map((part) => Number(sign + part));
     if (isText) return `P${years}Y${months}M${days}DT${hours}H${minutes}M${seconds}S`;
     const allDays = (years * 12 + months) * (365.25 / 12) + days;
-    const micros = Math.trunc((((allDays * 24 + hours) * 60 + minutes) * 60 + seconds) * 1e6);
-    if (Math.abs(micros) >= 2 ** 63)
+    const allMinutes = (allDays * 24 + hours) * 60 + minutes;
+    const micros = BigInt(allMinutes) * 60_000_000n + BigInt(Math.round(seconds * 1e6));
+    if (micros !== BigInt.asIntN(64, micros))
       throw new DataError("it is too long: set interval.handling.mode=string");
-    return Number.isSafeInteger(micros) ? micros : BigInt(micros);
+    return int64(micros);
   };
   const schema = isText ? named("string", "time.Interval") : named("int64", "time.MicroDuration");
   return { schema, convert, zero: convert("00:00:00") };

@@ -8,6 +8,13 @@ import { DataError, type Schema } from "../../data.ts";
 import { digitsOfDecimal, meaningOf } from "../../meaning.ts";
 import type { Cell, ColumnKind, Dialect } from "./database.ts";
 
+const infinities = new Map<number, string>([
+  [infiniteDays[0], "-infinity"],
+  [infiniteDays[1], "infinity"],
+]);
+/** From here on, Debezium's ms and microseconds stand for infinity. */
+const infiniteUnits = 9_223_372_036_825_200_000n;
+
 /** For CREATE TABLE. */
 export function typeOf(dialect: Dialect, schema: Schema, use: "key" | "value"): string {
   const meaning = meaningOf(schema);
@@ -24,10 +31,12 @@ export function cellOf(dialect: Dialect, schema: Schema | undefined, value: unkn
   if (value instanceof Date) return timestampText(BigInt(+value), 3);
   const meaning = schema && meaningOf(schema);
   if (meaning?.kind === "decimal") return digitsOfDecimal(value);
-  if (meaning?.kind === "date") return dateText(Number(value));
+  if (meaning?.kind === "date") return infinities.get(Number(value)) ?? dateText(Number(value));
   if (meaning?.kind === "time") return timeText(BigInt(value as number), meaning.digits);
   if (meaning?.kind === "timestamp") return timestampText(BigInt(value as number), meaning.digits);
   if (meaning?.kind === "zoned timestamp" && dialect.lacksZones) return inUtc(value as string);
+  // MySQL takes "0" for the year 2000.
+  if (value === 0 && schema?.name === "io.debezium.time.Year") return "0000";
   if (typeof value !== "object" || value instanceof Uint8Array) return value as Cell;
   if (schema === undefined) return anyJson(value);
   if (!isArray(dialect, schema)) return readableJson({ topic: "", value, valueSchema: schema });
@@ -46,11 +55,10 @@ function elementOf(cell: Cell): string {
   return `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }
 
-/** Debezium writes PostgreSQL's infinities as numbers far beyond any calendar. */
+/** A Date ends long before PostgreSQL's dates do; the calendar repeats itself every 400 years. */
 function dateText(days: number): string {
-  const date = new Date(days * dayMs);
-  if (Number.isNaN(+date)) return days < 0 && days !== infiniteDays[1] ? "-infinity" : "infinity";
-  const year = date.getUTCFullYear();
+  const date = new Date((days % 146_097) * dayMs);
+  const year = date.getUTCFullYear() + 400 * Math.trunc(days / 146_097);
   const text =
     String(year > 0 ? year : 1 - year).padStart(4, "0") + date.toISOString().slice(-20, -14);
   return year > 0 ? text : `${text} BC`;
@@ -68,10 +76,12 @@ function timeText(units: bigint, digits: number): string {
 }
 
 function timestampText(units: bigint, digits: number): string {
+  if (digits < 9 && units >= infiniteUnits) return "infinity";
+  if (digits < 9 && units <= -infiniteUnits) return "-infinity";
   const day = 86_400n * 10n ** BigInt(digits);
   const time = ((units % day) + day) % day;
   const [date, era = ""] = dateText(Number((units - time) / day)).split(/(?= BC)/);
-  return date.endsWith("infinity") ? date : `${date} ${timeText(time, digits)}${era}`;
+  return `${date} ${timeText(time, digits)}${era}`;
 }
 
 function inUtc(text: string): string {

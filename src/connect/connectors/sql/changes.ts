@@ -1,6 +1,12 @@
 // What a record does to a table. A change event is taken for what it says, with no transform.
 
-import { changeEventOf, oldKeyHeader, rowSchemaOf, unavailableValue } from "../../change-event.ts";
+import {
+  changeEventOf,
+  oldKeyHeader,
+  rowSchemaOf,
+  unavailableHeader,
+  unavailableValue,
+} from "../../change-event.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import type { Typed } from "../../converters/wire.ts";
 import { DataError, isStruct, kindOf, memberOf, type Schema, type SinkRecord } from "../../data.ts";
@@ -17,6 +23,8 @@ export interface Change {
   readonly key: readonly Member[];
   /** Without those of the key. */
   readonly others: readonly Member[];
+  /** Its row is a change event's. */
+  readonly isCaptured?: boolean;
 }
 
 const coordinates: readonly Schema[] = [{ type: "string" }, { type: "int32" }, { type: "int64" }];
@@ -47,10 +55,13 @@ export function changeOf(record: SinkRecord, context: SqlSinkContext): Change | 
   const wanted = members.filter(
     ({ name }) => !key.some((part) => part.name === name) && isWanted(name, record.topic, config),
   );
-  const others = wanted.filter(({ value }) => !isUnavailable(value));
+  const has = (name: string) => record.headers?.some((header) => header.key === name);
+  const others = wanted.filter(
+    ({ name, value }) => !isUnavailable(value) && !has(unavailableHeader + name),
+  );
   if (key.length + others.length === 0) throw new DataError("The record has no field to write");
   const lacksValue = others.length < wanted.length;
-  const isMoved = lacksValue && record.headers?.some((header) => header.key === oldKeyHeader);
+  const isMoved = lacksValue && has(oldKeyHeader);
   if (isMoved)
     context.warn(
       "large values",
@@ -58,7 +69,13 @@ export function changeOf(record: SinkRecord, context: SqlSinkContext): Change | 
     );
   // The row is there, with the large value that the event leaves out; an INSERT would stumble over its NOT NULL.
   const isPartial = lacksValue && !isMoved && config["insert.mode"] === "upsert";
-  return { table, kind: isPartial ? "update" : config["insert.mode"], key, others };
+  return {
+    table,
+    kind: isPartial ? "update" : config["insert.mode"],
+    key,
+    others,
+    isCaptured: event !== null,
+  };
 }
 
 /** Each key's last state, by table, with deletes first. */
@@ -70,10 +87,12 @@ export function reduced(changes: readonly Change[]): Change[] {
       for (const [id, one] of last) if (one.table.join(".") === table) last.delete(id);
     const id = `${table} ${identityOf(change)}`;
     const before = last.get(id);
-    last.set(
-      id,
-      before !== undefined && change.kind !== "delete" ? merged(before, change) : change,
-    );
+    if (change.kind === "delete") {
+      // It stays also if the row comes again, which may then lack some of its old columns.
+      last.set(`${id} deleted`, change);
+      last.delete(id);
+    } else if (before !== undefined) last.set(id, merged(before, change));
+    else if (change.kind !== "update" || !last.has(`${id} deleted`)) last.set(id, change);
   }
   const order = ["truncate", "delete", "upsert", "update"];
   const groups = Map.groupBy(last.values(), ({ table }) => table.join(".")).values();
@@ -86,7 +105,6 @@ export function reduced(changes: readonly Change[]): Change[] {
 export const identityOf = ({ key }: Change): string => anyJson(key.map(({ value }) => value));
 
 function merged(before: Change, change: Change): Change {
-  if (before.kind === "delete" && change.kind === "update") return before;
   const kept = before.others.filter(({ name }) => !change.others.some((one) => one.name === name));
   const kind = before.kind === "upsert" ? "upsert" : change.kind;
   return { ...change, kind, others: [...change.others, ...kept] };
@@ -110,7 +128,7 @@ function membersOf({ schema, value }: Typed): Member[] {
 
 function keyOf(record: SinkRecord, row: readonly Member[], config: SinkSettings): Member[] {
   const { "pk.mode": mode, "pk.fields": names } = config;
-  const { topic, partition, offset } = record.origin;
+  const { topic, partition, offset } = record.first ?? record.origin;
   if (mode === "none") return [];
   if (mode === "kafka")
     return [topic, partition, offset].map((value, at) => ({

@@ -13,6 +13,8 @@ export interface Column {
   readonly schema: Schema | undefined;
   /** Of PostgreSQL's intervals, which take a bare number for seconds. */
   readonly isInterval?: boolean;
+  /** Of BIT(n): the database takes so many digits, or bytes; the highest first. */
+  readonly bits?: number | "bytes" | undefined;
 }
 
 export interface Rows {

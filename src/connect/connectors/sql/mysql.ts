@@ -74,7 +74,7 @@ const types: Readonly<Record<number, Reading>> = {
   13: readings.int16,
   245: readings.string,
 };
-const [longType, decimalType, binarySet, unsignedFlag] = [8, 246, 63, 32];
+const [longType, bitType, decimalType, binarySet, unsignedFlag] = [8, 16, 246, 63, 32];
 
 /** A row's faults that have no SQLSTATE of 22 or 23: cut off, no default, no such number or text, a CHECK. */
 const rowErrors = new Set([1265, 1364, 1366, 3819]);
@@ -132,7 +132,11 @@ function databaseOf(connection: Connection, server: Server): Database {
       const query = connection
         .query(sql, cells.map(bound))
         .on("fields", (fields: FieldPacket[]) => {
-          columns = fields.map((field) => ({ name: field.name, ...readingOf(field) }));
+          columns = fields.map((field) => ({
+            name: field.name,
+            bits: field.columnType === bitType ? "bytes" : undefined,
+            ...readingOf(field),
+          }));
         });
       const stream = query.stream({ highWaterMark: rowsMax });
       // A connection that breaks tells only itself.

@@ -61,7 +61,7 @@ const types: Readonly<Record<number, Reading>> = {
   1114: readings.timestamp,
   1184: readings.timestamp,
 };
-const numericOid = 1700;
+const [bitOid, numericOid] = [1560, 1700];
 /** interval and interval[] */
 const intervalOids = new Set([1186, 1187]);
 
@@ -118,6 +118,7 @@ function databaseOf(client: Client, server: Server): Database {
           fields.map((field) => ({
             name: field.name,
             isInterval: intervalOids.has(field.dataTypeID),
+            bits: field.dataTypeID === bitOid ? field.dataTypeModifier : undefined,
             ...readingOf(field),
           })),
           rows,

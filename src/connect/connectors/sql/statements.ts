@@ -2,6 +2,7 @@
 
 import { weightOf } from "../../batches.ts";
 import { DataError, type Schema } from "../../data.ts";
+import { meaningOf } from "../../meaning.ts";
 import { cellOf } from "./cells.ts";
 import { identityOf, type Change, type Member } from "./changes.ts";
 import { quoted, type Cell, type Dialect } from "./database.ts";
@@ -45,6 +46,7 @@ export function statementsOf(
       throw new DataError(
         `The record's fields must be different columns of ${table.name}, at least one`,
       );
+    for (const member of members) refuseMisread(table, member, change);
     const row = members.map((member) => checkedCell(dialect, table, member));
     const identity = kind === "upsert" ? identityOf(change) : "";
     let run = runs.at(-1);
@@ -80,9 +82,28 @@ export function statementsOf(
   return runs.map((run) => statementOf(run, dialect));
 }
 
+/** The database would take the 20112 days of 2025-01-24 for 2020-11-02, and base64 for the bytes themselves. */
+function refuseMisread(
+  table: Table,
+  { name, schema, value }: Member,
+  { isCaptured }: Change,
+): void {
+  if (schema !== undefined) return;
+  const { schema: column, isInterval } = columnOf(table, name)!;
+  const kind = column && (meaningOf(column)?.kind ?? column.type);
+  const isTime = isInterval === true || kind === "date" || kind === "time" || kind === "timestamp";
+  const isMisread = isTime
+    ? typeof value === "number" || typeof value === "bigint"
+    : isCaptured && kind === "bytes" && typeof value === "string";
+  if (isMisread)
+    throw new DataError(
+      `The column ${name} of ${table.name} would misread ${isTime ? "a number" : "base64"} without a schema: set key.converter and value.converter to JsonConverter in the source and here, or convert the field by a transform`,
+    );
+}
+
 function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
   const isFraction = typeof value === "number" && !Number.isInteger(value);
-  const { schema: column, isInterval } = columnOf(table, name)!;
+  const { schema: column, isInterval, bits } = columnOf(table, name)!;
   if (
     isFraction &&
     dialect.roundsFractions &&
@@ -92,6 +113,12 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
     throw new DataError(
       `The column ${name} of ${table.name} holds whole numbers, and the record has a fraction: change its type`,
     );
+  if (bits && typeof value === "boolean") return bits === "bytes" ? value : Number(value);
+  if (bits && schema?.name === "io.debezium.data.Bits" && value instanceof Uint8Array) {
+    const bytes = Uint8Array.from(value).reverse();
+    if (bits === "bytes") return bytes;
+    return BigInt(`0x0${bytes.toHex()}`).toString(2).padStart(bits, "0");
+  }
   return cellOf(dialect, isInterval && schema ? asClock(schema) : schema, value);
 }
 
