@@ -47,6 +47,7 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
     sqlSuite(target);
     if (target.kind === "postgres") intervalTest(target);
     columnTests(target);
+    keyTests(target);
 
     test("a task that sleeps within its transaction neither locks its heir out nor commits", async () => {
       const partitions = [partitionOf("held")];
@@ -128,5 +129,36 @@ function columnTests({ kind, connection, query }: Target): void {
     expect(await failureOf(writeSink(sqlSink, connection, [{ topic, value }]))).toContain(
       "without a schema",
     );
+  });
+}
+
+function keyTests({ kind, connection, query }: Target): void {
+  const settings = {
+    ...connection,
+    "auto.create": "true",
+    "insert.mode": "upsert",
+    "pk.mode": "record_key",
+    "delete.enabled": "true",
+  };
+  test.each([
+    ["float32", 0.1, 0.2],
+    ["string", "a", "a "],
+  ] as const)("a delete by a key of %s takes its row and no other", async (type, one, other) => {
+    const [topic, keySchema] = [`by_${type}`, structSchema(undefined, [["k", { type }]])];
+    const rows = [one, other].map((k, v) => ({
+      topic,
+      keySchema,
+      key: { k },
+      value: { v: `${v}` },
+    }));
+    await writeSink(sqlSink, settings, [...rows, { ...rows[0], value: null }]);
+    expect(await query(`SELECT v FROM ${topic}`)).toEqual([{ v: "1" }]);
+  });
+
+  if (kind !== "mysql") return;
+  test("a delete by a key of bits, which would find no row, is refused", async () => {
+    await query("CREATE TABLE by_bits (k bit(8) PRIMARY KEY)");
+    const record = { topic: "by_bits", key: { k: Uint8Array.of(1) }, value: null };
+    expect(await failureOf(writeSink(sqlSink, settings, [record]))).toContain("make it VARBINARY");
   });
 }

@@ -6,6 +6,7 @@ import { DataError } from "../../data.ts";
 import { driver } from "../../plugin.ts";
 import {
   inTime,
+  select,
   type Cell,
   type Database,
   type Dialect,
@@ -14,7 +15,7 @@ import {
 } from "./database.ts";
 import { decimalReading, readings, rowsOf, type Reading } from "./readings.ts";
 
-function dialectOf({ timeoutMs }: Server): Dialect {
+function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect {
   return {
     quote: "`",
     placeholder: () => "?",
@@ -41,7 +42,7 @@ function dialectOf({ timeoutMs }: Server): Dialect {
     },
     // With the usual collation, "a" and "A" would be one key.
     keyTypes: {
-      string: "VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
+      string: `VARCHAR(255) CHARACTER SET utf8mb4 COLLATE ${keyCollation}`,
       bytes: "VARBINARY(255)",
     },
     decimalType: (precision, scale) =>
@@ -109,7 +110,15 @@ export async function connect(server: Server): Promise<Database> {
     await database.run(
       "SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO'",
     );
-    return database;
+    // With utf8mb4_bin, which is all that old servers have, "a" and "a " are one key.
+    const { rows } = await select(
+      database,
+      "SELECT collation_name FROM information_schema.collations",
+    );
+    const exact = ["utf8mb4_nopad_bin", "utf8mb4_0900_bin"].find((name) =>
+      rows.flat().includes(name),
+    );
+    return { ...database, dialect: dialectOf(server, exact) };
   } catch (thrown) {
     database.close();
     throw thrown;

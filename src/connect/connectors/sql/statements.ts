@@ -47,6 +47,7 @@ export function statementsOf(
         `The record's fields must be different columns of ${table.name}, at least one`,
       );
     for (const member of members) refuseMisread(table, member, change);
+    if (kind === "delete" || kind === "update") refuseBitKey(table, key);
     const row = members.map((member) => checkedCell(dialect, table, member));
     const identity = kind === "upsert" ? identityOf(change) : "";
     let run = runs.at(-1);
@@ -101,6 +102,15 @@ function refuseMisread(
     );
 }
 
+/** MySQL stores bytes into a BIT, but compares them with it as the text of a number. */
+function refuseBitKey(table: Table, key: readonly Member[]): void {
+  for (const { name, value } of key)
+    if (value instanceof Uint8Array && columnOf(table, name)?.bits === "bytes")
+      throw new DataError(
+        `Cannot find a row of ${table.name} by the BIT column ${name}: make it VARBINARY`,
+      );
+}
+
 function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
   const isFraction = typeof value === "number" && !Number.isInteger(value);
   const { schema: column, isInterval, bits } = columnOf(table, name)!;
@@ -113,6 +123,9 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
     throw new DataError(
       `The column ${name} of ${table.name} holds whole numbers, and the record has a fraction: change its type`,
     );
+  // MySQL compares a FLOAT as a double, so 0.1 would not find its row.
+  if (column?.type === "float32" && typeof value === "number" && Math.fround(value) !== 0)
+    return Number.isFinite(Math.fround(value)) ? Math.fround(value) : value;
   if (bits && typeof value === "boolean") return bits === "bytes" ? value : Number(value);
   if (bits && schema?.name === "io.debezium.data.Bits" && value instanceof Uint8Array) {
     const bytes = Uint8Array.from(value).reverse();
