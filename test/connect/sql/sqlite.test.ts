@@ -1,8 +1,8 @@
-import { Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
 import { writeSink } from "../../../src/connect/harness.ts";
+import { openSqlite } from "../../../src/journal/sqlite.ts";
 import { startBroker } from "../../../src/testing/index.ts";
 import { connectAt, eventually, scratchFolder } from "../rest.ts";
 import { failureOf } from "../sinks/open-sink.ts";
@@ -10,15 +10,22 @@ import { sqlSuite } from "./suite.ts";
 
 const folder = scratchFolder();
 const path = join(folder.path, "shop.db");
-const database = new Database(path);
-database.run("PRAGMA busy_timeout = 10000; PRAGMA journal_mode = WAL");
+// The sink's own library: two in one process do not see each other's locks, and a connection that is collected would take
+// itself for the last one and delete the other's WAL.
+const database = openSqlite(path, "rw");
+database.exec("PRAGMA busy_timeout = 10000; PRAGMA journal_mode = WAL");
 afterAll(() => folder[Symbol.dispose]());
 
-// Two SQLite libraries in one process do not see each other's locks; here they take turns.
 sqlSuite({
   kind: "sqlite",
   connection: { "connection.url": `jdbc:sqlite:${path}` },
-  query: async (sql) => database.query<Record<string, unknown>, []>(sql).all(),
+  async query(sql) {
+    if (!sql.startsWith("SELECT")) return (database.exec(sql), []);
+    const { columns } = database.scan(`SELECT * FROM (${sql}) LIMIT 0`, []);
+    return database
+      .all(sql)
+      .map((row) => Object.fromEntries(columns.map(({ name }, at) => [name, row[at]])));
+  },
 });
 
 test.each([
@@ -39,7 +46,7 @@ test.each([
 });
 
 test("a node copies a table through a topic by Confluent's configurations, and opens no file beyond --files", async () => {
-  database.run(
+  database.exec(
     "CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO people VALUES (1, 'Ada'), (2, 'Bo')",
   );
   await using broker = await startBroker({ jobs: { files: folder.path } });
@@ -70,8 +77,8 @@ test("a node copies a table through a topic by Confluent's configurations, and o
     "table.name.format": "copy",
   });
   const copied = () =>
-    database.query("SELECT 1 FROM sqlite_schema WHERE name = 'copy'").get()
-      ? database.query("SELECT * FROM copy").values()
+    database.get("SELECT 1 FROM sqlite_schema WHERE name = 'copy'")
+      ? database.all("SELECT * FROM copy")
       : [];
   expect(await eventually(copied, ({ length }) => length === 2)).toEqual([
     [1, "Ada"],

@@ -13,7 +13,7 @@ export interface Target {
   readonly kind: "postgres" | "mysql" | "sqlite";
   readonly connection: RawConfig;
   /** By a driver, not by the connector. */
-  query(sql: string): Promise<Record<string, unknown>[]>;
+  query(this: void, sql: string): Promise<Record<string, unknown>[]>;
 }
 
 const evolving = { "auto.create": "true", "auto.evolve": "true" };
