@@ -7,6 +7,7 @@
 import { Buffer } from "node:buffer";
 import { createServer, type Server, type Socket } from "node:net";
 import { systemWorld, type World } from "../world.ts";
+import { keepAccepting } from "./deno-accepts.ts";
 import type { Secured, ServerTls } from "./tls.ts";
 
 export interface Place {
@@ -68,7 +69,7 @@ export type Listen = <Connection extends Listener>(events: SocketEvents<Connecti
  *  call of the answer, others here. */
 export async function bind(place: Place, world: World = systemWorld): Promise<Listen> {
   if (place.tls !== undefined) return await overTls(place, place.tls, world);
-  return "Bun" in globalThis && !place.http2 ? onBun(place) : await onNode(place);
+  return "Bun" in globalThis && !place.http2 ? onBun(place) : await onNode(place, world);
 }
 
 /** Binds when it is listened. Throws what Bun throws when the port cannot be bound. */
@@ -95,9 +96,9 @@ export function onBun({ hostname, port, allowHalfOpen }: Place): Listen {
 }
 
 /** Binds now. Rejects with what node:net says when the port cannot be bound; listen in the same turn. */
-export async function onNode(place: Place): Promise<Listen> {
+export async function onNode(place: Place, world: World = systemWorld): Promise<Listen> {
   const server = createServer({ allowHalfOpen: place.allowHalfOpen, noDelay: true });
-  const sockets = await listenAt(server, place);
+  const sockets = await listenAt(server, place, world);
   return (events) => {
     server.on("connection", (socket) => follow(socket, events));
     return sockets;
@@ -112,18 +113,19 @@ async function overTls(place: Place, tls: ServerTls, world: World): Promise<List
     noDelay: true,
     ...(place.http2 && { ALPNProtocols: ["h2", "http/1.1"] }),
   });
-  const sockets = await listenAt(server, place);
+  const sockets = await listenAt(server, place, world);
   return (events) => {
     server.on("secureConnection", (socket) => follow(socket, events, securedOf(socket)));
     return sockets;
   };
 }
 
-function listenAt(server: Server, { hostname, port }: Place): Promise<Sockets> {
+function listenAt(server: Server, { hostname, port }: Place, world: World): Promise<Sockets> {
   return new Promise((resolve, reject) => {
     server.once("error", reject);
     server.listen(port, hostname, () => {
       server.off("error", reject);
+      keepAccepting(server, world);
       resolve({ port: portOf(server), stop: () => void server.close() });
     });
   });

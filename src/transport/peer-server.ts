@@ -21,6 +21,7 @@ import type { Readable, Writable } from "node:stream";
 import { networkOf } from "../hosts.ts";
 import { limits } from "../limits.ts";
 import { Crowd, type Member } from "../sockets/crowd.ts";
+import { keepAccepting } from "../sockets/deno-accepts.ts";
 import { DutyCycle } from "../sockets/duty-cycle.ts";
 import { createTlsServer, nameOf } from "../sockets/tls.ts";
 import { TurnBudget } from "../turn-budget.ts";
@@ -109,10 +110,11 @@ export class PeerServer {
 
   /** Rejects with what the runtime says, e.g. when the port is in use. */
   listen(): Promise<number> {
-    const { host, port } = this.#options;
+    const { host, port, world } = this.#options;
     return new Promise((resolve, reject) => {
       this.#server.once("error", reject);
       this.#server.listen(port, host, () => {
+        keepAccepting(this.#server, world);
         const address = this.#server.address();
         resolve(typeof address === "object" ? (address?.port ?? port) : port);
       });
