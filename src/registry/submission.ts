@@ -133,19 +133,23 @@ function contractOf(content: Content): string {
   return contracts.get(content)!;
 }
 
-const fingerprints = new WeakMap<SubjectContent, Fingerprints | null>();
+const fingerprints = new WeakMap<SubjectContent, Fingerprints>();
+const failures = new WeakMap<SubjectContent, number>();
+/** A job also fails when the machine stands still, or the process grows for another reason. */
+const triesMax = 3;
 
-/** null: it cannot be parsed here, which must not block its subject. Cost: one job for each version, once. */
+/** null: it cannot be parsed here, which must not block its subject. Cost: one job for each version, `triesMax` if they fail. */
 export async function fingerprintsOf(
   { state, formats }: Means,
   content: SubjectContent,
 ): Promise<Fingerprints | null> {
-  if (!fingerprints.has(content))
+  const failed = failures.get(content) ?? 0;
+  if (!fingerprints.has(content) && failed < triesMax)
     try {
       fingerprints.set(content, await formats.call("fingerprints", sourceOf(state, content)));
     } catch (thrown) {
       if (!(thrown instanceof RegistryError)) throw thrown;
-      fingerprints.set(content, null);
+      failures.set(content, failed + 1);
     }
   return fingerprints.get(content) ?? null;
 }
