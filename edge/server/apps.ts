@@ -45,7 +45,7 @@ export const appRoutes: readonly Route[] = [
         return call.refuse(
           refuse(
             "invalid_request",
-            'The name of an app is up to 100 letters, digits, ".", "_" and "-"',
+            'The name of an app is up to 100 letters, digits, ".", "_" and "-", without "-repartition"',
           ),
         );
       const { principal, narrowed } = call.caller;

@@ -61,7 +61,9 @@ const choices = {
   from: ["earliest", "latest"],
 } as const;
 
-export const isAppName = (name: string): boolean => /^(?!\.\.?$)[\w.-]{1,100}$/.test(name);
+export const isAppName = (name: string): boolean =>
+  // All topics `x-repartition-*` belong to the app x, whose reset deletes them.
+  /^(?!\.\.?$)[\w.-]{1,100}$/.test(name) && !/.-repartition(-|$)/.test(name);
 
 /** Gives the number of shards. Throws TypeError. */
 export function checkRunnable(
@@ -72,7 +74,8 @@ export function checkRunnable(
   const refuse = (why: string): never => {
     throw new TypeError(`Cannot run ${name}: ${why}`);
   };
-  if (!isAppName(name)) refuse('its name must be up to 100 letters, digits, ".", "_" and "-"');
+  if (!isAppName(name))
+    refuse('its name must be up to 100 letters, digits, ".", "_" and "-", without "-repartition"');
   if (graph.sources.length === 0) refuse("it reads no topic");
   for (const [option, values] of Object.entries<readonly unknown[]>(choices)) {
     const value = settings[option as keyof typeof choices];
