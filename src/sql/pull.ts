@@ -4,7 +4,7 @@
 //   all others, and those that turn out to need more                           ->  a child process, killed at its limits
 //
 // Promise: no text of a query reaches SQLite, which only scans (scan.ts); expressions, joins and aggregates are ours, so
-// they mean what they mean in a query that runs on. Left to others: who may read a view, and holding it still meanwhile.
+// they mean what they mean in a query that runs on. Left to others: who may read a view, and keeping its epochs whole.
 
 import { Fault } from "../errors.ts";
 import type { ViewTable } from "../views/table.ts";
@@ -66,6 +66,7 @@ export class Pulls {
   readonly #waiting = new Set<Turn>();
   #heldChars = 0;
   #isClosed = false;
+  #between: (() => void) | null = null;
 
   constructor(options: PullsOptions) {
     this.#options = options;
@@ -135,6 +136,12 @@ export class Pulls {
     return rows.map(([json]) => json as string);
   }
 
+  /** Calls `work` as soon as no process reads the file, and starts no query in one until then. It replaces work that waits. */
+  betweenQueries(work: () => void): void {
+    this.#between = work;
+    this.#handOut();
+  }
+
   /** Queries that run or wait throw Fault (shutting_down). Idempotent. */
   close(): void {
     this.#isClosed = true;
@@ -193,9 +200,12 @@ export class Pulls {
 
   /** To who has the fewest, and among those to who has waited longest. */
   #handOut(): void {
+    if (this.#isClosed || (this.#between !== null && this.#busy.size > 0)) return;
+    this.#between?.();
+    this.#between = null;
     const heldBy = ({ principal }: Turn): number =>
       [...this.#busy.values()].filter((one) => one === principal).length;
-    while (this.#waiting.size > 0 && this.#busy.size < childrenMax.all && !this.#isClosed) {
+    while (this.#waiting.size > 0 && this.#busy.size < childrenMax.all) {
       const turn = this.#waiting.values().reduce((a, b) => (heldBy(b) < heldBy(a) ? b : a));
       if (heldBy(turn) >= childrenMax.each) return;
       const child =

@@ -5,7 +5,7 @@
 // Promise: the file is a cache, which may be deleted while the node is down. The copy of a changelog that was deleted
 // goes within a minute. Left to others: who may read (the door).
 
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { Broker } from "../broker/broker.ts";
@@ -35,6 +35,8 @@ export interface HeldView extends ViewTable {
 }
 
 const sweepMs = 60_000;
+/** SQLite begins its WAL anew only while nobody reads, and pull queries may overlap without end. */
+const walBytesMax = 256 * 1_048_576;
 /** A tail waits so long for a view that is gone, as it is for a moment after a reset. */
 const absenceMsMax = 30_000;
 const quietMs = 5_000;
@@ -216,7 +218,13 @@ export class Views implements ViewReader {
   #sweep(): void {
     const { broker, world } = this.#parts;
     this.#sweeper = world.setTimer(sweepMs, () => this.#sweep());
-    try {
+    despiteDisk(() => {
+      if (statSync(`${this.#db.path}-wal`).size > walBytesMax)
+        this.pulls.betweenQueries(() =>
+          despiteDisk(() => this.#db.exec("PRAGMA wal_checkpoint(TRUNCATE)")),
+        );
+    });
+    despiteDisk(() => {
       for (const topicId of Copy.listed(this.#db)) {
         if (
           broker.topics.withId(topicId) !== null ||
@@ -226,10 +234,16 @@ export class Views implements ViewReader {
         this.#followers.delete(topicId);
         new Copy(this.#db, topicId).drop();
       }
-    } catch (error) {
-      // The disk's trouble is told to those who read; the next sweep tries again.
-      if (!(error instanceof Fault)) throw error;
-    }
+    });
+  }
+}
+
+/** The disk's trouble is told to those who read; the next sweep tries again. */
+function despiteDisk(work: () => void): void {
+  try {
+    work();
+  } catch (error) {
+    if (!(error instanceof Fault || "syscall" in (error as Error))) throw error;
   }
 }
 

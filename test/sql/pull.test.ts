@@ -39,7 +39,9 @@ const scores = file.addInferred("scores", [
   { key: "c", total: "none" },
 ]);
 
-const plugins = [fileURLToPath(new URL("plugin.ts", import.meta.url))];
+const plugins = ["plugin.ts", "writing-plugin.ts"].map((name) =>
+  fileURLToPath(new URL(name, import.meta.url)),
+);
 const pulls = new Pulls({ world: systemWorld, plugins });
 afterAll(() => {
   pulls.close();
@@ -283,3 +285,31 @@ test("members become up to 500 columns, unless their names are long", async () =
     members.slice(0, 500).map(([, value]) => JSON.stringify(value)),
   ]);
 }, 30_000);
+
+test("a query sees one state of a view that is written meanwhile, and the next sees the new one", async () => {
+  const rows = Array.from({ length: 1_000 }, (_none, id) => [id, 1]);
+  const { path, table } = file.add("BUSY", { columns: "ID INT, N INT", rows });
+  const epoch = `REPLACE INTO ${table} SELECT _key, _shard, _offset, _row, c0, 2 FROM ${table}`;
+  const totals = "SELECT COUNT(*), SUM(n) FROM busy";
+  expect(await rowsOf(`${totals} WHERE id <> 300 OR WRITTEN('${path}', '${epoch}')`)).toEqual([
+    [1_000, 1_000],
+  ]);
+  expect(await rowsOf(totals)).toEqual([[1_000, 2_000]]);
+}, 60_000);
+
+test("work between queries waits for those that run, and new ones wait for it", async () => {
+  const order: string[] = [];
+  const stop = new AbortController();
+  const first = failure(ask(endless, { signal: stop.signal }));
+  pulls.betweenQueries(() => order.push("work"));
+  const next = ask("SELECT COUNT(*) FROM orders").then(() => order.push("next"));
+  order.push("first");
+  stop.abort();
+  await Promise.all([first, next]);
+  expect(order).toEqual(["first", "work", "next"]);
+}, 60_000);
+
+test("a text goes on behind a zero character", async () => {
+  file.add("ZERO", { columns: "A STRING", rows: [["a\0b"]] });
+  expect(await rowsOf("SELECT a, LEN(a) FROM zero")).toEqual([["a\0b", 3]]);
+}, 60_000);

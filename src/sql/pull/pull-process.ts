@@ -66,7 +66,9 @@ async function serve(): Promise<void> {
     enter(++count);
     let outcome: Reply["outcome"];
     try {
-      const answered = answer(request, { functions, scan: (scan) => scanner.scan(scan) });
+      const answered = scanner.inSnapshot(request.tables[0].path, () =>
+        answer(request, { functions, scan: (scan) => scanner.scan(scan) }),
+      );
       outcome = { packed: Buffer.from(pack(answered)).toString("base64") };
     } catch (thrown) {
       outcome = {

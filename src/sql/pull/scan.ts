@@ -51,6 +51,20 @@ const statementsMax = 200;
 export class Scanner {
   #db: Connection | null = null;
   readonly #statements = new Set<string>();
+  #isInSnapshot = false;
+
+  /** The scans within `read` see one state of the file. The node goes on writing it, and a changed row gets a new rowid. */
+  inSnapshot<T>(path: string, read: () => T): T {
+    const db = this.#open(path);
+    db.exec("BEGIN");
+    this.#isInSnapshot = true;
+    try {
+      return read();
+    } finally {
+      this.#isInSnapshot = false;
+      db.rollBack();
+    }
+  }
 
   /** Each row: its rowid, then the columns' cells. Throws TooMuch. */
   *glance(scan: Scan): Generator<SqlRow> {
@@ -73,7 +87,7 @@ export class Scanner {
       glanceRowsMax,
     ])) {
       const values = [...bounds.flatMap((bound) => bound.cells), limit];
-      const found = this.#all(table, text, values).map((row) => this.#db!.decode(row));
+      const found = this.#all(table, text, values);
       if (!isSorted && found.length === limit) break;
       for (; taken < found.length; taken++) {
         if (found[taken][0] === null) throw new TooMuch();
@@ -85,13 +99,12 @@ export class Scanner {
   }
 
   /**
-   * As glance(), of any number of rows. No statement stays open between two rows, where it would hold back checkpoints
-   * and could not serve a join of a view with itself: beyond a first page, rowids are listed in growing runs.
-   * Texts are selected as they are, for speed: a damaged one ends only the process that runs the query (pull-process.ts).
+   * As glance(), of any number of rows. No statement stays open between two rows, where it could not serve a join of a view
+   * with itself: beyond a first page, rowids are listed in growing runs. So the file must stand still: see inSnapshot().
    */
   *scan(scan: Scan): Generator<SqlRow> {
     const { table, bounds } = scan;
-    const cells = scan.columns.map((at) => `, ${cellText(table, at)}`).join("");
+    const cells = scan.columns.map((at) => `, ${hexIfText(cellText(table, at))}`).join("");
     const rows = `${table.table} ${whereText(table, bounds)} ${orderText(table, accessOf(scan).order)}`;
     const values = bounds.flatMap((bound) => bound.cells);
     const limit = Math.min(scan.expected, pageRows);
@@ -99,7 +112,7 @@ export class Scanner {
     yield* first;
     if (first.length < limit) return;
     const taken = new Set(first.map(([rowid]) => rowid));
-    const listing = `SELECT json_group_array(rowid) FROM (SELECT rowid FROM ${rows} LIMIT ? OFFSET ?)`;
+    const listing = `SELECT hex(json_group_array(rowid)) FROM (SELECT rowid FROM ${rows} LIMIT ? OFFSET ?)`;
     const page = `SELECT t.rowid${cells} FROM json_each(?) AS ids CROSS JOIN ${table.table} AS t ON t.rowid = ids.value`;
     for (
       let [offset, count] = [0, 4_000];
@@ -125,10 +138,16 @@ export class Scanner {
     this.#statements.clear();
   }
 
+  /** Texts must be selected as hex: libSQL would cut them off at a zero character. */
   #all({ path }: ViewTable, text: string, values: readonly SqlValue[]): SqlRow[] {
-    if (this.#db?.path !== path || this.#statements.size >= statementsMax) this.close();
+    const db = this.#isInSnapshot ? this.#db! : this.#open(path);
     this.#statements.add(text);
-    return (this.#db ??= openSqlite(path, "ro")).all(text, values);
+    return db.all(text, values).map((row) => db.decode(row));
+  }
+
+  #open(path: string): Connection {
+    if (this.#db?.path !== path || this.#statements.size >= statementsMax) this.close();
+    return (this.#db ??= openSqlite(path, "ro"));
   }
 }
 
