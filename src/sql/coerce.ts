@@ -126,8 +126,8 @@ function unionOf(
 
 /** The type in which two values are compared; undefined where they cannot be. */
 export function comparedType(left: SqlType, right: SqlType): SqlType | undefined {
-  if (isNumeric(left) && isNumeric(right)) return widened(left, right) ?? widened(right, left);
-  if (left.kind === right.kind) return left;
+  if (left.kind === right.kind || (isNumeric(left) && isNumeric(right)))
+    return widened(left, right) ?? widened(right, left);
   if (left.kind === "STRING" && isTemporal(right)) return right;
   if (right.kind === "STRING" && isTemporal(left)) return left;
   const days = [left, right].filter(({ kind }) => kind === "DATE" || kind === "TIMESTAMP");

@@ -35,7 +35,7 @@ export function comparison(
       "type_mismatch",
       `Cannot compare ${printExpression(nodes[0])} (${typeText(left)}) to ${printExpression(nodes[1])} (${typeText(right)}) with ${operator}`,
     );
-  const operands = sides.map((side) => comparable(generator, side, type));
+  const operands = sides.map((side) => generator.cast(side, type));
   const test = (one: string, other: string) => {
     if (!isOrdering)
       return `${one} ${operator === "=" || operator === "IS NOT DISTINCT FROM" ? "===" : "!=="} ${other}`;
@@ -58,11 +58,6 @@ function timeText(generator: Generator, node: Expression, other: Expression): Co
   if (node.kind !== "string" || !isTime || generator.code(other).type?.kind !== "BIGINT")
     return undefined;
   return generator.program.constant(parseTimestamp(node.value), BIGINT);
-}
-
-/** Collections are compared as they are. */
-function comparable(generator: Generator, side: Code, type: SqlType): Code {
-  return comparatorOf(type) === undefined ? side : generator.cast(side, type);
 }
 
 /** What `===` can compare. */

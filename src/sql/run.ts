@@ -26,6 +26,7 @@ import {
 import type { Stored } from "./plan/storage.ts";
 import { layoutOf, type Layout } from "./plan/view-layout.ts";
 import { sameType, type Row, type SqlType } from "./types.ts";
+import { isVolatile, nodesOf } from "./walk.ts";
 
 export type { Environment };
 
@@ -42,7 +43,10 @@ export interface Runnable {
 export function persistentGraph(query: PersistentQuery, given: Environment = {}): Runnable {
   const plain = wiringOf(query, given);
   const result = persistentResult(query, plain.environment);
-  const wiring = query.isRefiltered ? { ...plain, refiltered: lastStepsOf(result.step) } : plain;
+  const wiring = {
+    ...plain,
+    refiltered: (query.isRefiltered ? lastStepsOf : volatileStepsOf)(result.step),
+  };
   const target = query.sink;
   const rows = timed(projected(result, query, wiring), query, wiring);
   const flow = result.step.yields === "table" ? emit(rows) : rows;
@@ -58,6 +62,15 @@ export function persistentGraph(query: PersistentQuery, given: Environment = {})
     layouts.set(target.name, layoutOf(target, result));
   }
   return { graph: wiring.graph, from: startsOf(query, result.step), layouts };
+}
+
+/** The last steps, if one of them may judge a row otherwise than it did when the row came. */
+function volatileStepsOf(top: Step): Step[] {
+  const steps = lastStepsOf(top);
+  const expressions = steps.flatMap((step) =>
+    step.kind === "filter" ? [step.condition] : step.kind === "project" ? step.expressions : [],
+  );
+  return expressions.flatMap(nodesOf).some(isVolatile) ? steps : [];
 }
 
 function wiringOf({ settings }: StreamingQuery, given: Environment): Wiring {
@@ -166,7 +179,7 @@ export function transientGraph(query: StreamingQuery, given: Environment = {}): 
     scopeOf(step.slots, wiring.environment),
   );
   const [keyText, rowText] = [step.key, outputs].map(jsonWriter);
-  const rows = mapValues(flowOf(step, wiring), evaluate);
+  const rows = mapValues(flowOf(step, { ...wiring, refiltered: volatileStepsOf(step) }), evaluate);
   const isTable = step.yields === "table";
   const places = outputs.map((output) =>
     step.key.findIndex((part) => outputsOf(part, outputs).includes(output)),

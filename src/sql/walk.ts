@@ -87,3 +87,7 @@ export function rewrite(
 ): Expression {
   return replace(node) ?? mapParts(node, (part) => rewrite(part, replace));
 }
+
+/** It may give something else when it is asked again, as RANDOM() and UNIX_TIMESTAMP() do. */
+export const isVolatile = (node: Expression): boolean =>
+  node.kind === "call" && node.args.length === 0 && node.name !== "COUNT" && node.name !== "PI";

@@ -29,6 +29,7 @@ const cases = casesOf(`
   ATTR(n) ==> null
   ATTR('x') ==> x
   AVG(n) ==> 3.0
+  AVG(n + 5000000000000000000) ==> 5.0E18
   COLLECT_LIST(n) ==> [3, null, 1, 3, 5]
   COLLECT_SET(ARRAY[n]) ==> [[3], [null], [1], [5]]
   CORRELATION(n, -n) ==> -1.0
@@ -114,4 +115,15 @@ test("table functions give a row for each item", () => {
     "[]",
     "[[null,null,null],[null,null,2],[1,null,null],[1,null,2]]",
   ]);
+});
+
+test.each([
+  ["SUM(1E0 / n)", Infinity, 0.5],
+  ["AVG(-1E0 / n)", -Infinity, -0.5],
+  ["SUM_LIST(ARRAY[1E0 * n / n])", NaN, 1],
+])("%s is %p only while it has the row that made it so", (text, during, after) => {
+  const aggregate = aggregateOf(text);
+  const state = folded(aggregate, [0, 2]);
+  expect(aggregate.result(state)).toBe(during);
+  expect(aggregate.result(folded(aggregate, [0], aggregate.remove, state))).toBe(after);
 });

@@ -83,6 +83,9 @@ test.each(
   TRANSFORM(ARRAY[1, NULL], x => x + 1) ==> null!
   TRANSFORM(ARRAY[1, NULL], x => IFNULL(x + 1, 0)) ==> [2, 0]
   FILTER(ARRAY[1], x => x) ==> type_mismatch
+  ARRAY[price] = ARRAY[12.5] ==> true
+  STRUCT(a := 1, b := 2) = STRUCT(b := 2, a := 1) ==> true
+  STRUCT(a := 1, b := 2) = STRUCT(b := 1, a := 2) ==> false
   IFNULL(big, 0) ==> 9007199254740993
   IFNULL(no_int, 'a') ==> type_mismatch
   NO_SUCH(1) ==> unknown_function

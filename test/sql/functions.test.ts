@@ -85,6 +85,7 @@ const cases = casesOf(String.raw`
   FORMAT_DATE('2020-12-31', 'YYYY-ww QQQ DDD[ HH]') + DATETOSTRING(0, ' G') ==> 2021-01 Q4 366 AD
   FORMAT_DATE('2020-12-31', 'HH') ==> null!
   FORMAT_TIME('00:30', 'kk K') + TIMESTAMPTOSTRING(0, ' Z', 'Asia/Kolkata') ==> 24 0 +0530
+  CONVERT_TZ('2021-03-14T05:00', 'America/New_York', 'UTC') ==> 2021-03-14T09:00:00.000
   PARSE_TIMESTAMP('20210314023000', 'yyyyMMddHHmmss', 'America/New_York') ==> 2021-03-14T07:30:00.000
   PARSE_TIMESTAMP('1 jul 2021 1:02 pm PDT', 'd MMM yyyy h:mm[:ss] a z') ==> 2021-07-01T20:02:00.000
   STRINGTOTIMESTAMP('1970-01-01T01:00:00.5+01', 'yyyy-MM-dd''T''HH:mm:ss.SX') ==> 500

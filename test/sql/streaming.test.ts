@@ -524,3 +524,16 @@ test("the samples of docs/sql-language.md run", async () => {
   expect(sandbox.views.get("CUSTOMERS_BY_ORDERS")!.size).toBe(1);
   expect(await runScript(script)).toEqual([{ name: "sums by customer", line: 1 }]);
 });
+
+test("a row that a filter by the clock once let through can still be deleted", async () => {
+  let now = 0;
+  const select = "SELECT * FROM customers WHERE id > UNIX_TIMESTAMP()";
+  const environment = { clock: { now: () => now, random: () => 0 } };
+  const sandbox = await shopWith(`CREATE VIEW out AS ${select};`, { environment });
+  const pushed = await sandbox.push(`${select} EMIT CHANGES`);
+  await sandbox.write([record("customers", 1, { country: "PT" })]);
+  now = 9;
+  await sandbox.write([record("customers", 1, null)]);
+  expect(sandbox.views.get("OUT")!.size).toBe(0);
+  expect(pushed.map(({ deleted }) => deleted)).toEqual([false, true]);
+});

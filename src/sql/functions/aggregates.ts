@@ -1,9 +1,9 @@
 // Aggregates whose state is a few numbers. All but COUNT(*) pass over nulls.
 
-import { operationOf } from "../arithmetic.ts";
+import { operationOf, type Operation } from "../arithmetic.ts";
 import { Exact, rounded } from "../decimal.ts";
-import { BIGINT, DOUBLE, type SqlType, type Value } from "../types.ts";
-import type { List } from "../values.ts";
+import { type SqlType, type Value } from "../types.ts";
+import type { List, Long } from "../values.ts";
 import {
   aggregate,
   forTypes,
@@ -61,14 +61,62 @@ function count(): Fold<number> {
 }
 
 function sum(type: SqlType): Required<Fold> {
-  const [plus, minus] = [operationOf("+", type), operationOf("-", type)];
+  if (type.kind === "DOUBLE") return doubleSum();
   const zero = type.kind === "DECIMAL" ? rounded(new Exact(0), type) : 0;
+  return summing({ zero, plus: operationOf("+", type), minus: operationOf("-", type) });
+}
+
+function summing({
+  zero,
+  plus,
+  minus,
+}: {
+  zero: Value;
+  plus: Operation;
+  minus: Operation;
+}): Required<Fold> {
   return {
     init: () => zero,
     add: (state, args) => (args[0] === null ? state : plus(state, args[0])),
     remove: (state, args) => (args[0] === null ? state : minus(state, args[0])),
     merge: plus,
     result: (state) => state,
+  };
+}
+
+/** No subtraction takes an infinity back. So while there are some, the state is the finite sum and a count of each sign. */
+function doubleSum(): Required<Fold> {
+  return {
+    ...summing({ zero: 0, plus: doubleStep(1), minus: doubleStep(-1) }),
+    result(state) {
+      const [finite, up, down] = termsOf(state);
+      return finite + (up > 0 ? Infinity : 0) - (down > 0 ? Infinity : 0);
+    },
+  };
+}
+
+function doubleStep(sign: 1 | -1): Operation {
+  return (one, other) => {
+    if (Number.isFinite(one) && Number.isFinite(other))
+      return (one as number) + sign * (other as number);
+    const terms = termsOf(one).map((term, at) => term + sign * termsOf(other)[at]);
+    return terms[1] === 0 && terms[2] === 0 ? terms[0] : terms;
+  };
+}
+
+/** NaN counts as both infinities. */
+function termsOf(x: Value): readonly number[] {
+  if (typeof x !== "number") return x as readonly number[];
+  return Number.isFinite(x) ? [x, 0, 0] : [0, Number(x !== -Infinity), Number(x !== Infinity)];
+}
+
+/** It does not wrap around: six times in nanoseconds are beyond 64 bits. */
+function wholeStep(sign: 1 | -1): Operation {
+  return (one, other) => {
+    const small = typeof one === "number" && typeof other === "number" ? one + sign * other : NaN;
+    return Number.isSafeInteger(small)
+      ? small
+      : BigInt(one as Long) + BigInt(sign) * BigInt(other as Long);
   };
 }
 
@@ -84,14 +132,17 @@ function sumOfItems({ result }: Site): Fold {
 }
 
 function average({ types }: Site): Fold<readonly [total: Value, count: number]> {
-  const fold = sum(types[0].kind === "DOUBLE" ? DOUBLE : BIGINT);
+  const fold =
+    types[0].kind === "DOUBLE"
+      ? doubleSum()
+      : summing({ zero: 0, plus: wholeStep(1), minus: wholeStep(-1) });
   return {
     init: () => [0, 0],
     add: (state, args) => (args[0] === null ? state : [fold.add(state[0], args), state[1] + 1]),
     remove: (state, args) =>
       args[0] === null ? state : [fold.remove(state[0], args), state[1] - 1],
     merge: (one, other) => [fold.merge(one[0], other[0]), one[1] + other[1]],
-    result: ([total, count]) => (count === 0 ? 0 : Number(total) / count),
+    result: ([total, count]) => (count === 0 ? 0 : Number(fold.result(total)) / count),
   };
 }
 

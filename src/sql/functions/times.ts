@@ -15,8 +15,14 @@ const shifts = {
 
 export const times = [
   scalar("CONVERT_TZ", "What the clocks of one zone show when those of another show the time.", {
-    "time TIMESTAMP, from STRING, to STRING -> TIMESTAMP": (ms: number, from: string, to: string) =>
-      ms + zoneOf(to).offsetAt(ms) - zoneOf(from).offsetAt(ms),
+    "time TIMESTAMP, from STRING, to STRING -> TIMESTAMP": (
+      ms: number,
+      from: string,
+      to: string,
+    ) => {
+      const at = zoneOf(from).instantOf(ms);
+      return at + zoneOf(to).offsetAt(at);
+    },
   }),
   scalar("DATEADD", "A date some units later: DATEADD(DAYS, 3, d).", shifted("DATE", 1)),
   scalar("DATESUB", "A date some units earlier.", shifted("DATE", -1)),

@@ -36,7 +36,7 @@ export interface Wiring {
   readonly settings: Settings;
   /** Of the record that is passing through the graph; each source sets it. */
   readonly current: { headers: readonly Header[] | undefined };
-  /** Filters that have replaced others: they cannot tell from a row whether it was let through. */
+  /** Filters that have replaced others, or ask the clock: they cannot tell from a row whether it was let through. */
   readonly refiltered?: readonly Step[];
 }
 

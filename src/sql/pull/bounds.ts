@@ -11,7 +11,7 @@ import type { Compiled } from "../compile.ts";
 import type { Expression } from "../syntax.ts";
 import { parseTimestamp } from "../time-text.ts";
 import { BIGINT, type Row, type SqlType, type Value } from "../types.ts";
-import { nodesOf } from "../walk.ts";
+import { isVolatile, nodesOf } from "../walk.ts";
 import type { Frame, Input } from "./frame.ts";
 import type { Bound } from "./scan.ts";
 
@@ -82,9 +82,6 @@ export function restrictionsOf(
   };
   return condition === undefined ? [] : of(condition).slice(0, restrictionsMax);
 }
-
-/** It may give something else when the condition asks again. */
-const isVolatile = (node: Expression): boolean => node.kind === "call" && node.args.length === 0;
 
 const both = (left: Restriction[], right: Restriction[]): Restriction[] => [...left, ...right];
 

@@ -9,7 +9,7 @@ import { fail } from "../errors.ts";
 import { printExpression } from "../printer.ts";
 import type { Expression, Join } from "../syntax.ts";
 import type { Row, Value } from "../types.ts";
-import { comparatorOf, identityOf } from "../values.ts";
+import { identityOf } from "../values.ts";
 import { nodesOf } from "../walk.ts";
 import { boundOf, restrictionsOf, type Restriction } from "./bounds.ts";
 import type { Frame, Input } from "./frame.ts";
@@ -176,12 +176,10 @@ function keyOf(tie: Restriction, { input, scope }: { input: Input; scope: Scope 
   const type = other.type && comparedType(ownType, other.type);
   if (!type) return undefined;
   const [own, wanted] = [ownType, other.type].map((from) => {
-    const [convert, identity] = comparatorOf(type)
-      ? [castOf(from, type), identityOf(type)]
-      : [undefined, identityOf(from)];
+    const [convert, identity] = [castOf(from, type), identityOf(type)];
     return (value: Value) => {
       try {
-        return identity(convert ? convert(value) : value);
+        return identity(convert(value));
       } catch {
         return null;
       }
