@@ -10,7 +10,6 @@ import type { Functions } from "./functions/catalogue.ts";
 import type { Clock } from "./functions/definition.ts";
 import { Generator } from "./generate.ts";
 import { printExpression } from "./printer.ts";
-import type { NamedTypes } from "./resolve-type.ts";
 import type { Expression } from "./syntax.ts";
 import { typeText, type Row, type SqlType, type Value } from "./types.ts";
 
@@ -28,7 +27,6 @@ export interface Scope {
   slotOf(node: Expression): Slot | undefined;
   /** Default: those that are built in. */
   readonly functions?: Functions;
-  readonly types?: NamedTypes;
   /** The processing log. */
   readonly log?: (error: SqlError) => void;
   /** Default: the real one. */

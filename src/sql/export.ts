@@ -5,10 +5,11 @@
 
 import type { SchemaSource } from "../registry/format.ts";
 import { link } from "../registry/protobuf/link.ts";
-import type { RecordFormat, Source, SourceTopic } from "./catalogue.ts";
+import type { RecordFormat, Source } from "./catalogue.ts";
 import { fail } from "./errors.ts";
 import { delimiterOf } from "./formats/delimited.ts";
 import { isBare } from "./formats/format.ts";
+import type { Stored } from "./plan/storage.ts";
 import type { Column, SqlType } from "./types.ts";
 
 const exportTargets = ["flink", "risingwave"] as const;
@@ -23,7 +24,6 @@ export interface ExportOptions {
   readonly schema?: SchemaSource | undefined;
 }
 
-type Stored = Source & { readonly topic: SourceTopic };
 type Setting = readonly [name: string, value: string];
 
 /** One statement, with its semicolon. Throws SqlError (unsupported). */

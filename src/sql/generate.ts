@@ -200,9 +200,7 @@ export class Generator {
       case "case":
         return this.#case(node);
       case "cast":
-        return this.program.guarded(
-          this.cast(this.#part(node.operand), resolveType(node.type, this.#scope.types)),
-        );
+        return this.program.guarded(this.cast(this.#part(node.operand), resolveType(node.type)));
       case "array":
       case "map":
       case "struct":

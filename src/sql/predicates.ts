@@ -8,7 +8,7 @@ import { printExpression } from "./printer.ts";
 import { derived, type Code } from "./program.ts";
 import type { ComparisonOperator, Expression } from "./syntax.ts";
 import { parseTimestamp } from "./time-text.ts";
-import { BIGINT, BOOLEAN, STRING, typeText, type SqlType } from "./types.ts";
+import { BIGINT, BOOLEAN, STRING, typeText } from "./types.ts";
 import { comparatorOf, identityOf, remembering } from "./values.ts";
 
 export function comparison(

@@ -66,7 +66,7 @@ function mapParts(node: Expression, change: (part: Expression) => Expression): E
 }
 
 /** The direct parts of an expression, from left to right. */
-export function partsOf(node: Expression): Expression[] {
+function partsOf(node: Expression): Expression[] {
   const parts: Expression[] = [];
   mapParts(node, (part) => {
     parts.push(part);

@@ -19,9 +19,6 @@ interface Doubt {
 }
 
 /** Of parsed JSON, with numbers as they are, as bigints, or as exact-json.ts has them. Throws SqlError (invalid_value). */
-export const fromJson = (json: unknown, type: SqlType): Value => jsonReader(type)(json);
-
-/** fromJson() for many values of one type. */
 export const jsonReader = (type: SqlType): Reader => readerOf(type, { isRaised: false });
 
 /**

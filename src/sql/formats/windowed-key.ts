@@ -4,12 +4,8 @@
 //   session             | key | end | start |
 
 import { Buffer } from "node:buffer";
+import type { Window } from "../../dataflow/change.ts";
 import { fail } from "../errors.ts";
-
-export interface Bounds {
-  readonly start: number;
-  readonly end: number;
-}
 
 /** Without a size: sessions. */
 export interface WindowKind {
@@ -19,7 +15,7 @@ export interface WindowKind {
 /** Owned. */
 export function withWindow(
   key: Uint8Array,
-  { start, end }: Bounds,
+  { start, end }: Window,
   { sizeMs }: WindowKind,
 ): Uint8Array {
   const bytes = Buffer.concat([key], key.length + (sizeMs === undefined ? 16 : 8));
@@ -32,7 +28,7 @@ export function withWindow(
 export function splitWindow(
   bytes: Uint8Array,
   { sizeMs }: WindowKind,
-): { key: Uint8Array; window: Bounds } {
+): { key: Uint8Array; window: Window } {
   const length = bytes.length - (sizeMs === undefined ? 16 : 8);
   if (length < 0)
     fail("invalid_record", `A key of ${bytes.length} bytes is too short to hold a window`);

@@ -6,9 +6,9 @@ import { type SqlType, type Value } from "../types.ts";
 import type { List, Long } from "../values.ts";
 import {
   aggregate,
+  extremeOf,
   forTypes,
   likeFirst,
-  orderOf,
   type Fold,
   type Recipe,
   type Site,
@@ -148,9 +148,7 @@ function average({ types }: Site): Fold<readonly [total: Value, count: number]> 
 
 function extreme(sign: 1 | -1): Record<string, Recipe<Fold>> {
   const make = ({ result }: Site): Fold => {
-    const compare = orderOf(result);
-    const merge = (one: Value, other: Value) =>
-      other !== null && (one === null || sign * compare(other, one) > 0) ? other : one;
+    const merge = extremeOf(result, sign);
     return {
       init: () => null,
       add: (state, args) => merge(state, args[0]),

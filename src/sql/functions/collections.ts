@@ -20,6 +20,7 @@ import {
   type Long,
 } from "../values.ts";
 import {
+  extremeOf,
   forTypes,
   orderOf,
   scalar,
@@ -211,9 +212,7 @@ function selecting(keep: (isInBoth: boolean) => boolean): Recipe<Computation> {
 function extreme(sign: 1 | -1): Recipe<Computation> {
   return {
     make(site) {
-      const compare = orderOf(itemOf(site));
-      const better = (best: Value, item: Value) =>
-        item !== null && (best === null || sign * compare(item, best) > 0) ? item : best;
+      const better = extremeOf(itemOf(site), sign);
       return (items: List) => items.reduce(better, null);
     },
   };

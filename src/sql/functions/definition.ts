@@ -116,3 +116,10 @@ export const likeFirst = ([first]: readonly SqlType[]): SqlType => first;
 /** Throws SqlError (type_mismatch) for a type whose values have no order. */
 export const orderOf = (type: SqlType): Comparator =>
   comparatorOf(type) ?? fail("type_mismatch", `Values of ${typeText(type)} have no order`);
+
+/** What gives the greater of two values, or with -1 the lesser; null only of two nulls. Throws as orderOf(). */
+export function extremeOf(type: SqlType, sign: 1 | -1): (one: Value, other: Value) => Value {
+  const compare = orderOf(type);
+  return (one, other) =>
+    other !== null && (one === null || sign * compare(other, one) > 0) ? other : one;
+}

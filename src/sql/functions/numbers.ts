@@ -7,9 +7,9 @@ import { fail } from "../errors.ts";
 import { decimal, precisionMax, type DecimalType, type SqlType, type Value } from "../types.ts";
 import { long, quoted, type Long } from "../values.ts";
 import {
+  extremeOf,
   forTypes,
   likeFirst,
-  orderOf,
   scalar,
   type Computation,
   type Computations,
@@ -148,11 +148,9 @@ const unitAt = (places: number): string =>
 
 function extreme(sign: 1 | -1): Computations {
   const make = ({ result }: Site) => {
-    const compare = orderOf(result);
+    const better = extremeOf(result, sign);
     return (...values: Value[]) => {
-      let best: Value = null;
-      for (const value of values)
-        if (value !== null && (best === null || sign * compare(value, best) > 0)) best = value;
+      const best = values.reduce(better, null);
       const isScaled = best !== null && result.kind === "DECIMAL";
       return isScaled ? rounded(new Exact(best as string), result) : best;
     };

@@ -7,6 +7,7 @@ import { fail } from "../errors.ts";
 import { builtIn } from "../functions/catalogue.ts";
 import { printDuration, printExpression } from "../printer.ts";
 import type { Call, Expression, Query, WindowSyntax } from "../syntax.ts";
+import { dayMs } from "../time-text.ts";
 import { BIGINT } from "../types.ts";
 import { nodesOf } from "../walk.ts";
 import { overlapMax } from "../../dataflow/window.ts";
@@ -19,9 +20,6 @@ import {
   type KeyPart,
   type Step,
 } from "./steps.ts";
-
-/** Without GRACE PERIOD, a window takes records until this long after its start, as in ksqlDB. */
-export const dayMs = 86_400_000;
 
 /** The calls of aggregate or of table functions, each once. Throws SqlError where one is inside another, or a function is unknown. */
 export function callsIn(
@@ -104,7 +102,7 @@ export function aggregated(
 export const spanOf = (window: WindowSyntax): number =>
   window.kind === "session" ? window.gapMs : window.sizeMs;
 
-/** Throws SqlError for a window that cannot be. */
+/** Default: until a day after the window's start, as in ksqlDB. Throws SqlError for a window that cannot be. */
 function graceOf(window: WindowSyntax, emit: Query["emit"]): number {
   const spanMs = spanOf(window);
   if (spanMs === 0) fail("invalid_statement", "A window must be longer than 0");

@@ -12,9 +12,9 @@ import { typeOf } from "../compile.ts";
 import { fail } from "../errors.ts";
 import { printExpression, printName } from "../printer.ts";
 import type { Expression, Join, Within } from "../syntax.ts";
+import { dayMs } from "../time-text.ts";
 import { sameType, typeText, type SqlType } from "../types.ts";
 import { nodesOf } from "../walk.ts";
-import { dayMs } from "./grouping.ts";
 import type { Input, Names } from "./names.ts";
 import {
   column,

@@ -86,7 +86,7 @@ export interface Joining {
 }
 
 /** What expressions are compiled with, beside a row's slots. */
-export type Environment = Omit<Scope, "slotOf" | "types">;
+export type Environment = Omit<Scope, "slotOf">;
 
 export function shapeOf({ yields, slots, key, window }: Shape): Shape {
   return { yields, slots, key, window };

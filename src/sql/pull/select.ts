@@ -142,15 +142,9 @@ function withNamed(query: Query, around: Context): Context {
 }
 
 /** A SELECT has one row in the making, so two readers cannot take turns at it. */
-function shared({
-  columns,
-  rows,
-}: {
-  columns: Selection["columns"];
-  rows: Selection["rows"];
-}): Selection {
+function shared(selection: Selection): Selection {
   let kept: Row[] | undefined;
-  return { columns, rows: () => (kept ??= [...rows()]) };
+  return { columns: selection.columns, rows: () => (kept ??= [...selection.rows()]) };
 }
 
 function inputOf(
