@@ -16,6 +16,8 @@ const probeBytes = 1024 * 1024;
 const badAfterMs = 60_000;
 /** If more fail, or all of a file, the device is at fault and may come back: nothing is given up. */
 const badSectorsMax = 64;
+/** Far more than a query reads: a device that has failed it thrice by chance does not pass them all. */
+const sampleReads = 512;
 
 export const isIoError = (error: unknown): boolean => errnoOf(error) === "EIO";
 
@@ -56,6 +58,15 @@ export class SectorProbe {
     this.badSectors = suspects.filter((at) => now - since.get(at)! >= badAfterMs);
     this.mayRecover = this.badSectors.length < failing.length;
   }
+}
+
+/** Whether one of many small reads, all over the file, meets an EIO. A probe's few large ones may all be lucky. */
+export function* failsAtRandom(bytes: number): FileReading<boolean> {
+  for (let read = 0; read < sampleReads; read++) {
+    const position = Math.floor((bytes * read) / sampleReads);
+    if ((yield* bytesRead({ position, length: 1 })) === null) return true;
+  }
+  return false;
 }
 
 /** Stops when there are too many. */

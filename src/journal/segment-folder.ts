@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { Bug } from "../assert.ts";
 import { Fault } from "../errors.ts";
 import { systemWorld, type World } from "../world.ts";
-import { isIoError, SectorProbe } from "./bad-sectors.ts";
+import { failsAtRandom, isIoError, SectorProbe } from "./bad-sectors.ts";
 import { syncFile, syncFolder } from "./file-sync.ts";
 import { openFlatFile, readFile } from "./flat-file.ts";
 import { PageReader } from "./page-reader.ts";
@@ -125,13 +125,15 @@ export class LibsqlFiles implements SegmentFiles {
   #judged<T>(name: string, read: () => T): T {
     for (let tries = 1; ; tries++) {
       const probe = tries < readTries ? null : this.#probe(name);
+      const isErratic =
+        probe?.mayRecover === false && probe.badSectors.length === 0 && this.#failsAtRandom(name);
       try {
         return read();
       } catch (cause) {
         if (cause instanceof Bug || cause instanceof Unreadable) throw cause;
         if (probe === null) continue;
-        if (!probe.mayRecover && (!isIoError(cause) || probe.badSectors.length > 0))
-          throw damagedSegment(name, cause instanceof Error ? cause.message : String(cause));
+        if (!probe.mayRecover && !isErratic && (!isIoError(cause) || probe.badSectors.length > 0))
+          throw asDamage(name, cause);
         const detail = `Cannot read ${this.#path(name)}: the device answers EIO`;
         throw new Unreadable("storage_failed", detail, { cause, members: { file: name } });
       }
@@ -145,6 +147,11 @@ export class LibsqlFiles implements SegmentFiles {
     if (now - probe.endedAt >= probeCountsMs)
       opening(path, () => readFile(openFlatFile(path), (bytes) => probe.run(bytes)));
     return probe;
+  }
+
+  #failsAtRandom(name: string): boolean {
+    const path = this.#path(name);
+    return opening(path, () => readFile(openFlatFile(path), failsAtRandom));
   }
 
   #path(name: string): string {
@@ -170,6 +177,18 @@ function openSegment(
   let pages: PageReader | null = null;
   return {
     ...bySql,
+    head() {
+      try {
+        return bySql.head();
+      } catch (error) {
+        if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
+      }
+      // After an EIO libSQL may go on with what the page's memory held before, and keep that: only the head's sum tells.
+      return judged(() => {
+        db.exec("PRAGMA shrink_memory");
+        return sqlReader(db, name).head();
+      });
+    },
     block(id) {
       if (pages === null) {
         const root = queries.scalar(
@@ -186,6 +205,11 @@ function openSegment(
       db.close();
     },
   };
+}
+
+function asDamage(name: string, cause: unknown): Fault {
+  if (cause instanceof Fault && cause.members?.["file"] === name) return cause;
+  return damagedSegment(name, cause instanceof Error ? cause.message : String(cause));
 }
 
 const statOf = (path: string) => fs.statSync(path, { throwIfNoEntry: false });

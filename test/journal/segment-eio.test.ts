@@ -100,3 +100,21 @@ test("a dead file whose head cannot be read stays until it can, and fails no cal
   }
   expect(one.keeper.deadFiles()).toEqual([segment]);
 });
+
+test("libSQL's word for corruption does not count where reads fail now and then", () => {
+  using one = failingSegment({ sectors: 0, times: 0 });
+  using _ = failingSql();
+  let reads = 0;
+  const failing = (...args: Parameters<typeof readSync>): number => {
+    if (++reads % 20 !== 0) return readSync(...args);
+    throw Object.assign(new Error("EIO: i/o error, read"), { code: "EIO" });
+  };
+  spyOn(fs, "readSync").mockImplementation(failing as typeof readSync);
+  expect(() => wholeHead(one.files, segment)).toThrow(Unreadable);
+});
+
+test("a head is read again when libSQL has answered a failed read with the wrong rows", () => {
+  using one = failingSegment({ sectors: 0, times: 0 });
+  using _ = spyOn(Connection.prototype, "all").mockReturnValueOnce([]);
+  expect(wholeHead(one.files, segment)?.spans).toHaveLength(1);
+});
