@@ -26,11 +26,11 @@ export class Acquisition {
   readonly acquired: AcquiredRecords[] = [];
   /** Of their offsets. */
   count = 0;
-  /** It has ended records that were not done: those of their keys that it kept back may go in another walk. */
+  /** It has ended records that were not done: those of their keys that it kept back may go in another walk, once that is saved. */
   hasFreedKeys = false;
   readonly #partition: SharePartition;
   readonly #wish: Wish;
-  /** For each key the first offset that is not done. */
+  /** For each key the first offset that is not done; -1: one is done, but not saved. */
   readonly #firsts = new Map<number, number>();
   /** All before it was looked at; Infinity: this walk is over. */
   #cursor = 0;
@@ -39,6 +39,10 @@ export class Acquisition {
     this.#partition = partition;
     this.#wish = wish;
     if (wish.order === "none") return;
+    for (const key of partition.unsavedKeys) {
+      if (wish.order === "key") this.#isFirst(key, -1);
+      else this.#cursor = Infinity;
+    }
     for (const [offset, { state, key }] of partition.slots) {
       if (state === "archiving") continue;
       if (wish.order === "key") this.#isFirst(key, offset);

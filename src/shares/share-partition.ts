@@ -75,6 +75,10 @@ const countMax = 32_767;
 export class SharePartition {
   /** By offset, in order. */
   readonly #slots = new Map<number, Slot>();
+  /** Keys of records that have ended here but would come again at a successor, each with `#saves` as it was then. */
+  readonly #unsavedKeys = new Map<Slot["key"], number>();
+  /** Calls of changes(). */
+  #saves = 0;
   #end: number;
   #available = 0;
   #archiving = 0;
@@ -93,6 +97,11 @@ export class SharePartition {
 
   get slots(): ReadonlyMap<number, Slot> {
     return this.#slots;
+  }
+
+  /** Of records that are done or given up, until that is committed. */
+  get unsavedKeys(): Iterable<Slot["key"]> {
+    return this.#unsavedKeys.keys();
   }
 
   /** The first offset that was never looked at. */
@@ -219,7 +228,14 @@ export class SharePartition {
     const { startOffset } = this;
     const stateBatches = this.#changes.filter(({ lastOffset }) => lastOffset >= startOffset);
     this.#changes = [];
+    this.#saves += 1;
     return { startOffset, stateBatches };
+  }
+
+  /** All that changes() has told is committed. */
+  saved(): void {
+    for (const [key, saves] of this.#unsavedKeys)
+      if (saves < this.#saves) this.#unsavedKeys.delete(key);
   }
 
   #settle(offset: number, ack: Acknowledgement, now: number): void {
@@ -257,12 +273,14 @@ export class SharePartition {
     if (topic === "") return this.#finish(offset, slot, deliveryStates.archived);
     this.#become(slot, "archiving");
     slot.letter = { topic, reason };
+    this.#unsavedKeys.set(slot.key, this.#saves);
     this.#note(offset, slot, deliveryStates.archiving);
   }
 
   #finish(offset: number, slot: Slot, deliveryState: number): void {
     this.#count(slot, -1);
     this.#slots.delete(offset);
+    if (slot.state !== "archiving") this.#unsavedKeys.set(slot.key, this.#saves);
     slot.letter = null;
     this.#note(offset, slot, deliveryState);
   }

@@ -108,6 +108,7 @@ export class LedShare {
       world: parts.world,
       partition: this.#partition,
       write: (progress) => askState(parts, { kind: "write", ...fence, ...progress }),
+      saved: () => this.#offer(),
       fenced: () => this.drop(),
       isOver: () => this.#isOver,
     });
@@ -183,7 +184,12 @@ export class LedShare {
     // Before the first look: what comes while the log is read must not be missed.
     if (waiter !== null) this.#interested.add(waiter);
     const { world, large } = this.#parts;
-    const taking = new Taking({ world, large, log: this.#whose.log }, this.#partition, demand);
+    const save = () => (this.#isOver ? Promise.resolve(notLed) : this.#writer.save());
+    const taking = new Taking(
+      { world, large, log: this.#whose.log, save },
+      this.#partition,
+      demand,
+    );
     const taken = await taking.run();
     if (!this.#isInUse()) return notLed;
     if (taking.isCutShort) this.#tellAll();

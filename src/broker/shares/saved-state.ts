@@ -42,6 +42,8 @@ export interface WriterParts {
   readonly world: World;
   readonly partition: SharePartition;
   readonly write: (progress: SavedProgress) => Promise<Refusal | { readonly ok: true }>;
+  /** A write is committed: keys may be free. */
+  readonly saved: () => void;
   /** Somebody else has the state now. */
   readonly fenced: () => void;
   readonly isOver: () => boolean;
@@ -75,13 +77,17 @@ export class StateWriter {
   }
 
   async #write(): Promise<Refusal | null> {
-    const { partition, write, fenced } = this.#parts;
+    const { partition, write, saved, fenced } = this.#parts;
     const changes = partition.changes();
     const progress = this.#unsaved === null ? changes : merged(this.#unsaved, changes);
     this.#unsaved = null;
     const outcome = await write(progress);
     this.#underWay = null;
-    if (outcome.ok) return null;
+    if (outcome.ok) {
+      partition.saved();
+      saved();
+      return null;
+    }
     this.#unsaved = progress;
     if (outcome.code === "fenced_leader_epoch" || outcome.code === "fenced_state_epoch") {
       fenced();

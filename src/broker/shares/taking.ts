@@ -35,6 +35,8 @@ export interface TakingParts {
   readonly world: World;
   readonly large: LargeBatches;
   readonly log: PartitionLog;
+  /** null: all that has happened to the share partition is committed. */
+  readonly save: () => Promise<Refusal | null>;
 }
 
 export class Taking {
@@ -53,15 +55,17 @@ export class Taking {
     this.#parts = parts;
     this.#demand = demand;
     this.#partition = partition;
+    const { size } = partition.slots;
     partition.pass(partition.startOffset, parts.log.bounds().logStartOffset);
     this.#walk = new Acquisition(partition, demand);
+    this.#walk.hasFreedKeys = demand.order !== "none" && partition.slots.size < size;
   }
 
   /** Never rejects. */
   async run(): Promise<Taken | Refusal> {
     try {
       let reads = 0;
-      while (reads < readsMax && ((await this.#readOn()) || this.#beginsAnew())) reads += 1;
+      while (reads < readsMax && ((await this.#readOn()) || (await this.#beginsAnew()))) reads += 1;
       this.isCutShort = reads === readsMax;
     } catch (thrown) {
       if (this.#walk.count === 0) return refusalOf(thrown);
@@ -71,9 +75,10 @@ export class Taking {
     return { ok: true, batches: this.#batches, acquired: this.#walk.acquired };
   }
 
-  /** Else a waiter would be told that there is nothing, and nothing would wake it. */
-  #beginsAnew(): boolean {
+  /** Else a request that does not wait would hear that there is nothing, though no worker holds anything. */
+  async #beginsAnew(): Promise<boolean> {
     if (this.#walk.count > 0 || !this.#walk.hasFreedKeys) return false;
+    if ((await this.#parts.save()) !== null) return false;
     this.#walk = new Acquisition(this.#partition, this.#demand);
     return true;
   }
