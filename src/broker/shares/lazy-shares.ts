@@ -1,7 +1,8 @@
 // Share groups, loaded at their first use here or by another node: a node without any does not pay for them.
 
-import { refusalOf, type Refusal } from "../../errors.ts";
+import { doubted, refusalOf, type Refusal } from "../../errors.ts";
 import { loadLate } from "../../late-load.ts";
+import { forNobody } from "../../leaving.ts";
 import { groupVerbs, shareStateTopic } from "../coordinators.ts";
 import type { AnswerOf, GroupVerbs, RequestKind, RequestOf } from "../groups.ts";
 import type { BrokerParts } from "../local-broker.ts";
@@ -72,7 +73,8 @@ export class LazyShares {
     if (!isShareGroup && this.#parts.topics.byName(shareStateTopic) === null) return answer;
     const isUnknown = !answer.ok && answer.code === "group_id_not_found";
     if (isShareGroup || isUnknown) {
-      const gone = await (await this.open()).deleteAllOffsets(groupId);
+      const remove = async () => await (await this.open()).deleteAllOffsets(groupId);
+      const gone = isShareGroup ? doubted(await forNobody(remove)) : await remove();
       return gone.ok ? answer : gone;
     }
     if (kind === "alterConfigs" && answer.ok)
