@@ -1,7 +1,7 @@
 // A group's configs under Kafka's names: how long its leases last, how often a record is tried, where dead letters go.
 
 import { deadLetterConfig, readsOnly } from "../../src/broker/shares.ts";
-import { refuse, type Refusal } from "../../src/errors.ts";
+import { doubted, refuse, type Refusal } from "../../src/errors.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { askGroup, changeGroup } from "./group-requests.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -34,7 +34,7 @@ export const groupConfigRoutes: readonly Route[] = [
     async handle(call) {
       const body = await call.jsonBody("AlterConfigs");
       if (!body.ok) return call.refuse(body);
-      const topic = body.value[deadLetterConfig];
+      const topic = String(body.value[deadLetterConfig] ?? "");
       const forbidden =
         forbiddenDeadLetters(call, topic) ?? (topic ? await forbiddenCopies(call) : null);
       if (forbidden !== null) return call.refuse(forbidden);
@@ -43,7 +43,7 @@ export const groupConfigRoutes: readonly Route[] = [
       });
       const asked = { groupId: call.group, changes, validateOnly: false };
       const outcome = await changeGroup(call, { kind: "alterConfigs", ...asked });
-      return outcome.ok ? await listConfigs(call) : call.refuse(outcome);
+      return outcome.ok ? await listConfigs(call, doubted) : call.refuse(outcome);
     },
   }),
 ];
@@ -51,11 +51,11 @@ export const groupConfigRoutes: readonly Route[] = [
 /** The node writes dead letters with its own rights, and makes their topic: who names it needs both. */
 export function forbiddenDeadLetters(
   call: RouteContext,
-  topic: string | number | boolean | null | undefined,
+  topic: string | null | undefined,
 ): Refusal | null {
-  if (topic === undefined || topic === null || topic === "") return null;
-  const resource = { type: "topic", name: String(topic) } as const;
-  const isNew = call.services.broker.topics.named(resource.name) === null;
+  if (!topic) return null;
+  const resource = { type: "topic", name: topic } as const;
+  const isNew = call.services.broker.topics.named(topic) === null;
   return call.forbidden("write", resource) ?? (isNew ? call.forbidden("create", resource) : null);
 }
 
@@ -67,9 +67,9 @@ async function forbiddenCopies(call: RouteContext): Promise<Refusal | null> {
   return refuse("topic_authorization_failed", detail);
 }
 
-async function listConfigs(call: RouteContext): Promise<HttpAnswer> {
+async function listConfigs(call: RouteContext, told = (why: Refusal) => why): Promise<HttpAnswer> {
   const answer = await askGroup(call, { kind: "describeConfigs", groupId: call.group });
-  if (!answer.ok) return call.refuse(answer);
+  if (!answer.ok) return call.refuse(told(answer));
   const items = answer.configs.map(({ name, value, isOwn }) => {
     return { name, value, source: isOwn ? "group" : "default" };
   });

@@ -208,3 +208,14 @@ test.each<[string, Asked, Asked]>([
   await opened.world.run(500);
   expect(await state()).toEqual(acknowledged);
 });
+
+test("configs that were set and cannot be read back are not said to be unchanged", async () => {
+  const { cluster, ask } = await open();
+  const { groups } = cluster.broker(2);
+  const askGroup = groups.ask.bind(groups);
+  const away = refuse("coordinator_not_available", "No leader");
+  spyOn(groups, "ask").mockImplementation((request, how) =>
+    request.kind === "describeConfigs" ? Promise.resolve(away) : askGroup(request, how),
+  );
+  expect(await ask(2, setConfig("earliest"))).toMatchObject({ sideEffects: "unknown" });
+});

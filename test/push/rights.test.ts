@@ -99,6 +99,11 @@ test("dead letters show nobody the records of a topic that they may not read", a
   const eve = { url: node.url, key: await node.keyOf("eve") };
   const configs = { "errors.deadletterqueue.topic.name": "eve.loot" };
   expect((await ask(eve, "PATCH /v1/groups/payroll/configs", configs)).http).toBe(403);
+  for (const name of [0, false]) {
+    await node.allow("eve", "all", "topic", String(name));
+    const unquoted = { "errors.deadletterqueue.topic.name": name };
+    expect((await ask(eve, "PATCH /v1/groups/payroll/configs", unquoted)).http).toBe(403);
+  }
   await node.allow("eve", "read", "topic", "payroll");
   expect((await ask(eve, "PATCH /v1/groups/payroll/configs", configs)).http).toBe(200);
 });
