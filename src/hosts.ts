@@ -12,6 +12,9 @@ export function canonicalHost(host: string): string {
   return words.flatMap((word) => [word >> 8, word & 0xff]).join(".");
 }
 
+/** A URL's hostname as sockets take it. */
+export const unbracketed = (hostname: string): string => hostname.replaceAll(/^\[|\]$/g, "");
+
 /** What one subscriber has: an IPv4 address, or a /64 of IPv6. */
 export function networkOf(host: string): string {
   const text = canonicalHost(host);

@@ -15,6 +15,7 @@ import {
 import { Agent as TlsAgent, request as tlsRequest } from "node:https";
 import { Buffer } from "node:buffer";
 import { BlockList, isIP } from "node:net";
+import { unbracketed } from "./hosts.ts";
 import { sleep, type World } from "./world.ts";
 
 export interface OutboundOptions {
@@ -120,7 +121,7 @@ export class Outbound {
   /** Why send() would refuse the URL now; null: it would not, or the name has no address yet. */
   async forbids({ hostname }: URL): Promise<string | null> {
     const { world, timeoutMs } = this.#options;
-    const checked = this.#addressesOf(hostname.replaceAll(/^\[|\]$/g, "")).then(
+    const checked = this.#addressesOf(unbracketed(hostname)).then(
       () => null,
       (thrown: unknown) => (thrown instanceof OutboundError ? thrown.message : null),
     );
@@ -137,7 +138,7 @@ export class Outbound {
     const { protocol, hostname } = url;
     if (protocol !== "http:" && protocol !== "https:")
       throw new OutboundError("forbidden", `Cannot call ${protocol} URLs, only http: and https:`);
-    const name = hostname.replaceAll(/^\[|\]$/g, "");
+    const name = unbracketed(hostname);
     const length =
       asked.body === undefined ? {} : { "content-length": Buffer.byteLength(asked.body) };
     const options = {

@@ -15,7 +15,7 @@ test.each<[string, object, object]>([
   expect(got).not.toMatchObject(wanted);
 });
 
-test("toMatchObject takes a part, matchers and an error's members", async () => {
+test("toMatchObject takes a part, matchers and an error's members", () => {
   expect([{ a: { b: 1, c: 2 }, d: 3 }]).toMatchObject([{ a: { b: expect.any(Number) } }]);
-  await expect(Promise.reject(new Error("no"))).rejects.toMatchObject({ message: "no" });
+  expect(new Error("no")).toMatchObject({ message: "no" });
 });

@@ -10,7 +10,7 @@ import type { MaintenanceStatus } from "../cluster/membership.ts";
 import { unknownNode } from "../cluster/node-registry.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
 import { regionOf } from "../cluster/regions.ts";
-import type { Refusal } from "../errors.ts";
+import { doubted, type Refusal } from "../errors.ts";
 import type { BrokerParts } from "./local-broker.ts";
 
 export interface MaintenanceVerbs {
@@ -32,14 +32,14 @@ export function maintenanceVerbs(parts: BrokerParts): MaintenanceVerbs {
       const outcome = await controller.submit({ kind: "markNode", nodeId, maintenance });
       if (!outcome.ok) return outcome;
       const status = await statusOf(parts, nodeId);
-      return "code" in status ? { ...status, sideEffects: "unknown" } : status;
+      return "code" in status ? doubted(status) : status;
     },
     rebalancePlan: () => rebalancer.plan(),
     async alterRebalance({ paused }) {
       const outcome = await controller.submit({ kind: "pauseRebalance", paused });
       if (!outcome.ok) return outcome;
       const plan = await rebalancer.plan();
-      return "code" in plan ? { ...plan, sideEffects: "unknown" } : plan;
+      return "code" in plan ? doubted(plan) : plan;
     },
   };
 }

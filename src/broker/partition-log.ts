@@ -13,7 +13,7 @@
 // is refused with unknown_topic_or_partition, and whoever waited is woken. Nothing here rejects.
 // Left to others: what the leader decides (src/partition), topics, waiting.
 
-import { refusalOf, type Refusal } from "../errors.ts";
+import { doubted, refusalOf, type Refusal } from "../errors.ts";
 import { givenUp, hasCallerLeft } from "../leaving.ts";
 import {
   emptyBounds,
@@ -308,8 +308,7 @@ export class PartitionLog {
     const mayUndo = verb.mayUndo?.(question) ?? !verb.repeatable(question);
     /** A try may have had its effect, whatever the later ones hear. */
     let isInDoubt = false;
-    const refused = (refusal: Refusal): Refusal =>
-      isInDoubt ? { ...refusal, sideEffects: "unknown" } : refusal;
+    const refused = (refusal: Refusal): Refusal => (isInDoubt ? doubted(refusal) : refusal);
     for (;;) {
       const left = Math.max(1, until - world.monotonic());
       const leader = finder.now() ?? (await finder.find(left, { skipsOffline }));

@@ -11,7 +11,7 @@
 // the usual way. Left to others: who leads, and asking again (ordered-appends.ts, partition-log.ts).
 
 import { nearMs, type TripTimes } from "../consensus/liveness/round-trips.ts";
-import { codes } from "../errors.ts";
+import { codes, doubted } from "../errors.ts";
 import type { AppendOutcome, PartitionBounds } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
@@ -84,7 +84,7 @@ export class SecondVoter {
     this.counters[isCounted ? "writes" : "fallbacks"] += 1;
     if (isCounted) return receipt;
     const commit = await peers.ask(verbs.awaitCommit, { entry, waitMs: asked.timeoutMs }, asked);
-    return commit.ok ? receipt : { ...commit, sideEffects: "unknown" };
+    return commit.ok ? receipt : doubted(commit);
   }
 
   /** Bounds for a linearizable read; as a rule the replica here has all below them. Null: ask the usual way. */

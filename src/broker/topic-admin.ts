@@ -24,7 +24,7 @@ import {
 } from "../cluster/topic-settings.ts";
 import { isTiered, tierFault } from "../cluster/tier-settings.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
-import { refuse, refusalOf, type Refusal } from "../errors.ts";
+import { doubted, refusalOf, refuse, type Refusal } from "../errors.ts";
 import { forNobody } from "../leaving.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
@@ -136,7 +136,7 @@ export class TopicAdmin {
     try {
       return await this.#unlessFull(topics.dropped(topicId).then(() => ({ ok: true }) as const));
     } catch (thrown) {
-      return { ...refusalOf(thrown), sideEffects: "unknown" };
+      return doubted(refusalOf(thrown));
     }
   }
 
@@ -260,7 +260,7 @@ export class TopicAdmin {
       const done = await within(this.#parts.world, roomMs, work);
       if (done !== undefined) return done;
       const full = this.#checkStorage();
-      if (full !== null) return { ...full, sideEffects: "unknown" };
+      if (full !== null) return doubted(full);
     }
   }
 

@@ -3,6 +3,7 @@
 // Promise: a run is bounded in time, in records, in bytes written and in requests under way; what cannot be done is
 // refused here, with the words that make it possible. Pure.
 
+import { unbracketed } from "../hosts.ts";
 import { isLoopback } from "../address.ts";
 import type { Options } from "../options/table.ts";
 import { urlsOf } from "./client.ts";
@@ -68,4 +69,4 @@ export function writes({ phases }: BenchPlan): boolean {
   return phases.includes("write") || phases.includes("tail");
 }
 
-const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, "");
+const hostOf = (url: string): string => unbracketed(new URL(url).hostname);

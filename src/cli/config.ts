@@ -109,11 +109,7 @@ function defaultsText({ doors }: Protection): string {
 function optionLine({ name, value, from }: Row): string {
   // Written out, the default URL would send commands past the node that this file starts.
   if (value === null || (name === "url" && from === "default")) return `# ${name} is not set`;
-  if (
-    optionNames.some(
-      (one) => optionTable[one].flag === name && optionTable[one].kind === "duration",
-    )
-  )
-    return `${name} = "${Number(value)}ms"`;
+  const option = Object.values(optionTable).find(({ flag }) => flag === name);
+  if (option?.kind === "duration") return `${name} = "${Number(value)}ms"`;
   return value === hidden ? `# ${name} is set` : `${name} = ${JSON.stringify(value)}`;
 }

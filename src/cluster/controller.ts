@@ -16,7 +16,7 @@ import { Proposer } from "../consensus/proposer.ts";
 import type { InitialMembers, Replica, ReplicaHost, Role } from "../consensus/replica.ts";
 import type { CopiedState, StateMachine, StateSink } from "../consensus/replica.ts";
 import { partsOf, whole } from "../consensus/state-parts.ts";
-import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
+import { doubted, Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
 import { entryKinds, type LogEntry, type LogStart } from "../journal/journal.ts";
 import { misfit, type Levels } from "../levels.ts";
 import { logIndex, type LogIndex, type Term } from "../quantities.ts";
@@ -345,7 +345,7 @@ export class Controller implements StateMachine {
 
   onLost(index: LogIndex, refusal: Refusal): void {
     for (const { meant: settle } of this.#proposer.lost(index))
-      settle({ applied: { ...refusal, sideEffects: "unknown" }, index: 0 });
+      settle({ applied: doubted(refusal), index: 0 });
     this.#conditions.check();
   }
 

@@ -13,7 +13,7 @@
 import type { RawNode } from "../../raft/index.ts";
 import type { Message } from "../../raft/types.ts";
 import { assert } from "../assert.ts";
-import { Fault, refusalOf, type Refusal } from "../errors.ts";
+import { doubted, Fault, refusalOf, type Refusal } from "../errors.ts";
 import type { LogStart } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, term } from "../quantities.ts";
@@ -576,7 +576,7 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#driver.end();
     this.#context.liveness?.forget(this, this.logId);
     this.#role = { ...this.#role, leader: false, leaderId: this.#alone ? this.identity.nodeId : 0 };
-    const refusal: Refusal = { ...refusalOf(fault), sideEffects: "unknown" };
+    const refusal = doubted(refusalOf(fault));
     this.#log.starts.lost(refusal);
     this.#membership.lost(refusal);
     if (ran) this.#machine.onRole(this.#role);

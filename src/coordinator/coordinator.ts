@@ -11,7 +11,14 @@
 import { int64At } from "../bytes/big-endian.ts";
 import type { Slice, SlabPool } from "../bytes/slab.ts";
 import type { Replica, StateSink } from "../consensus/replica.ts";
-import { Fault, isUnexpectedReported, refusalOf, refuse, type Refusal } from "../errors.ts";
+import {
+  doubted,
+  Fault,
+  isUnexpectedReported,
+  refusalOf,
+  refuse,
+  type Refusal,
+} from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import type { AppendRequest } from "../partition/append.ts";
@@ -199,7 +206,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     } catch (thrown) {
       if (!isUnexpectedReported()) throw thrown;
       const refusal = refusalOf(thrown);
-      answer?.({ ...refusal, sideEffects: "unknown" });
+      answer?.(doubted(refusal));
       this.#fail(startsOver);
     }
   }
@@ -275,7 +282,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   /** The machine decides nothing until it has taken over again. */
   #fail(refusal: Refusal): void {
     // The refusal speaks of one batch. Those who wait may have others that are committed, or will be.
-    this.#drop({ ...refusal, sideEffects: "unknown" });
+    this.#drop(doubted(refusal));
     this.#resumeLater();
   }
 

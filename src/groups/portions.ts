@@ -6,6 +6,7 @@
 // Promise: the answer is that of the whole request. Where a piece is refused, all of it is, and what was done before stays
 // done: asking again does it once more. Left to others: who coordinates (broker/coordinators.ts).
 
+import { doubted } from "../errors.ts";
 import type {
   AnswerOf,
   GroupRequest,
@@ -33,7 +34,7 @@ export async function askInPortions<K extends RequestKind>(
   let hasChanged = false;
   for (const { first, portion } of portionsOf(wanted)) {
     const answer = await ask({ ...request, topics: portion });
-    if (!answer.ok) return hasChanged ? { ...answer, sideEffects: "unknown" } : answer;
+    if (!answer.ok) return hasChanged ? doubted(answer) : answer;
     hasChanged = request.kind !== "fetchOffsets";
     const told = answer as unknown as { readonly topics: readonly OfTopic<unknown>[] };
     for (const [i, { partitions }] of told.topics.entries())

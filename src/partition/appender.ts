@@ -13,7 +13,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { topicIdOf } from "../consensus/identity.ts";
 import { Proposer, type Proposal } from "../consensus/proposer.ts";
 import type { Replica } from "../consensus/replica.ts";
-import { refuse, type Refusal } from "../errors.ts";
+import { doubted, refuse, type Refusal } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
 import { limits } from "../limits.ts";
@@ -452,10 +452,10 @@ export class Appender {
         // A successor may have ended the transaction: then these are other records under the same sequence.
         const { replica } = this.#parts;
         const refusal = replica.admit(header.totalBytes);
-        if (refusal !== null) return answer({ ...refusal, sideEffects: "unknown" });
+        if (refusal !== null) return answer(doubted(refusal));
         return void confirmed(replica, repeated).then((outcome) => {
           replica.leave(header.totalBytes);
-          return answer(outcome.ok ? outcome : { ...outcome, sideEffects: "unknown" });
+          return answer(doubted(outcome));
         });
       }
       case "repeatKey": {

@@ -73,8 +73,8 @@ export const interruptionMutants: readonly Mutant[] = [
   {
     id: "a change of a topic waits for room without end",
     file: "src/broker/topic-admin.ts",
-    find: "if (full !== null) return {",
-    replace: "if (full !== null && done) return {",
+    find: "if (full !== null) return doubted",
+    replace: "if (full !== null && done) return doubted",
     test: "test/broker/full-disks.test.ts",
   },
   {

@@ -419,7 +419,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a failed batch tells all who wait that nothing happened",
     file: "src/coordinator/coordinator.ts",
-    find: 'this.#drop({ ...refusal, sideEffects: "unknown" })',
+    find: "this.#drop(doubted(refusal))",
     replace: "this.#drop(refusal)",
     test: "test/transactions/attacks.test.ts",
   },

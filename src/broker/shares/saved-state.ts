@@ -3,7 +3,7 @@
 // Promise: one write at a time, with all that has happened until it leaves; what a write could not bring is part of the
 // next. So what is saved is always a moment of the past, never a later record's end without an earlier one's.
 
-import { granted, refuse, type Refusal } from "../../errors.ts";
+import { doubted, granted, refuse, type Refusal } from "../../errors.ts";
 import type { SharePartition } from "../../shares/share-partition.ts";
 import { merged, type SavedProgress } from "../../shares/state-batches.ts";
 import type { StateAnswer, StateKind, StateRequest } from "../../shares/state-machine.ts";
@@ -94,7 +94,7 @@ export class StateWriter {
       return refuse("invalid_record_state", outcome.detail);
     }
     this.#retryLater();
-    return { ...outcome, sideEffects: "unknown" };
+    return doubted(outcome);
   }
 
   #retryLater(): void {

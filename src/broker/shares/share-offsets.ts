@@ -3,7 +3,7 @@
 // Promise: offsets are changed only while the group has no members. Leases of workers without membership end with a change;
 // setting offsets leaves those of other partitions alone, for a mirror does it every few seconds.
 
-import { refusalOf, refuse, type Refusal } from "../../errors.ts";
+import { doubted, refusalOf, refuse, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
 import type { Place, StartOffset, StateRequest } from "../../shares/state-machine.ts";
 import { shareStateTopic } from "../coordinators.ts";
@@ -91,7 +91,7 @@ async function beginAndSet(
   return await whileEmpty(parts, { groupId, places: offsets }, async () => {
     for (const [at, step] of steps.entries()) {
       const done = await askState<"begin" | "set">(parts, step);
-      if (!done.ok) return at === 0 ? done : { ...done, sideEffects: "unknown" };
+      if (!done.ok) return at === 0 ? done : doubted(done);
     }
     return { ok: true };
   });

@@ -1,6 +1,7 @@
 // The operations below __ds: subscriptions, what their workers say, and the key of their webhooks (the protocol's 6 and 7).
 
 import { isIP } from "node:net";
+import { unbracketed } from "../../../../src/hosts.ts";
 import type {
   Subscription,
   SubscriptionConfig,
@@ -197,7 +198,7 @@ export function webhookFault(text: string, allowPrivate: readonly string[]): str
   const fault = text.length > limits.nodeUrlCharsMax ? "is too long" : urlFault(text);
   if (fault !== null) return fault;
   const { protocol, hostname } = new URL(text);
-  const name = hostname.replaceAll(/^\[|\]$/g, "");
+  const name = unbracketed(hostname);
   const address = name === "localhost" ? "127.0.0.1" : isIP(name) === 0 ? null : name;
   const isPublic = address === null || guardOf([])({ name, address });
   const isAllowed =

@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { ConnectionOptions } from "node:tls";
+import { unbracketed } from "../../../hosts.ts";
 import { faultOf, int, password, text, type ConfigOf } from "../../config.ts";
 import type { ConnectorContext } from "../../plugin.ts";
 import { authoritySetting } from "../../remote.ts";
@@ -79,7 +80,7 @@ export async function openDatabase(
     return (await import("./sqlite.ts")).openFile(context.file(place.path), access);
   const { url, kind } = place;
   const server: Server = {
-    host: url.hostname.replaceAll(/^\[|\]$/g, ""),
+    host: unbracketed(url.hostname),
     port: Number(url.port || (kind === "postgres" ? 5432 : 3306)),
     database: decodeURIComponent(url.pathname.slice(1)),
     schema: url.searchParams.get("currentSchema"),
