@@ -94,18 +94,26 @@ function withText(common: SqlType, value: string): SqlType {
 
 /** `to`, or what it must grow to for the values of `from`; undefined where they are not taken. */
 export function widened(from: SqlType, to: SqlType): SqlType | undefined {
+  if (isNested(from)) return partwise([from, to], widened);
+  if (!widensTo(from, to.kind)) return undefined;
+  return to.kind === "DECIMAL" ? widest(from, to) : to;
+}
+
+const isNested = ({ kind }: SqlType): boolean => ["ARRAY", "MAP", "STRUCT"].includes(kind);
+
+/** Of two arrays, maps or structs: the one whose parts `merge` makes of theirs. */
+function partwise([from, to]: readonly SqlType[], merge: typeof widened): SqlType | undefined {
   if (from.kind === "ARRAY" && to.kind === "ARRAY") {
-    const item = widened(from.item, to.item);
+    const item = merge(from.item, to.item);
     return item && arrayOf(item);
   }
   if (from.kind === "MAP" && to.kind === "MAP") {
-    const [key, value] = [widened(from.key, to.key), widened(from.value, to.value)];
+    const [key, value] = [merge(from.key, to.key), merge(from.value, to.value)];
     return key && value && mapOf(key, value);
   }
   if (from.kind === "STRUCT" && to.kind === "STRUCT")
-    return unionOf([from, to], (at, other) => widened(from.fields[at].type, other));
-  if (!widensTo(from, to.kind)) return undefined;
-  return to.kind === "DECIMAL" ? widest(from, to) : to;
+    return unionOf([from, to], (at, other) => merge(from.fields[at].type, other));
+  return undefined;
 }
 
 /** The fields of both. `merge` is asked for those that both have, with the place in the first. */
@@ -126,6 +134,7 @@ function unionOf(
 
 /** The type in which two values are compared; undefined where they cannot be. */
 export function comparedType(left: SqlType, right: SqlType): SqlType | undefined {
+  if (isNested(left)) return partwise([left, right], comparedType);
   if (left.kind === right.kind || (isNumeric(left) && isNumeric(right)))
     return widened(left, right) ?? widened(right, left);
   if (left.kind === "STRING" && isTemporal(right)) return right;

@@ -86,6 +86,9 @@ test.each(
   ARRAY[price] = ARRAY[12.5] ==> true
   STRUCT(a := 1, b := 2) = STRUCT(b := 2, a := 1) ==> true
   STRUCT(a := 1, b := 2) = STRUCT(b := 1, a := 2) ==> false
+  STRUCT(a := 1, b := 2E0) = STRUCT(a := 1E0, b := 2) ==> true
+  ARRAY[MAP(1 := 2E0)] = ARRAY[MAP(1E0 := 2)] ==> true
+  ARRAY[FROM_DAYS(1)] = ARRAY[FROM_UNIXTIME(86400000)] ==> true
   IFNULL(big, 0) ==> 9007199254740993
   IFNULL(no_int, 'a') ==> type_mismatch
   NO_SUCH(1) ==> unknown_function
