@@ -127,3 +127,21 @@ test.each([
   expect(aggregate.result(state)).toBe(during);
   expect(aggregate.result(folded(aggregate, [0], aggregate.remove, state))).toBe(after);
 });
+
+test.each([
+  ["STDDEV_SAMP(4E0 / n)", [2, 6, 2], 2],
+  ["CORRELATION(n, 4E0 / n)", [2, 3, 6, 5, 20, 8], -1],
+])(
+  "%s goes on from a stored state, and is NaN only while it has an infinite row",
+  (text, stored, after) => {
+    const aggregate = aggregateOf(text);
+    expect(folded(aggregate, [1, 2])).toEqual(stored);
+    const state = aggregate.merge(
+      folded(aggregate, [0], aggregate.add, stored),
+      folded(aggregate, [0]),
+    );
+    const without = (values: number[]) =>
+      aggregate.result(folded(aggregate, values, aggregate.remove, state));
+    expect([[], [0], [0, 0]].map(without)).toEqual([NaN, NaN, after]);
+  },
+);

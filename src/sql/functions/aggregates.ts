@@ -21,7 +21,7 @@ export const aggregates = [
     forTypes("BIGINT DOUBLE", "x # -> DOUBLE", { make: average }),
   ),
   aggregate("CORRELATION", "Pearson's correlation of the pairs without a null.", {
-    "x DOUBLE, y DOUBLE -> DOUBLE": { make: correlation },
+    "x DOUBLE, y DOUBLE -> DOUBLE": { make: () => finiteOnly(correlation()) },
   }),
   aggregate("COUNT", "The number of rows, or of values that are not null.", {
     "-> BIGINT": { make: count },
@@ -30,10 +30,10 @@ export const aggregates = [
   aggregate("MAX", "The greatest value.", extreme(1)),
   aggregate("MIN", "The least value.", extreme(-1)),
   aggregate("STDDEV_SAMP", "The sample's variance, as ksqlDB has it: STDDEV_SAMPLE is its root.", {
-    "x DOUBLE -> DOUBLE": { make: () => spread((variance) => variance) },
+    "x DOUBLE -> DOUBLE": { make: () => finiteOnly(spread((variance) => variance)) },
   }),
   aggregate("STDDEV_SAMPLE", "The sample's standard deviation.", {
-    "x DOUBLE -> DOUBLE": { make: () => spread(Math.sqrt) },
+    "x DOUBLE -> DOUBLE": { make: () => finiteOnly(spread(Math.sqrt)) },
   }),
   aggregate(
     "SUM",
@@ -160,20 +160,41 @@ function extreme(sign: 1 | -1): Record<string, Recipe<Fold>> {
   return forTypes(types, "x # -> #", { returns: likeFirst, make });
 }
 
+/** Its state is the number of rows, then sums. `finiteOnly()` keeps nulls from it. */
+type Moments = Required<Fold<readonly number[]>>;
+
+/** No subtraction takes an infinity or NaN back. So such rows are only counted: behind the state, while there are some. */
+function finiteOnly(fold: Moments): Moments {
+  const width = fold.init().length;
+  const apart = (state: readonly number[]) => state[width] ?? 0;
+  const joined = (state: readonly number[], rows: number) =>
+    state.toSpliced(width, 1, ...(rows > 0 ? [rows] : []));
+  const step = (name: "add" | "remove", sign: 1 | -1) => (state: readonly number[], args: List) => {
+    if (args.includes(null)) return state;
+    // Below 0: an older version has put the row into the sums.
+    return args.every(Number.isFinite) || apart(state) + sign < 0
+      ? joined(fold[name](state, args), apart(state))
+      : joined(state, apart(state) + sign);
+  };
+  return {
+    ...fold,
+    add: step("add", 1),
+    remove: step("remove", -1),
+    merge: (one, other) => joined(fold.merge(one, other), apart(one) + apart(other)),
+    result: (state) => (apart(state) > 0 && state[0] + apart(state) > 1 ? NaN : fold.result(state)),
+  };
+}
+
 /** Youngs and Cramer's updates of the summed squares of the distances from the mean. */
-function spread(
-  finish: (variance: number) => number,
-): Fold<readonly [count: number, total: number, squares: number]> {
+function spread(finish: (variance: number) => number): Moments {
   return {
     init: () => [0, 0, 0],
     add(state, [value]) {
-      if (value === null) return state;
       const [[count, total, squares], x] = [state, value as number];
       const more = count === 0 ? 0 : (x * (count + 1) - (total + x)) ** 2 / (count * (count + 1));
       return [count + 1, total + x, squares + more];
     },
     remove(state, [value]) {
-      if (value === null) return state;
       const [[count, total, squares], x] = [state, value as number];
       if (count === 1) return [0, 0, 0];
       return [
@@ -193,7 +214,7 @@ function spread(
 }
 
 /** The state: the sums of 1, x, y, xx, yy and xy. */
-function correlation(): Fold<readonly number[]> {
+function correlation(): Moments {
   return {
     init: () => [0, 0, 0, 0, 0, 0],
     add: pairStep(1),
@@ -206,7 +227,6 @@ function correlation(): Fold<readonly number[]> {
 
 function pairStep(sign: 1 | -1) {
   return (state: readonly number[], args: List) => {
-    if (args.includes(null)) return state;
     const [x, y] = args as readonly number[];
     return [1, x, y, x * x, y * y, x * y].map((term, at) => state[at] + sign * term);
   };
