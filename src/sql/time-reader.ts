@@ -65,6 +65,7 @@ const ranges: Readonly<Record<string, readonly [number, number]>> = {
   d: [1, 31],
   D: [1, 366],
   Q: [1, 4],
+  E: [1, 7],
   H: [0, 24],
   k: [0, 24],
   h: [0, 12],
@@ -118,11 +119,25 @@ class Reader {
     const year = G === 1 ? 1 - y : y;
     if (D === 366 && daysInMonth(year, 2) === 28) return NaN;
     const day = this.#isLenient ? d : Math.min(d, daysInMonth(year, M));
-    const days = D === undefined ? daysOf(year, M, day) : daysOf(year, 1, D);
+    const days =
+      D === undefined
+        ? (this.#dayByWeek({ year, month: M }) ?? daysOf(year, M, day))
+        : daysOf(year, 1, D);
     const time = A ?? ((H * 60 + m) * 60 + s) * 1000 + S;
     const isWholeDate = "y" in this.values && ("d" in this.values || D !== undefined);
     const isOtherDay = E !== undefined && E !== numberOf("E", new Date(days * dayMs));
     return time > dayMs || (isWholeDate && isOtherDay) ? NaN : days * dayMs + time;
+  }
+
+  /** Where a week stands for the day: its Sunday, unless a weekday is told. NaN for a week that the year or month lacks. */
+  #dayByWeek({ year, month }: { year: number; month: number }): number | undefined {
+    const letter = ["w", "W", "F"].find((one) => one in this.values);
+    if (letter === undefined || "d" in this.values) return undefined;
+    const week = this.values[letter]!;
+    const first = daysOf(year, letter === "w" ? 1 : month, 1);
+    const shift = (this.values.E ?? 1) - numberOf("E", new Date(first * dayMs));
+    const days = first + (week - 1) * 7 + (letter === "F" ? (shift + 7) % 7 : shift);
+    return numberOf(letter, new Date(Math.max(first, days) * dayMs)) === week ? days : NaN;
   }
 
   #take(word: string): boolean {
@@ -178,9 +193,24 @@ class Reader {
     if (found === undefined) return false;
     const upper = found.toUpperCase();
     this.zone = zoneOf(offsetIn(upper) === undefined ? (regionOf.get(upper) ?? found) : upper);
+    if (winterNames.has(upper)) this.zone = inWinter(this.zone);
     this.at += found.length;
     return true;
   }
+}
+
+const winterNames = new Set("PST MST CST EST AKST AST NZST WET CET EET AEST".split(" "));
+
+/** Of the hour that the clocks show twice, it means the second. */
+function inWinter(zone: Zone): Zone {
+  return {
+    ...zone,
+    instantOf(localMs) {
+      const first = zone.instantOf(localMs);
+      const second = first + 3_600_000;
+      return second + zone.offsetAt(second) === localMs ? second : first;
+    },
+  };
 }
 
 const isFixed = ({ letter, count }: Field): boolean =>

@@ -91,6 +91,12 @@ const cases = casesOf(String.raw`
   STRINGTOTIMESTAMP('1970-01-01T01:00:00.5+01', 'yyyy-MM-dd''T''HH:mm:ss.SX') ==> 500
   PARSE_TIMESTAMP('2021-13', 'yyyy-MM') ==> null!
   PARSE_DATE('2021-3-4 and more', 'yyyy-MM-dd') ==> 2021-03-04
+  PARSE_DATE('2021-30', 'YYYY-ww') ==> 2021-07-18
+  PARSE_DATE('2021-01 Thu', 'YYYY-ww EEE') ==> 2020-12-31
+  PARSE_DATE('2021-53', 'YYYY-ww') ==> null!
+  TRANSFORM(ARRAY['W', 'F'], w => PARSE_DATE('2021-07 Mon 2', 'yyyy-MM EEE ' + w)) ==> [2021-07-05, 2021-07-12]
+  TRANSFORM(ARRAY['01:30 PDT', '01:30 PST', '02:30 PST'], t => PARSE_TIMESTAMP('2021-11-07 ' + t, 'yyyy-MM-dd HH:mm z')) ==> [2021-11-07T08:30:00.000, 2021-11-07T09:30:00.000, 2021-11-07T10:30:00.000]
+  TRANSFORM(ARRAY['CEST', 'cet'], z => PARSE_TIMESTAMP('2021-10-31 02 ' + z, 'yyyy-MM-dd HH z')) ==> [2021-10-31T00:00:00.000, 2021-10-31T01:00:00.000]
   PARSE_TIME('12:01 AM', 'hh:mm a') ==> 00:01
   ARRAY[STRINGTODATE('1970-032', 'yyyy-DDD'), UNIX_DATE(), UNIX_TIMESTAMP()] ==> [31, 1, 86400001]
 
