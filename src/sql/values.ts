@@ -80,6 +80,20 @@ export function fingerprint(value: Value, type: SqlType): string {
   }
 }
 
+/** With the entries of its maps in one order, so that equal values have equal bytes. Keys in changelogs have this order. */
+export function canonical(value: Value, type: SqlType): Value {
+  if (value === null) return null;
+  if (type.kind === "ARRAY") return (value as List).map((item) => canonical(item, type.item));
+  if (type.kind === "STRUCT")
+    return type.fields.map((field, at) => canonical((value as List)[at], field.type));
+  if (type.kind !== "MAP") return value;
+  return (value as Entries)
+    .map(([key, item]) => [canonical(key, type.key), canonical(item, type.value)])
+    .toSorted(([one], [other]) =>
+      comparePlain(fingerprint(one, type.key), fingerprint(other, type.key)),
+    );
+}
+
 /** A MAP of these entries: of those with one key, the last value stands in the first place. */
 export function distinctEntries(entries: Entries, keyType: SqlType): Entries {
   const identity = identityOf(keyType);

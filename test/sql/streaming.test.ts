@@ -537,3 +537,17 @@ test("a row that a filter by the clock once let through can still be deleted", a
   expect(sandbox.views.get("OUT")!.size).toBe(0);
   expect(pushed.map(({ deleted }) => deleted)).toEqual([false, true]);
 });
+
+test.each(["m", "STRUCT(s := ARRAY[MAP('k' := m)])"])(
+  "%s is one key in whichever order a map has its entries",
+  async (key) => {
+    const sandbox = new Sandbox();
+    await sandbox.run(`
+    CREATE TABLE t (id INT PRIMARY KEY, m MAP<STRING, INT>) WITH (kafka_topic='t', format='JSON', partitions=1);
+    CREATE VIEW counts AS SELECT ${key} AS k, COUNT(*) AS n FROM t GROUP BY ${key};
+    CREATE TABLE out AS SELECT id, n FROM t JOIN counts ON ${key} = k;
+    INSERT INTO t VALUES (1, MAP('a' := 1, 'b' := 2)), (2, MAP('b' := 2, 'a' := 1));`);
+    expect(sandbox.views.get("COUNTS")!.size).toBe(1);
+    expect(rows(sandbox)).toContain("[2] [2]");
+  },
+);

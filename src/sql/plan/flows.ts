@@ -16,7 +16,8 @@ import { compileAggregate, compileTableFunction, type Aggregate } from "../calls
 import type { Settings } from "../catalogue.ts";
 import { compile, compileCondition, compileRow } from "../compile.ts";
 import type { Expression } from "../syntax.ts";
-import type { Row, Value } from "../types.ts";
+import { typesIn, type Row, type Value } from "../types.ts";
+import { canonical } from "../values.ts";
 import { nodesOf } from "../walk.ts";
 import { joinGraceOf } from "./joins.ts";
 import { topicReader } from "./records.ts";
@@ -69,6 +70,12 @@ function rowOf(
   return compileRow(expressions, scopeOf(over.slots, environment)).evaluate;
 }
 
+/** State finds a key by its bytes, in which equal maps may differ. */
+function asKey(evaluate: (row: Row) => Row, parts: Step["key"]): (row: Row) => Row {
+  if (!parts.some(({ type }) => typesIn(type).some(({ kind }) => kind === "MAP"))) return evaluate;
+  return (row) => evaluate(row).map((value, at) => canonical(value, parts[at].type));
+}
+
 const nulls = (count: number): Row => Array.from({ length: count }, () => null);
 
 /** For a join or a group: in SQL, NULL is equal to nothing. */
@@ -97,8 +104,8 @@ function filtering(step: StepOf<"filter">, wiring: Wiring): Flow<Row> {
 }
 
 /** A record without a value keeps the parts of the new key that the old one alone decides. */
-function rekeying({ input, by }: StepOf<"rekey">, wiring: Wiring): Flow<Row> {
-  const keyOf = rowOf(by, input, wiring);
+function rekeying({ input, by, key: parts }: StepOf<"rekey">, wiring: Wiring): Flow<Row> {
+  const keyOf = asKey(rowOf(by, input, wiring), parts);
   const oldKey = input.key.flatMap(({ type, spellings }) =>
     spellings.slice(0, 1).map((expression) => ({ type, expression })),
   );
@@ -150,9 +157,9 @@ function exploding({ input, calls }: StepOf<"explode">, wiring: Wiring): Flow<Ro
   });
 }
 
-function aggregating(step: Aggregation, wiring: Wiring): Flow<Row> {
+function aggregating(step: StepOf<"aggregate">, wiring: Wiring): Flow<Row> {
   const { input, windows, standard } = step;
-  const keyOf = rowOf(step.by, input, wiring);
+  const keyOf = asKey(rowOf(step.by, input, wiring), step.key);
   const groups = groupBy(flowOf(input, wiring), standard ? keyOf : (row) => unlessNull(keyOf(row)));
   const functions = step.calls.map((call) =>
     compileAggregate(call, scopeOf(input.slots, wiring.environment)),
@@ -227,7 +234,7 @@ function joining(step: Joining, wiring: Wiring): Flow<Row> {
   const [left, right] = [joinSide(step, "left", wiring), joinSide(step, "right", wiring)];
   const plain = step.type === "inner" ? "inner" : "left";
   if (foreignKey !== undefined) {
-    const keyOf = rowOf(foreignKey, step.left, wiring);
+    const keyOf = asKey(rowOf(foreignKey, step.left, wiring), step.right.key);
     return joinForeign(left, right, {
       type: plain,
       join,
