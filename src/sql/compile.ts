@@ -76,9 +76,13 @@ export function constantOf(
   scope: Omit<Scope, "slotOf"> = {},
 ): Value {
   const errors: SqlError[] = [];
+  const blanks = new Map(blanksIn(node, type));
   const compiled = compile(node, {
     ...scope,
-    slotOf: () => undefined,
+    slotOf: (part) =>
+      blanks.has(part)
+        ? { type: blanks.get(part)!, read: () => (part.kind === "null" ? null : []) }
+        : undefined,
     log: (error) => errors.push(error),
   });
   const value = compiled.evaluate([]);
@@ -91,4 +95,25 @@ export function constantOf(
       `Expected type ${typeText(type)} but got ${typeText(compiled.type)} (${printExpression(node)})`,
     );
   return convert(value);
+}
+
+/** The NULLs and empty collections that nothing beside them gives a type, with the type that is wanted in their place. */
+function blanksIn(node: Expression, type: SqlType): [Expression, SqlType][] {
+  const among = (members: readonly Expression[], wanted: SqlType): [Expression, SqlType][] => {
+    if (members.length === 0) return [[node, type]];
+    const present = members.filter(({ kind }) => kind !== "null");
+    return (present.length > 0 ? present : [members[0]]).flatMap((one) => blanksIn(one, wanted));
+  };
+  if (node.kind === "array" && type.kind === "ARRAY") return among(node.items, type.item);
+  if (node.kind === "map" && type.kind === "MAP")
+    return among(
+      node.entries.map(({ value }) => value),
+      type.value,
+    );
+  if (node.kind === "struct" && type.kind === "STRUCT")
+    return node.fields.flatMap(({ name, value }) => {
+      const field = type.fields.find((one) => one.name === name);
+      return field ? blanksIn(value, field.type) : [];
+    });
+  return node.kind === "null" ? [[node, type]] : [];
 }

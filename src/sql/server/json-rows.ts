@@ -4,7 +4,8 @@ import { isJsonObject, isRawNumber } from "../../registry/exact-json.ts";
 import type { Source } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import type { Expression, InsertValues } from "../syntax.ts";
-import { BIGINT, type Column, type SqlType } from "../types.ts";
+import { dateText, timeOfDay, timestampText } from "../time-text.ts";
+import { BIGINT, isTemporal, type Column, type SqlType } from "../types.ts";
 
 /** `row` is of parseExact(). Names match as they are, else in upper case. Throws SqlError. */
 export function insertOf(source: Source, row: unknown): InsertValues {
@@ -45,6 +46,7 @@ function expressionOf(json: unknown, type: SqlType): Expression {
   }
   if (typeof json === "number" || isRawNumber(json)) {
     const text = JSON.stringify(json);
+    if (isTemporal(type)) return { kind: "string", value: isoText(Number(text), type) };
     return {
       kind: /e/i.test(text) ? "double" : /\.|\d{20}/.test(text) ? "decimal" : "integer",
       text,
@@ -61,4 +63,11 @@ function expressionOf(json: unknown, type: SqlType): Expression {
     value: expressionOf(value, type.value),
   }));
   return { kind: "map", entries };
+}
+
+/** `count` is as in the JSON format: days for a DATE, else milliseconds. */
+function isoText(count: number, { kind }: SqlType): string {
+  if (!Number.isInteger(count) || (kind === "TIME" && count !== timeOfDay(count)))
+    fail("invalid_value", `Cannot read ${count} as ${kind}`);
+  return kind === "DATE" ? dateText(count) : timestampText(count).slice(kind === "TIME" ? 11 : 0);
 }

@@ -1,0 +1,41 @@
+import { expect, test } from "bun:test";
+import { parseExact } from "../../src/registry/exact-json.ts";
+import { Sandbox } from "../../src/sql/sandbox.ts";
+import { insertOf } from "../../src/sql/server/json-rows.ts";
+
+async function inserted(type: string, json: string): Promise<string> {
+  const sandbox = new Sandbox();
+  await sandbox.run(
+    `CREATE STREAM s (x ${type}) WITH (kafka_topic='s', value_format='JSON', partitions=1);`,
+  );
+  const pushed = await sandbox.push("SELECT x FROM s EMIT CHANGES");
+  await sandbox.execute(insertOf(sandbox.catalogue.sources.get("S")!, parseExact(`{"x":${json}}`)));
+  return pushed[0].json.slice(1, -1);
+}
+
+test.each([
+  ["ARRAY<ARRAY<INT>>", "[[],[null],[1]]"],
+  ["ARRAY<MAP<STRING, INT>>", '[{},{"a":null}]'],
+  ["ARRAY<STRUCT<p DATE, q DOUBLE>>", '[{"P":1,"Q":null},null,{"P":null,"Q":1.5}]'],
+  ["ARRAY<TIMESTAMP>", "[1700000000123,null]"],
+  ["STRUCT<p INT, q INT>", '{"P":1,"Q":null}'],
+  ["STRUCT<a TIMESTAMP, b DATE, c TIME>", '{"A":5,"B":-6,"C":7}'],
+  [
+    "STRUCT<a BYTES, b DECIMAL(30, 2), c BIGINT, d BOOLEAN, e DOUBLE>",
+    '{"A":"AAE=","B":12345678901234567890.10,"C":-9007199254740993,"D":true,"E":1.5}',
+  ],
+])("a JSON row's %s takes %s, as a query gives it", async (type, json) => {
+  expect(await inserted(type, json)).toBe(json);
+});
+
+test.each([
+  ["INT", "1.5", "type_mismatch"],
+  ["INT", "3000000000", "type_mismatch"],
+  ["TIME", "-1", "invalid_value"],
+  ["TIMESTAMP", "1e30", "invalid_value"],
+  ["STRING", "[]", "type_mismatch"],
+  ["STRUCT<p INT>", '{"q":1}', "unknown_column"],
+  ["DECIMAL(3, 1)", "1.25", "invalid_value"],
+])("a JSON row's %s refuses %s", async (type, json, code) => {
+  expect(await inserted(type, json).catch((error: unknown) => error)).toMatchObject({ code });
+});
