@@ -165,7 +165,10 @@ export class Reading {
     const found = await this.#find(
       log,
       () => ({ timestamp, fromIndex: Math.max(fromIndex, log.logStart.index), endIndex }),
-      (index) => log.rows.takesOffsets(index) && log.rows.maxTimestamp(index) >= timestamp,
+      (index) =>
+        index >= fromIndex &&
+        log.rows.takesOffsets(index) &&
+        log.rows.maxTimestamp(index) >= timestamp,
     );
     if (found === null || found.index >= endIndex) return null;
     return { index: logIndex(found.index), baseOffset: offset(found.offset) };

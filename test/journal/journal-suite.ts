@@ -440,10 +440,14 @@ class SuiteRun {
   async #checkTimestamp(one: ModelReplica, data: readonly EntryPlan[], end: number): Promise<void> {
     const at = this.#below(1_100);
     const sorted = [...data].sort((a, b) => a.index - b.index);
-    const wanted = sorted.find((plan) => plan.maxTimestamp! >= at)?.index ?? null;
-    const found = await this.#journal.findTimestamp(localReplicaId(one.replica), at, logIndex(end));
-    const index = found?.index ?? null;
-    assert(index === wanted, () => `Timestamp ${at}: wanted ${wanted}, got ${index}`);
+    const young = sorted.filter((plan) => plan.maxTimestamp! >= at).map(({ index }) => index);
+    const replica = localReplicaId(one.replica);
+    for (const from of [0, (young.at(0) ?? 0) + 1]) {
+      const wanted = young.find((index) => index >= from);
+      const found = await this.#journal.findTimestamp(replica, at, logIndex(end), logIndex(from));
+      const index = found?.index;
+      assert(index === wanted, () => `Timestamp ${at}: wanted ${wanted}, got ${index}`);
+    }
   }
 
   /** Everything that was sent is settled. */

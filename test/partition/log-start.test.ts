@@ -73,6 +73,24 @@ test("a search by time whose first match was deleted within its entry does not r
   expect(read.mock.calls.length).toBe(5);
 }, 30_000);
 
+test("such a search also ends where the deleted match is not sealed yet", async () => {
+  await using rig = new FolderJournal();
+  const journal = await rig.open();
+  const host = createReplicaHost({ world: systemWorld, journal, nodeId: 1 });
+  const partition = createPartition({ host, journal, slabs: rig.slabs, logId: "topic/0" });
+  const append = (timestamp: number) =>
+    partition.append({ batch: batchOf({ values: ["x"], timestamp }, rig.slabs), acks: "all" });
+  for (const entry of [[1_000], [9_000, 1_000], [1_000], [5_000]])
+    await Promise.all(entry.map(append));
+  await partition.deleteRecords(2);
+  const read = journal.read.bind(journal);
+  let reads = 0;
+  journal.read = (request) => (++reads > 3 ? Promise.reject(new Error("A circle")) : read(request));
+  const found = await partition.findRecord({ timestamp: 5_000 });
+  await host.close();
+  expect(found).toEqual({ offset: 4, timestamp: 5_000 });
+}, 30_000);
+
 /** A partition of three entries, whose next read of the journal waits for goOn(). */
 async function withHeldRead() {
   const world = new VirtualWorld();
