@@ -111,6 +111,11 @@ function parseOne(option: Option, text: string): unknown {
 
 /** What is wrong with a text that must look like something; null: nothing. */
 function formFault({ form }: Option, text: string): ParseFault | null {
+  if (form === "nodeUrl") {
+    // Not quoted: it may hold a password.
+    if (text.includes("@")) return { wrong: "takes no user or password" };
+    form = "url";
+  }
   if (form === undefined || forms[form].holds(text)) return null;
   return { wrong: `must be ${forms[form].wanted}, got "${text}"` };
 }

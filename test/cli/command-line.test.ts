@@ -113,6 +113,8 @@ for (const [line, words, secret = ""] of [
   ["--http nowhere", '--http must be HOST:PORT, such as 127.0.0.1:7480, got "nowhere"'],
   ["--peer 7490", "--peer must be HOST:PORT"],
   ["--peer 127.0.0.1:1 --join 127.0.0.1:7480", "--join must be a URL such as http://"],
+  ["--join http://u:pw@127.0.0.1:1", "--join takes no user or password\n"],
+  ["--advertise-http u:pw@host", "--advertise-http takes no user or password\n"],
   ["--peer 127.0.0.1:0", "--peer needs a port of its own"],
   ["--peer 127.0.0.1:1 --durability os", "--durability os is for a node that runs alone"],
   ["--join http://127.0.0.1:1", "--join needs --peer HOST:PORT"],
