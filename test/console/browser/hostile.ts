@@ -104,4 +104,7 @@ test("a long topic name leaves room for the other columns on a phone", async () 
   await tab.sees("tbody", "no group");
   await tab.page.evaluate(() => document.fonts.ready);
   expect(await tab.page.locator(".page").evaluate(({ scrollWidth }) => scrollWidth)).toBe(375);
+  // On one line: it was broken within the word.
+  const title = await tab.page.getByRole("button", { name: "Records/s" }).boundingBox();
+  expect(title?.height).toBeLessThan(24);
 });
