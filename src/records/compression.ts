@@ -50,7 +50,11 @@ const rows: Readonly<Record<Codec, CodecRow>> = {
     compress: (bytes) => plain(lz4().compressFrameSync(own(bytes))),
     decompress: lz4Decompress,
   },
-  zstd: { compress: (bytes) => plain(zlib().zstdCompressSync(bytes)), decompress: zstdDecompress },
+  zstd: {
+    // Deno names the size only when told, and kafka-python 2.0 reads at most 1 MiB of a frame that names none.
+    compress: (bytes) => plain(zlib().zstdCompressSync(bytes, { pledgedSrcSize: bytes.length })),
+    decompress: zstdDecompress,
+  },
 };
 
 /** Compressed bytes, owned by the caller (with `none` the very same array). */
