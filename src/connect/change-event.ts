@@ -32,3 +32,6 @@ export const oldKeyHeader = "__debezium.oldkey";
 
 /** The days that stand for PostgreSQL's dates -infinity and infinity. Both are negative: Debezium's overflow an int32. */
 export const infiniteDays = [-2_147_472_691, -2_147_472_692] as const;
+
+/** From here on, Debezium's ms and microseconds stand for infinity. */
+export const infiniteUnits = 9_223_372_036_825_200_000n;

@@ -15,6 +15,7 @@ import {
 } from "../../src/connect/data.ts";
 import { timeSchema, timestampSchema, type Schema } from "../../src/connect/data.ts";
 import { decimalFromBytes, decimalToBytes } from "../../src/connect/decimal.ts";
+import { Pipeline } from "../../src/connect/runtime/pipeline.ts";
 import { startBroker } from "../../src/testing/index.ts";
 
 const broker = await startBroker();
@@ -239,4 +240,45 @@ test("where no converter is named, Kafka's envelope is read as one", async () =>
   expect(await readValue(envelope, { "value.converter.schemas.enable": "false" })).toEqual({
     value: JSON.parse(envelope),
   });
+});
+
+test.each<Record<string, string>>([{}, { "value.converter": "JsonSchemaConverter" }])(
+  "by %j, a default stands for what is missing, not for a null",
+  async (config) => {
+    const five = { ...int32, default: 5 };
+    const row = structSchema(
+      "Row",
+      Object.entries({ a: optional(five), b: optional(five), c: five }),
+    );
+    const one = await converterOf("value", config, { registry });
+    const read = await one.decode("nulls", await one.encode("nulls", row, { a: null, c: null }));
+    expect(read.value).toEqual({ a: null, b: 5, c: 5 });
+  },
+);
+
+test.each([
+  [timeSchema, 86_400_000],
+  [timeSchema, -1_000],
+  [dateSchema, 2 ** 30],
+  [timestampSchema, 2n ** 62n],
+])("Protobuf refuses a time that its types cannot hold (%#)", async (type, v) => {
+  const one = await converter("ProtobufConverter");
+  const row = structSchema("Row", [["v", type]]);
+  expect(async () => one.encode(type.name!, row, { v })).toThrow("/v must be");
+});
+
+test("InsertField gives a retried dead letter its first place", async () => {
+  const config = {
+    transforms: "at",
+    "transforms.at.type": "InsertField$Value",
+    "transforms.at.topic.field": "topic",
+    "transforms.at.partition.field": "partition",
+    "transforms.at.offset.field": "offset",
+  };
+  const pipeline = await Pipeline.open(config, {} as never);
+  const first = { topic: "orders", partition: 2, offset: 41 };
+  const origin = { topic: "dead", partition: 0, offset: 0 };
+  const read = { key: null, value: "{}", headers: [], timestamp: 0 };
+  const record = await pipeline.decode(read, { topic: "orders", origin, first });
+  expect(pipeline.transform(record)?.value).toEqual(first);
 });

@@ -38,7 +38,7 @@ const jsonSettings = {
   }),
   "replace.null.with.default": bool({
     default: true,
-    doc: "Null becomes a field's default. Where no converter is named, the default is false.",
+    doc: "Null becomes a field's default. Where no converter is named, by default only in a required field.",
   }),
 };
 
@@ -125,15 +125,13 @@ function localConverter(side: Side, config: RawConfig, { warn }: ConverterContex
   // People write schemas.enable=false behind every converter.
   warnOfOthers(jsonSettings, config, { prefix, warn });
   if (kind !== "json") return plain[kind];
-  const unnamed = named === null && {
-    [`${prefix}schemas.enable`]: "false",
-    [`${prefix}replace.null.with.default`]: "false",
-  };
+  const unnamed = named === null && { [`${prefix}schemas.enable`]: "false" };
+  const keepsNulls = named === null && !(`${prefix}replace.null.with.default` in config);
   const settings = parseConfig(jsonSettings, { ...unnamed, ...config }, prefix);
-  const options = {
+  const options: JsonOptions = {
     schemas: settings["schemas.enable"],
     decimals: settings["decimal.format"],
-    defaults: settings["replace.null.with.default"],
+    defaults: keepsNulls ? "missing" : settings["replace.null.with.default"],
     isKey: side === "key",
   };
   const isSaid = named !== null || `${prefix}schemas.enable` in config;

@@ -5,7 +5,7 @@
 
 import { Mismatch, parseValue, valueDepthMax } from "../../registry/codec.ts";
 import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
-import { int64, logical, memberOf, oncePerSchema, scaleOf, setMember } from "../data.ts";
+import { int64, logical, oncePerSchema, scaleOf, setMember } from "../data.ts";
 import type { Schema } from "../data.ts";
 import { decimalFromBytes, decimalText, unscaledOf } from "../decimal.ts";
 import { fail, member, wrong } from "./json-writer.ts";
@@ -14,8 +14,8 @@ import { fail, member, wrong } from "./json-writer.ts";
 export type Reader = (json: unknown) => unknown;
 
 export interface ReaderDialect {
-  /** Null is read as the schema's default, where it has one. */
-  readonly defaults: boolean;
+  /** Null is read as the schema's default, where it has one. "missing": only what is absent, or may not be null. */
+  readonly defaults: boolean | "missing";
   /** A reader of the dialect's own for JSON of this schema that is not null. */
   own?(schema: Schema): Reader | undefined;
 }
@@ -69,9 +69,11 @@ function withExact(json: unknown, exact: ReadonlyMap<number, bigint>, depth: num
 
 export function readerOf(schema: Schema, dialect: ReaderDialect): Reader {
   const read = dialect.own?.(schema) ?? present(schema, dialect);
+  const keepsNull = dialect.defaults === "missing" && schema.optional;
   const standIn = dialect.defaults ? (schema.default ?? null) : null;
   return (json) => {
     if (json !== null && json !== undefined) return read(json);
+    if (json === null && keepsNull) return null;
     if (standIn !== null || schema.optional) return standIn;
     throw new Mismatch("is null, but is required and has no default");
   };
@@ -161,7 +163,11 @@ function struct({ fields = [] }: Schema, dialect: ReaderDialect): Reader {
     if (!isJsonObject(json)) throw wrong("an object", json);
     const value: Record<string, unknown> = {};
     for (const { name, read } of readers)
-      setMember(value, name, member(name, read, memberOf(json, name)));
+      setMember(
+        value,
+        name,
+        member(name, read, Object.hasOwn(json, name) ? json[name] : undefined),
+      );
     return value;
   };
 }

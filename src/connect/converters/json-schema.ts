@@ -25,8 +25,8 @@ const jsonTypes: Readonly<Record<SchemaType, string>> = {
   map: "object",
 };
 
-const writerOf = writersOf({ defaults: true, decimals: "NUMERIC", entries: "objects" });
-const textReaderOf = textReadersOf({ defaults: true });
+const writerOf = writersOf({ defaults: "missing", decimals: "NUMERIC", entries: "objects" });
+const textReaderOf = textReadersOf({ defaults: "missing" });
 
 export const jsonSchema: Format = {
   type: "JSON",

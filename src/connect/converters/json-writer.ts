@@ -12,8 +12,8 @@ import { floatText } from "./value-text.ts";
 export type Writer = (value: unknown) => string;
 
 export interface WriterDialect {
-  /** Null is written as the schema's default, where it has one. */
-  readonly defaults: boolean;
+  /** Null is written as the schema's default, where it has one. "missing": only what is absent, or may not be null. */
+  readonly defaults: boolean | "missing";
   readonly decimals: "BASE64" | "NUMERIC";
   /** A map whose keys are no strings is a list of [key, value], or of {key, value}. */
   readonly entries: "pairs" | "objects";
@@ -67,10 +67,12 @@ function anyWithin(value: unknown, depth: number): string {
 
 function nullable(schema: Schema, dialect: WriterDialect): Writer {
   const write = dialect.own?.(schema) ?? present(schema, dialect);
+  const keepsNull = dialect.defaults === "missing" && schema.optional;
   const standIn = dialect.defaults ? (schema.default ?? null) : null;
   const nothing = standIn !== null ? write(standIn) : schema.optional ? "null" : null;
   return (value) => {
     if (value !== null && value !== undefined) return write(value);
+    if (value === null && keepsNull) return "null";
     if (nothing === null) throw new Mismatch("is null, but is required and has no default");
     return nothing;
   };

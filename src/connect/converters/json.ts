@@ -10,7 +10,7 @@ import { textOf, type Converter, type Typed } from "./wire.ts";
 export interface JsonOptions {
   readonly schemas: boolean;
   readonly decimals: "BASE64" | "NUMERIC";
-  readonly defaults: boolean;
+  readonly defaults: boolean | "missing";
   /** Escapes are Java's, letter for letter: a key must be the same bytes, to find the same partition. */
   readonly isKey: boolean;
 }

@@ -13,7 +13,7 @@ import { structSchema, timeSchema, timestampSchema } from "../data.ts";
 import type { Field, Schema, SchemaType } from "../data.ts";
 import { decimalFromBytes, decimalText, decimalToBytes, unscaledOf } from "../decimal.ts";
 import { parseJson, textReadersOf, type Reader } from "./json-reader.ts";
-import { writersOf } from "./json-writer.ts";
+import { fail, writersOf } from "./json-writer.ts";
 import type { Format } from "./registry.ts";
 import { dayMs, shortestFloat } from "./value-text.ts";
 
@@ -35,7 +35,7 @@ const wellKnown: readonly WellKnown[] = [
     message: "google.protobuf.Timestamp",
     file: "google/protobuf/timestamp.proto",
     schema: timestampSchema,
-    write: (ms: number | bigint) => new Date(Number(ms)),
+    write: (ms: number | bigint) => dateOf(Number(ms)),
     read: (text: string) => Date.parse(text),
   },
   {
@@ -43,7 +43,7 @@ const wellKnown: readonly WellKnown[] = [
     file: "google/type/date.proto",
     schema: dateSchema,
     write(days: number) {
-      const date = new Date(days * dayMs);
+      const date = dateOf(days * dayMs);
       return { year: date.getUTCFullYear(), month: date.getUTCMonth() + 1, day: date.getUTCDate() };
     },
     read: ({ year, month, day }: Parts) => new Date(0).setUTCFullYear(year, month - 1, day) / dayMs,
@@ -53,6 +53,7 @@ const wellKnown: readonly WellKnown[] = [
     file: "google/type/timeofday.proto",
     schema: timeSchema,
     write(ms: number) {
+      if (ms < 0 || ms >= dayMs) fail("a time within a day", ms);
       const time = new Date(ms);
       const [hours, minutes] = [time.getUTCHours(), time.getUTCMinutes()];
       return { hours, minutes, seconds: time.getUTCSeconds(), nanos: (ms % 1_000) * 1e6 };
@@ -73,6 +74,12 @@ const wellKnown: readonly WellKnown[] = [
     },
   },
 ];
+
+/** An invalid Date would be written as null. */
+function dateOf(ms: number): Date {
+  const date = new Date(ms);
+  return Number.isNaN(+date) ? fail("a date of the calendar", ms) : date;
+}
 
 const knownOf = ({ name }: Schema) => wellKnown.find(({ schema }) => schema.name === name);
 

@@ -87,7 +87,7 @@ export class Pipeline {
         topic,
         origin,
         first,
-        partition: origin.partition,
+        partition: (first ?? origin).partition,
         key: key.value,
         keySchema: key.schema,
         value: value.value,

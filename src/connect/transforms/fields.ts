@@ -94,7 +94,8 @@ export const insertField = defineSided(
 );
 
 function offsetOf(record: ConnectRecord): number {
-  if ("origin" in record) return (record as SinkRecord).origin.offset;
+  const { origin, first = origin } = record as Partial<SinkRecord>;
+  if (first !== undefined) return first.offset;
   throw new DataError("offset.field is for sinks: a source's record has no offset yet");
 }
 

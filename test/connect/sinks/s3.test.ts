@@ -1,6 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import avsc from "avsc";
 import { parquetReadObjects } from "hyparquet";
+import { infiniteDays } from "../../../src/connect/change-event.ts";
+import { parquetFormat } from "../../../src/connect/connectors/s3/parquet-file.ts";
 import { s3Sink } from "../../../src/connect/connectors/s3/s3.ts";
 import { structSchema } from "../../../src/connect/data.ts";
 import { writeSink } from "../../../src/connect/harness.ts";
@@ -106,4 +108,21 @@ test("a Parquet file has the schema's types, or those that its rows show", async
     { a: 1, b: '{"c":1}', d: null },
     { a: 2.5, b: null, d: "x" },
   ]);
+});
+
+async function parquetCell(type: "int32" | "int64", name: string, v: number | bigint) {
+  const format = await parquetFormat({ "parquet.codec": "none" } as never);
+  const valueSchema = structSchema(undefined, [["v", { type, name: `io.debezium.time.${name}` }]]);
+  return format.itemOf({ valueSchema, value: { v } } as never)[0]["v"];
+}
+
+test("in Parquet, infinities are the ends of their type", async () => {
+  expect(await parquetCell("int32", "Date", infiniteDays[1])).toBe(2 ** 31 - 1);
+  expect(await parquetCell("int32", "Date", infiniteDays[0])).toBe(1 - 2 ** 31);
+  expect(await parquetCell("int64", "Timestamp", 9_223_372_036_825_200_000n)).toBe(2n ** 63n - 1n);
+  expect(await parquetCell("int64", "Timestamp", -9_223_372_036_832_400_000n)).toBe(1n - 2n ** 63n);
+});
+
+test.each([-1, 86_400_000_001])("in Parquet, the time %d would spoil its file", async (v) => {
+  expect(await failureOf(parquetCell("int64", "MicroTime", v))).toContain("within a day");
 });

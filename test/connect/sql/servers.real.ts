@@ -4,7 +4,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { openDatabase } from "../../../src/connect/connectors/sql/connection.ts";
 import { Positions } from "../../../src/connect/connectors/sql/positions.ts";
 import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
-import { structSchema } from "../../../src/connect/data.ts";
+import { decimalSchema, structSchema, type Schema } from "../../../src/connect/data.ts";
 import { contextOf, writeSink } from "../../../src/connect/harness.ts";
 import { mariadbPrograms, mysqlPrograms, startMariadb, startMysql } from "../servers/mysql.ts";
 import { isFound } from "../servers/packages.ts";
@@ -48,6 +48,7 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
     if (target.kind === "postgres") intervalTest(target);
     columnTests(target);
     keyTests(target);
+    foreignTests(target);
 
     test("a task that sleeps within its transaction neither locks its heir out nor commits", async () => {
       const partitions = [partitionOf("held")];
@@ -160,5 +161,43 @@ function keyTests({ kind, connection, query }: Target): void {
     await query("CREATE TABLE by_bits (k bit(8) PRIMARY KEY)");
     const record = { topic: "by_bits", key: { k: Uint8Array.of(1) }, value: null };
     expect(await failureOf(writeSink(sqlSink, settings, [record]))).toContain("make it VARBINARY");
+  });
+}
+
+function foreignTests({ kind, connection, query }: Target): void {
+  function write(topic: string, schema: Schema, v: unknown) {
+    const valueSchema = structSchema(undefined, [
+      ["after", structSchema(undefined, [["v", schema]])],
+    ]);
+    const value = { op: "c", source: {}, after: { v } };
+    return writeSink(sqlSink, { ...connection, "auto.create": "true" }, [
+      { topic, value, valueSchema },
+    ]);
+  }
+
+  test.each([
+    ["date", "int32", 120_530],
+    ["bit(16)", "bytes", Uint8Array.of(2, 1)],
+  ] as const)(
+    "foreign values: one whose type has lost its name is refused by %s",
+    async (column, type, v) => {
+      await query(`CREATE TABLE plain_${type} (v ${column})`);
+      expect(await failureOf(write(`plain_${type}`, { type }, v))).toContain("would misread");
+    },
+  );
+
+  test("foreign values: a duration keeps its length in a column of times", async () => {
+    await query("CREATE TABLE laps (v time)");
+    await write("laps", { type: "int64", name: "io.debezium.time.MicroDuration" }, 1_000_000);
+    expect(await query("SELECT 1 FROM laps WHERE v = '00:00:01'")).toHaveLength(1);
+  });
+
+  if (kind !== "mysql") return;
+  test("foreign values: a decimal beyond MySQL's scales is whole or refused", async () => {
+    await write("fine", decimalSchema(31), `0.${"1".repeat(30)}0`);
+    expect(await failureOf(write("finer", decimalSchema(31), `0.${"1".repeat(31)}`))).toContain(
+      "30 digits",
+    );
+    await write("coarse", decimalSchema(-2, 3), "12300");
   });
 }

@@ -86,3 +86,11 @@ test("a node copies a table through a topic by Confluent's configurations, and o
   ]);
   await connect.task("far", (task) => JSON.stringify(task).includes("--files"));
 }, 60_000);
+
+test("NaN, which SQLite would store as NULL, is refused", async () => {
+  database.exec("CREATE TABLE ratios (v REAL)");
+  const written = writeSink(sqlSink, { "connection.url": `jdbc:sqlite:${path}` }, [
+    { topic: "ratios", value: { v: NaN } },
+  ]);
+  expect(await failureOf(written)).toContain("NaN");
+});

@@ -4,6 +4,7 @@
 
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import type { SchemaElement } from "hyparquet-writer";
+import { infiniteDays, infiniteUnits } from "../../change-event.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import { readableJson } from "../../converters/readable.ts";
 import { DataError, isStruct, kindOf, memberOf, oncePerSchema } from "../../data.ts";
@@ -174,15 +175,33 @@ function leafOf(schema: Schema): readonly [Leaf, Column["cellOf"]] | null {
       : schema.type.startsWith("float")
         ? Number
         : (value: unknown) => value;
-  if (meaning?.kind === "date") return [{ ...leaf, converted_type: "DATE" }, cellOf];
+  if (meaning?.kind === "date") return [{ ...leaf, converted_type: "DATE" }, dateCell];
   if (meaning?.kind !== "time" && meaning?.kind !== "timestamp") return [leaf, cellOf];
   const type = meaning.kind === "time" ? "TIME" : "TIMESTAMP";
   // Debezium's are a clock's reading in no zone; Connect's own are instants.
   const isAdjustedToUTC = !schema.name!.startsWith("io.debezium");
   return [
     { ...leaf, logical_type: { type, isAdjustedToUTC, unit: units[meaning.digits] } },
-    cellOf,
+    (value: never) =>
+      (type === "TIME" ? timeCell : timestampCell)(cellOf(value) as bigint, meaning.digits),
   ];
+}
+
+/** Infinities become the ends of their type, as DuckDB writes them: Debezium's infinity would lie before all dates. */
+function dateCell(days: number): number {
+  if (days === infiniteDays[0]) return 1 - 2 ** 31;
+  return days === infiniteDays[1] ? 2 ** 31 - 1 : days;
+}
+
+function timestampCell(count: bigint, digits: number): bigint {
+  if (digits === 9 || (count > -infiniteUnits && count < infiniteUnits)) return count;
+  return count > 0n ? 2n ** 63n - 1n : 1n - 2n ** 63n;
+}
+
+/** MySQL's times may be negative, or longer than a day. One such makes a reader refuse the whole column. */
+function timeCell(count: number | bigint, digits: number): number | bigint {
+  if (count >= 0 && count <= 86_400 * 10 ** digits) return count;
+  throw new DataError("A time in Parquet must be within a day: cast it to an int64");
 }
 
 function bounded(unscaled: bigint, precision: number): bigint {

@@ -1,6 +1,6 @@
 // Connect's types as a database's, and its values as that database takes them.
 
-import { infiniteDays } from "../../change-event.ts";
+import { infiniteDays, infiniteUnits } from "../../change-event.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import { readableJson } from "../../converters/readable.ts";
 import { dayMs } from "../../converters/value-text.ts";
@@ -12,8 +12,6 @@ const infinities = new Map<number, string>([
   [infiniteDays[0], "-infinity"],
   [infiniteDays[1], "infinity"],
 ]);
-/** From here on, Debezium's ms and microseconds stand for infinity. */
-const infiniteUnits = 9_223_372_036_825_200_000n;
 
 /** For CREATE TABLE. */
 export function typeOf(dialect: Dialect, schema: Schema, use: "key" | "value"): string {

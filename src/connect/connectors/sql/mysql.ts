@@ -46,7 +46,7 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
       bytes: "VARBINARY(255)",
     },
     decimalType: (precision, scale) =>
-      `DECIMAL(${Math.min(precision ?? 65, 65)}, ${Math.max(0, Math.min(scale ?? 30, 30))})`,
+      `DECIMAL(${Math.min((precision ?? 65) - Math.min(scale ?? 0, 0), 65)}, ${Math.max(0, Math.min(scale ?? 30, 30))})`,
     hasArrays: false,
     lacksZones: true,
     roundsFractions: true,

@@ -69,6 +69,8 @@ export function openFile(path: string, access: "read" | "write"): Database {
     dialect,
     async run(sql, cells = []) {
       const connection = stillOpen();
+      if (cells.includes(NaN))
+        throw new DataError("SQLite would store NaN as NULL: cast the field to a string");
       try {
         if (sql === "ROLLBACK") connection.rollBack();
         else connection.run(sql, cells.map(bound));

@@ -89,16 +89,21 @@ function refuseMisread(
   { name, schema, value }: Member,
   { isCaptured }: Change,
 ): void {
-  if (schema !== undefined) return;
-  const { schema: column, isInterval } = columnOf(table, name)!;
+  const { schema: column, isInterval, bits } = columnOf(table, name)!;
   const kind = column && (meaningOf(column)?.kind ?? column.type);
   const isTime = isInterval === true || kind === "date" || kind === "time" || kind === "timestamp";
+  if (!isTime && kind !== "bytes" && !bits) return;
+  // Protobuf keeps a schema, but not the names of its types.
+  if (schema && meaningOf(asClock(schema.items ?? schema))) return;
   const isMisread = isTime
-    ? typeof value === "number" || typeof value === "bigint"
-    : isCaptured && kind === "bytes" && typeof value === "string";
+    ? [value].flat().some((one) => typeof one === "number" || typeof one === "bigint")
+    : isCaptured &&
+      (value instanceof Uint8Array
+        ? bits && value.length > 1 && schema?.name === undefined
+        : kind === "bytes" && typeof value === "string" && schema === undefined);
   if (isMisread)
     throw new DataError(
-      `The column ${name} of ${table.name} would misread ${isTime ? "a number" : "base64"} without a schema: set key.converter and value.converter to JsonConverter in the source and here, or convert the field by a transform`,
+      `The column ${name} of ${table.name} would misread ${isTime ? "a number" : "bytes"} without a schema that names the type: set key.converter and value.converter to JsonConverter in the source and here, or convert the field by a transform`,
     );
 }
 
@@ -132,7 +137,16 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
     if (bits === "bytes") return bytes;
     return BigInt(`0x0${bytes.toHex()}`).toString(2).padStart(bits, "0");
   }
-  return cellOf(dialect, isInterval && schema ? asClock(schema) : schema, value);
+  const held = column && meaningOf(column);
+  const isClock = isInterval === true || held?.kind === "time";
+  const cell = cellOf(dialect, isClock && schema ? asClock(schema) : schema, value);
+  // A smaller scale is somebody's choice; 30 is MySQL's most, which auto.create takes for all beyond.
+  const isFinest = dialect.roundsFractions && held?.kind === "decimal" && held.scale === 30;
+  if (isFinest && /\.\d{30}0*[1-9]/.test(String(cell)))
+    throw new DataError(
+      `The column ${name} of ${table.name} holds 30 digits behind the point, and the record has more: make it TEXT, or give it a smaller scale to round`,
+    );
+  return cell;
 }
 
 /** So that a duration's microseconds are written as hours:minutes:seconds. */
