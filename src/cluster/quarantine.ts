@@ -196,17 +196,9 @@ export class Quarantine {
       await Promise.all(
         held.slice(at, at + verdictsAtOnce).map((one) => this.#settle(one, answers)),
       );
-    if (isValid() && this.#hasLost && this.#stillHeld().every((one) => this.#isHeldByMark(one)))
+    // Also marked ones count: a peer may yet judge what they answered before the mark, and distrusts that only in a quarantine.
+    if (isValid() && this.#hasLost && this.#stillHeld().length === 0)
       await controller.submit({ kind: "endQuarantine", ...replica.identity });
-  }
-
-  /** Its mark keeps it closed also after the quarantine. It may wait for a recovery, and as long as the quarantine lasts none of the
-   *  node's older replicas counts as in sync. */
-  #isHeldByMark(candidate: Candidate): boolean {
-    const { healthState } = this.#parts.journal;
-    // The mark may be in memory only.
-    if (healthState === "failed" || healthState === "full") return false;
-    return candidate.hasSuccessor && isOneOfMany(candidate.own) && this.#mayBeMissed(candidate);
   }
 
   #choose(): void {
@@ -317,9 +309,7 @@ export class Quarantine {
     if (endsBeforeCommit(stored)) return { kind: "replace" };
     // A recovery has counted on its silence. A warning would take the floor away.
     if (isRecovering?.() === true || host.recollection?.isWaiting === true) return { kind: "wait" };
-    // The quarantine does not wait for one of many.
-    const isEndUnsure = stored.lossesAtEnd > 0 || this.#hasLost || isOneOfMany(copy);
-    const own = { ...copy, isEndUnsure };
+    const own = { ...copy, isEndUnsure: stored.lossesAtEnd > 0 || this.#hasLost };
     const copies = told.map((one) => {
       const node = controller.state.nodes.get(replicaOf(one.raftId).nodeId);
       return node?.quarantined === true ? { ...one, remembers: false } : one;
@@ -456,12 +446,6 @@ export class Quarantine {
     const { incarnation } = stored;
     return isGone(controller.state, logId, { nodeId, incarnation }) ? null : stored;
   }
-}
-
-/** It votes among three or more, and knows of no change to that. */
-function isOneOfMany({ raftId, configuration: { state, changes } }: LogCopy): boolean {
-  const isSteady = changes.length === 0 && state.votersOutgoing.length === 0;
-  return isSteady && state.voters.length >= 3 && state.voters.includes(raftId);
 }
 
 /** It is about to give the only other replica a vote, and that one has an entry of a term unknown here. Nobody is elected without

@@ -9,7 +9,6 @@ import { refuse } from "../../src/errors.ts";
 import { Services } from "../../src/kafka/services.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
-import { backUp, written } from "./written-partition.ts";
 
 test("a replica that a restored folder lacks is told as neither voter nor in sync until its successor is", async () => {
   const cluster = await BrokerCluster.of(3);
@@ -71,27 +70,4 @@ test("a replica that a restored folder lacks is told as neither voter nor in syn
   heldUp = null;
   await cluster.eventually("the successor", () => controller.state.unsettled === 0, 40_000);
   expect(await told()).toMatchObject([{ voter: true, inSync: true }]);
-}, 60_000);
-
-test("a partition that waits for a recovery leaves its nodes' other replicas in sync", async () => {
-  const { cluster, write, start, expectRecovery } = await written([5, 4, 3]);
-  const [{ broker }, , lagging, first, second] = cluster.nodes;
-  must(await cluster.until(broker.topics.create({ name: "beside", replicas: [[1, 5]] })));
-  must(await cluster.until(cluster.append(1, "beside", ["a"])));
-  await cluster.world.run(1_000);
-  const [restoreFirst, restoreSecond] = [first, second].map(backUp);
-  lagging.crash();
-  await write("b");
-  restoreFirst();
-  await start(first);
-  restoreSecond();
-  await start(second, lagging);
-  await cluster.world.run(10_000);
-  expect(await cluster.until(broker.cluster.status({ topic: "beside" }))).toMatchObject({
-    partitions: [{ members: [1, 5].map((nodeId) => ({ nodeId, voter: true, inSync: true })) }],
-  });
-  // The marks on their disks keep them from electing the one that lacks "b".
-  for (const node of [first, second]) node.crash();
-  await start(first, second);
-  await expectRecovery(["a"]);
 }, 60_000);
