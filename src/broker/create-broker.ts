@@ -241,6 +241,7 @@ async function openMetadata(
   access: PeerAccess | null,
 ) {
   const { nodeId } = starting;
+  let opened: Controller | null = null;
   if (access !== null) {
     serveTerms(starting, host);
     // Else a folder that has lost its last write would pass for an older copy.
@@ -248,10 +249,11 @@ async function openMetadata(
     // Before asking: of two sole voters that start together, the one that gives up waiting first would lead.
     serveMetadataEnd(starting);
     await refuseOlderMetadata(starting, access);
-    serveCopies(starting, host);
+    serveCopies(starting, host, () => opened);
   }
   const stranded = access && new StrandedRecords({ ...starting, host, outlet: access.outlet });
   const { listen, controller } = await openController({ ...starting, host, access, options });
+  opened = controller;
   host.ignoreCandidates((logId, candidate) => isGone(controller.state, logId, candidate));
   // Not only at the next heartbeat: a node that has just joined would stamp by its own clock until then.
   host.clock.compare();

@@ -4,13 +4,14 @@
 // what follows (replica-verdict.ts).
 
 import { decodeConfiguration } from "../consensus/configuration.ts";
-import { controllerLogId, raftIdOf } from "../consensus/identity.ts";
+import { raftIdOf } from "../consensus/identity.ts";
 import { decodeChange } from "../consensus/membership-change.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
+import type { Controller } from "./controller.ts";
 import { askAtStart, type StartingNode } from "./older-metadata.ts";
 import type { LogCopy, Reach, Removal } from "./replica-verdict.ts";
 
@@ -26,14 +27,21 @@ export interface PeerCopy extends LogCopy {
   readonly leads: boolean;
 }
 
-/** Cost of a call: O(replicas). */
-export function serveCopies({ calls, journal, nodeId }: StartingNode, host: ReplicaHost): void {
+/** `opened`: null while the node starts. Cost of a call: O(replicas). */
+export function serveCopies(
+  { calls, journal, nodeId }: StartingNode,
+  host: ReplicaHost,
+  opened: () => Controller | null,
+): void {
   const describe = async (state: ReplicaState): Promise<PeerCopy> => {
     const replica = host.replica(state.logId);
     const leads = replica?.ready === true && (await replica.readBarrier(barrierMsMax)).ok;
-    // A warning marks the metadata's replica, but not every other.
+    // A warning does not mark every replica, and who asks may not have heard of the quarantine.
+    const controller = opened();
     const isTrusted =
-      host.recollection?.isWaiting !== true && host.replica(controllerLogId)?.damaged === false;
+      host.recollection?.isWaiting !== true &&
+      controller?.isBeingReplaced === false &&
+      controller.state.nodes.get(nodeId)?.quarantined === false;
     const isHere = host.incarnationOf(state.logId) === state.incarnation;
     const remembers = isHere && isTrusted && !hasLostVote(state);
     const reach = reachOf(state, replica);

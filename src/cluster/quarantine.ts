@@ -196,7 +196,6 @@ export class Quarantine {
       await Promise.all(
         held.slice(at, at + verdictsAtOnce).map((one) => this.#settle(one, answers)),
       );
-    // Also marked ones count: a peer may yet judge what they answered before the mark, and distrusts that only in a quarantine.
     if (isValid() && this.#hasLost && this.#stillHeld().length === 0)
       await controller.submit({ kind: "endQuarantine", ...replica.identity });
   }
@@ -310,6 +309,7 @@ export class Quarantine {
     // A recovery has counted on its silence. A warning would take the floor away.
     if (isRecovering?.() === true || host.recollection?.isWaiting === true) return { kind: "wait" };
     const own = { ...copy, isEndUnsure: stored.lossesAtEnd > 0 || this.#hasLost };
+    // An older version does not tell of its quarantine.
     const copies = told.map((one) => {
       const node = controller.state.nodes.get(replicaOf(one.raftId).nodeId);
       return node?.quarantined === true ? { ...one, remembers: false } : one;

@@ -106,9 +106,11 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
     const connect = (others: readonly Peer[]): void => transport.setPeers(others);
     const access: ControllerAccess = { world, nodeId, calls, reachable, connect };
     const seated = fresh === null ? access : { ...access, initialMembers: fresh };
-    serveCopies({ ...process, nodeId }, host);
+    let opened: Controller | null = null;
+    serveCopies({ ...process, nodeId }, host, () => opened);
     const stranded = new StrandedRecords({ ...process, nodeId });
     const controller = await Controller.open(host, () => undefined, seated);
+    opened = controller;
     const quarantine = await Quarantine.open({ ...process, nodeId, controller, stranded });
     const version = versionOf(this.program);
     const told = { version, peer: { host: "memory", port: nodeId }, ...standing(this.region) };
