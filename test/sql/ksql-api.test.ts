@@ -20,6 +20,9 @@ function post(path: string, body: unknown, accept = "*/*"): Promise<Response> {
   });
 }
 
+/** Without the empty lines that keep a slow answer alive. */
+const filled = (text: string): string => text.replaceAll(/^\n/gm, "");
+
 test("/ksql gives an entity a statement, and with an error those that were done", async () => {
   const ksql =
     "CREATE TYPE money AS DECIMAL(9, 2); SHOW TABLES; DESCRIBE revenue; SHOW QUERIES; ASSERT TOPIC orders; DROP TYPE nothing;";
@@ -63,7 +66,7 @@ test("a query comes in each of the three forms, and PRINT as lines", async () =>
     columnNames: ["CUSTOMER", "TOTAL"],
     columnTypes: ["STRING", "INTEGER"],
   };
-  expect(await (await post("/query-stream", { sql })).text()).toBe(
+  expect(filled(await (await post("/query-stream", { sql })).text())).toBe(
     `${JSON.stringify(head)}\n["ann",5]\n`,
   );
   expect(await (await post("/query-stream", { sql }, "application/json")).json()).toEqual([
@@ -76,7 +79,7 @@ test("a query comes in each of the three forms, and PRINT as lines", async () =>
   ]);
   const printed = await post("/query-stream", { sql: "PRINT orders FROM BEGINNING LIMIT 1;" });
   expect(await printed.text()).toMatch(
-    /^\nrowtime: 2\S+ \S+ Z, key: ann, value: \{"TOTAL":5\}, partition: \d\n$/,
+    /^\n+rowtime: 2\S+ \S+ Z, key: ann, value: \{"TOTAL":5\}, partition: \d\n$/,
   );
 }, 60_000);
 
@@ -86,13 +89,20 @@ test("rows of /inserts-stream are acknowledged up to a bad one, and reach a push
   await post("/ksql", { ksql: create });
   const pushed = (await post("/query-stream", { sql: "SELECT * FROM big EMIT CHANGES;" }))
     .body!.pipeThrough(new TextDecoderStream())
+    .pipeThrough(
+      new TransformStream<string, string>({
+        transform(text, to) {
+          if (filled(text) !== "") to.enqueue(filled(text));
+        },
+      }),
+    )
     .getReader();
   const { queryId } = JSON.parse((await pushed.read()).value!) as { queryId: string };
   const acks = await post(
     "/inserts-stream",
     '{"target":"big"}\n{"id":9007199254740993,"tags":{"a":1}}\n{"nothing":1}\n{"id":2}',
   );
-  expect(await acks.text()).toMatch(
+  expect(filled(await acks.text())).toMatch(
     /^\{"status":"ok","seq":0\}\n\{"status":"error","seq":1,.*nothing.*\n$/,
   );
   expect((await pushed.read()).value).toBe('[9007199254740993,{"a":1}]\n');
@@ -117,7 +127,7 @@ async function insertInTwo(name: string, rest: string) {
   const stored = broker.waitFor(name, 2);
   const isEarly = await Promise.race([answered.then(() => true), stored.then(() => false)]);
   sending.end(rest);
-  const lines = (await Array.fromAsync((await answered)[0])).join("").trim().split("\n");
+  const lines = (await Array.fromAsync((await answered)[0])).join("").trim().split(/\n+/);
   return { isEarly, acks: lines.map((line) => JSON.parse(line) as unknown) };
 }
 
