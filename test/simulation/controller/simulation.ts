@@ -209,6 +209,8 @@ function remove({ site, clients }: Scene, random: Stream): void {
 function restore(scene: Scene, random: Stream): void {
   const { site, ledger } = scene;
   const [victim, other] = random.some(site.machines, 2);
+  // It may have joined within this episode.
+  if (victim.copies.length === 0) victim.backUp();
   const copy = random.pick(victim.copies.slice(-random.pick([3, Infinity])));
   if (site.machines.length > 2 && random.chance(0.5)) {
     other.kill();
