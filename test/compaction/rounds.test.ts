@@ -10,7 +10,7 @@ import { ProcessWorld, VirtualTime } from "../world/virtual-time.ts";
 function startRounds(due: () => Promise<number | null>) {
   const time = new VirtualTime();
   const settings = { compaction: {}, tier: { mode: "off" } };
-  const topic = { partitions: 1, logId: () => "t/0", settings, state: { name: "t" } };
+  const topic = { name: "t", logIds: () => ["t/0"], settings, state: { name: "t" } };
   const state = { logId: "t/0", nextOffset: 10 };
   const opened: string[] = [];
   const compaction = new Compaction({
@@ -18,7 +18,7 @@ function startRounds(due: () => Promise<number | null>) {
     settings: { cleanerBackoffMs: 1_000 },
     sessions: { catchUp: async () => ({ ok: true }) },
     defaults: { compare: async () => undefined, allows: () => true },
-    topics: { names: () => ["t"], byName: () => topic },
+    topics: { all: () => [topic] },
     journal: { replicas: () => [state], cleaner: { due } },
     host: {
       clock: { fault: null, unconfirmedMs: 0, now: () => 0 },
