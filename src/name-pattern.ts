@@ -9,6 +9,9 @@ import { RE2JS, RE2JSException } from "re2js";
 const unicodeClassesMax = 4;
 /** Characters with all repetitions written out. */
 const expandedMax = { plain: 20_000, unicode: 100 } as const;
+/** For a pattern that begins with ^, re2js builds a one-pass table in cubic time: 1.7 s for 1,000 characters. It has no option
+ *  against that, so a longer one is given a first alternative that never matches. */
+const onePass = { expandedMax: 100, guard: "\\b\\B|", guardStates: 3 } as const;
 
 /** The compiled pattern, or why there is none. `sizeMax` bounds its characters and its compiled states. */
 export function compilePattern(pattern: string, sizeMax: number): RE2JS | string {
@@ -17,13 +20,16 @@ export function compilePattern(pattern: string, sizeMax: number): RE2JS | string
     return "with (?i), a range may not end beyond U+052F or at \\x{...}";
   const classes = pattern.match(/\\p/gi)?.length ?? 0;
   if (classes > unicodeClassesMax) return `it has more than ${unicodeClassesMax} Unicode classes`;
-  if (expandedLength(pattern) > expandedMax[classes > 0 ? "unicode" : "plain"])
+  const expanded = expandedLength(pattern);
+  if (expanded > expandedMax[classes > 0 ? "unicode" : "plain"])
     return "it is too large with its repetitions written out";
+  const guard = expanded > onePass.expandedMax && /\^|\\A/.test(pattern) ? onePass.guard : "";
   try {
-    const compiled = RE2JS.compile(pattern);
-    return compiled.programSize() > sizeMax ? "it is too large" : compiled;
+    const compiled = RE2JS.compile(guard + pattern);
+    const states = compiled.programSize() - (guard === "" ? 0 : onePass.guardStates);
+    return states > sizeMax ? "it is too large" : compiled;
   } catch (thrown) {
-    if (thrown instanceof RE2JSException) return thrown.message;
+    if (thrown instanceof RE2JSException) return thrown.message.replace(guard, "");
     throw thrown;
   }
 }

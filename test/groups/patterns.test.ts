@@ -38,6 +38,22 @@ describe("a pattern", () => {
     expect(compilePattern(pattern, 500)).toBeObject(),
   );
 
+  const optionals = Array.from({ length: 100 }, (_, i) => `${String.fromCharCode(256 + i)}?`).join(
+    "",
+  );
+
+  test.each(["^", "\\A", "(?:^)"])(
+    "that is long and begins with %s gets no one-pass table",
+    (start) => {
+      const compiled = compilePattern(`${start}${optionals}(a)$`, 500);
+      if (typeof compiled === "string") throw new Error(compiled);
+      expect(compiled.re2().onepass === null).toBe(true);
+      const found = ["a", "Āa", "", "ba"].map((name) => compiled.matcher(name).replaceAll("<$1>"));
+      expect(found).toEqual(["<a>", "<a>", "", "ba"]);
+      expect(compilePattern(`${start}${optionals}(`, 500)).toContain(`\`${start}Ā`);
+    },
+  );
+
   test("is resolved by the next coordinator when the first one did not get to it", () => {
     const club = new Club();
     club.now("consumerHeartbeat", { ...joining, memberId: "ana", pattern: "o.*" });
