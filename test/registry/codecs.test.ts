@@ -316,3 +316,23 @@ test("a Protobuf Timestamp refuses a day that its month lacks, and a string keep
   for (const day of ["2023-02-29", "2024-02-30", "2024-04-31"])
     expect(() => codec.encode(`{"at":["${day}T00:00:00Z"]}`)).toThrow("RFC 3339");
 });
+
+const draft2020 = { $schema: "https://json-schema.org/draft/2020-12/schema" };
+const anchored = { $dynamicAnchor: "n", type: "number" };
+const anyList = { $id: "list", $dynamicAnchor: "n", items: { $dynamicRef: "#n" } };
+
+test.each<object>([
+  { items: { $dynamicRef: "#n" }, $defs: { anchored } },
+  { items: { $dynamicRef: "#/$defs/anchored" }, $defs: { anchored } },
+  { $dynamicAnchor: "n", type: ["array", "number"], $ref: "list", $defs: { anyList } },
+])("a dynamic reference finds its target in %j", (schema) => {
+  const text = JSON.stringify({ ...draft2020, ...schema });
+  const codec = jsonCodec({ type: "JSON", text, references: [] });
+  codec.encode("[1]");
+  expect(() => codec.encode('[""]')).toThrow(Mismatch);
+});
+
+test("a $dynamicRef that ajv would follow to the wrong anchor is refused", () => {
+  const schema = { ...draft2020, $ref: "list", $defs: { anyList, anchored } };
+  expect(encodeBy(schema)).toThrow("several targets");
+});

@@ -18,6 +18,7 @@ import { isJsonObject } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
 import { isMultiple } from "./compare-values.ts";
 import { draftOf, subschemasOf, type Draft } from "./documents.ts";
+import { resolveDynamicReferences } from "./dynamic-references.ts";
 
 /** Both bound memory. job-watch.ts is late on Deno, whose Workers run on for seconds after they were ended. */
 const errorsMax = 100_000;
@@ -84,11 +85,14 @@ function compile({ text, references }: SchemaSource): ValidateFunction {
   );
   // ajv takes an id twice only from the same object.
   const withId = new Map<string, Record<string, unknown>>();
+  const documents = new Set([root]);
   for (const { name, text: referenced } of references) {
     const schema = withId.get(referenced) ?? schemaOf(referenced, draft);
     if (schema[ajv.opts.schemaId]) withId.set(referenced, schema);
     ajv.addSchema(schema, uris.get(name));
+    documents.add(schema);
   }
+  if (draft === 2020) resolveDynamicReferences(documents);
   // As in documents.ts, a `$ref` whose URI leads nowhere may be the name of a reference.
   ajv.opts.uriResolver = {
     ...standard,
