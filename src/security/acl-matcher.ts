@@ -12,7 +12,7 @@ import { isInternalId } from "../transactions/internal-ids.ts";
 import { aclText, clusterName, type Acl } from "./acls.ts";
 import { canonicalHost } from "../hosts.ts";
 import { everyUser, isSuperUser } from "./principals.ts";
-import { mayBeOfProvider, respellSubject } from "./subject-spelling.ts";
+import { GarbledSubjects, mayBeOfProvider, respellSubject } from "./subject-spelling.ts";
 
 export interface Decision {
   readonly allowed: boolean;
@@ -54,6 +54,8 @@ interface Answers {
 
 export class AclMatcher {
   readonly #rules = new Map<string, Rules>();
+  /** The users that DENY rules name. */
+  readonly #denied = new GarbledSubjects();
   /** By principal. */
   readonly #answers = new Map<string, Answers>();
   #answerCount = 0;
@@ -63,7 +65,13 @@ export class AclMatcher {
     for (const acl of acls)
       for (const principal of spellingsOf(acl.principal, acl))
         entry(byPrincipal, principal, () => []).push(acl);
-    for (const [principal, own] of byPrincipal) this.#rules.set(principal, new Rules(own));
+    for (const [principal, own] of byPrincipal) {
+      this.#rules.set(principal, new Rules(own));
+      const denials = own.filter(isDenial);
+      if (denials.length === 0) continue;
+      const users = denials.filter((acl) => acl.resourceType === "user").flatMap(namesOf);
+      for (const user of [principal, ...users]) this.#denied.add(user);
+    }
   }
 
   decide(who: Who, action: Action, { type, name = clusterName }: Target): Decision {
@@ -99,23 +107,27 @@ export class AclMatcher {
   #match(who: Who, action: Action, { type, name }: Required<Target>) {
     if (isSuperUser(who.principal)) return { allowed: true, rule: "super user" };
     const host = canonicalHost(who.host);
+    const garbled = type === "user" ? this.#denied.of(name) : [];
     const matching = this.#rulesOf(who.principal)
-      .flatMap((rules) => rules.about(name))
+      .flatMap((rules) =>
+        rules.about(name).concat(garbled.flatMap((one) => rules.denials.about(one))),
+      )
       .filter((acl) => acl.resourceType === type && hasAction(acl, action))
       .filter((acl) => acl.host === "*" || canonicalHost(acl.host) === host);
     const isOwn =
       (type === "topic" && isInternalTopic(name)) ||
       (type === "transactional_id" && isInternalId(name));
-    const deciding =
-      matching.find((acl) => acl.permission === "deny") ??
-      matching.find((acl) => !isOwn || acl.name === name);
+    const deciding = matching.find(isDenial) ?? matching.find((acl) => !isOwn || acl.name === name);
     if (deciding === undefined) return { allowed: false, rule: "no ACL allows it" };
     return { allowed: deciding.permission === "allow", rule: aclText(deciding) };
   }
 
   #rulesOf(principal: string): readonly Rules[] {
     const names = principal === anonymous.principal ? [principal] : [principal, everyUser];
-    return names.flatMap((name) => this.#rules.get(name) ?? []);
+    return [
+      ...names.flatMap((name) => this.#rules.get(name) ?? []),
+      ...this.#denied.of(principal).flatMap((name) => this.#rules.get(name)?.denials ?? []),
+    ];
   }
 
   #remember({ principal, host }: Who, name: string, answer: Answer): void {
@@ -137,17 +149,21 @@ class Rules {
   readonly #prefixed = new Map<string, Acl[]>();
   /** Longest first. */
   readonly #prefixLengths: readonly number[];
+  #denials: Rules | null = null;
 
   constructor(all: readonly Acl[]) {
     this.all = all;
     this.namesHost = all.some(({ host }) => host !== "*");
     for (const acl of all) {
       const byName = acl.patternType === "literal" ? this.#literal : this.#prefixed;
-      const names = acl.resourceType === "user" ? spellingsOf(acl.name, acl) : [acl.name];
-      for (const name of names) entry(byName, name, () => []).push(acl);
+      for (const name of namesOf(acl)) entry(byName, name, () => []).push(acl);
     }
     const lengths = new Set([...this.#prefixed.keys()].map(({ length }) => length));
     this.#prefixLengths = [...lengths].sort((a, b) => b - a);
+  }
+
+  get denials(): Rules {
+    return (this.#denials ??= new Rules(this.all.filter(isDenial)));
   }
 
   /** Those whose pattern covers the name, the most specific first. */
@@ -158,6 +174,11 @@ class Rules {
     return [...(this.#literal.get(name) ?? []), ...prefixed, ...(this.#literal.get("*") ?? [])];
   }
 }
+
+const isDenial = ({ permission }: Acl): boolean => permission === "deny";
+
+const namesOf = (acl: Acl): readonly string[] =>
+  acl.resourceType === "user" ? spellingsOf(acl.name, acl) : [acl.name];
 
 /** Whom an ACL means by a principal: the one so named, and the certificate that Kafka names so. */
 function spellingsOf(principal: string, { permission }: Acl): readonly string[] {

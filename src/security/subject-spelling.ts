@@ -7,6 +7,7 @@
 // Promise: pure; what is no subject stays as it is.
 
 import { Buffer } from "node:buffer";
+import { decodeUtf8 } from "../bytes/unicode.ts";
 
 /** OpenSSL's names of attributes (X.520, PKCS #9, RFC 1274, RFC 3739, Microsoft), in runs of consecutive OIDs. */
 const runs: readonly (readonly [arc: string, first: number, names: string])[] = [
@@ -77,16 +78,57 @@ export const mayBeOfProvider = (name: string): boolean => /@[\w-]+$/.test(name);
 
 /** `name`: a principal without "User:". */
 export function respellSubject(name: string): string {
-  if (!name.includes("=")) return name;
-  const parts = [...name.matchAll(attribute)];
-  if (parts.at(-1)?.[3] !== "") return name;
   let subject = "";
-  for (const [, type, value, separator] of parts) {
+  for (const [, type, value, separator] of attributesOf(name)) {
     const text = value.startsWith("#") ? decodeValue(value) : unescapeValue(value);
     if (text === null) return name;
     subject += `${attributeNames.get(type) ?? type}=${escapeValue(text)}${separator}`;
   }
-  return subject;
+  return subject || name;
+}
+
+/** Principals that Java may have garbled: it reads a T61String or a BMPString as UTF-8, so that "Müller" and "Möller" both
+ *  become "M\uFFFDller". That cannot be undone, so a caller's name is garbled too, and what is found must only deny. */
+export class GarbledSubjects {
+  /** Each up to each of its attributes, which spares trying all combinations of their string types. */
+  readonly #starts = new Set<string>();
+
+  add(principal: string): void {
+    let start = "User:";
+    for (const [part] of attributesOf(principal.slice(start.length)))
+      this.#starts.add((start += part));
+  }
+
+  /** Those that may stand for this one. */
+  of(principal: string): readonly string[] {
+    if (this.#starts.size === 0 || !/\P{ASCII}/u.test(principal)) return [];
+    let found = ["User:"];
+    for (const [, type, value, separator] of attributesOf(principal.slice("User:".length))) {
+      if (found.length === 0) break;
+      const parts = readingsOf(value).map((reading) => `${type}=${reading}${separator}`);
+      found = found
+        .flatMap((start) => parts.map((part) => start + part))
+        .filter((start) => this.#starts.has(start));
+    }
+    return found;
+  }
+}
+
+/** None for what is no subject. */
+function attributesOf(name: string): readonly RegExpExecArray[] {
+  const parts = name.includes("=") ? [...name.matchAll(attribute)] : [];
+  return parts.at(-1)?.[3] === "" ? parts : [];
+}
+
+/** What Java makes of a value, whichever string type holds it. Both in our spelling. */
+function readingsOf(value: string): readonly string[] {
+  const text = unescapeValue(value) ?? value;
+  const wide = Buffer.from(text, "utf16le").swap16().toString("latin1");
+  const garbled = (/[\u0100-\uFFFF]/.test(text) ? [wide] : [wide, text])
+    // Java replaces an encoded surrogate once, not byte by byte.
+    .map((bytes) => bytes.replaceAll(/\xED[\xA0-\xBF][\x80-\xBF]?/g, "\xFF"))
+    .map((bytes) => escapeValue(Buffer.from(bytes, "latin1").toString()));
+  return [...new Set([value, ...garbled])];
 }
 
 /** Of "#" and a string's DER in hexadecimal; null: it is none. */
@@ -104,12 +146,16 @@ function decodeValue(value: string): string | null {
   return points.every((point) => point <= 0x10_ff_ff) ? String.fromCodePoint(...points) : null;
 }
 
-/** null: it has a byte beyond ASCII by its number, which neither spelling does. */
+/** null: a bad escape, or no UTF-8. The openssl command writes each byte beyond ASCII by its number. */
 function unescapeValue(value: string): string | null {
-  if (!/^(?:\\[0-7][\dA-F]|\\\W|[^\\])*$/.test(value)) return null;
-  const text = value.replaceAll(/\\(\w\w|\W)/g, (_, escaped: string) =>
-    escaped.length === 1 ? escaped : String.fromCodePoint(Number.parseInt(escaped, 16)),
-  );
+  if (!/^(?:\\[\dA-F]{2}|\\\W|[^\\])*$/.test(value)) return null;
+  const bytes = Buffer.from(value)
+    .toString("latin1")
+    .replaceAll(/\\(\w\w|\W)/g, (_, escaped: string) =>
+      escaped.length === 1 ? escaped : String.fromCodePoint(Number.parseInt(escaped, 16)),
+    );
+  const text = decodeUtf8(Buffer.from(bytes, "latin1"));
+  if (text === null) return null;
   // Java reads a BMPString as UTF-8, so that a zero comes before each letter.
   return /^(?:\0[ -~])+$/.test(text) ? text.replaceAll("\0", "") : text;
 }

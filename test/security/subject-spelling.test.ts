@@ -27,6 +27,7 @@ for (const [java, ours] of [
   ["2.5.4.12=#1401e9", "title=é"],
   ["2.5.4.12=#1e0200e9", "title=é"],
   ["CN=#1c04000000e9", "CN=é"],
+  ["CN=M\\C3\\BCller", "CN=Müller"],
   ["CN=\\001\\002", "CN=12"],
   [`2.5.4.12=#0c8180${"78".repeat(128)}`, `title=${"x".repeat(128)}`],
 ])
@@ -37,6 +38,34 @@ for (const [java, ours] of [
       expect(reads(name, allow(name))).toBe(true);
     }
   });
+
+// As OpenJDK 17 prints T61Strings and BMPStrings.
+for (const [java, ours] of [
+  ["CN=M\uFFFDller", "CN=Müller"],
+  ["CN=Müller", "CN=MÃ¼ller"],
+  ["CN=N-e\uFFFD", "CN=中文"],
+  ["CN=\uFFFD", "CN=í°°"],
+  ["CN=\\00\uFFFD\\00@\\00x,OU=é+OU=a,O=\uFFFD\\,", "CN=é\\40x,OU=é+OU=a,O=é\\,"],
+])
+  test(`a DENY of ${ours} holds as Java garbles it, an ALLOW does not`, () => {
+    expect(reads(ours, allow("*"), deny(java))).toBe(false);
+    expect(reads(ours, allow(java), { ...deny(java), name: "other" })).toBe(false);
+    for (const other of [`${ours}x`, `${ours},C=DE`])
+      expect(reads(other, allow("*"), deny(java))).toBe(true);
+    expect(reads(ours, allow("*"), deny(`${java},C=DE`))).toBe(true);
+
+    const all = aclOf("bob", "create_tokens", "user", "*");
+    const matcher = new AclMatcher([all, { ...all, name: `User:${java}`, permission: "deny" }]);
+    const owner = { type: "user", name: `User:${ours}` } as const;
+    expect(matcher.decide(who("bob"), "create_tokens", owner).allowed).toBe(false);
+  });
+
+test("a garbled DENY from one host holds after an answer to another", () => {
+  const matcher = new AclMatcher([allow("*"), { ...deny("CN=\uFFFD"), host: "10.0.0.2" }]);
+  const readsFrom = (host: string) =>
+    matcher.decide({ ...who("CN=é"), host }, "read", { type: "topic", name: "t" }).allowed;
+  expect(["10.0.0.1", "10.0.0.2"].map(readsFrom)).toEqual([true, false]);
+});
 
 test("what is no subject stays as it is", () => {
   for (const name of ["", "a@b", "CN=@,b", "CN=#1", "CN=#1e0100", "CN=#1c04ffffffff", "CN=\\C3"])
