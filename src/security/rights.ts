@@ -5,7 +5,7 @@
 // Promise: names are compared as they are, there is no wildcard; a row with a key covers only a question that is asked
 // `byKey`, and implies nothing. No row names the cluster, so no token can make a key or an ACL that outlives it.
 
-import type { Action, Resource, Right } from "../authorize.ts";
+import type { Action, Resource, ResourceType, Right } from "../authorize.ts";
 import { impliedBy } from "./acl-matcher.ts";
 
 const rowsMax = 32;
@@ -31,6 +31,15 @@ const keyFields = ["key", "keyPrefix"];
 
 export function covers(rights: readonly Right[], action: Action, resource: Resource): boolean {
   return rights.some((right) => rowCovers(right, action, resource));
+}
+
+/** Whether they cover the action on some whole resource of the type. */
+export function coversAny(rights: readonly Right[], action: Action, type: ResourceType): boolean {
+  return rights.some((right) =>
+    resourceFields[type]?.some((field) =>
+      rowCovers(right, action, { type, name: right[field] ?? "" }),
+    ),
+  );
 }
 
 /** The rows by which records of the topic may be read or written. */

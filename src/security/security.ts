@@ -29,7 +29,7 @@ import type { Freshness } from "./freshness.ts";
 import { localUser, theNode } from "./principals.ts";
 import { quotaTable, withOurSpellings, type Quota } from "./quota-table.ts";
 import { Quotas } from "./quotas.ts";
-import { covers } from "./rights.ts";
+import { covers, coversAny } from "./rights.ts";
 import { memoryStore, type Changed, type SecurityStore } from "./store.ts";
 import type { Tokens, TokenUse } from "./tokens.ts";
 import { Watches } from "./watches.ts";
@@ -224,9 +224,7 @@ export class Security {
   /** Whether the caller may do it to some resource of the type. Audited. */
   authorizeAny(caller: Caller, action: Action, type: ResourceType): boolean {
     if (this.#mode === "off") return true;
-    const isCovered = (caller.narrowed ?? [{ do: action }]).some(
-      (right) => right.do === action && (right.key ?? right.keyPrefix) === undefined,
-    );
+    const isCovered = caller.narrowed === null || coversAny(caller.narrowed, action, type);
     const allowed =
       isCovered && this.unavailable(caller) === null && this.#acls.allowsAny(caller, action, type);
     const enforced = this.#mode === "on";

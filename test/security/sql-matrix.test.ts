@@ -11,6 +11,7 @@ import { theNode } from "../../src/security/principals.ts";
 import { aclNameOf } from "../../src/sql/server/stored-catalogue.ts";
 import { orders, revenue, sqlAt } from "../sql/node-sql.ts";
 import { aclOf, startSecureNode } from "./secure-node.ts";
+import { ownOrders, startShop } from "./shop.ts";
 
 const node = await startSecureNode();
 afterAll(() => node.stop());
@@ -120,3 +121,20 @@ test("who may only read takes no room among the idempotency keys", async () => {
   const post = () => node.send(ray, "POST /v1/sql", body, { "idempotency-key": "k" });
   expect([(await post()).status, (await post()).status]).toEqual([403, 403]);
 });
+
+test("a token's read or write lets it run SQL, unless the row has a key or names a group", async () => {
+  await using shop = await startShop();
+  await sqlAt(shop.url, shop.admin).rows(
+    "CREATE STREAM orders (id STRING KEY, n INT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON')",
+  );
+  const holding = async (...may: object[]) => sqlAt(shop.url, await shop.tokenOf("ann", { may }));
+  const writer = await holding({ do: "write", topic: "orders" });
+  const reader = await holding({ do: "read", topicPrefix: "ord" });
+  const [insert, select] = ["INSERT INTO orders VALUES ('ann', 1)", "SELECT n FROM orders"];
+  await writer.rows(insert);
+  await reader.until(select, [[1]]);
+  expect(await reader.refusal(insert)).toContain("may not write topic");
+  expect(await writer.refusal(select)).toContain("may not read topic");
+  const other = await holding(...ownOrders("ann"), { do: "read", group: "g" });
+  expect(await other.refusal("SHOW STREAMS")).toContain("may not describe topic");
+}, 60_000);
