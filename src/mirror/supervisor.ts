@@ -218,8 +218,13 @@ export class Supervisor {
       if (isCopied([config.name, value])) changes[config.name] = value;
       else if (config.source === "topic") changes[config.name] = null;
     }
-    if (Object.keys(changes).length > 0)
-      granted(await admin.alterConfigs(name, changes, { ownerRevision }));
+    const altered =
+      Object.keys(changes).length > 0 &&
+      (await admin.alterConfigs(name, changes, { ownerRevision }));
+    // They may not fit this cluster's tier. Partitions and groups must come all the same: only a switch waits.
+    const isRefused = altered && "ok" in altered;
+    if (isRefused) this.#problems.push({ topic: name, detail: altered.detail });
+    const maySwitch = wanted === "switch" && !isRefused;
     if (source.partitions > assignments.length)
       return void granted(await admin.addPartitions(name, source.partitions, { ownerRevision }));
     const known = this.#copies.get(name);
@@ -229,7 +234,7 @@ export class Supervisor {
     // However little is left, nobody could write for as long as it does not come.
     const isMoving = hasReachedGoal(source, ends, before);
     const goal = isMoving ? source.ends : (before?.goal ?? source.ends);
-    const isReady = wanted === "switch" && isMoving && isNear(source, ends, before);
+    const isReady = maySwitch && isMoving && isNear(source, ends, before);
     const stall = stallOf(link, { topic, ends, sourceEnds: source.ends });
     // The source compares each page that it sends: where a leader knows why none comes, there is no need to ask.
     const isSuspect =
@@ -238,7 +243,7 @@ export class Supervisor {
     const detail = hasLost ? sourceHasLost : stall;
     if (detail !== null) this.#problems.push({ topic: name, detail });
     // Configs and partitions are final only in a description that was made behind the release.
-    const isGivenUp = !hasLost && wanted === "switch" && source.other !== null;
+    const isGivenUp = !hasLost && maySwitch && source.other !== null;
     const final = isGivenUp ? await askRelease(link, topic, epoch + 1) : null;
     const isReleased = final !== null && lagOf(ends, { ends: final }) === 0;
     const isDue = isReleased || (!hasLost && isReady && source.other === null);

@@ -13,7 +13,7 @@ import { produce } from "../broker/requests.ts";
 import { SimulatedBucket } from "../tier/simulated-bucket.ts";
 import { Stream } from "../world/random.ts";
 import { keyedBatch } from "./sites.ts";
-import { partsOf, stateOf, twoSites, write } from "./two-sites.ts";
+import { commit, committed, partsOf, stateOf, switchTo, twoSites, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -114,4 +114,28 @@ test("the source takes writes while a switch lacks records that lie in a store t
   bucket.mode = mode;
   await world.run(10_000);
   expect(await write(b, "d")).toBe(3);
+});
+
+test("a config that a tiered copy refuses holds up a switch, but no partition and no group", async () => {
+  const { world, a, b } = await tieredSource();
+  const alter = async ({ broker }: typeof a, configs: Record<string, string>) =>
+    granted(await world.until(broker.topics.alterConfigs("t", configs)));
+  await alter(a, { "local.retention.bytes": "2000000" });
+  await b.mirror(a);
+  await world.run(3_000);
+  await switchTo(b);
+  await world.run(3_000);
+  await alter(b, { "retention.bytes": "1000000" });
+  granted(await world.until(b.broker.topics.addPartitions("t", 3)));
+  await write(b, "a", "b");
+  await world.until(b.broker.records.produce(produce("t", keyedBatch(["x"]), { partition: 2 })));
+  await commit(b, 1);
+  await world.until(a.mirrors.switchOver("m", a.endpoint));
+  await world.run(15_000);
+  expect([await world.until(endsOf(partsOf(a), "t")), await committed(a)]).toEqual([[2, 0, 1], 1]);
+  expect(a.mirrors.list()[0].problems[0].detail).toContain("must be at most retention.bytes");
+  expect(await write(b, "c")).toBe(2);
+  await alter(a, { "local.retention.bytes": "0" });
+  await world.run(10_000);
+  expect([await write(a, "d"), stateOf(a).configs["retention.bytes"]]).toEqual([3, "1000000"]);
 });
