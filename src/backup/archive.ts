@@ -220,8 +220,10 @@ const isMissing = (thrown: unknown): boolean =>
     ? thrown.status === 404 || thrown.status === 416
     : (thrown as { code?: unknown }).code === "ENOENT";
 
-/** 409: two conditional writes at once. A disk's faults stay. */
+/** 409: two conditional writes at once. Amazon's RequestTimeout, for an upload that has stalled, is a 400. A disk's faults stay. */
 const mayPass = (thrown: unknown): boolean =>
   thrown instanceof StoreRefusal
-    ? thrown.status >= 500 || [408, 409, 429].includes(thrown.status)
+    ? thrown.status >= 500 ||
+      [200, 408, 409, 429].includes(thrown.status) ||
+      thrown.code === "RequestTimeout"
     : !(thrown instanceof Error && "syscall" in thrown && "path" in thrown);

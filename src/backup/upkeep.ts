@@ -65,11 +65,15 @@ export async function prune(
   const numbers = await numbersIn(archive);
   // If the newest is damaged, the older ones may be all there is.
   await archive.manifest(numbers.at(-1)!);
-  let backups = 0;
-  for (; backups < numbers.length - 1; backups += 1) {
-    const summary = await archive.summary(numbers[backups]).catch(damageOf);
-    if (!(summary instanceof Fault) && summary.takenAt >= before) break;
+  let backups = -1;
+  for (const [at, number] of numbers.entries()) {
+    const summary = await archive.summary(number).catch(damageOf);
+    // It may be young, and whole at the next read. The one before it stays too, and tells which objects are dead.
+    if (summary instanceof Fault) continue;
+    if (summary.takenAt < before || at === backups + 1) backups = at;
+    if (summary.takenAt >= before) break;
   }
+  if (backups < 0) return { backups: 0, objects: 0 };
   const oldest = await archive.manifest(numbers[backups]);
   const needed = new Set(oldest.topics.flatMap(objectsOf).map(objectKey));
   const dead = (await archive.objects()).filter(

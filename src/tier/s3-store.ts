@@ -34,13 +34,15 @@ const xmlBytesMax = 4 * 1024 * 1024;
 /** In a row. */
 const emptyPagesMax = 1_000;
 
-/** The store has answered, with another status than 2xx. */
+/** The store has answered, with another status than 2xx or with an error page. */
 export class StoreRefusal extends Error {
   readonly status: number;
+  readonly code: string;
 
   constructor(status: number, code: string, advice = "") {
     super(`the store answers ${status} ${code.slice(0, 100)}`.trim() + advice);
     this.status = status;
+    this.code = code;
   }
 }
 
@@ -125,8 +127,11 @@ export class S3Store implements CreatingStore {
     }).sign();
     const init = withPlainAnswer({ method, headers, body, signal, redirect: "manual" });
     const response = await fetch(url, init);
-    if (response.ok) return await bodyOf(response, answerBytesMax);
-    const [code = ""] = elementsOf(textOf(await bodyOf(response, xmlBytesMax)), "Code");
+    const answer = await bodyOf(response, response.ok ? answerBytesMax : xmlBytesMax);
+    // A store that has sent its status early, or a proxy's page, says 200 of a write that has failed.
+    if (response.ok && (method === "GET" || !/<(?:error|html)\b/i.test(textOf(answer))))
+      return answer;
+    const [code = response.ok ? "with an error page" : ""] = elementsOf(textOf(answer), "Code");
     // Google's store answers so where Amazon's says 204.
     if (method === "DELETE" && code === "NoSuchKey") return new Uint8Array(0);
     throw new StoreRefusal(response.status, code, adviceOn(response, code, this.#place));

@@ -160,13 +160,15 @@ test.each<[string, (of: Manifest) => object, string]>([
   expect(err).toContain(words);
 });
 
-test("a bucket: a write whose answer is lost counts once, and a store without conditions is named", async () => {
+/** `instead` may answer in the bucket's place. The answer to the first write of each key is lost. */
+function newBucket(instead: (request: Request) => Response | undefined) {
   const objects = new Map<string, Uint8Array<ArrayBuffer>>();
-  let heedsConditions = true;
-  using server = Bun.serve({
+  const server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {
+      const answer = instead(request);
+      if (answer) return answer;
       const { pathname, searchParams } = new URL(request.url);
       const key = pathname.slice("/bucket/".length);
       const keys = [...objects.keys()].filter((one) =>
@@ -178,7 +180,7 @@ test("a bucket: a write whose answer is lost counts once, and a store without co
         );
       if (request.method === "GET") return new Response(objects.get(key));
       const isThere = objects.has(key);
-      if (isThere && heedsConditions && request.headers.get("if-none-match") === "*")
+      if (isThere && request.headers.get("if-none-match") === "*")
         return new Response(null, { status: 412 });
       objects.set(key, await request.bytes());
       return new Response(null, { status: isThere ? 200 : 503 });
@@ -189,10 +191,51 @@ test("a bucket: a write whose answer is lost counts once, and a store without co
     storeAt(`s3://bucket/a?endpoint=${server.url.origin}`, env),
     patience,
   );
-  expect(await a.backUp({ archive })).toMatchObject({ number: 1, notes: [] });
+  return { archive, [Symbol.asyncDispose]: () => server.stop(true) };
+}
+
+test("a bucket: a write whose answer is lost counts once, and a store without conditions is named", async () => {
+  let heedsConditions = true;
+  await using bucket = newBucket(({ headers }) => {
+    if (!heedsConditions) headers.delete("if-none-match");
+  });
+  expect(await a.backUp(bucket)).toMatchObject({ number: 1, notes: [] });
   heedsConditions = false;
-  expect((await a.backUp({ archive })).notes.join()).toContain("ignores If-None-Match");
+  expect((await a.backUp(bucket)).notes.join()).toContain("ignores If-None-Match");
 });
+
+test.each([
+  [200, "<Error><Code>InternalError</Code></Error>"],
+  [200, "<!DOCTYPE html><HTML>Down for maintenance</HTML>"],
+  [400, "<Error><Code>RequestTimeout</Code></Error>"],
+])("a write that is answered %d %s is made again", async (status, body) => {
+  const answers = [new Response(body, { status })];
+  await using bucket = newBucket(({ url }) => (url.endsWith(".log") ? answers.pop() : undefined));
+  await a.backUp(bucket);
+  const found = await Array.fromAsync(verify(bucket.archive, [1], () => undefined));
+  expect(found).toEqual([{ number: 1, damage: [] }]);
+});
+
+test.each([1, 2, 3])(
+  "backup %d, unreadable, is pruned only once a later one is old",
+  async (bad) => {
+    using folder = newFolder();
+    const { archive, path } = folder;
+    for (const takenAt of [1, 2, 3, 4]) {
+      const manifest = await a.backUp(folder, { isFull: true });
+      writeFileSync(join(path, manifestKey(takenAt)), encodeManifest({ ...manifest, takenAt }));
+    }
+    const flipSummary = () => flip(join(path, manifestKey(bad)), 60);
+    flipSummary();
+    await prune(archive, { before: bad, isDryRun: false });
+    expect(await archive.numbers()).toContain(bad);
+    flipSummary();
+    expect(await verified(folder)).toContain("nothing is damaged");
+    flipSummary();
+    await prune(archive, { before: bad + 2, isDryRun: false });
+    expect(await archive.numbers()).toEqual(bad === 1 ? [3, 4] : [4]);
+  },
+);
 
 test("a backup that is pruned while it is verified is not called damaged", async () => {
   using folder = newFolder();
