@@ -70,7 +70,7 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
   if (copied.torn !== null)
     throw new Fault(
       "request_timed_out",
-      `Cannot copy ${copied.torn}: it is compacted faster, and a transaction might be there in part. Raise its min.compaction.lag.ms`,
+      `Cannot copy ${copied.torn}: a transaction might be there in part. If records of an open one were deleted, wait for its end. Else the topic is compacted faster than it is copied: raise its min.compaction.lag.ms`,
     );
   const manifest = {
     ...cut,

@@ -24,9 +24,6 @@ export const pageBatchesMax = 2_000;
 /** Rows of security tables, streams, or offsets, in one question. */
 export const rowsMax = 100;
 
-/** Whole batches, back to back. */
-const batches = bytes;
-
 const selection = {
   /** Names, or prefixes that end in "*"; empty: all. */
   topics: list(text, 10_000),
@@ -62,12 +59,12 @@ export const exchanges = {
     question: shape({ ...source, sample, end: count }),
     answer: shape({ differs: flag, sample }),
   },
-  /** Batches as they lie. None: the log starts later now. */
+  /** Batches as they lie, back to back. None: the log starts later now. */
   read: {
     route: "reads",
     question: shape({ ...source, offset: count, isolation: oneOf("committed", "uncommitted") }),
     answer: shape({
-      batches,
+      batches: bytes,
       aborted: list(shape({ producerId: number, firstOffset: count, markerOffset: count })),
       logStartOffset: count,
     }),
@@ -92,7 +89,13 @@ export const exchanges = {
   /** Brings a log that ends at `from` or later up to `nextOffset`. */
   append: {
     route: "changes",
-    question: shape({ ...target, from: count, batches, nextOffset: count, logStartOffset: count }),
+    question: shape({
+      ...target,
+      from: count,
+      batches: bytes,
+      nextOffset: count,
+      logStartOffset: count,
+    }),
     answer: nothing,
   },
   /** CRC-32C of the batches that readers get, as an object would hold them. */
