@@ -222,9 +222,8 @@ export class Supervisor {
       Object.keys(changes).length > 0 &&
       (await admin.alterConfigs(name, changes, { ownerRevision }));
     // They may not fit this cluster's tier. Partitions and groups must come all the same: only a switch waits.
-    const isRefused = altered && "ok" in altered;
-    if (isRefused) this.#problems.push({ topic: name, detail: altered.detail });
-    const maySwitch = wanted === "switch" && !isRefused;
+    const refused = altered && "ok" in altered ? altered.detail : null;
+    const maySwitch = wanted === "switch" && refused === null;
     if (source.partitions > assignments.length)
       return void granted(await admin.addPartitions(name, source.partitions, { ownerRevision }));
     const known = this.#copies.get(name);
@@ -240,7 +239,7 @@ export class Supervisor {
     const isSuspect =
       (isReady && source.other === null) || (stall === null && isStalled(ends, before));
     const hasLost = isShorter(source, before) || (isSuspect && (await this.#differs(name, ends)));
-    const detail = hasLost ? sourceHasLost : stall;
+    const detail = hasLost ? sourceHasLost : (refused ?? stall);
     if (detail !== null) this.#problems.push({ topic: name, detail });
     // Configs and partitions are final only in a description that was made behind the release.
     const isGivenUp = !hasLost && maySwitch && source.other !== null;
