@@ -8,6 +8,7 @@ import { driver } from "../../plugin.ts";
 import { Inbox } from "../capture/inbox.ts";
 import { weightOf, type Row } from "../capture/table-events.ts";
 import type { MysqlContext, TableName } from "./settings.ts";
+import { socketTo } from "./socket.ts";
 
 /** The server waits for a reader that is held up, as by a log that takes nothing. */
 export const patience = "net_write_timeout = 86400";
@@ -134,6 +135,7 @@ async function optionsOf(context: MysqlContext): Promise<ConnectionOptions> {
   return {
     host: config["database.hostname"],
     port: config["database.port"],
+    stream: () => socketTo(config["database.hostname"], config["database.port"]),
     user: config["database.user"],
     password: config["database.password"] ?? "",
     connectTimeout: config["connect.timeout.ms"],

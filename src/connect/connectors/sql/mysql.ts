@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import type { Connection, FieldPacket, ResultSetHeader, SslOptions } from "mysql2";
 import { DataError } from "../../data.ts";
 import { driver } from "../../plugin.ts";
+import { socketTo } from "../mysql/socket.ts";
 import {
   inTime,
   select,
@@ -88,6 +89,7 @@ export async function connect(server: Server): Promise<Database> {
   const connection = createConnection({
     host,
     port,
+    stream: () => socketTo(host, port),
     user,
     password,
     database: server.database || undefined,
