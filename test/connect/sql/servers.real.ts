@@ -229,6 +229,12 @@ function unfitTests({ kind, connection, query }: Target): void {
     return;
   }
 
+  test("a geometry is polled as its bytes", async () => {
+    const { records } = await poll("SELECT POINT(1, 2) AS v, POINT(NULL, 2) AS nowhere");
+    const v = Buffer.from("000000000101000000000000000000f03f0000000000000040", "hex");
+    expect(records[0].value).toEqual({ v, nowhere: null });
+  });
+
   test("an unfit date is not polled as another day", async () => {
     await query(`SET sql_mode = ALLOW_INVALID_DATES; CREATE TABLE days (zero date, v date);
       INSERT INTO days VALUES ('0000-00-00', '2026-02-30')`);

@@ -1,7 +1,7 @@
 // MySQL and MariaDB for the SQL sink and source, by the driver mysql2.
 
 import { Buffer } from "node:buffer";
-import type { Connection, FieldPacket, ResultSetHeader, SslOptions } from "mysql2";
+import type { Connection, FieldPacket, ResultSetHeader, SslOptions, TypeCast } from "mysql2";
 import { DataError } from "../../data.ts";
 import { driver } from "../../plugin.ts";
 import { socketTo } from "../mysql/socket.ts";
@@ -141,7 +141,7 @@ function databaseOf(connection: Connection, server: Server): Database {
     async *scan(sql, cells, rowsMax): AsyncGenerator<Rows> {
       let columns: (Reading & { name: string })[] = [];
       const query = connection
-        .query(sql, cells.map(bound))
+        .query({ sql, typeCast }, cells.map(bound))
         .on("fields", (fields: FieldPacket[]) => {
           columns = fields.map((field) => ({
             name: field.name,
@@ -164,6 +164,10 @@ function databaseOf(connection: Connection, server: Server): Database {
     close,
   };
 }
+
+/** Their fields are of bytes, and the driver would make objects and arrays of them. */
+const typeCast: TypeCast = (field, usual) =>
+  field.type === "GEOMETRY" || field.type === "VECTOR" ? field.buffer() : usual();
 
 async function take<T>(items: AsyncIterator<T>, countMax: number): Promise<T[]> {
   const taken: T[] = [];
