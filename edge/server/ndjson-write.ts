@@ -266,32 +266,35 @@ class LineWriter {
   async #step(): Promise<Step> {
     const holder: Holder = { turn: null };
     const place = this.#call.context.place.another();
+    // For a fault that is thrown: the first line that was read and has no receipt, and the receipts before it.
+    let line: number | undefined;
+    let receipts = "";
     try {
       const { topics } = this.#call.services.broker;
       const { name, topicId } = this.#view!;
       const room = Math.min(topics.messageBytesMax(name), limits.messageBytesMax);
       const lines = await this.#lines.next(room);
+      line = lines.lines[0];
       const turn = (holder.turn = lines.turn);
       if (turn !== null) await this.#call.step();
       if (lines.records.length === 0) return this.#told(lines, []);
       if (turn === null && !place.take(weightOf(lines)))
-        return this.#ending(tooMuchUnderWay, { line: lines.lines[0], receipts: "" });
+        return this.#ending(tooMuchUnderWay, { line, receipts });
       const caughtUp = await catchUpForWrite(this.#call, lines.records);
-      if (caughtUp?.ok === false)
-        return this.#ending(caughtUp, { line: lines.lines[0], receipts: "" });
+      if (caughtUp?.ok === false) return this.#ending(caughtUp, { line, receipts });
       // Only now: the lines may have been long in coming.
       const view = topics.withId(topicId);
-      if (view === null)
-        return this.#ending(deletedTopic(name), { line: lines.lines[0], receipts: "" });
+      if (view === null) return this.#ending(deletedTopic(name), { line, receipts });
       if (!usesSchemas(view, lines.records)) return await this.#write(lines, view);
       const parts = cutToFit(await this.#encoded(lines, view, holder), room);
-      for (let at = 0, text = ""; ; at += 1) {
+      for (let at = 0; ; at += 1) {
+        line = parts[at].lines[0];
         const step = await this.#write(parts[at], view);
-        text += step.text;
-        if (step.over || at === parts.length - 1) return { ...step, text };
+        receipts += step.text;
+        if (step.over || at === parts.length - 1) return { ...step, text: receipts };
       }
     } catch (thrown) {
-      return this.#ending(refusalOf(thrown), { line: this.#lines.line + 1, receipts: "" });
+      return this.#ending(refusalOf(thrown), { line: line ?? this.#lines.line + 1, receipts });
     } finally {
       holder.turn?.end();
       place.end();

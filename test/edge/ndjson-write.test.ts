@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { constants, createGzip, createZstdCompress, gzipSync, zstdCompressSync } from "node:zlib";
 import type { Gzip, ZstdCompress } from "node:zlib";
 import { limits } from "../../src/limits.ts";
-import { refuse } from "../../src/errors.ts";
+import { Fault, refuse } from "../../src/errors.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
 
@@ -503,3 +503,10 @@ test("six million receipts can be had as one line", async () => {
     { done: true, count, ranges: [{ partition: 0, firstOffset: 0, lastOffset: count - 1, count }] },
   ]);
 }, 30_000);
+
+test("a fault that is thrown names the first line without a receipt", async () => {
+  verbs.produce = (request) =>
+    batches.length === 1 ? produce(request) : Promise.reject(new Fault("shutting_down", "Gone"));
+  const told = await post(good("a".repeat(600_000)).repeat(2) + good("b"));
+  expect(told).toMatchObject([{ offset: 0 }, { error: { code: "shutting_down" }, line: 2 }]);
+});
