@@ -247,11 +247,12 @@ class Worker {
 
   #delayMs(record: LeasedRecord): number {
     try {
-      return Math.ceil((this.#options.retryDelayMs ?? backOffMs)(record));
+      const ms = Math.ceil(this.#options.retryDelayMs?.(record) ?? NaN);
+      if (!Number.isNaN(ms)) return Math.max(0, Math.min(ms, delayMsMax));
     } catch (thrown) {
       this.#tell(thrown, record);
-      return backOffMs(record);
     }
+    return backOffMs(record);
   }
 
   /** Whether `onError` throws or rejects, the leases in hand still have to be settled. */
@@ -266,6 +267,9 @@ class Worker {
 function refuse(why: string): never {
   throw new TypeError(why);
 }
+
+/** A node refuses more. */
+const delayMsMax = 12 * 3_600_000;
 
 const backOffMs = ({ deliveryCount }: LeasedRecord): number =>
   Math.min(60_000, 1_000 * 2 ** (deliveryCount - 1));

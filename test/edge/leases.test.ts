@@ -136,6 +136,12 @@ test.each(["onError", "retryDelayMs"])("a worker outlasts its %s that throws", a
   expect(logged.mock.calls.flat()).toEqual([mishap, expect.any(SyntaxError)]);
 });
 
+test.each([NaN, -1, Infinity])("a record is given back though retryDelayMs is %p", async (ms) => {
+  const options = { ...(await queueOf("no JSON")).names, retryDelayMs: () => ms, onError() {} };
+  const worked = await leaseOnce(client, options, (record) => JSON.parse(record.text()!));
+  expect(worked).toEqual({ acknowledged: 0, failed: 1, lost: 0 });
+});
+
 test("lease() with a short idleMs does not ask without a pause while a handler works", async () => {
   const queue = await queueOf("a");
   const waits: number[] = [];
