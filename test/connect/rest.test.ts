@@ -208,6 +208,7 @@ test.concurrent("whoever stops or deletes a PostgreSQL connector hears of its sl
   await ask("POST /connectors", { name: "slot", config, initial_state: "STOPPED" });
   for (const verb of ["status", "stop", "delete"]) {
     const { out, err } = await rivulet(`${verb} slot`);
+    expect(out + err).toContain("may be another connector's");
     expect(out + err).toContain("SELECT pg_drop_replication_slot('kept')");
   }
 });

@@ -13,7 +13,7 @@ export const postgres = defineSource({
   leaves(config) {
     if (config["snapshot.mode"] === "initial_only") return null;
     const { "slot.name": slot, "database.dbname": database } = config;
-    return `PostgreSQL keeps its log for the replication slot ${slot}, until its disk is full. If no connector is to go on from there, run in the database ${database}: SELECT pg_drop_replication_slot('${slot}')`;
+    return `PostgreSQL keeps its log for the replication slot ${slot}, until its disk is full. The slot may be another connector's, if that has the same slot.name. If none is to go on from there, run in the database ${database}: SELECT pg_drop_replication_slot('${slot}')`;
   },
   async *read(context) {
     const { capture } = await import("../capture/capture.ts");
