@@ -14,7 +14,7 @@ import { requireLate } from "../program-files.ts";
 import type { Codec } from "./batch-layout.ts";
 import { lz4Frames, lz4GuessedBytesMax } from "./lz4-frames.ts";
 import { packBlocks, snappyBlocks } from "./snappy-blocks.ts";
-import { zstdBytesMax, zstdFrames, zstdNamedBytes } from "./zstd-frames.ts";
+import { zstdBytesMax, zstdFrames, zstdNamedBytes, zstdNeedsStream } from "./zstd-frames.ts";
 
 /** Loaded by the first compressed batch: it costs a start 5 ms and 3 MB, and many nodes never meet one. */
 const zlib = () => process.getBuiltinModule("node:zlib");
@@ -156,10 +156,13 @@ function zstdDecompress(
 function zstdFrame(frame: Uint8Array, bytesMax: number): Uint8Array | Refusal {
   // The decoder takes no limit of 0, and room may run out exactly at the end of a frame.
   if (bytesMax < 1) return tooLarge(bytesMax);
+  const fits = zstdBytesMax(frame) <= bytesMax;
+  const needsStream = zstdNeedsStream(frame);
+  // Such a frame names its size.
+  if (needsStream && !fits) return tooLarge(bytesMax);
   try {
     // Bun's own decoder takes no limit, and 0.4 of the CPU for a batch of 24 KB (December 2026).
-    if ("Bun" in globalThis && zstdBytesMax(frame) <= bytesMax)
-      return plain(Bun.zstdDecompressSync(frame));
+    if ("Bun" in globalThis && fits && !needsStream) return plain(Bun.zstdDecompressSync(frame));
     return plain(zlib().zstdDecompressSync(frame, { maxOutputLength: bytesMax }));
   } catch (thrown) {
     return refusalOfCodec(thrown, { codec: "zstd", bytesMax });

@@ -19,6 +19,9 @@ const framesMax = 16;
 /** Bun decodes a frame that names up to so much in one pass, into just that room. All others it decodes as a stream. */
 const believedBytesMax = 16 * 1024 * 1024;
 
+/** The descriptor of 128 MiB: libzstd's stream takes no larger window. */
+const windowDescriptorMax = 0x88;
+
 const dictionaryBytes = [0, 1, 2, 4] as const;
 const contentSizeBytes = [0, 2, 4, 8] as const;
 const singleSegment = 0x20;
@@ -60,6 +63,16 @@ export function zstdNamedBytes(frame: Uint8Array): number | null {
   const sizeBytes = sizeBytesOf(frame[4]);
   if (zstdMagic(frame) !== "frame" || sizeBytes === 0) return null;
   return littleEndian(frame, blocksAt - sizeBytes, sizeBytes) + (sizeBytes === 2 ? 256 : 0);
+}
+
+/** Whether Bun's one pass may read a whole frame otherwise than a stream (Java, Deno): it minds neither the window nor how much a
+ *  block becomes. A stream refuses those, and for a match from behind the window copies what has come there since. */
+export function zstdNeedsStream(frame: Uint8Array): boolean {
+  const named = zstdNamedBytes(frame);
+  if (named === null || named > believedBytesMax) return false;
+  if (named > blockBytesMax) return true;
+  if ((frame[4] & singleSegment) !== 0) return false;
+  return frame[5] > windowDescriptorMax || named > 2 ** (10 + (frame[5] >>> 3));
 }
 
 /** Infinity when the frame is cut off or none begins here. */

@@ -198,6 +198,10 @@ test("the limit does not choose the decoder: a write and a compaction must agree
   // 128 KiB in four blocks, with a window of 1 GiB, about which libzstd's two decoders differ.
   const frame = Buffer.from(`28b52ffd80a000000200${"1c0000084100".repeat(3)}ebff0f41`, "hex");
   for (const limit of [MiB / 4, 64 * MiB])
+    expect(decompress("zstd", frame, limit)).toHaveProperty("code", "invalid_record");
+  // With 128 MiB, which Java takes.
+  frame[5] = 0x88;
+  for (const limit of [MiB / 4, 64 * MiB])
     expect(decompress("zstd", frame, limit)).toHaveLength(MiB / 8);
 });
 
