@@ -32,12 +32,20 @@ interface Candidate {
   readonly state: ReplicaState;
 }
 
+interface Backoff {
+  readonly rounds: number;
+  readonly untilRound: number;
+  /** null: damage, of which the journal tells. */
+  readonly reason: string | null;
+}
+
 export class Compaction {
   readonly #parts: CompactionParts;
   #timer: Timer | null = null;
   #stopped = false;
   #rounds = 0;
-  readonly #backoffs = new WeakMap<ReplicaState, { rounds: number; untilRound: number }>();
+  readonly #backoffs = new WeakMap<ReplicaState, Backoff>();
+  #stuck: readonly { readonly logId: string; readonly reason: string }[] = [];
   /** Partitions that could not be looked at or cleaned. */
   failures = 0;
 
@@ -59,12 +67,26 @@ export class Compaction {
     this.#timer?.cancel();
   }
 
+  /** Of lasting faults, as they were known when the last round began. */
+  warnings(): readonly string[] {
+    if (this.#stuck.length === 0) return [];
+    const [{ logId, reason }] = this.#stuck;
+    return [
+      `the last compaction of ${this.#stuck.length} partitions failed on this node, the first is ${this.#parts.logs.nameOf(logId)}: ${reason}`,
+    ];
+  }
+
   /** All ends are found before the first pass, so that one new flat file serves the whole round. */
   async #round(): Promise<void> {
     const { journal, logs, host, sessions, defaults } = this.#parts;
     this.#rounds += 1;
     const due = new Map<Candidate, number>();
-    for (const candidate of this.#candidates())
+    const candidates = this.#candidates();
+    this.#stuck = candidates.flatMap(({ state }) => {
+      const reason = this.#backoffs.get(state)?.reason ?? null;
+      return reason === null ? [] : { logId: state.logId, reason };
+    });
+    for (const candidate of candidates)
       await this.#attempt(candidate, async (policy) => {
         const endIndex = await journal.cleaner.due(candidate.state.replica, policy);
         if (endIndex === null) this.#backoffs.delete(candidate.state);
@@ -120,7 +142,8 @@ export class Compaction {
       if (!of.topic.deleted) this.failures += 1;
       if (!lastingFaults.has(error.code)) return;
       const rounds = backoff === undefined ? 1 : Math.min(2 * backoff.rounds, backoffRoundsMax);
-      this.#backoffs.set(of.state, { rounds, untilRound: this.#rounds + rounds });
+      const reason = of.state.damage.length > 0 ? null : error.message;
+      this.#backoffs.set(of.state, { rounds, untilRound: this.#rounds + rounds, reason });
     }
   }
 

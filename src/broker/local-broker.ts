@@ -297,6 +297,7 @@ export class LocalBroker implements Broker {
       ...(journal.outdated === null ? [] : [journal.outdated]),
       ...lostStateWarning(journal, logs),
       ...this.#parts.warnings(),
+      ...this.#parts.compaction.warnings(),
       ...fullPeersWarning(fullPeers(host)),
       ...unkeptWarning(host, logs),
       ...awaitedWarning(host.awaitedLearners(), logs),

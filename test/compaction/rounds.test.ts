@@ -11,7 +11,7 @@ function startRounds(due: () => Promise<number | null>) {
   const time = new VirtualTime();
   const settings = { compaction: {}, tier: { mode: "off" } };
   const topic = { name: "t", logIds: () => ["t/0"], settings, state: { name: "t" } };
-  const state = { logId: "t/0", nextOffset: 10 };
+  const state = { logId: "t/0", nextOffset: 10, damage: [] };
   const opened: string[] = [];
   const compaction = new Compaction({
     world: new ProcessWorld(time, new Stream(1)),

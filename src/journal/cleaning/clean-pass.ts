@@ -268,6 +268,8 @@ class CleanPass {
    *  cleaned one that is still in one was aborted, and stayed for being the last. */
   #counts(entry: LogEntry, header: BatchHeader): boolean {
     if (header.control || header.recordCount === 0) return false;
+    // Deleted, maybe because it does not unpack, but still in the log's first block.
+    if (header.baseOffset + header.lastOffsetDelta < this.#job.start.offset) return false;
     return !header.transactional || !(isCleaned(entry) || this.#aborted.has(header.baseOffset));
   }
 
@@ -288,7 +290,10 @@ class CleanPass {
 
   #records(entry: LogEntry, header: BatchHeader): RecordCursor {
     const records = openInspected(entry.batch!.bytes, header, limits);
-    if (!records.ok) throw unreadable(entry.index, records.detail);
+    if (!records.ok) {
+      const offsets = `offsets ${header.baseOffset} to ${header.baseOffset + header.lastOffsetDelta}`;
+      throw unreadable(entry.index, `${offsets}: ${records.detail}`);
+    }
     if (header.codec !== "none") this.#workedBytes += records.plainBytes;
     return records;
   }
