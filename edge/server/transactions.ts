@@ -17,6 +17,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import { GroupMember, placesOf } from "./group-member.ts";
 import { auditMove, checkOffsets } from "./group-offsets.ts";
 import { fenced } from "./group-requests.ts";
+import { idempotencyKeyField, spendKey } from "./idempotency-key.ts";
 import { forCaller } from "./leaving.ts";
 import { checkRecords, refuseMisfits } from "./placement.ts";
 import { countExpired } from "./receipts.ts";
@@ -38,14 +39,9 @@ export const transactionRoutes: readonly Route[] = [
     resource: "named_in_body",
     query: {},
     headers: {
-      [headerNames.idempotencyKey]: {
-        schema: {
-          type: "string",
-          pattern: "^[!-~]{1,255}$",
-          description:
-            "The same key with the same body is committed once, and answered alike at any node, at least until Idempotency-Expires. With a fence a repeat is refused, with sideEffects unknown",
-        },
-      },
+      [headerNames.idempotencyKey]: idempotencyKeyField(
+        "The same key with the same body is committed once, and answered alike at any node, at least until Idempotency-Expires. With a fence a repeat is refused, with sideEffects unknown",
+      ),
     },
     bodies: { [mediaTypes.json]: "Transaction", [mediaTypes.lines]: "TransactionLine" },
     answers: {
@@ -114,19 +110,6 @@ async function commit(call: RouteContext, key: string | undefined): Promise<Comm
   if (!(await call.services.broker.atomic.mayHaveCommitted(idempotency))) return told;
   const detail = `${told.detail}; an earlier request with this Idempotency-Key may have been committed`;
   return { ...told, detail, sideEffects: "unknown" };
-}
-
-/** Spends the key on an empty commit of its own. null: this request has made that one, and alone goes on. A repeat hears `detail`. */
-export async function spendKey(
-  { services: { broker, options } }: RouteContext,
-  idempotency: AtomicCommit["idempotency"],
-  detail: string,
-): Promise<Refusal | null> {
-  const timeoutMs = options.requestTimeoutMs;
-  const spent = await broker.atomic.commit({ records: [], idempotency, timeoutMs });
-  if (!spent.ok) return spent;
-  if (!spent.duplicate) return null;
-  return refuse("idempotency_key_reused", detail, { sideEffects: "unknown" });
 }
 
 /** Under a spent key a retry would hear "unknown" in place of the cause. */

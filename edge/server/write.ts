@@ -25,6 +25,7 @@ import { doubted, refuse, type Refusal } from "../../src/errors.ts";
 import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { fenceSchema, offsetSchema, timestampSchema } from "../contract/schemas.ts";
+import { idempotencyKeyField } from "./idempotency-key.ts";
 import { setReachedHeader } from "./reached.ts";
 import { wrongMediaType, type RouteContext } from "./route-context.ts";
 import { asUtf8 } from "./charset.ts";
@@ -75,14 +76,9 @@ export const writeQuery = {
 
 export const writeHeaders = {
   [headerNames.trace]: traceField,
-  [headerNames.idempotencyKey]: {
-    schema: {
-      type: "string",
-      pattern: "^[!-~]{1,255}$",
-      description:
-        "The same key with the same body is answered again, and nothing is appended; with another body it is 422 where a partition that this request writes to remembers the key",
-    },
-  },
+  [headerNames.idempotencyKey]: idempotencyKeyField(
+    "The same key with the same body is answered again, and nothing is appended; with another body it is 422 where a partition that this request writes to remembers the key",
+  ),
   [headerNames.recordHeaders]: {
     schema: {
       type: "string",

@@ -9,9 +9,9 @@ import { typeText } from "../../../src/sql/types.ts";
 import { headerNames, mediaTypes } from "../../contract/names.ts";
 import type { DoneLine, HeadLine } from "../../contract/sql-lines.ts";
 import type { HttpAnswer } from "../../http/message.ts";
+import { spendKey } from "../idempotency-key.ts";
 import { problemOf } from "../problem.ts";
 import type { RouteContext } from "../route-context.ts";
-import { spendKey } from "../transactions.ts";
 import { refusalOfSql, ScriptCall } from "./script-call.ts";
 
 type Frame = (line: string, cursor?: string) => string;

@@ -1,6 +1,7 @@
 // /v1/sql. What answers it is loaded at the first call.
 
 import { headerNames, mediaTypes } from "../../contract/names.ts";
+import { idempotencyKeyField } from "../idempotency-key.ts";
 import { route, type Route } from "../route.ts";
 
 export const sqlRoutes: readonly Route[] = [
@@ -14,14 +15,9 @@ export const sqlRoutes: readonly Route[] = [
     of: "any",
     query: {},
     headers: {
-      [headerNames.idempotencyKey]: {
-        schema: {
-          type: "string",
-          pattern: "^[!-~]{1,255}$",
-          description:
-            "Scripts that write records or change the catalogue get one try: a repeat runs nothing, and is refused with sideEffects unknown",
-        },
-      },
+      [headerNames.idempotencyKey]: idempotencyKeyField(
+        "Scripts that write records or change the catalogue get one try: a repeat runs nothing, and is refused with sideEffects unknown",
+      ),
     },
     bodies: { [mediaTypes.json]: "SqlRequest" },
     answers: {
