@@ -54,6 +54,14 @@ const longChars = 8 * 1024;
 const conflictsMax = 20;
 const sourceKinds = { streams: "stream", tables: "table", views: "view" } as const;
 
+type Kinds = readonly Statement["kind"][];
+const steeringKinds: Kinds = ["terminate", "pause", "resume"];
+const sessionKinds: Kinds = ["set", "unset", "define", "undefine"];
+const readingKinds: Kinds = ["select", "print", "show", "describe", "explain", "explainQuery"];
+const assertKinds: Kinds = ["assertTopic", "assertSchema", "assertValues", "assertSource"];
+const connectorKinds: Kinds = ["createConnector", "dropConnector"];
+const repeatableKinds = [...sessionKinds, ...readingKinds, ...assertKinds, ...connectorKinds];
+
 export class Script {
   readonly statements: readonly ParsedStatement[];
   readonly #parts: ScriptParts;
@@ -87,9 +95,7 @@ export class Script {
 
   /** Whether any statement writes records, or changes the catalogue. Connectors go by name, so none is made twice. */
   get isChanging(): boolean {
-    const harmless =
-      /^(?:select|print|show|describe|explain|assert|(?:un)?set|(?:un)?define)|Connector$/;
-    return this.statements.some(({ statement }) => !harmless.test(statement.kind));
+    return this.statements.some(({ statement }) => !repeatableKinds.includes(statement.kind));
   }
 
   /** Call it once. Throws SqlError or Fault; what was done before stays done. */
@@ -274,5 +280,5 @@ const lasts = (statement: Statement): boolean =>
 function needsWorker(statement: Statement): boolean {
   if (statement.kind === "show") return /functions|connector/.test(statement.what);
   if (statement.kind === "describe") return statement.what !== "source";
-  return !/^(?:terminate|pause|resume|(?:un)?set|(?:un)?define)$/.test(statement.kind);
+  return !steeringKinds.includes(statement.kind) && !sessionKinds.includes(statement.kind);
 }
