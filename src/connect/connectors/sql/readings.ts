@@ -1,5 +1,6 @@
 // The types of result columns as Connect's, and their values from the texts that databases send.
 
+import { parseIsoTime } from "../../../iso-time.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import {
   DataError,
@@ -80,9 +81,7 @@ function msOfText(text: string): number | null | undefined {
   if (/^\d{4}(-\d\d)?-00|infinity$/.test(text)) return null;
   const [, day, time = "00:00:00", zone = "+00"] =
     /^(\d{4}-\d\d-\d\d)(?: ([\d:.]+)([+-][\d:]+)?)?$/.exec(text) ?? [];
-  const ms = Date.parse(`${day}T${time}${zone.length === 3 ? `${zone}:00` : zone}`);
-  // Date.parse() takes the 30th of February for a day of March.
-  return Number.isNaN(ms) || new Date(day).getUTCDate() !== Number(day.slice(8)) ? undefined : ms;
+  return parseIsoTime(`${day}T${time}${zone.length === 3 ? `${zone}:00` : zone}`) ?? undefined;
 }
 
 /** The ms of "-838:59:59.5". */
