@@ -30,41 +30,27 @@ export async function distinct<T>(
   return [...firsts.values()];
 }
 
-interface NamedPartitions {
-  readonly name: string;
+/** Requests name a topic in one of three ways. */
+interface NamedTopic {
+  readonly name?: string;
+  readonly topic?: string;
   readonly topicId?: string;
-  readonly partitionIndexes: readonly number[];
 }
 
-/** Each topic once, with each partition once that any of its entries names. */
-export async function distinctPartitions<T extends NamedPartitions>(
-  topics: readonly T[],
-  budget: Budget,
-): Promise<readonly T[]> {
+/** Each topic once, with each partition once that any of its entries names in the field `list`. */
+export async function distinctPartitions<
+  List extends string,
+  T extends NamedTopic & Record<List, readonly number[]>,
+>(topics: readonly T[], list: List, budget: Budget): Promise<readonly T[]> {
   const byTopic = new Map<unknown, { readonly first: T; readonly indexes: Set<number> }>();
   for (const topic of topics) {
-    const key = topic.name || topic.topicId;
+    const key = topic.name || topic.topic || topic.topicId;
     const known = byTopic.get(key) ?? { first: topic, indexes: new Set() };
     byTopic.set(key, known);
-    await budget.map(topic.partitionIndexes, (index) => known.indexes.add(index));
+    await budget.map(topic[list], (index) => known.indexes.add(index));
   }
   return await budget.map([...byTopic.values()], ({ first, indexes }) => ({
     ...first,
-    partitionIndexes: [...indexes],
-  }));
-}
-
-/** The same, where a request has other names for the two. */
-export async function distinctTopicPartitions(
-  topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
-  budget: Budget,
-): Promise<typeof topics> {
-  const named = await budget.map(topics, (one) => ({
-    name: one.topic,
-    partitionIndexes: one.partitions,
-  }));
-  return await budget.map(await distinctPartitions(named, budget), (one) => ({
-    topic: one.name,
-    partitions: one.partitionIndexes,
+    [list]: [...indexes],
   }));
 }

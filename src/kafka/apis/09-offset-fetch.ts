@@ -102,7 +102,7 @@ async function offsetsOf(wanted: WantedGroup, call: Call) {
   const { budget } = call;
   // How many the group has is known only with the answer.
   if (topics === null) await call.widen(limits.listPageMax);
-  const named = await distinctPartitions(topics ?? [], budget);
+  const named = await distinctPartitions(topics ?? [], "partitionIndexes", budget);
   const found = await budget.map(named, (one) => {
     const of =
       one.partitionIndexes.length === 0 ? { errorCode: 0 } : topicOf(one, "describe", call);

@@ -4,7 +4,7 @@ import { theCluster } from "../../authorize.ts";
 import { errorCodes } from "../errors.ts";
 import type { Services } from "../services.ts";
 import { api } from "../api.ts";
-import { distinctTopicPartitions, longList } from "../request-lists.ts";
+import { distinctPartitions, longList } from "../request-lists.ts";
 import { array, bool, int16, int32, int64, list, string } from "../../schema/field.ts";
 
 export const describeLogDirs = api({
@@ -42,7 +42,7 @@ export const describeLogDirs = api({
     const asked =
       topics === null
         ? services.broker.topics.names().map((topic) => ({ topic, partitions: null }))
-        : await distinctTopicPartitions(topics, call.budget);
+        : await distinctPartitions(topics, "partitions", call.budget);
     const told = await call.budget.each(asked, (one: Asked) => sizesOf(one, services));
     const shown = told.filter(({ partitions }) => partitions.length > 0);
     return { errorCode: 0, results: [{ errorCode: 0, logDir: services.logDir, topics: shown }] };

@@ -5,7 +5,7 @@ import type { Refusal } from "../../errors.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import type { Services, ShownLeadership } from "../services.ts";
 import { api } from "../api.ts";
-import { distinctTopicPartitions } from "../request-lists.ts";
+import { distinctPartitions } from "../request-lists.ts";
 import { array, int16, int32, int8, list, string } from "../../schema/field.ts";
 
 export const electLeaders = api({
@@ -43,7 +43,7 @@ export const electLeaders = api({
     }[] =
       topicPartitions === null
         ? services.broker.topics.names().map((topic) => ({ topic, partitions: null }))
-        : await distinctTopicPartitions(topicPartitions, call.budget);
+        : await distinctPartitions(topicPartitions, "partitions", call.budget);
     const replicaElectionResults = await call.budget.each(topics, async ({ topic, partitions }) => {
       if (caughtUp.ok) await services.broker.topics.learnLeaders(topic);
       const known = services.realLeaders(topic);

@@ -39,8 +39,9 @@ export const listPartitionReassignments = api({
     // Clients of a gateway see one node, from which nothing can move.
     const moves = services.addresses.isGateway ? [] : await services.broker.cluster.reassignments();
     const named = new Map<string, Set<number>>();
-    await call.budget.map(await distinctPartitions(asked ?? [], call.budget), (one) =>
-      named.set(one.name, new Set(one.partitionIndexes)),
+    await call.budget.map(
+      await distinctPartitions(asked ?? [], "partitionIndexes", call.budget),
+      (one) => named.set(one.name, new Set(one.partitionIndexes)),
     );
     const wanted = moves.filter(
       ({ topic, partition }) => asked === null || named.get(topic)?.has(partition) === true,

@@ -34,7 +34,7 @@ export const describeProducers = api({
   },
   handle: async ({ topics: asked }, call) => {
     const topics = await call.budget.each(
-      await distinctPartitions(asked, call.budget),
+      await distinctPartitions(asked, "partitionIndexes", call.budget),
       async ({ name, partitionIndexes }) => ({
         name,
         partitions: await call.budget.each(
