@@ -1,7 +1,6 @@
 // The web platform's Request and Response on one side, the door's own exchange on the other: for who puts the door behind a
 // `fetch` handler of their own.
 
-import { networkOf } from "../../src/hosts.ts";
 import type {
   Answering,
   HeaderTable,
@@ -12,8 +11,8 @@ import type {
   LiveSource,
 } from "./message.ts";
 
-/** `ip`: of the caller, where it is known. */
-export function requestOf(request: Request, ip = ""): HttpRequest {
+/** A Request does not tell its caller's address. */
+export function requestOf(request: Request): HttpRequest {
   const { url, method } = request;
   const start = url.indexOf("/", url.indexOf("://") + 3);
   const hash = url.indexOf("#", start);
@@ -23,8 +22,8 @@ export function requestOf(request: Request, ip = ""): HttpRequest {
     target: url.slice(start, hash < 0 ? url.length : hash),
     headers: headers["host"] === undefined ? { ...headers, host: new URL(url).host } : headers,
     body: request.body === null ? null : new WebBody(request.body),
-    ip,
-    address: networkOf(ip),
+    ip: "",
+    address: "",
     get signal() {
       return request.signal;
     },

@@ -134,11 +134,6 @@ export class Assignments {
   regionOf(nodeId: number): string {
     return regionOf(this.#metadata.state.nodes.get(nodeId)?.region ?? null) ?? "";
   }
-
-  /** URL of the node's HTTP door; null when it told none. */
-  httpOf(nodeId: number): string | null {
-    return this.#metadata.state.nodes.get(nodeId)?.http ?? null;
-  }
 }
 
 /** Whether a replica has a successor among those that are assigned, or is from before its node's quarantine. */

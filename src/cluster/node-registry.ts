@@ -87,9 +87,6 @@ export class NodeRegistry {
   get controllerVoters(): readonly number[] {
     return this.#voters;
   }
-  get nextNodeId(): number {
-    return this.#nextNodeId;
-  }
 
   register(command: Command & { kind: "registerNode" }, time: number): NodeOutcome {
     const { nodeId } = command;

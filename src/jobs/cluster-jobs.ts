@@ -60,7 +60,6 @@ export class ClusterJobs implements Jobs {
   readonly #launcher: Launcher;
   readonly #local: LocalTasks;
   readonly #talks: Talks;
-  readonly #watchers = new Set<() => void>();
   readonly #closing = new AbortController();
   readonly #places = new TransientPlaces();
 
@@ -79,10 +78,7 @@ export class ClusterJobs implements Jobs {
       release: (task, from) =>
         this.#call<void>(from, { verb: "release", task }, stopMs + callMs).catch(() => undefined),
     });
-    this.#log = new JobsLog(world, broker, (table) => {
-      this.#local.follow(table);
-      for (const changed of this.#watchers) world.defer(changed);
-    });
+    this.#log = new JobsLog(world, broker, (table) => this.#local.follow(table));
     void this.#log.follow(this.#closing.signal);
   }
 
@@ -104,11 +100,6 @@ export class ClusterJobs implements Jobs {
 
   delete(job: JobName) {
     return done(() => this.#log.delete(job));
-  }
-
-  watch(changed: () => void): () => void {
-    this.#watchers.add(changed);
-    return () => void this.#watchers.delete(changed);
   }
 
   status({ kind, name }: JobName) {

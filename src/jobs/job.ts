@@ -108,8 +108,6 @@ export interface Jobs {
   change(kind: JobKind, change: JobsChange): Promise<Done<Specs>>;
   /** Its tasks are ended and their state folders removed. Refuses job_not_found. */
   delete(job: JobName): Promise<Done>;
-  /** Calls back after this node has learnt of a change to any spec, until the answer is called. */
-  watch(changed: () => void): () => void;
 
   /** One a task, as its node tells now. */
   status(job: JobName): Promise<Done<{ readonly tasks: readonly TaskStatus[] }>>;

@@ -79,7 +79,6 @@ function taskOf(context: TaskContext, given: NonNullable<WorkerSetup["task"]>): 
   return {
     ...context,
     ...given,
-    fenceId,
     owns,
     raiseFence: () => takeFence({ owns, raise: () => context.client.raiseFence(fenceId) }),
     report(values) {

@@ -45,8 +45,6 @@ export interface Task<Config = unknown> extends TaskContext {
   readonly index: number;
   /** A folder on this node's disk, of this task alone. It is there, stays over restarts, and goes with the job. */
   readonly stateFolder: string;
-  /** The transactional id of raiseFence(): "KIND-NAME-INDEX". */
-  readonly fenceId: string;
   /** Whether the newest placement names this very task on this node; the leader is asked. A task that does not own
    *  itself is being stopped. */
   owns(): Promise<boolean>;

@@ -48,8 +48,8 @@ export function parseStatements(text: string, variables: Variables = {}): Parsed
 }
 
 /** The one statement of a text. */
-export function parseStatement(text: string, variables: Variables = {}): Statement {
-  const all = parseStatements(text, variables);
+export function parseStatement(text: string): Statement {
+  const all = parseStatements(text);
   if (all.length !== 1) fail("syntax", `Wanted one statement, found ${all.length}`);
   return all[0].statement;
 }
