@@ -222,6 +222,8 @@ export class Fault extends Error {
   }
 }
 
+export const stoppingFault = (): Fault => new Fault("shutting_down", "The node is stopping");
+
 let report: ((thrown: unknown) => void) | null = null;
 
 /** Who hears, in this process, of each thrown value that refusalOf() hides from a caller. */

@@ -5,7 +5,7 @@
 
 import { closeSync, openSync } from "node:fs";
 import { devNull } from "node:os";
-import { Fault } from "./errors.ts";
+import { stoppingFault } from "./errors.ts";
 import { sleep, type World } from "./world.ts";
 
 /** Several modules are read at once. */
@@ -28,7 +28,7 @@ export async function loadLate<Loaded>(
       if (!lacksDescriptors()) throw fault;
     }
     await sleep(world, shortagePauseMs);
-    if (closed?.aborted) throw new Fault("shutting_down", "The node is stopping");
+    if (closed?.aborted) throw stoppingFault();
   }
 }
 

@@ -1,6 +1,6 @@
 // The way into an operation of somebody else's API below /compat: its row, the caller, its right, its quota.
 
-import { Fault, granted } from "../../src/errors.ts";
+import { Fault, granted, stoppingFault } from "../../src/errors.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { authenticate, passwordOf } from "./authenticate.ts";
 import { answerOptions } from "./gate.ts";
@@ -40,7 +40,7 @@ async function open(
   context: RequestContext,
   route: Route,
 ): Promise<RouteContext> {
-  if (services.closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+  if (services.closing.aborted) throw stoppingFault();
   if (services.security.mode !== "off") await logIn(services, context, route);
   const http = granted(openRoute(services, context, route));
   const { quotas } = services.security;

@@ -13,7 +13,7 @@
 import type { RawNode } from "../../raft/index.ts";
 import { assert } from "../assert.ts";
 import type { SlabPool } from "../bytes/slab.ts";
-import { Fault } from "../errors.ts";
+import { Fault, stoppingFault } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { Levels } from "../levels.ts";
 import type { LocalReplicaId } from "../quantities.ts";
@@ -571,7 +571,7 @@ export class Host implements ReplicaHost {
     await within(this.#context.world, closeMsMax, this.#drain(replicas));
     this.#context.liveness?.stop();
     this.#context.recollection?.stop();
-    for (const replica of replicas) replica.end(new Fault("shutting_down", "The node is stopping"));
+    for (const replica of replicas) replica.end(stoppingFault());
   }
 
   async #drain(replicas: readonly HostedReplica[]): Promise<void> {
@@ -588,6 +588,6 @@ export class Host implements ReplicaHost {
 
   /** Peers are still heard, and may ask for a log that was never opened. */
   #checkOpen(): void {
-    if (this.#closing !== null) throw new Fault("shutting_down", "The node is stopping");
+    if (this.#closing !== null) throw stoppingFault();
   }
 }

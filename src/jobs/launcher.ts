@@ -3,7 +3,7 @@
 // The port is plain HTTP on loopback, also under --secure: the node's certificate need not name 127.0.0.1, and nothing is
 // encrypted on its way to the same machine. Promise: a run's key ends with it.
 
-import { Fault } from "../errors.ts";
+import { stoppingFault } from "../errors.ts";
 import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
 import { Child, type Run, type RunEvents } from "./child.ts";
@@ -69,14 +69,14 @@ export class Launcher {
   }
 
   #listen(): Promise<Port> {
-    if (this.#isClosed) throw stopping();
+    if (this.#isClosed) throw stoppingFault();
     this.#port ??= this.#parts.listen((given) => this.#authorizations.has(given));
     this.#port.catch(() => (this.#port = null));
     return this.#port;
   }
 
   #child(name: string): Child {
-    if (this.#isClosed) throw stopping();
+    if (this.#isClosed) throw stoppingFault();
     for (const [known, child] of this.#children) if (child.isDead) this.#children.delete(known);
     const { world, memoryBytesMax } = this.#parts;
     const child = this.#children.get(name) ?? new Child(world, memoryBytesMax);
@@ -84,5 +84,3 @@ export class Launcher {
     return child;
   }
 }
-
-const stopping = (): Fault => new Fault("shutting_down", "The node is stopping");

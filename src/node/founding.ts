@@ -11,7 +11,7 @@
 // as long as no other has joined it (after a restart: peer-side.ts). Those count only with the secret or a certificate.
 // Left to others: hearing hellos (transport), ending the process (cli/start.ts).
 
-import { Fault, refusalOf, type Refusal } from "../errors.ts";
+import { Fault, refusalOf, stoppingFault, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
 
 export interface FoundingNeeds {
@@ -45,7 +45,7 @@ export class Founding {
 
   /** The node stops: what is not sure by now never will be. */
   close(): void {
-    this.#fault ??= new Fault("shutting_down", "The node is stopping");
+    this.#fault ??= stoppingFault();
     this.#sure.resolve();
   }
 

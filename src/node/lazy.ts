@@ -2,7 +2,7 @@
 //
 // Promise: it is loaded once, and not after close(); until then it has no topic, file, socket or timer.
 
-import { Fault } from "../errors.ts";
+import { stoppingFault } from "../errors.ts";
 import { loadLate } from "../late-load.ts";
 import { forNobody } from "../leaving.ts";
 import type { World } from "../world.ts";
@@ -34,8 +34,7 @@ export class Lazy<Part> {
   /** Waits for file descriptors. Rejects as loading does, and the next call tries again; with shutting_down when it is too late to load. */
   readonly open = (): Promise<Part> => {
     const { signal } = this.#closing;
-    if (this.#loading === null && signal.aborted)
-      return Promise.reject(new Fault("shutting_down", "The node is stopping"));
+    if (this.#loading === null && signal.aborted) return Promise.reject(stoppingFault());
     // The loops that it starts would be given up with the first caller, and their writes would count as its deciding step.
     const load = (): Promise<Part> => forNobody(() => this.#loader.load(signal));
     return (this.#loading ??= loadLate(this.#world, load, signal).catch((fault: unknown) => {

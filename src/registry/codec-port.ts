@@ -4,7 +4,7 @@
 // has rested. Left to others: that there is one job at a time (record-codecs.ts).
 
 import { isDeepStrictEqual } from "node:util";
-import { Fault } from "../errors.ts";
+import { stoppingFault } from "../errors.ts";
 import { WorkerPort } from "../journal/worker-port.ts";
 import type { Timer, World } from "../world.ts";
 import type { CodecSetup, CodecVerbs, Job } from "./codec-worker.ts";
@@ -49,7 +49,7 @@ export class CodecPort {
 
   /** A job of the first of the data, at least one. Rejects with the Fault shutting_down. */
   async run<T>(data: readonly Datum[], ask: Ask<T>): Promise<T | Overdue> {
-    if (this.#isClosed) throw stopping();
+    if (this.#isClosed) throw stoppingFault();
     this.#rest?.cancel();
     if (this.#worker?.dead || this.#sentChars > schemaCharsMax) this.#endWorker();
     const { jobMsMax, progress } = this.#setup;
@@ -63,7 +63,7 @@ export class CodecPort {
       limit = watchJob(this.#world, { msMax: jobMsMax }, () => this.#endWorker());
       return await ask(worker, job);
     } catch (thrown) {
-      if (this.#isClosed) throw stopping();
+      if (this.#isClosed) throw stoppingFault();
       if (this.#worker === worker) throw thrown;
       return { overdueAt: Atomics.load(progress, 0) };
     } finally {
@@ -122,5 +122,3 @@ export class CodecPort {
     this.#sentChars = 0;
   }
 }
-
-const stopping = (): Fault => new Fault("shutting_down", "The node is stopping");

@@ -3,7 +3,7 @@
 // Promise: no schema is parsed on the main thread. A job that takes too long ends the Worker and fails alone; the next
 // one gets a new Worker. An idle Worker ends too, and gives its memory back.
 
-import { Fault } from "../errors.ts";
+import { Fault, stoppingFault } from "../errors.ts";
 import { WorkerPort } from "../journal/worker-port.ts";
 import type { Timer, World } from "../world.ts";
 import { fail } from "./errors.ts";
@@ -80,6 +80,6 @@ export class FormatJobs {
   }
 
   #checkOpen(): void {
-    if (this.#isClosed) throw new Fault("shutting_down", "The node is stopping");
+    if (this.#isClosed) throw stoppingFault();
   }
 }

@@ -6,7 +6,7 @@
 // Promise: no text of a query reaches SQLite, which only scans (scan.ts); expressions, joins and aggregates are ours, so
 // they mean what they mean in a query that runs on. Left to others: who may read a view, and keeping its epochs whole.
 
-import { Fault } from "../errors.ts";
+import { Fault, stoppingFault } from "../errors.ts";
 import type { ViewTable } from "../views/table.ts";
 import type { Timer, World } from "../world.ts";
 import { typeOfColumn, valueOfCell, type Cell } from "./cells.ts";
@@ -92,7 +92,7 @@ export class Pulls {
   }
 
   async #answer({ tables, ...asked }: Question, limits: Limits): Promise<Answer> {
-    if (this.#isClosed) throw stopping();
+    if (this.#isClosed) throw stoppingFault();
     limits.signal?.throwIfAborted();
     // What a reader of views hands out may hold more than can be sent.
     const plain = tables.map(({ name, path, table, columns, indexes, asOf }) => ({
@@ -145,9 +145,9 @@ export class Pulls {
   /** Queries that run or wait throw Fault (shutting_down). Idempotent. */
   close(): void {
     this.#isClosed = true;
-    for (const turn of this.#waiting) turn.reject(stopping());
+    for (const turn of this.#waiting) turn.reject(stoppingFault());
     for (const timer of this.#idle.values()) timer.cancel();
-    for (const child of [...this.#idle.keys(), ...this.#busy.keys()]) child.kill(stopping());
+    for (const child of [...this.#idle.keys(), ...this.#busy.keys()]) child.kill(stoppingFault());
     this.#scanner.close();
   }
 
@@ -189,7 +189,7 @@ export class Pulls {
     try {
       child = await turn.promise;
       signal?.throwIfAborted();
-      if (this.#isClosed) throw stopping();
+      if (this.#isClosed) throw stoppingFault();
       return await child.ask({ ...question, timeMs: timeoutMs, memoryMb: memoryMbMax });
     } finally {
       timer.cancel();
@@ -260,5 +260,3 @@ export function rowFilter(
     return passes(frame.row);
   };
 }
-
-const stopping = (): Fault => new Fault("shutting_down", "The node is stopping");

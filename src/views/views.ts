@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { Broker } from "../broker/broker.ts";
 import type { Tail, TailEvent } from "./tail.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, granted, stoppingFault } from "../errors.ts";
 import { openSqlite, type Connection } from "../journal/sqlite.ts";
 import { namesOf, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { appIn } from "../streams/runtime/view-row.ts";
@@ -202,7 +202,7 @@ export class Views implements ViewReader {
     const { name: topic, topicId, partitions: shards } = changelog;
     const ends = await endsOf(broker, topic);
     const closing = this.#closing.signal;
-    if (closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+    if (closing.aborted) throw stoppingFault();
     if (!this.#followers.has(topicId)) {
       const { configs } = granted(broker.topics.describe(topic));
       const trustMs = trustMsOf(configs.find((one) => one.name === "delete.retention.ms")?.value);

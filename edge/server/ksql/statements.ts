@@ -1,6 +1,6 @@
 // POST /ksql: statements that are no queries, and an entity for each. POST /ksql/terminate: an end to them all.
 
-import { Fault } from "../../../src/errors.ts";
+import { Fault, stoppingFault } from "../../../src/errors.ts";
 import { fail } from "../../../src/sql/errors.ts";
 import { Script } from "../../../src/sql/server/script.ts";
 import type { HttpAnswer } from "../../http/message.ts";
@@ -41,7 +41,7 @@ export async function statements(call: RouteContext): Promise<HttpAnswer> {
         fail("limit_exceeded", `An answer may have ${answerCharsMax} characters: ask for less`);
       entities.push(entity);
     }
-    if (call.services.closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+    if (call.services.closing.aborted) throw stoppingFault();
     return answerJson(call.context, 200, entities);
   } catch (thrown) {
     return answerError(call.context, {

@@ -1,7 +1,15 @@
 // A request that runs SQL, at either of its two APIs: the caller's rights, its errors, and an answer that is made as it is read.
 
 import { encodeUtf8 } from "../../../src/bytes/unicode.ts";
-import { Fault, faultOf, granted, refusalOf, refuse, type Refusal } from "../../../src/errors.ts";
+import {
+  Fault,
+  faultOf,
+  granted,
+  refusalOf,
+  refuse,
+  stoppingFault,
+  type Refusal,
+} from "../../../src/errors.ts";
 import { SqlError } from "../../../src/sql/errors.ts";
 import { Script, type ScriptParts } from "../../../src/sql/server/script.ts";
 import type { SqlRequest } from "../../contract/sql-lines.ts";
@@ -98,8 +106,7 @@ export class ScriptCall {
     const stop = this.call.watch((why) => this.end(why));
     const check = (): void => {
       if (this.#ending.signal.reason instanceof Fault) throw this.#ending.signal.reason;
-      if (this.call.services.closing.aborted)
-        throw new Fault("shutting_down", "The node is stopping");
+      if (this.call.services.closing.aborted) throw stoppingFault();
     };
     try {
       for await (const text of texts) {

@@ -7,7 +7,7 @@
 import { hash } from "node:crypto";
 import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import { ownerOf } from "../../../../src/authorize.ts";
-import { Fault, granted } from "../../../../src/errors.ts";
+import { Fault, granted, stoppingFault } from "../../../../src/errors.ts";
 import { pause } from "../../../../src/world.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { auditMove } from "../../group-offsets.ts";
@@ -85,7 +85,7 @@ export class Consumer {
       if (found.revision !== awaited.revision)
         awaited = { revision: found.revision, since: world.monotonic() };
       const waitedMs = world.monotonic() - awaited.since;
-      if (closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+      if (closing.aborted) throw stoppingFault();
       if (waitedMs >= handOutMsMax) await this.replace(found, { isHandingOut: false });
       else await pause(world, 1 + waitedMs / 4, closing);
     }

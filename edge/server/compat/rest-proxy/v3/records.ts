@@ -6,7 +6,7 @@
 // report. Nothing more is read while reports wait for their reader.
 
 import { encodeUtf8 } from "../../../../../src/bytes/unicode.ts";
-import { Fault, granted } from "../../../../../src/errors.ts";
+import { Fault, granted, stoppingFault } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { members, objectOf, text } from "../../../../../src/registry/json-fields.ts";
 import type { RouteContext } from "../../../route-context.ts";
@@ -61,7 +61,7 @@ async function* reportTexts(
     for await (const some of objectsIn(http, pieces)) {
       await payDebt(http, "producer_byte_rate");
       await http.step();
-      if (http.services.closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+      if (http.services.closing.aborted) throw stoppingFault();
       granted(http.lapsed() ?? {});
       yield textOf(await writer.write(some.map((bytes) => () => parseJson(bytes, rawMembers))));
     }
