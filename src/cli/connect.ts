@@ -1,7 +1,5 @@
 // rivulet connect: Kafka Connect's REST API and /v1/connectors, for a terminal.
 
-import { readFileSync } from "node:fs";
-import { decodeFile } from "../bytes/unicode.ts";
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
 import { word } from "../shell-word.ts";
 import { Client, isObject, segment, type Ask } from "./client.ts";
@@ -10,6 +8,7 @@ import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 import { tableLines } from "./format.ts";
 import { nameValues } from "./name-value.ts";
 import { tell } from "./outcome.ts";
+import { readTextFile } from "./text-file.ts";
 
 interface Connector {
   readonly name: string;
@@ -68,7 +67,10 @@ export async function showLogs(call: Invocation): Promise<number> {
 export async function offsets(call: Invocation): Promise<number> {
   const file = call.positionals.at(1);
   if (file !== undefined) {
-    const { json } = await askConnect(call, "/offsets", { method: "PATCH", body: read(file) });
+    const { json } = await askConnect(call, "/offsets", {
+      method: "PATCH",
+      body: readTextFile(file),
+    });
     return await tell(
       call,
       json,
@@ -131,7 +133,7 @@ function stateOf({ tasks }: Connector): string {
 function settingsOf({ options }: Invocation, file: string | undefined): object {
   if (file === undefined && options.set.length === 0)
     throw new WrongUsage("A file with the connector's settings is needed, or --set NAME=VALUE");
-  const text = file === undefined ? "" : read(file);
+  const text = file === undefined ? "" : readTextFile(file);
   const given = text.trimStart().startsWith("{") ? parseJson(text, file!) : parseProperties(text);
   const settings = isObject(given["config"]) ? given["config"] : given;
   return { ...settings, ...nameValues(options.set, "--set") };
@@ -157,14 +159,6 @@ function parseProperties(text: string): Record<string, unknown> {
         code === undefined ? (escapes[letter] ?? letter) : String.fromCodePoint(parseInt(code, 16)),
     );
   return Object.fromEntries(lines.map(([, name, value]) => [name, unescape(value)]));
-}
-
-function read(file: string): string {
-  try {
-    return decodeFile(readFileSync(file));
-  } catch (fault) {
-    throw new Failure(`Cannot read ${file}: ${reasonOf(fault)}`);
-  }
 }
 
 const pathOf = ({ positionals: [name] }: Invocation): string => `/${segment(name)}`;

@@ -6,17 +6,16 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { decodeFile } from "../bytes/unicode.ts";
 import { readOrNull } from "../node/data-folder.ts";
 import { localKeyFile } from "../node/local-key.ts";
 import type { Options } from "../options/table.ts";
 import { keyIdOf } from "../security/api-keys.ts";
-import { Failure, reasonOf } from "./failure.ts";
 import type { Terminal } from "./terminal.ts";
+import { readSecretFile } from "./text-file.ts";
 
 /** undefined: there is none. Throws Failure when --token-file cannot be read, and Fault for systemd's credential. */
 export function credentialOf(options: Options, env: Terminal["env"]): string | undefined {
-  if (options.tokenFile !== null) return readTokenFile(options.tokenFile);
+  if (options.tokenFile !== null) return readSecretFile(options.tokenFile, "--token-file");
   const { RIVULET_TOKEN: token = "", CREDENTIALS_DIRECTORY: folder } = env;
   if (token !== "") return token.trim();
   return (folder && readOrNull(join(folder, "rivulet-token"))?.trim()) || localKeyOf(options);
@@ -32,15 +31,6 @@ export function withNewLocalKey<T extends Options & { readonly token?: string | 
 ): T {
   if (!isLocalKey(options.token)) return options;
   return { ...options, token: credentialOf(options, env) || options.token };
-}
-
-function readTokenFile(file: string): string {
-  try {
-    return decodeFile(readFileSync(file)).trim();
-  } catch (thrown) {
-    // Without its name, which may be a key that was given in its place.
-    throw new Failure(`Cannot read --token-file: ${reasonOf(thrown).split(",")[0]}`);
-  }
 }
 
 function localKeyOf(options: Options): string | undefined {

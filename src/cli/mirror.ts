@@ -1,12 +1,11 @@
 // rivulet mirror: create, list, status, switch, promote, delete.
 
-import { readFileSync } from "node:fs";
-import { decodeFile } from "../bytes/unicode.ts";
 import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure, reasonOf, WrongUsage } from "./failure.ts";
+import { Failure, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
 import { tell } from "./outcome.ts";
+import { readSecretFile } from "./text-file.ts";
 
 interface Mirror {
   readonly name: string;
@@ -191,18 +190,11 @@ function endpointOf({
 }) {
   return {
     urls: urlsOf(url),
-    ...(tokenFile !== null && { token: read(tokenFile, "token") }),
-    ...(ca !== null && { ca: ca.startsWith("sha256:") ? ca : read(ca, "authority") }),
+    ...(tokenFile !== null && { token: readSecretFile(tokenFile, "the file of the token") }),
+    ...(ca !== null && {
+      ca: ca.startsWith("sha256:") ? ca : readSecretFile(ca, "the file of the authority"),
+    }),
   };
-}
-
-function read(file: string, what: "token" | "authority"): string {
-  try {
-    return decodeFile(readFileSync(file)).trim();
-  } catch (thrown) {
-    // Without its name, which may be a key that was given in its place.
-    throw new Failure(`Cannot read the file of the ${what}: ${reasonOf(thrown).split(",")[0]}`);
-  }
 }
 
 const pathOf = ({ positionals }: Invocation): string => `/v1/mirrors/${segment(positionals[0])}`;

@@ -3,11 +3,11 @@
 import { dirname, resolve } from "node:path";
 import { runScript } from "../sql/script.ts";
 import type { Invocation } from "./commands.ts";
-import { readScript } from "./sql.ts";
+import { readTextFile } from "./text-file.ts";
 
 export async function testSql({ positionals: [file], terminal }: Invocation): Promise<number> {
-  const outcomes = await runScript(readScript(file), {
-    readScript: async (path) => readScript(resolve(dirname(file), path)),
+  const outcomes = await runScript(readTextFile(file), {
+    readScript: async (path) => readTextFile(resolve(dirname(file), path)),
   });
   const failed = outcomes.filter(({ failure }) => failure !== undefined);
   for (const { name, line, failure } of failed)

@@ -1,17 +1,16 @@
 // rivulet sql: statements from the keyboard, a flag, a file or a pipe. And rivulet sql export.
 
-import { readFileSync } from "node:fs";
 import { SqlSession } from "../../edge/client/sql-session.ts";
 import type { SqlLine } from "../../edge/contract/sql-lines.ts";
-import { decodeFile } from "../bytes/unicode.ts";
 import { SqlError } from "../sql/errors.ts";
 import { tokenize } from "../sql/lexer.ts";
 import { Client, describeProblem } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { ClosedPipe, Failure, reasonOf, WrongUsage } from "./failure.ts";
+import { ClosedPipe, Failure, WrongUsage } from "./failure.ts";
 import { escapeControls, plural } from "./format.ts";
 import { SqlScreen } from "./sql-screen.ts";
 import type { Terminal } from "./terminal.ts";
+import { readTextFile } from "./text-file.ts";
 
 /** Half of what a node takes. */
 const requestChars = 32 * 1024;
@@ -36,7 +35,7 @@ export async function runSql(call: Invocation): Promise<number> {
       }
   };
   if (options.sqlText !== null) await run(options.sqlText);
-  else if (options.sqlFile !== null) await run(readScript(options.sqlFile));
+  else if (options.sqlFile !== null) await run(readTextFile(options.sqlFile));
   else if (terminal.typed)
     await (await import("./sql-shell.ts")).runShell({ session, terminal, run });
   else await run(await new Blob((await Array.fromAsync(terminal.input())) as BlobPart[]).text());
@@ -67,15 +66,6 @@ function sessionOf({ options, terminal }: Invocation): SqlSession {
       terminal.progress("");
     },
   });
-}
-
-/** Throws Failure. */
-export function readScript(file: string): string {
-  try {
-    return decodeFile(readFileSync(file));
-  } catch (thrown) {
-    throw new Failure(`Cannot read ${file}: ${reasonOf(thrown)}`);
-  }
 }
 
 /** Of a script whose output was closed at this statement, counted from 1; null: it was the last. */

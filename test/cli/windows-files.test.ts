@@ -4,7 +4,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readScript } from "../../src/cli/sql.ts";
+import { readTextFile } from "../../src/cli/text-file.ts";
 import { runLine } from "./memory-terminal.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rivulet-windows-"));
@@ -35,7 +35,7 @@ describe.each(["utf8", "utf16le"] as const)("in %s with a byte order mark", (enc
   );
 
   test("a SQL script is read", () => {
-    expect(readScript(fileOf("a.sql", "SHOW TOPICS;"))).toBe("SHOW TOPICS;\r\n");
+    expect(readTextFile(fileOf("a.sql", "SHOW TOPICS;"))).toBe("SHOW TOPICS;\r\n");
   });
 
   test("a config file is read", async () => {
