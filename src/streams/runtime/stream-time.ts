@@ -71,8 +71,8 @@ export class ShardMarks {
   /** True: the record was a mark, and no change. */
   hear({ topic, headers }: TimedRecord): boolean {
     if (headers[0]?.[0] !== markHeader || !this.#heard.has(topic)) return false;
-    const { shard, ...mark } = JSON.parse(String(headers[0][1])) as Mark & { shard: number };
-    this.#heard.get(topic)![shard] = mark;
+    const told = readMark(String(headers[0][1]));
+    if (told !== null && told.shard < this.#shards) this.#heard.get(topic)![told.shard] = told.mark;
     return true;
   }
 
@@ -106,5 +106,18 @@ export class ShardMarks {
         });
     }
     return records;
+  }
+}
+
+/** Null for what no shard writes. To throw would stop the app at every start, whatever `onError` says. */
+function readMark(text: string): { shard: number; mark: Mark } | null {
+  try {
+    const { shard, time, isIdle, reached = time } = JSON.parse(text) as Mark & { shard: number };
+    const isSound = Number.isInteger(shard) && shard >= 0 && [time, reached].every(Number.isFinite);
+    return isSound && typeof isIdle === "boolean"
+      ? { shard, mark: { time, isIdle, reached } }
+      : null;
+  } catch {
+    return null;
   }
 }

@@ -9,6 +9,7 @@ import { MemoryStore } from "../../../src/dataflow/store/memory.ts";
 import { window } from "../../../src/dataflow/window.ts";
 import { tags, type EpochEnd } from "../../../src/streams/runtime/changelog-format.ts";
 import { Epochs } from "../../../src/streams/runtime/epochs.ts";
+import { ShardMarks } from "../../../src/streams/runtime/stream-time.ts";
 import { systemWorld } from "../../../src/world.ts";
 import { jsonSource } from "./bank.ts";
 import { readAll, Rig, until } from "./rig.ts";
@@ -125,3 +126,20 @@ test("a shard that gets only marks hands time on while more of them wait", async
   for (let taken = 0; taken < 2;) taken += (await epochs.gather(1, reading.signal)).count;
   expect(epochs.end().outputs[0].headers![0][1]).toContain('"reached":5000');
 }, 30_000);
+
+test.each([
+  '{"shard":5,"time":1,"isIdle":true}',
+  '{"shard":"length","time":1,"isIdle":true}',
+  '{"shard":"__proto__","time":1,"isIdle":true}',
+  '{"shard":1,"time":"soon","isIdle":true}',
+  '{"shard":1,"time":1,"isIdle":true,"reached":1e999}',
+  "null",
+  "{",
+])("the mark %s, which no shard can have sent, is passed over", (text) => {
+  const marks = new ShardMarks({ shard: 0, shards: 2, topics: ["between"], heard: undefined });
+  const before = structuredClone(marks.heard);
+  const record = { topic: "between", partition: 0, offset: 0, timestamp: 0, time: 0, key: null };
+  expect(marks.hear({ ...record, value: null, headers: [["rivulet.mark", text]] })).toBe(true);
+  expect(marks.advance({ time: 1, isIdle: false })).toEqual([-1, -1]);
+  expect(marks.heard).toEqual(before);
+});
