@@ -85,7 +85,8 @@ export function reducing<V>(
 export function sideBySide<V>(aggregates: Aggregates<V>): Aggregate<V, Record<string, unknown>> {
   const parts = Object.entries(aggregates);
   const each = (of: (part: Aggregate<V, unknown, unknown>, name: string) => unknown) => {
-    const totals: Record<string, unknown> = {};
+    // A copy has every name as its own, also "__proto__".
+    const totals: Record<string, unknown> = { ...aggregates };
     for (const [name, part] of parts) totals[name] = of(part, name);
     return totals;
   };

@@ -138,7 +138,7 @@ export class Ownership {
     if (
       isNew ||
       known === undefined ||
-      Object.keys(this.#epochs.inputs.positions).some((topic) => !(topic in known))
+      Object.keys(this.#epochs.inputs.positions).some((topic) => !Object.hasOwn(known, topic))
     )
       await this.#commit({ rows: [], outputs: [] }, isNew ? [jsonRecord(tags.views, views)] : []);
     if (shard === 0)

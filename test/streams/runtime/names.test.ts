@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { count, sideBySide } from "../../../src/streams/aggregates.ts";
 import { app } from "../../../src/streams/index.ts";
 import { checkRunnable } from "../../../src/streams/runtime/run-options.ts";
 
@@ -12,4 +13,9 @@ test("no app runs under a name whose topics the reset of another would delete", 
   for (const name of ["x-repartition", "x-repartition-v2"])
     expect(() => shardsOf(name)).toThrow("-repartition");
   for (const name of ["x-repartitioner", "repartition-x"]) expect(shardsOf(name)).toBe(1);
+});
+
+test("an aggregate may be named __proto__", () => {
+  const whole = sideBySide({ ["__proto__"]: count() });
+  expect(JSON.stringify(whole.add(whole.init(), 1))).toBe('{"__proto__":1}');
 });

@@ -317,3 +317,21 @@ test("with shards, the records of one that starts late are not late at the other
     names.map((name) => `${name}=2`),
   );
 });
+
+test("latest is asked only once of an input that is added, also if it is named constructor", async () => {
+  await using rig = await Rig.start();
+  for (const topic of ["in", "constructor"]) await rig.broker.send(topic, { value: 1 });
+  const graph = new Graph();
+  for (const topic of ["in", "constructor"]) {
+    jsonSink(jsonSource(graph, topic), "out");
+    const task = rig.run({ graph, from: "latest" });
+    await dealtWith(task, 0);
+    await task.crash();
+  }
+  await rig.broker.send("constructor", { value: 2 });
+  const task = rig.run({ graph, from: "latest" });
+  await dealtWith(task, 0);
+  await rig.broker.send("constructor", { value: 3 });
+  await until("the last record", async () => (await valuesOf(rig, "out")).includes(3));
+  expect(await valuesOf(rig, "out")).toEqual([2, 3]);
+});
