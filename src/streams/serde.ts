@@ -124,8 +124,10 @@ export function jsonText(value: unknown): string {
 
 /** Well below the bound of state (value-bytes.ts): a step that nests it further when a window closes has no record to fail. */
 const depthMax = 400;
+/** To print a bigint of millions of digits takes longer than a task may be busy. */
+const digitsMax = 10_000;
 
-/** Throws SyntaxError, and RangeError for a value that is nested too deep. */
+/** Throws SyntaxError, and RangeError for a value that is nested too deep or has too many digits. */
 export function parseJson(text: string): unknown {
   const value = parseExactly(text);
   if (text.length > 2 * depthMax && isDeeper(value, depthMax))
@@ -146,7 +148,11 @@ function parseExactly(text: string): unknown {
   if (!/\d{16}/.test(text)) return JSON.parse(text);
   return JSON.parse(text, (_, value: unknown, context?: { source?: string }) => {
     const isInexact = typeof value === "number" && !Number.isSafeInteger(value);
-    return isInexact && /^-?\d+$/.test(context?.source ?? "") ? BigInt(context!.source!) : value;
+    const source = context?.source ?? "";
+    if (!isInexact || !/^-?\d+$/.test(source)) return value;
+    if (source.replace("-", "").length > digitsMax)
+      throw new RangeError(`Cannot read a whole number: it may have ${digitsMax} digits`);
+    return BigInt(source);
   });
 }
 

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import avsc from "avsc";
 import type { Registry } from "../../src/dataflow/ports.ts";
 import * as streams from "../../src/streams/index.ts";
-import { bytesOf, type Serde } from "../../src/streams/serde.ts";
+import { bytesOf, parseJson, type Serde } from "../../src/streams/serde.ts";
 import { startBroker } from "../../src/testing/index.ts";
 
 const {
@@ -106,4 +106,9 @@ test("an app with subjects can be driven without a registry", () => {
   const copy = app("copy");
   copy.stream("in", { value: subject("in-value") }).to("out", { value: subject("out-value") });
   expect(drive(copy).pipe("in", { total: 1 }).read("out")).toMatchObject([{ value: { total: 1 } }]);
+});
+
+test("a whole number in JSON may have 10,000 digits", () => {
+  expect(parseJson(`-${"9".repeat(10_000)}`)).toBe(1n - 10n ** 10_000n);
+  expect(() => parseJson("9".repeat(10_001))).toThrow("10000 digits");
 });

@@ -239,3 +239,10 @@ test.each<["AVRO" | "PROTOBUF", string, number[], Row]>([
   const format = formatOf({ ...spec, columns: inferColumns(source, spec) }, source);
   expect(format.decode(framed(Uint8Array.from(bytes)))).toEqual(row);
 });
+
+test("a Protobuf decimal of too many bytes is refused before its digits are worked out", () => {
+  const forged = formatOf(specOf("PROTOBUF_NOSR", "M STRUCT<V BYTES>, I INT"));
+  const bytes = forged.encode([[new Uint8Array(1_001).fill(7)], 1])!;
+  const format = formatOf(specOf("PROTOBUF_NOSR", "M DECIMAL(4, 2), I INT"));
+  expect(() => format.decode(bytes)).toThrow("1000 bytes");
+});

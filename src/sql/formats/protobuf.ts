@@ -305,7 +305,9 @@ function decimalShape(field: DescField): Shape {
   return {
     type,
     toPlain({ value, scale }: { value: string; scale: number }) {
-      return `${fromTwosComplement(Uint8Array.fromBase64(value))}e${-scale}`;
+      const bytes = Uint8Array.fromBase64(value);
+      if (bytes.length > 1_000) fail("invalid_record", "it has a decimal of more than 1000 bytes");
+      return `${fromTwosComplement(bytes)}e${-scale}`;
     },
     fromPlain(json: unknown) {
       const unscaled = unscaledOf(fitted(exactOf(digitsOf(json) ?? ""), type));
