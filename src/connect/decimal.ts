@@ -15,7 +15,7 @@ export function unscaledOf(text: string, scale: number): bigint {
   if (parts === null) throw new DataError(`Cannot read "${text.slice(0, 60)}" as a decimal`);
   const [, sign, whole, fraction = "", exponent = "0"] = parts;
   const shift = scale - fraction.length + Number(exponent);
-  if (Math.abs(shift) > digitsMax)
+  if (Math.max(Math.abs(shift), whole.length + fraction.length) > digitsMax)
     throw new DataError(`Cannot read a decimal of more than ${digitsMax} digits`);
   const digits = BigInt(sign + whole + fraction);
   if (shift === 0) return digits;
@@ -41,5 +41,7 @@ export function decimalToBytes(text: string, scale: number): Uint8Array {
 
 export function decimalFromBytes(bytes: Uint8Array, scale: number): string {
   if (bytes.length === 0) throw new DataError("Cannot read a decimal of no bytes");
+  if (2 * bytes.length > digitsMax)
+    throw new DataError(`Cannot read a decimal of more than ${digitsMax} digits`);
   return decimalText(fromTwosComplement(bytes), scale);
 }

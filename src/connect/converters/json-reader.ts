@@ -34,17 +34,22 @@ export function textReadersOf(
   return (schema) => (schema === undefined ? parseJson : textReaderOf(schema));
 }
 
+/** To print a bigint of millions of digits takes longer than a task may be busy. */
+const wholeNumber = /^-?\d{1,10000}$/;
+
 /** JSON.parse, but an integer beyond 2^53 is a bigint. Throws Mismatch.
  *
  *  Every change event has such a number (`ts_ns`), and a reviver is ten times slower than JSON.parse. So the long integers
  *  are collected from the text, and the doubles that they became are exchanged afterwards. */
 export function parseJson(text: string): unknown {
   const exact = new Map<number, bigint>();
-  for (const digits of text.match(/-?\d{16,}(?![\d.eE])/g) ?? []) {
+  // With a lookahead, a long run before a point would be tried again from each of its digits.
+  for (const digits of text.match(/-?\d{16,}[.eE]?/g) ?? []) {
+    if (!wholeNumber.test(digits)) continue;
     const rounded = Number(digits);
     if (Number.isSafeInteger(rounded) || !Number.isFinite(rounded)) continue;
     if ((exact.get(rounded) ?? BigInt(digits)) !== BigInt(digits))
-      return parseValue(text, (source) => (/^-?\d+$/.test(source) ? int64(source) : +source));
+      return parseValue(text, (source) => (wholeNumber.test(source) ? int64(source) : +source));
     exact.set(rounded, BigInt(digits));
   }
   try {
@@ -104,7 +109,7 @@ function integer(bits: number): Reader {
   const end = 2 ** (bits - 1);
   return (json) => {
     const digits = typeof json === "object" ? digitsOf(json) : null;
-    const value = digits === null ? json : /^-?\d+$/.test(digits) ? BigInt(digits) : +digits;
+    const value = digits === null ? json : wholeNumber.test(digits) ? BigInt(digits) : +digits;
     if (typeof value === "bigint" && BigInt.asIntN(bits, value) === value) return int64(value);
     if (typeof value !== "number" || !Number.isInteger(value) || value >= end || value < -end)
       throw wrong(`an int${bits}`, json);

@@ -104,7 +104,7 @@ function wholeOf(
 function textAs(text: string, target: Exclude<Target, "string">): unknown {
   if (target === "boolean") return text.toLowerCase() === "true";
   if (target.startsWith("float")) {
-    if (/^[+-]?(NaN|Infinity|(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?)$/.test(text.trim()))
+    if (/^[+-]?(NaN|Infinity|(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?)$/.test(text.trim()))
       return target === "float32" ? shortestFloat(Number(text)) : Number(text);
   } else if (/^[+-]?\d{1,40}$/.test(text)) {
     const whole = BigInt(text);
