@@ -74,7 +74,11 @@ function jsonOf({ key, window, value }: ViewRow): string {
       (name) =>
         !(name in (value as object)) || (name === "key" && (value as typeof head).key === key),
     );
-  return JSON.stringify({ ...head, ...(isSpread ? (value as object) : { value }) }, asJson);
+  const json = JSON.stringify({ ...head, ...(isSpread ? (value as object) : { value }) }, asJson);
+  if (key === undefined || !/^\{"\d/.test(json)) return json;
+  // An object lists numeric names first, and only the first members get columns.
+  const members = JSON.stringify({ ...(value as object), key: undefined }, asJson);
+  return `${JSON.stringify(head, asJson).slice(0, -1)},${members.slice(1)}`;
 }
 
 function asJson(this: Record<string, unknown>, name: string, value: unknown): unknown {

@@ -2,8 +2,10 @@ import { expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { pack } from "msgpackr";
 import { openSqlite } from "../../../src/journal/sqlite.ts";
+import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
 import { Copy, readViewRecord } from "../../../src/views/copy.ts";
 import { membersOf } from "../../../src/views/row-members.ts";
+import { columnsMax, ViewRows } from "../../../src/views/rows.ts";
 
 test("a row's members are those that JSON.parse() finds", () => {
   const key = fc.string({ unit: fc.constantFrom(...'"\\{}[],: 7é\n'.split("")) });
@@ -60,4 +62,15 @@ test("definitions make a bounded number of indexes and columns", () => {
 
 test("a row's members are read up to a bound", () => {
   expect([...membersOf(`{${'"a":1,'.repeat(60_000)}"b":1}`)].length).toBe(50_000);
+});
+
+test("members with numbers for names do not take the key's column", () => {
+  const value = Object.fromEntries(Array.from({ length: columnsMax }, (_, at) => [at, 1]));
+  const record = viewRecord({ view: "v", id: "a", row: { key: "a", value, time: 0 } }, undefined);
+  const { row } = readViewRecord({ key: Buffer.from(record.key), value: record.value });
+  const db = openSqlite(":memory:", "rw");
+  const columns = ViewRows.create(db, "v", { name: "v", indexes: [] }).lacking(row!);
+  db.close();
+  expect(columns.filter(({ key }) => key)).toMatchObject([{ name: "key" }]);
+  expect(JSON.parse(row!.json)).toEqual({ key: "a", ...value });
 });
