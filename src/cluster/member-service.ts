@@ -115,7 +115,8 @@ export class MemberService {
           ? `It has no readable identity.json of this cluster: restore that from a copy. Without one, or if this is a new disk that was started without --join, move all that the folder holds into DIR/set-aside/old, start once with --accept-loss --replace ${nodeId} --join URL, and go on without these records: rivulet cluster recover. They are printed by rivulet consume TOPIC --file DIR/set-aside/old --accept-loss`
           : `Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and go on with what is left: rivulet cluster recover shows it. Records that it does not show are printed by rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss`;
       const detail = `${what}: what its damaged folder holds of ${namesOf(sole)} is nowhere else, so delete nothing. ${advice}`;
-      return refuse("policy_violation", detail, { members: { nodeId } });
+      const mayPass = sole.every((place) => isMoving(controller.state, place));
+      return refuse("policy_violation", detail, { members: { nodeId, mayPass } });
     }
     if (!isCurrent)
       return refuse("not_leader_or_follower", `${what}: no majority of the cluster answers`);
@@ -318,6 +319,10 @@ function soleReason(
 }
 
 type Holding = ReturnType<typeof soleHoldings>[number];
+
+/** The move may end without the node, and so show that others have the partition. */
+const isMoving = (state: ClusterState, { topic, partition }: Holding): boolean =>
+  state.topic(topic)!.moves.get(partition)?.settled === false;
 
 /** The node has not been back since a recovery began the log anew on another: only that gives a first incarnation to a node which
  *  the log did not begin with (recovery.ts). */

@@ -119,12 +119,16 @@ export async function askMembers(
         (isUnanswered(fault) ? unreached : faults).push(fault);
       }
     }
-    answered = faults.find(({ retryable }) => !retryable) ?? faults.at(0) ?? answered;
+    answered =
+      faults.find(isLasting) ??
+      faults.find(({ retryable }) => !retryable) ??
+      faults.at(0) ??
+      answered;
     throw answered ?? unreached[0];
   });
 }
 
-/** Again and again while it fails retryably, for joinPatienceMs at most. */
+/** Again and again while its failure may pass, for joinPatienceMs at most. */
 export async function withPatience<T>(
   { world, log, urls }: Joining,
   work: () => Promise<T>,
@@ -136,7 +140,7 @@ export async function withPatience<T>(
       return await work();
     } catch (fault) {
       const now = world.monotonic();
-      if (!(fault instanceof Fault) || !fault.retryable) throw fault;
+      if (!(fault instanceof Fault) || isLasting(fault)) throw fault;
       if (now - began > joinPatienceMs) throw gaveUp(fault);
       if (now - toldAt >= tellMs) {
         toldAt = now;
@@ -146,6 +150,9 @@ export async function withPatience<T>(
     }
   }
 }
+
+const isLasting = ({ retryable, members }: Fault): boolean =>
+  !retryable && members["mayPass"] !== true;
 
 function gaveUp(fault: Fault): Fault {
   const detail = `Cannot join within ${joinPatienceMs / 1_000} s: ${fault.message}`;

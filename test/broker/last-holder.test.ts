@@ -3,9 +3,11 @@
 import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 
 import { isGone, placeOf } from "../../src/cluster/initial-members.ts";
+import type { JoinRequest } from "../../src/cluster/membership.ts";
 import { Fault } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { thisProgram } from "../../src/levels.ts";
+import { askMembers, joinPatienceMs } from "../../src/node/joining.ts";
 import type { BrokerCluster, BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 import { move } from "./lost-vote-sweep.ts";
@@ -296,11 +298,51 @@ test("the oldest holder is replaced unasked once the loss of another is repaired
   expect(await newDisk(cluster, 4)).toMatchObject({ nodeId: 4 });
 });
 
+describe("a damaged folder, just after another node was removed", () => {
+  async function renewed(nodes: readonly number[]) {
+    const { cluster } = await written(nodes);
+    const { world } = cluster;
+    for (const nodeId of [4, 5]) cluster.node(nodeId).crash();
+    await world.run(6_000);
+    must(await cluster.until(cluster.broker(1).cluster.removeNode(4, { force: true })));
+    const began = world.monotonic();
+    const asked = askMembers(
+      { world, urls: [], log: { level: "info", write: () => undefined } },
+      [{ host: "memory", port: 1 }],
+      () => askAt(cluster, 5, { renews: 5, holds: true }),
+    );
+    const outcome = await cluster.until(
+      asked.catch((fault: unknown) => fault),
+      60_000,
+    );
+    return { cluster, outcome, gaveUp: world.monotonic() - began > joinPatienceMs };
+  }
+
+  test("is taken in when the repair has ended", async () => {
+    const { cluster, outcome } = await renewed([5, 4, 3, 2, 1]);
+    expect(outcome).toMatchObject({ ok: true, nodeId: 5 });
+    expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a"]);
+  });
+
+  test.each([
+    ["in the end where the repair needs it", [5, 4], true],
+    ["at once where nothing moves", [5], false],
+  ])("is refused %s", async (_, nodes, gaveUp) => {
+    const message = expect.stringContaining("t-0 is nowhere else");
+    const outcome = { code: "policy_violation", message };
+    expect(await renewed(nodes)).toMatchObject({ outcome, gaveUp });
+  });
+});
+
 const lastHolder = { detail: expect.stringContaining("nobody else has t-0") };
 
 /** An empty folder asks at the node's address. */
 function newDisk(cluster: BrokerCluster, nodeId: number) {
+  return cluster.until(askAt(cluster, nodeId));
+}
+
+function askAt(cluster: BrokerCluster, nodeId: number, more: Partial<JoinRequest> = {}) {
   const node = { version: "0.1.0", levels: thisProgram.levels, region: null, machine: null };
   const request = { requestId: `disk-${nodeId}`, peer: { host: "memory", port: nodeId }, ...node };
-  return cluster.until(cluster.node(1).broker.join({ ...request, clusterId: null }));
+  return cluster.node(1).broker.join({ ...request, clusterId: null, ...more });
 }

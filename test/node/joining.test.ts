@@ -201,6 +201,14 @@ describe("askMembers()", () => {
     expect(world.monotonic()).toBeLessThan(1_000);
   });
 
+  test("ends at a final refusal behind one that may pass", async () => {
+    const { joining, world } = setting(nobody);
+    const outcome = askMembers(joining, places, async ({ host }) =>
+      refuse("policy_violation", host, { members: { mayPass: host === "a", final: host === "b" } }),
+    );
+    expect(await settle(world, outcome)).toMatchObject({ message: "b" });
+  });
+
   test("tells what a member said rather than that another one is gone", async () => {
     const { joining, world } = setting(nobody);
     const outcome = askMembers(joining, places, async ({ host }) => {
