@@ -277,6 +277,11 @@ export class ReplicaLog implements ReplicaState {
     this.lastIndex = logIndex(index - 1);
     this.lastTerm = this.termAt(this.lastIndex) ?? this.logStart.prevTerm;
     this.nextOffset = baseOffset;
+    // The entries that get these indexes next are whole.
+    this.#forgetDamage(({ firstIndex }) => firstIndex >= index);
+    this.damagedRanges = this.damagedRanges.map((range) =>
+      range.lastIndex < index ? range : { ...range, lastIndex: index - 1, nextOffset: baseOffset },
+    );
     this.generation++;
   }
 
@@ -308,6 +313,7 @@ export class ReplicaLog implements ReplicaState {
     this.lastIndex = logIndex(start.index - 1);
     this.lastTerm = start.prevTerm;
     this.nextOffset = start.offset;
+    this.#forgetDamage(({ firstIndex }) => firstIndex > 0);
     this.generation++;
   }
 
