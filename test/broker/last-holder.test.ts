@@ -298,26 +298,26 @@ test("the oldest holder is replaced unasked once the loss of another is repaired
   expect(await newDisk(cluster, 4)).toMatchObject({ nodeId: 4 });
 });
 
-describe("a damaged folder, just after another node was removed", () => {
-  async function renewed(nodes: readonly number[]) {
-    const { cluster } = await written(nodes);
-    const { world } = cluster;
-    for (const nodeId of [4, 5]) cluster.node(nodeId).crash();
-    await world.run(6_000);
-    must(await cluster.until(cluster.broker(1).cluster.removeNode(4, { force: true })));
-    const began = world.monotonic();
-    const asked = askMembers(
-      { world, urls: [], log: { level: "info", write: () => undefined } },
-      [{ host: "memory", port: 1 }],
-      () => askAt(cluster, 5, { renews: 5, holds: true }),
-    );
-    const outcome = await cluster.until(
-      asked.catch((fault: unknown) => fault),
-      60_000,
-    );
-    return { cluster, outcome, gaveUp: world.monotonic() - began > joinPatienceMs };
-  }
+async function renewed(nodes: readonly number[]) {
+  const { cluster } = await written(nodes);
+  const { world } = cluster;
+  for (const nodeId of [4, 5]) cluster.node(nodeId).crash();
+  await world.run(6_000);
+  must(await cluster.until(cluster.broker(1).cluster.removeNode(4, { force: true })));
+  const began = world.monotonic();
+  const asked = askMembers(
+    { world, urls: [], log: { level: "info", write: () => undefined } },
+    [{ host: "memory", port: 1 }],
+    () => askAt(cluster, 5, { renews: 5, holds: true }),
+  );
+  const outcome = await cluster.until(
+    asked.catch((fault: unknown) => fault),
+    60_000,
+  );
+  return { cluster, outcome, gaveUp: world.monotonic() - began > joinPatienceMs };
+}
 
+describe("a damaged folder, just after another node was removed", () => {
   test("is taken in when the repair has ended", async () => {
     const { cluster, outcome } = await renewed([5, 4, 3, 2, 1]);
     expect(outcome).toMatchObject({ ok: true, nodeId: 5 });

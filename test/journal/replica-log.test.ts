@@ -12,14 +12,15 @@ test("a commit index that is older than what is sealed has an offset too", () =>
   expect(Number(log.offsetAt(4))).toBe(9);
 });
 
+const lost = (firstIndex: number, lastIndex: number) => {
+  const offsets = { firstOffset: firstIndex - 1, nextOffset: lastIndex };
+  return { firstIndex, lastIndex, ...offsets, detail: "flipped" };
+};
+
 test("damage ends with the entries that are cut, but a lost vote stays lost", () => {
   const identity = { logId: "a/0", incarnation: 1, configuration: null };
   const log = new ReplicaLog(localReplicaId(1), identity);
   const vote = { ...noEntry, detail: "vote" };
-  const lost = (firstIndex: number, lastIndex: number) => {
-    const offsets = { firstOffset: firstIndex - 1, nextOffset: lastIndex };
-    return { firstIndex, lastIndex, ...offsets, detail: "flipped" };
-  };
   keepHole(log, { endIndex: 10, nextOffset: 9 });
   for (const range of [vote, lost(1, 2), lost(6, 8), lost(4, 6)]) log.noteDamage(range);
   log.truncateFrom(logIndex(6), offset(5));
