@@ -9,9 +9,8 @@ import { RE2JS, RE2JSException } from "re2js";
 const unicodeClassesMax = 4;
 /** Characters with all repetitions written out. */
 const expandedMax = { plain: 20_000, unicode: 100 } as const;
-/** For a pattern that begins with ^, re2js builds a one-pass table in cubic time: 1.7 s for 1,000 characters. It has no option
- *  against that, so a longer one is given a first alternative that never matches. */
-const onePass = { expandedMax: 100, guard: "\\b\\B|", guardStates: 3 } as const;
+/** For a pattern that begins with ^, re2js builds a one-pass table in cubic time: 1.7 s for 1,000 characters. */
+const onePassExpandedMax = 100;
 
 /** The compiled pattern, or why there is none. `sizeMax` bounds its characters and its compiled states. */
 export function compilePattern(pattern: string, sizeMax: number): RE2JS | string {
@@ -23,15 +22,24 @@ export function compilePattern(pattern: string, sizeMax: number): RE2JS | string
   const expanded = expandedLength(pattern);
   if (expanded > expandedMax[classes > 0 ? "unicode" : "plain"])
     return "it is too large with its repetitions written out";
-  const guard = expanded > onePass.expandedMax && /\^|\\A/.test(pattern) ? onePass.guard : "";
+  const [text, addedStates] =
+    expanded > onePassExpandedMax ? withoutOnePass(pattern) : [pattern, 0];
   try {
-    const compiled = RE2JS.compile(guard + pattern);
-    const states = compiled.programSize() - (guard === "" ? 0 : onePass.guardStates);
-    return states > sizeMax ? "it is too large" : compiled;
+    const compiled = RE2JS.compile(text);
+    return compiled.programSize() - addedStates > sizeMax ? "it is too large" : compiled;
   } catch (thrown) {
-    if (thrown instanceof RE2JSException) return thrown.message.replace(guard, "");
+    if (thrown instanceof RE2JSException) return thrown.message.replace(text, () => pattern);
     throw thrown;
   }
+}
+
+/** An equal pattern whose first state is not the text's start: re2js has no option against the table. */
+function withoutOnePass(pattern: string): readonly [text: string, addedStates: number] {
+  const [head = "", flags = ""] = /^(\(\?\w+\))?(?:\^|\\A)/.exec(pattern) ?? [];
+  const rest = pattern.slice(head.length);
+  // An alternative that never matches always does it, but a search then skips no text by an anchor or a literal.
+  if (/(?<!\[)\^|\\A/.test(rest)) return [`\\b\\B|${pattern}`, 3];
+  return head === "" ? [pattern, 0] : [`${flags}(?:(?m:^)${head})${rest}`, 1];
 }
 
 /** An upper bound: a repeated group is taken to be the whole pattern. An empty \Q\E may stand between it and its count. */

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { RE2JS } from "re2js";
 
 import { compilePattern } from "../../src/name-pattern.ts";
 import { Club } from "./club.ts";
@@ -42,7 +43,7 @@ describe("a pattern", () => {
     "",
   );
 
-  test.each(["^", "\\A", "(?:^)"])(
+  test.each(["^", "\\A", "(?:^)", "(?s)^", "^[^\\s\\S]|^"])(
     "that is long and begins with %s gets no one-pass table",
     (start) => {
       const compiled = compilePattern(`${start}${optionals}(a)$`, 500);
@@ -51,6 +52,16 @@ describe("a pattern", () => {
       const found = ["a", "Āa", "", "ba"].map((name) => compiled.matcher(name).replaceAll("<$1>"));
       expect(found).toEqual(["<a>", "<a>", "", "ba"]);
       expect(compilePattern(`${start}${optionals}(`, 500)).toContain(`\`${start}Ā`);
+    },
+  );
+
+  test.each(["token=([^&]{1,100})", "^ERROR (\\w{1,100})", "(?i)^[^a]{100}"])(
+    "like %s keeps what spares a search the reading of a long text",
+    (pattern) => {
+      const plain = RE2JS.compile(pattern);
+      const { cond, prefix, prefilter } = plain.re2();
+      const ours = (compilePattern(pattern, plain.programSize()) as RE2JS).re2();
+      expect([ours.cond & cond, ours.prefix, ours.prefilter]).toEqual([cond, prefix, prefilter]);
     },
   );
 
