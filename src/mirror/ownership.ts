@@ -75,7 +75,8 @@ export async function createCopy(
 ): Promise<void> {
   const { name, partitions } = source;
   const configs = { ...replaced?.configs, ...Object.fromEntries(source.configs) };
-  const owner = { ...followerOf(link, source), revision: (replaced?.owner?.revision ?? 0) + 1 };
+  const { wanted = null, revision = 0 } = replaced?.owner ?? {};
+  const owner = { ...followerOf(link, source), wanted, revision: revision + 1 };
   const replicationFactor = (replaced && chosenFactor(replaced)) ?? undefined;
   const wish = { name, partitions, configs, replicationFactor };
   granted(
