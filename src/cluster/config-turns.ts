@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { refuse, type Refusal } from "../errors.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
+import { isMirroredConfig, refuseMirrored } from "./topic-owner.ts";
 
 const overtaken = refuse("precondition_failed", "Cannot set configs: another change was faster", {
   members: { overtaken: true },
@@ -23,12 +24,18 @@ export class ConfigTurns {
     propose: () => Promise<T> | T,
   ): Promise<T | Refusal> {
     if (command.kind !== "alterConfigs") return await propose();
-    const { topicId, expected } = command;
+    const { topicId, expected, changes, ownerRevision } = command;
     const [faster, topic] = [this.#proposed.get(topicId), state.topicById(topicId)];
     if (expected && (faster !== undefined || !isDeepStrictEqual(topic?.configs, expected))) {
       await faster;
       return overtaken;
     }
+    // A switch may have overtaken it. The new owner would never hear of the change, and its mirror here would undo it.
+    const copied = Object.keys(changes)
+      .filter(isMirroredConfig)
+      .find((name) => changes[name] !== (topic?.configs[name] ?? null));
+    const late = !ownerRevision && topic && copied && refuseMirrored(topic, `set ${copied} of`);
+    if (late) return late;
     const own = propose();
     this.#proposed.set(topicId, own);
     try {
