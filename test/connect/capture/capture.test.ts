@@ -81,6 +81,12 @@ describe("PostgreSQL's texts", () => {
     expect(columnType(config, plain(name))!.convert(text)).toEqual(value),
   );
 
+  test("an hstore keeps a value of megabytes, and those behind it", () => {
+    const long = "x".repeat(2_000_000);
+    const json = columnType(config, plain("hstore"))!.convert(`"a"=>"${long}", ""=>"NULL"`);
+    expect((json as string).replace(long, "long")).toBe('{"a":"long","":"NULL"}');
+  });
+
   test("an array keeps null, quotes and empty texts apart", () => {
     const type = columnType(config, { ...plain("_text"), element: plain("text") })!;
     expect(type.convert(String.raw`[0:4]={a,NULL,"NULL","","\\\",}"}`)).toEqual([

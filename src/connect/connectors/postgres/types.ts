@@ -219,14 +219,26 @@ function intervalType(config: PostgresConfig): ColumnType {
 
 const unquote = (text: string): string => text.slice(1, -1).replaceAll(/\\(.)/gs, "$1");
 
+/** Behind the quote that closes the one at `start`. On Bun a regular expression gives up at a megabyte, as if nothing matched. */
+function quotedEnd(text: string, start: number): number {
+  let at = start + 1;
+  while (at < text.length && text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
+  return at + 1;
+}
+
 /** Reads `"a"=>"1", "b"=>NULL`. */
-const hstoreOf = (text: string): unknown =>
-  Object.fromEntries(
-    Array.from(
-      text.matchAll(/("(?:[^"\\]|\\.)*")=>(NULL|"(?:[^"\\]|\\.)*")/gs),
-      ([, key, value]) => [unquote(key), value === "NULL" ? null : unquote(value)],
-    ),
-  );
+function hstoreOf(text: string): unknown {
+  const entries: [string, string | null][] = [];
+  for (let at = text.indexOf('"'); at >= 0;) {
+    const arrow = quotedEnd(text, at);
+    const isNull = text[arrow + 2] !== '"';
+    const end = isNull ? arrow : quotedEnd(text, arrow + 2);
+    const value = isNull ? null : unquote(text.slice(arrow + 2, end));
+    entries.push([unquote(text.slice(at, arrow)), value]);
+    at = text.indexOf('"', end);
+  }
+  return Object.fromEntries(entries);
+}
 
 function hstoreType(config: PostgresConfig): ColumnType {
   if (config["hstore.handling.mode"] === "map")
@@ -255,8 +267,7 @@ function itemsOf(text: string): (string | null)[] {
     if (text[at] === "{") throw new DataError("an array must have one dimension");
     const isQuoted = text[at] === '"';
     let end = at + 1;
-    if (isQuoted)
-      while (end < text.length && text[end++] !== '"') end += text[end - 1] === "\\" ? 1 : 0;
+    if (isQuoted) end = quotedEnd(text, at);
     else while (end < text.length - 1 && text[end] !== ",") end += 1;
     const item = text.slice(at, end);
     if (isQuoted) items.push(unquote(item));
