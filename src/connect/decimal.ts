@@ -6,8 +6,10 @@
 import { fromTwosComplement, toTwosComplement, withPoint } from "../bytes/decimal.ts";
 import { DataError } from "./data.ts";
 
-/** An exponent beyond this would let a few bytes stand for a huge number. PostgreSQL's widest numeric has 147,455. */
-const digitsMax = 150_000;
+/** PostgreSQL's widest numeric has 147,455, of which 16,383 are behind the point. */
+const [digitsMax, scaleMax] = [150_000, 16_383];
+/** Zeros that an exponent or a scale may add, as PostgreSQL's declared scales do. The 8 bytes "1e149000" took 30 ms. */
+const zerosMax = 1_000;
 
 /** "12.5" at scale 2 is 1250n. Takes an exponent. Throws DataError for what is no number or would lose a digit. */
 export function unscaledOf(text: string, scale: number): bigint {
@@ -15,7 +17,10 @@ export function unscaledOf(text: string, scale: number): bigint {
   if (parts === null) throw new DataError(`Cannot read "${text.slice(0, 60)}" as a decimal`);
   const [, sign, whole, fraction = "", exponent = "0"] = parts;
   const shift = scale - fraction.length + Number(exponent);
-  if (Math.max(Math.abs(shift), whole.length + fraction.length) > digitsMax)
+  const length = whole.length + fraction.length;
+  if (Math.max(shift, -shift - length) > zerosMax)
+    throw new DataError(`Cannot fill a decimal with more than ${zerosMax} zeros`);
+  if (length > digitsMax)
     throw new DataError(`Cannot read a decimal of more than ${digitsMax} digits`);
   const digits = BigInt(sign + whole + fraction);
   if (shift === 0) return digits;
@@ -27,9 +32,9 @@ export function unscaledOf(text: string, scale: number): bigint {
 
 /** 1250n at scale 2 is "12.50". Throws DataError for an absurd scale. */
 export function decimalText(unscaled: bigint, scale: number): string {
-  if (!(Math.abs(scale) <= digitsMax))
+  if (!(scale >= -zerosMax && scale <= scaleMax))
     throw new DataError(
-      `Cannot read a decimal: its scale must be within ${digitsMax}, got ${scale}`,
+      `Cannot read a decimal: its scale must be within -${zerosMax} and ${scaleMax}, got ${scale}`,
     );
   return scale < 0 ? String(unscaled * 10n ** BigInt(-scale)) : withPoint(unscaled, scale);
 }

@@ -14,9 +14,24 @@ test("JSON with a long run of digits before a point is read in one pass", () => 
   expect(parseJson("[9007199254740993.0, 9007199254740993e0]")).toEqual([2 ** 53, 2 ** 53]);
 });
 
-test("a huge integer is read alike beside two that are the same double", () => {
-  const [huge] = parseJson(`[${digits}, 9007199254740992, 9007199254740993]`) as unknown[];
-  expect(huge === parseJson(digits)).toBe(true);
+test.each(["0", "9007199254740992, 9007199254740993"])(
+  "an integer beyond all doubles is exact or refused, beside %s",
+  (others) => {
+    const most = digits.slice(0, 10_000);
+    expect((parseJson(`[-${most}, ${others}]`) as unknown[])[0]).toBe(-BigInt(most));
+    expect(() => parseJson(`[${digits}, ${others}]`)).toThrow("10000 digits");
+    expect((parseJson(`["${digits}", ${others}]`) as unknown[])[0]).toBe(digits);
+  },
+);
+
+test("a few bytes do not stand for a decimal of very many zeros", () => {
+  for (const text of ["1e1001", "0e-1002"])
+    expect(() => decimalToBytes(text, 0)).toThrow(DataError);
+  for (const scale of [-1_001, 16_384])
+    expect(() => decimalFromBytes(Uint8Array.of(1), scale)).toThrow(DataError);
+  expect(decimalFromBytes(decimalToBytes("1e1000", -1_000), -1_000)).toHaveLength(1_001);
+  expect(decimalFromBytes(decimalToBytes("1", 1_000), 1_000)).toHaveLength(1_002);
+  expect(decimalToBytes(`1.${"0".repeat(16_383)}`, 0)).toEqual(Uint8Array.of(1));
 });
 
 test("Cast refuses a long run of digits before a letter in one pass", () => {

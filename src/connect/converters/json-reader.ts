@@ -45,11 +45,10 @@ export function parseJson(text: string): unknown {
   const exact = new Map<number, bigint>();
   // With a lookahead, a long run before a point would be tried again from each of its digits.
   for (const digits of text.match(/-?\d{16,}[.eE]?/g) ?? []) {
-    if (!wholeNumber.test(digits)) continue;
     const rounded = Number(digits);
-    if (Number.isSafeInteger(rounded) || !Number.isFinite(rounded)) continue;
-    if ((exact.get(rounded) ?? BigInt(digits)) !== BigInt(digits))
-      return parseValue(text, (source) => (wholeNumber.test(source) ? int64(source) : +source));
+    if (/[.eE]/.test(digits) || Number.isSafeInteger(rounded)) continue;
+    if (!Number.isFinite(rounded) || (exact.get(rounded) ?? BigInt(digits)) !== BigInt(digits))
+      return parseValue(text, exactNumber);
     exact.set(rounded, BigInt(digits));
   }
   try {
@@ -58,6 +57,12 @@ export function parseJson(text: string): unknown {
   } catch (thrown) {
     throw thrown instanceof Mismatch ? thrown : new Mismatch("is not JSON");
   }
+}
+
+function exactNumber(source: string): number | bigint {
+  if (wholeNumber.test(source)) return int64(source);
+  if (/[.eE]/.test(source)) return Number(source);
+  throw new RangeError("a whole number may have 10000 digits");
 }
 
 function withExact(json: unknown, exact: ReadonlyMap<number, bigint>, depth: number): unknown {
