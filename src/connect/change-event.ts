@@ -34,9 +34,12 @@ export const oldKeyHeader = "__debezium.oldkey";
 export const hasNewKey = ({ headers }: ConnectRecord): boolean =>
   headers?.some(({ key }) => key === oldKeyHeader) === true;
 
-/** This field of the record's row only stands for a large value. */
-export const isUnavailable = ({ headers }: ConnectRecord, name: string, value: unknown): boolean =>
-  isPlaceholder(value) || headers?.some(({ key }) => key === unavailableHeader + name) === true;
+/** What tells whether a field of the record's row only stands for a large value. */
+export function unavailableIn(record: ConnectRecord): (name: string, value: unknown) => boolean {
+  const keys = new Set(record.headers?.map(({ key }) => key));
+  return (name, value) =>
+    isPlaceholder(value) || (keys.size > 0 && keys.has(unavailableHeader + name));
+}
 
 /** The placeholder as a text, as a map's entry, as an array's one item, or as its bytes, also in an array of numbers. */
 function isPlaceholder(value: unknown): boolean {

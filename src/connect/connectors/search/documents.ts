@@ -1,6 +1,6 @@
 // A record as a document: its id, its fields, and the mapping that its schema asks for.
 
-import { changeEventOf, hasNewKey, isUnavailable, rowSchemaOf } from "../../change-event.ts";
+import { changeEventOf, hasNewKey, rowSchemaOf, unavailableIn } from "../../change-event.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import {
   DataError,
@@ -52,16 +52,18 @@ export function withoutUnavailable(
 
 function availableRow(record: ConnectRecord, method: "insert" | "upsert"): ConnectRecord {
   const [row, schema] = [record.value as Struct, record.valueSchema];
-  const lacking = Object.keys(row).filter((name) => isUnavailable(record, name, row[name]));
+  const isUnavailable = unavailableIn(record);
+  const lacking = Object.keys(row).filter((name) => isUnavailable(name, row[name]));
   if (lacking.length === 0) return record;
   if (method === "insert" || hasNewKey(record))
     throw new DataError(
       `The document lacks ${lacking[0]}, a large value that PostgreSQL did not send. At the source, run ALTER TABLE … REPLICA IDENTITY FULL and update that row; here, pass over this record${hasNewKey(record) ? "" : ", or set write.method=upsert"}`,
     );
-  const fields = schema?.fields?.filter(({ name }) => !lacking.includes(name));
+  const left = new Set(lacking);
+  const fields = schema?.fields?.filter(({ name }) => !left.has(name));
   return {
     ...record,
-    value: Object.fromEntries(Object.entries(row).filter(([name]) => !lacking.includes(name))),
+    value: Object.fromEntries(Object.entries(row).filter(([name]) => !left.has(name))),
     valueSchema: schema && fields ? { ...schema, fields } : schema,
   };
 }

@@ -1,6 +1,6 @@
 // What a record does to a table. A change event is taken for what it says, with no transform.
 
-import { changeEventOf, hasNewKey, isUnavailable, rowSchemaOf } from "../../change-event.ts";
+import { changeEventOf, hasNewKey, rowSchemaOf, unavailableIn } from "../../change-event.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import type { Typed } from "../../converters/wire.ts";
 import { DataError, isStruct, kindOf, memberOf, type Schema, type SinkRecord } from "../../data.ts";
@@ -47,10 +47,11 @@ export function changeOf(record: SinkRecord, context: SqlSinkContext): Change | 
     );
   const members = membersOf(row);
   const key = keyOf(record, members, config);
+  const [keyNames, isUnavailable] = [namesOf(key), unavailableIn(record)];
   const wanted = members.filter(
-    ({ name }) => !key.some((part) => part.name === name) && isWanted(name, record.topic, config),
+    ({ name }) => !keyNames.has(name) && isWanted(name, record.topic, config),
   );
-  const others = wanted.filter(({ name, value }) => !isUnavailable(record, name, value));
+  const others = wanted.filter(({ name, value }) => !isUnavailable(name, value));
   if (key.length + others.length === 0) throw new DataError("The record has no field to write");
   const lacking = wanted.find((one, at) => one !== others[at])?.name;
   const lack =
@@ -98,8 +99,12 @@ export function reduced(changes: readonly Change[]): Change[] {
 /** Equal for changes of one row. */
 export const identityOf = ({ key }: Change): string => anyJson(key.map(({ value }) => value));
 
+export const namesOf = (members: readonly Member[]): Set<string> =>
+  new Set(members.map(({ name }) => name));
+
 function merged(before: Change, change: Change): Change {
-  const kept = before.others.filter(({ name }) => !change.others.some((one) => one.name === name));
+  const changed = namesOf(change.others);
+  const kept = before.others.filter(({ name }) => !changed.has(name));
   const kind = before.kind === "upsert" ? "upsert" : change.kind;
   return { ...change, kind, others: [...change.others, ...kept] };
 }

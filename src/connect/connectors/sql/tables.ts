@@ -5,7 +5,7 @@
 import { DataError, type Schema } from "../../data.ts";
 import { schemaOfRows } from "../../infer.ts";
 import { typeOf } from "./cells.ts";
-import type { Change, Member } from "./changes.ts";
+import { namesOf, type Change, type Member } from "./changes.ts";
 import { quoted, quotedTable, select, type Column, type Database } from "./database.ts";
 import type { SinkSettings } from "./sink-settings.ts";
 
@@ -70,8 +70,9 @@ export class Tables {
         `The table ${path.join(".")} is not there. Create it, or set auto.create=true, or see to table.name.format`,
       );
     const name = path.map((step) => this.#newName(step)).join(".");
+    const keyNames = namesOf(key);
     const parts = missingIn({ name, columns: new Map() }, changes).map(([column, schema]) => {
-      const isKey = key.some((part) => part.name === column);
+      const isKey = keyNames.has(column);
       return `${this.#newName(column)} ${typeOf(dialect, schema, isKey ? "key" : "value")}${isKey ? " NOT NULL" : ""}`;
     });
     if (parts.length === 0)
