@@ -164,3 +164,7 @@ describe("a function in TypeScript", () => {
     ).toThrow('at "TEXT"');
   });
 });
+
+test("a long URL with a line end in its fragment is refused in one pass", () => {
+  expect(outcomeOf("URL_EXTRACT_HOST(RPAD('//', 100000, 'a') + '#' + CHR(10))")).toBe("null!");
+});

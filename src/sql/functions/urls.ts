@@ -48,7 +48,7 @@ function partOf(url: string, part: keyof Parts): string | null {
 
 function partsOf(url: string): Parts {
   const parts =
-    /^(?:([a-z][a-z\d+.-]*):)?(?:\/\/([^/?#]*))?([^?#]*)(?:\?([^#]*))?(?:#(.*))?$/i.exec(url);
+    /^(?:([a-z][a-z\d+.-]*):)?(?:\/\/([^/?#]*))?([^?#]*)(?:\?([^#]*))?(?:#(.*))?$/is.exec(url);
   if (parts === null || /[\s\p{Cc}"<>\\^`{|}]|%(?![\da-f]{2})/iu.test(url))
     fail("invalid_value", `URL input has invalid syntax: ${quoted(url)}`);
   const [, scheme, authority, path, query, fragment] = parts;
