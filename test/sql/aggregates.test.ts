@@ -102,6 +102,12 @@ test("COUNT_DISTINCT is exact at first, and then within 3%", () => {
   }
 }, 30_000);
 
+test("CUBE_EXPLODE does not copy a long array of nulls for each of its rows", () => {
+  const text = "CUBE_EXPLODE(TRANSFORM(GENERATE_SERIES(1, n), x => CASE WHEN x <= 16 THEN x END))";
+  const cube = compileTableFunction(parseExpression(text) as Call, scope);
+  expect([64, 65].map((length) => cube.evaluate([length]).length)).toEqual([2 ** 16, 0]);
+});
+
 test("table functions give a row for each item", () => {
   const rows = [
     "EXPLODE(ARRAY[n, 2])",

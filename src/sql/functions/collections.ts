@@ -258,7 +258,8 @@ function transformingMap({ result }: Site): Computation {
 }
 
 function cube(items: List): List {
-  checkItems(2 ** items.filter((item) => item !== null).length);
+  // Nulls add no row, but each row is a copy of them all.
+  checkItems(2 ** items.filter((item) => item !== null).length * Math.ceil(items.length / 64));
   let rows: Value[][] = [items.map(() => null)];
   for (const [at, item] of items.entries())
     if (item !== null) rows = rows.flatMap((row) => [row, row.with(at, item)]);
