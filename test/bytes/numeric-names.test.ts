@@ -8,9 +8,12 @@ import { parseStrictJson } from "../../edge/server/json-reader.ts";
 import { valuesAtOnce } from "../../edge/server/json-values.ts";
 import { unpackFromStranger } from "../../src/bytes/message-pack.ts";
 import { hasNumericNames, parseAnyNames, parseKnownNames } from "../../src/bytes/numeric-names.ts";
+import { parseJson } from "../../src/connect/converters/json-reader.ts";
 import { parseExact } from "../../src/registry/exact-json.ts";
 import { peekJwt, verifyJwt } from "../../src/security/jwt.ts";
+import { jsonTextReader } from "../../src/sql/formats/json-values.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
+import { INTEGER } from "../../src/sql/types.ts";
 
 /** Each lies just behind the array that those before it have made. */
 const names = [999, 1003, 1506, 2260, 3391, 5088, 7633, 11451, 17178, 25768, 38653, 57981, 86973];
@@ -28,6 +31,8 @@ test.each<[string, () => unknown]>([
   ["known names", () => parseKnownNames(json)],
   ["escaped names", () => parseAnyNames(json.replaceAll(/"(\d)/g, ' "\\u003$1'))],
   ["exact JSON", () => parseExact(json)],
+  ["a connector's JSON", () => parseJson(json)],
+  ["a query's JSON", () => { const parsed: unknown[] = []; jsonTextReader(INTEGER, (one) => parsed.push(one))(json); return parsed; }],
   ["strict JSON", () => parseStrictJson(json)],
   ["JSON in steps", () => valuesAtOnce(json, { valuesMax: 100 })],
   ["MessagePack", () => unpackFromStranger(pack(new Map(names.map((name) => [name, 0]))))],

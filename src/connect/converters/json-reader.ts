@@ -3,6 +3,7 @@
 // Promise: no digit of an int64 or a decimal is lost. Unlike Kafka's JsonConverter, which reads "abc" as the number 0 and
 // 300 as the int8 44, a value that does not fit its schema is refused.
 
+import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { Mismatch, parseValue, valueDepthMax } from "../../registry/codec.ts";
 import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
 import { int64, logical, oncePerSchema, scaleOf, setMember } from "../data.ts";
@@ -52,7 +53,7 @@ export function parseJson(text: string): unknown {
     exact.set(rounded, BigInt(digits));
   }
   try {
-    const json: unknown = JSON.parse(text);
+    const json: unknown = parseAnyNames(text);
     return exact.size === 0 ? json : withExact(json, exact, 0);
   } catch (thrown) {
     throw thrown instanceof Mismatch ? thrown : new Mismatch("is not JSON");

@@ -5,6 +5,7 @@
 // Wrapped, a row is a struct of its columns; unwrapped, it is its one column's value. Left to others: asking the registry.
 
 import { Buffer } from "node:buffer";
+import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { Mismatch } from "../../registry/codec.ts";
 import { parseExact } from "../../registry/exact-json.ts";
 import { InvalidSchema, type SchemaSource } from "../../registry/format.ts";
@@ -281,7 +282,7 @@ function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec)
     read: (bytes) => read(codec.decode(bytes)),
     write(value) {
       const text = write(value);
-      const plain: unknown = /\d[.E]|\d{16}/.test(text) ? parseExact(text) : JSON.parse(text);
+      const plain: unknown = /\d[.E]|\d{16}/.test(text) ? parseExact(text) : parseAnyNames(text);
       return codec.encode(JSON.stringify(fromPlain(shape, plain)));
     },
   };

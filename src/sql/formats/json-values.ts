@@ -3,6 +3,7 @@
 // Reading is lenient: a member matches a field whose name is its own in upper case, numbers may stand in strings, times
 // may be ISO 8601, and anything can be read as a STRING.
 
+import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { digitsOf, isJsonObject, parseExact } from "../../registry/exact-json.ts";
 import { doubleText, parseBase64, parseDouble, parseInteger, textOf } from "../cast.ts";
 import { exactOf, fitted } from "../decimal.ts";
@@ -36,7 +37,7 @@ export function jsonTextReader(
   return (text) => {
     doubt.isRaised = hasDecimal && /[\d.]{16}/.test(text);
     try {
-      const value = doubt.isRaised ? null : read(JSON.parse(text));
+      const value = doubt.isRaised ? null : read(parseAnyNames(text));
       if (!doubt.isRaised) return value;
     } catch (thrown) {
       if (!doubt.isRaised) throw thrown;

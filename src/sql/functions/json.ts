@@ -1,5 +1,6 @@
 // Functions of JSON that stands in a string. Numbers keep their digits.
 
+import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { digitsOf, isJsonObject, parseExact } from "../../registry/exact-json.ts";
 import { doubleText, textOf } from "../cast.ts";
 import { fail } from "../errors.ts";
@@ -80,7 +81,7 @@ function parsed(text: string): unknown {
 
 function parsedOrNot(text: string | null): unknown {
   try {
-    return /\d[.eE]|\d{16}/.test(text ?? "") ? parseExact(text!) : JSON.parse(text ?? "");
+    return /\d[.eE]|\d{16}/.test(text ?? "") ? parseExact(text!) : parseAnyNames(text ?? "");
   } catch {
     return undefined;
   }
