@@ -110,6 +110,17 @@ test("a Parquet file has the schema's types, or those that its rows show", async
   ]);
 });
 
+test("a Parquet file ends before one wide row gives all others its columns", async () => {
+  const narrow = Array.from({ length: 2_000 }, (_, a) => ({ a }));
+  const wide = Object.fromEntries(narrow.slice(0, 600).map(({ a }) => [`f${a}`, a]));
+  const records = [...narrow, wide, { a: 0 }].map((value) => ({ topic: "sparse", value }));
+  await writeSink(s3Sink, { ...bucket.settings, "format.class": "Parquet" }, records);
+  const counts = [];
+  for (const file of (await bucket.files("topics/sparse/")).values())
+    counts.push((await parquetReadObjects({ file: new Uint8Array(file).buffer })).length);
+  expect(counts).toEqual([2_000, 2]);
+});
+
 async function parquetCell(type: "int32" | "int64", name: string, v: number | bigint) {
   const format = await parquetFormat({ "parquet.codec": "none" } as never);
   const valueSchema = structSchema(undefined, [["v", { type, name: `io.debezium.time.${name}` }]]);

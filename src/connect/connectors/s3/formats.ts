@@ -16,6 +16,8 @@ export interface FileFormat<Item = unknown> {
   readonly hasSchema: boolean;
   /** What is kept of a record, and about its bytes in memory. Throws DataError. */
   itemOf(record: SinkRecord): readonly [item: Item, bytes: number];
+  /** How many of these items without a schema the next file takes, from 1. Absent: all. */
+  countOf?(items: readonly Item[]): number;
   fileOf(items: readonly Item[], schema: Schema | undefined): Uint8Array;
 }
 

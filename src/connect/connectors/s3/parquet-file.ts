@@ -68,6 +68,7 @@ export async function parquetFormat(config: S3Settings): Promise<FileFormat<Stru
         2 * length,
       ];
     },
+    countOf,
     fileOf(items, given) {
       const schema = given ?? inferred(items);
       const { elements, cellOf } = tableOf(schema);
@@ -87,6 +88,19 @@ export async function parquetFormat(config: S3Settings): Promise<FileFormat<Stru
       return new Uint8Array(parquetWriteBuffer(options));
     },
   };
+}
+
+/** Each row has a cell for each name of any row: one of 5,000 members among a thousand others took 600 MB. */
+function countOf(rows: readonly Struct[]): number {
+  const names = new Set<string>();
+  let members = 0;
+  for (const [at, row] of rows.entries()) {
+    const own = Object.keys(row);
+    for (const name of own) names.add(name);
+    members += own.length;
+    if (names.size * (at + 1) > Math.max(1_000_000, 4 * members)) return at;
+  }
+  return rows.length;
 }
 
 /** A file needs a column, also when all its rows are {}. */

@@ -118,15 +118,14 @@ export class PartitionFiles {
       folder,
       name.join(config["file.delim"]) + format.extension,
     ].join("/");
+    const items = entries.map(({ item }) => item);
+    const count = schema === undefined && format.countOf ? format.countOf(items) : items.length;
     const last = await bucket.store({
       key: key.replaceAll(/^\/+|\/+(?=\/)/g, ""),
-      bytes: format.fileOf(
-        entries.map(({ item }) => item),
-        schema,
-      ),
+      bytes: format.fileOf(items.slice(0, count), schema),
       type: format.type,
       topicId,
-      lastOffset: entries.at(-1)!.offset,
+      lastOffset: entries[count - 1].offset,
     });
     if (last < offset)
       throw new Error(`The file ${key} says that it ends before it begins. Move it away`);
