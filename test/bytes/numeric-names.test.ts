@@ -32,7 +32,14 @@ test.each<[string, () => unknown]>([
   ["escaped names", () => parseAnyNames(json.replaceAll(/"(\d)/g, ' "\\u003$1'))],
   ["exact JSON", () => parseExact(json)],
   ["a connector's JSON", () => parseJson(json)],
-  ["a query's JSON", () => { const parsed: unknown[] = []; jsonTextReader(INTEGER, (one) => parsed.push(one))(json); return parsed; }],
+  [
+    "a query's JSON",
+    () => {
+      const parsed: unknown[] = [];
+      jsonTextReader(INTEGER, (one) => parsed.push(one))(json);
+      return parsed;
+    },
+  ],
   ["strict JSON", () => parseStrictJson(json)],
   ["JSON in steps", () => valuesAtOnce(json, { valuesMax: 100 })],
   ["MessagePack", () => unpackFromStranger(pack(new Map(names.map((name) => [name, 0]))))],

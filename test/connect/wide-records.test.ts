@@ -19,7 +19,7 @@ function upsertOf(parts: Partial<SinkRecord>) {
   const raw = { "connection.url": "sqlite:a.db", "insert.mode": "upsert", "pk.mode": "record_key" };
   const context = { raw, config: parseConfig(sinkSettings, raw) } as unknown as SqlSinkContext;
   const origin = { topic: "t", partition: 0, offset: 0 };
-  return changeOf({ topic: "t", origin, key: { id: 1 }, value, ...parts } as SinkRecord, context)!;
+  return changeOf({ topic: "t", origin, key: { id: 1 }, value, ...parts }, context)!;
 }
 
 test("the SQL sink takes 50,000 fields with as many headers", () => {
