@@ -24,6 +24,8 @@ export interface SchemaSource {
   readonly metadata?: Metadata;
   /** For its codec: a decimal of Avro is the string of its bytes, as in Avro's own JSON. Numbers are still taken. */
   readonly decimalsAsBytes?: boolean;
+  /** For its codec: a value of an Avro union with several branches beside null is always {"its.Name": value}. */
+  readonly namesBranches?: boolean;
 }
 
 /** One reason why a reader cannot read a writer's data. */

@@ -1,23 +1,32 @@
 // Connect's schemas as Avro's and back, as Confluent's AvroConverter has them: what Avro cannot say stands in `connect.*`.
 //
-// A union of several types becomes a struct with a field for each. A recursive type has no Connect schema: its values
-// come without one.
+// A union of several types becomes a struct with a field for each. A recursive or huge type has no Connect schema: its
+// values come without one.
 
 import { Buffer } from "node:buffer";
 import { avroCodec } from "../../registry/avro/codec.ts";
 import { parseAvro } from "../../registry/avro/parse.ts";
-import { decimalOf, nameOf, simpleName, type AvroType } from "../../registry/avro/schema.ts";
-import { isJsonObject, parseExact } from "../../registry/exact-json.ts";
+import {
+  decimalOf,
+  entryName,
+  isEntry,
+  longName,
+  membersOf,
+  simpleName,
+  type AvroType,
+} from "../../registry/avro/schema.ts";
+import { parseExact } from "../../registry/exact-json.ts";
 import { dateSchema, decimalSchema, logical, optional, scaleOf, structSchema } from "../data.ts";
 import { timeSchema, timestampSchema, type Schema, type SchemaType } from "../data.ts";
 import { decimalToBytes } from "../decimal.ts";
 import { readerOf, textReadersOf, type Reader, type ReaderDialect } from "./json-reader.ts";
-import { wrong, writersOf, type Writer } from "./json-writer.ts";
+import { member, wrong, writersOf, type Writer } from "./json-writer.ts";
 import type { Format } from "./registry.ts";
 
 const unionName = "io.confluent.connect.avro.Union";
 const defaultName = "io.confluent.connect.avro.ConnectDefault";
-const entryName = "io.confluent.connect.avro.MapEntry";
+/** A few named types that use each other twice stand for millions of fields, and each would get a reader. */
+const partsMax = 100_000;
 
 const primitives: Readonly<Record<string, SchemaType>> = {
   boolean: "boolean",
@@ -65,6 +74,7 @@ const reading: ReaderDialect = {
   defaults: false,
   own(schema) {
     if (schema.name === unionName) return unionReader(schema);
+    if (schema.keys?.type === "string") return mapReader(schema);
     if (isRawBytes(schema)) return (json) => new Uint8Array(Buffer.from(json as string, "latin1"));
     return undefined;
   },
@@ -73,13 +83,18 @@ const textReaderOf = textReadersOf(reading);
 
 export const avro: Format = {
   type: "AVRO",
-  codecOf: avroCodec,
+  codecOf(source) {
+    const plain = avroCodec(source);
+    if (!hasSchema(parseAvro(source).root)) return plain;
+    const named = avroCodec({ ...source, namesBranches: true });
+    return { encode: (json) => plain.encode(json), decode: (payload) => named.decode(payload) };
+  },
   // Null is a tombstone, so the whole is never a union with it.
   print: (schema) => JSON.stringify(typeOf(schema, new Map())),
   writerOf,
   readerOf(source) {
     const { root } = parseAvro(source);
-    const schema = isRecursive(root, [], new Set()) ? undefined : schemaOf(root, new Map());
+    const schema = hasSchema(root) ? schemaOf(root, new Map()) : undefined;
     const read = textReaderOf(schema);
     return (json) => ({ schema, value: read(json) });
   },
@@ -155,10 +170,15 @@ function partsOf(type: AvroType): readonly AvroType[] {
   return type.kind === "array" ? [type.items] : type.kind === "map" ? [type.values] : [];
 }
 
-function isRecursive(type: AvroType, above: AvroType[], seen: Set<AvroType>): boolean {
-  if (seen.has(type)) return above.includes(type);
-  seen.add(type);
-  return partsOf(type).some((part) => isRecursive(part, [...above, type], seen));
+const hasSchema = (root: AvroType): boolean => countParts(root, new Map()) <= partsMax;
+
+/** Infinity for a recursive type. */
+function countParts(type: AvroType, counts: Map<AvroType, number>): number {
+  if (counts.has(type)) return counts.get(type)!;
+  counts.set(type, Infinity);
+  const count = partsOf(type).reduce((sum, part) => sum + countParts(part, counts), 1);
+  counts.set(type, count);
+  return count;
 }
 
 function schemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
@@ -168,17 +188,15 @@ function schemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
 
 function newSchemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
   if (type.kind === "union") {
-    const branches = type.branches.filter(({ kind }) => kind !== "null");
-    const fields = branches.map(
-      (one) => [simpleName(nameOf(one)), optional(schemaOf(one, made))] as const,
-    );
+    const branches = membersOf(type);
+    const fields = branches.map((one) => [one.name, optional(schemaOf(one.type, made))] as const);
     const schema =
-      branches.length === 1 ? schemaOf(branches[0], made) : structSchema(unionName, fields);
+      branches.length === 1 ? schemaOf(branches[0].type, made) : structSchema(unionName, fields);
     return branches.length < type.branches.length ? optional(schema) : schema;
   }
   const own = Object.entries(type.properties).flatMap(([name, value]) => {
-    const member = /^connect\.(name|version|doc|parameters)$/.exec(name)?.[1];
-    return member === undefined ? [] : [[member, value] as const];
+    const part = /^connect\.(name|version|doc|parameters)$/.exec(name)?.[1];
+    return part === undefined ? [] : [[part, value] as const];
   });
   return { ...bareSchemaOf(type, made), ...Object.fromEntries(own) };
 }
@@ -191,7 +209,7 @@ function bareSchemaOf(
     const fields = type.fields.map(({ name, type: part, default: given = null }) => {
       const schema = schemaOf(part, made);
       const isPlain = given !== null && typeof given !== "object" && schema.type !== "bytes";
-      return [name, isPlain && !schema.fields ? { ...schema, default: given } : schema] as const;
+      return [name, isPlain && !schema.fields ? withDefault(schema, given) : schema] as const;
     });
     return structSchema(type.name.startsWith(defaultName) ? undefined : type.name, fields);
   }
@@ -199,8 +217,9 @@ function bareSchemaOf(
     return { type: "map", keys: { type: "string" }, values: schemaOf(type.values, made) };
   if (type.kind === "array") {
     const items = schemaOf(type.items, made);
-    if (!nameOf(type.items).startsWith(entryName)) return { type: "array", items };
-    return { type: "map", keys: items.fields![0].schema, values: items.fields![1].schema };
+    if (!isEntry(type.items)) return { type: "array", items };
+    const [keys, values] = items.fields!.map(({ schema }) => schema);
+    return { type: "map", keys: keys.type === "string" ? { type: "string" } : keys, values };
   }
   const decimal = decimalOf(type);
   if (decimal !== null) return decimalSchema(decimal.scale, decimal.precision);
@@ -213,21 +232,34 @@ function bareSchemaOf(
     : { type: primitives[type.kind] };
 }
 
-/** The value goes to the first field that takes it; a record among several comes wrapped in its name. */
+/** Registries hold many defaults that are not of their field's type, such as "null". Those are left out. */
+function withDefault(schema: Schema, json: unknown): Schema {
+  try {
+    return { ...schema, default: readerOf(schema, { defaults: false })(json) };
+  } catch {
+    return schema;
+  }
+}
+
+/** The value comes wrapped in its branch's name. */
 function unionReader({ fields = [] }: Schema): Reader {
-  const readers = fields.map(({ name, schema }) => ({ name, read: readerOf(schema, reading) }));
-  const isWrapped = fields.filter(({ schema }) => schema.fields ?? schema.keys).length > 1;
+  const readers = new Map(fields.map(({ name, schema }) => [name, readerOf(schema, reading)]));
   return (json) => {
-    const wrapper = isWrapped && isJsonObject(json) ? Object.entries(json)[0] : undefined;
-    for (const { name, read } of readers) {
-      if (wrapper !== undefined && simpleName(wrapper[0]) !== name) continue;
-      if (name === "bytes" && typeof json !== "string") continue;
-      try {
-        return { [name]: read(wrapper === undefined ? json : wrapper[1]) };
-      } catch {
-        // It is of a later branch.
-      }
-    }
-    throw wrong("of a branch of its union", json);
+    const [branch = "", value] =
+      Object.entries(json as object).find((one) => one[1] !== null) ?? [];
+    const name = [longName(branch), simpleName(branch)].find((one) => readers.has(one));
+    if (name === undefined) throw wrong("of a branch of its union", json);
+    return { [name]: readers.get(name)!(value) };
+  };
+}
+
+/** Keys that are strings may come in a list of entries too. */
+function mapReader({ keys, values }: Schema): Reader {
+  const [readKey, read] = [readerOf(keys!, reading), readerOf(values!, reading)];
+  return (json) => {
+    const entries = Array.isArray(json)
+      ? json.map(({ key, value }: Record<string, unknown>) => [member("key", readKey, key), value])
+      : Object.entries(json as object);
+    return Object.fromEntries(entries.map(([key, item]) => [key, member(key, read, item)]));
   };
 }

@@ -5,7 +5,6 @@ import { fromTwosComplement, withPoint } from "../../bytes/decimal.ts";
 import { unreachable } from "../../assert.ts";
 import { decodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, valueBytesMax, valueDepthMax } from "../codec.ts";
-import type { SchemaSource } from "../format.ts";
 import {
   decimalOf,
   isWrapped,
@@ -13,12 +12,11 @@ import {
   type AvroRecord,
   type AvroType,
   type AvroUnion,
+  type JsonForm,
 } from "./schema.ts";
 
 /** Each takes some 50 bytes of memory until the text is whole. */
 const partsMax = 1_000_000;
-
-export type JsonForm = Pick<SchemaSource, "decimalsAsBytes">;
 
 /** Throws Mismatch. */
 export function decodeAvro(type: AvroType, bytes: Uint8Array, form: JsonForm): string {
@@ -90,7 +88,9 @@ class Decoder {
   #union(union: AvroUnion, depth: number): string {
     const branch = this.#choose(union.branches);
     const text = this.read(branch, depth);
-    return isWrapped(union, branch) ? `{${JSON.stringify(nameOf(branch))}:${text}}` : text;
+    return isWrapped(union, branch, this.#form)
+      ? `{${JSON.stringify(nameOf(branch))}:${text}}`
+      : text;
   }
 
   #blocks(item: () => string): string {

@@ -11,7 +11,6 @@ import { unreachable } from "../../assert.ts";
 import { Mismatch, pointerTo, valueBytesMax, valueDepthMax, within } from "../codec.ts";
 import { digitsOf, isJsonObject, isRawNumber, shown } from "../exact-json.ts";
 import { timeOf, timeUnitOf } from "./dates.ts";
-import type { JsonForm } from "./decode.ts";
 import {
   decimalOf,
   isWrapped,
@@ -20,6 +19,7 @@ import {
   type AvroRecord,
   type AvroType,
   type AvroUnion,
+  type JsonForm,
 } from "./schema.ts";
 
 const notFinite = new Set<unknown>(["NaN", "Infinity", "-Infinity"]);
@@ -158,7 +158,7 @@ export class AvroEncoder {
 
   /** A default is of the first branch that fits, as for every other reader of the schema. */
   #readings(union: AvroUnion, value: unknown): ReturnType<typeof readingsOf> {
-    const readings = readingsOf(union, value);
+    const readings = readingsOf(union, value, this.#inDefault ? {} : this.#form);
     if (!this.#inDefault) return readings;
     return readings.sort(
       (a, b) => union.branches.indexOf(a.branch) - union.branches.indexOf(b.branch),
@@ -230,6 +230,7 @@ export class AvroEncoder {
 function readingsOf(
   union: AvroUnion,
   value: unknown,
+  form: JsonForm,
 ): { branch: AvroType; wrapper: string | null }[] {
   const plain = union.branches
     .filter((branch) => hasShape(branch, value))
@@ -239,7 +240,7 @@ function readingsOf(
   const branch = names.length === 1 && union.branches.find((one) => nameOf(one) === names[0]);
   if (!branch) return plain;
   const wrapped = { branch, wrapper: names[0] };
-  return isWrapped(union, branch) ? [wrapped, ...plain] : [...plain, wrapped];
+  return isWrapped(union, branch, form) ? [wrapped, ...plain] : [...plain, wrapped];
 }
 
 /** A double would round what a long keeps, and make a number of the string "NaN"; so would a decimal of "1". */

@@ -1,6 +1,10 @@
 // An Avro schema as a graph: a named type is one object wherever it is used, so a recursive schema has cycles.
 // Source: Apache Avro 1.12, Specification.
 
+import type { SchemaSource } from "../format.ts";
+
+export type JsonForm = Pick<SchemaSource, "decimalsAsBytes" | "namesBranches">;
+
 export const primitives = [
   "null",
   "boolean",
@@ -81,10 +85,37 @@ export const simpleName = (name: string): string => name.slice(name.lastIndexOf(
 export const namespaceOf = (name: string): string =>
   name.slice(0, Math.max(0, name.lastIndexOf(".")));
 
-/** Whether plain JSON shows a value of this branch as {"its.Name": value}: another branch is an object too. */
-export function isWrapped({ branches }: AvroUnion, branch: AvroType): boolean {
-  return isObject(branch) && branches.some((other) => other !== branch && isObject(other));
+/** Whether JSON shows a value of this branch as {"its.Name": value}. Plain JSON does where another is an object too. */
+export function isWrapped({ branches }: AvroUnion, branch: AvroType, form?: JsonForm): boolean {
+  const counts = form?.namesBranches ? isPresent : isObject;
+  return counts(branch) && branches.some((other) => other !== branch && counts(other));
 }
+
+/** A union as a struct: the branches but null, each by its simple name, or by `longName` where that is taken. */
+export function membersOf({ branches }: AvroUnion): { name: string; type: AvroType }[] {
+  const taken = new Set<string>();
+  return branches.filter(isPresent).map((type) => {
+    const simple = simpleName(nameOf(type));
+    const name = taken.has(simple) ? longName(nameOf(type)) : simple;
+    taken.add(name);
+    return { name, type };
+  });
+}
+
+/** "shop.v2.Paid" is "shop_v2_Paid". */
+export const longName = (name: string): string =>
+  `${namespaceOf(name).replaceAll(/[.-]/g, "_")}_${simpleName(name)}`;
+
+export const entryName = "io.confluent.connect.avro.MapEntry";
+
+/** Whether a list of these stands for a map, as Kafka Connect and ksqlDB write one. */
+export function isEntry(type: AvroType): type is AvroRecord {
+  if (type.kind !== "record" || type.fields.map(({ name }) => name).join() !== "key,value")
+    return false;
+  return type.properties["connect.internal.type"] === "MapEntry" || type.name.startsWith(entryName);
+}
+
+const isPresent = ({ kind }: AvroType): boolean => kind !== "null";
 
 const isObject = ({ kind }: AvroType): boolean => kind === "record" || kind === "map";
 

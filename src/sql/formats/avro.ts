@@ -5,11 +5,11 @@ import { avroCodec } from "../../registry/avro/codec.ts";
 import { parseAvro } from "../../registry/avro/parse.ts";
 import {
   decimalOf,
-  isWrapped,
+  isEntry,
+  membersOf,
   nameOf,
   namespaceOf,
   simpleName,
-  type AvroRecord,
   type AvroType,
   type AvroUnion,
 } from "../../registry/avro/schema.ts";
@@ -43,7 +43,7 @@ import {
 
 export const avro: Language = {
   type: "AVRO",
-  codecOf: avroCodec,
+  codecOf: (source) => avroCodec({ ...source, namesBranches: true }),
   print(type, { fullSchemaName = "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema" }) {
     if (fullSchemaName.trim() === "") fail("invalid_property", "The schema name cannot be empty");
     return JSON.stringify(schemaOf(type, fullSchemaName.trim()));
@@ -173,41 +173,16 @@ function shapeOfType(type: AvroType, shapeOf: (type: AvroType) => Shape): Shape 
   );
 }
 
-function isEntry(type: AvroType): type is AvroRecord {
-  if (type.kind !== "record" || type.fields.map(({ name }) => name).join() !== "key,value")
-    return false;
-  return (
-    type.properties["connect.internal.type"] === "MapEntry" ||
-    type.name === "io.confluent.connect.avro.MapEntry"
-  );
-}
-
-/** The codec does not tell which branch a number or a string was of: it is taken for the first that could hold it. */
 function shapeOfUnion(union: AvroUnion, shapeOf: (type: AvroType) => Shape): Shape {
-  const branches = union.branches.filter(({ kind }) => kind !== "null");
-  if (branches.length < 2) return branches.length === 0 ? unknownShape : shapeOf(branches[0]);
+  const members = membersOf(union);
+  if (members.length < 2) return members.length === 0 ? unknownShape : shapeOf(members[0].type);
   return unionShape(
-    branches.map((branch) => ({
-      name: simpleName(nameOf(branch)),
-      shape: shapeOf(branch),
-      take(json) {
-        if (!isWrapped(union, branch)) return couldHold(branch, json) ? json : undefined;
-        const name = nameOf(branch);
-        return isJsonObject(json) && Object.hasOwn(json, name) ? json[name] : undefined;
-      },
-      wrap: (json) => ({ [nameOf(branch)]: json }),
+    members.map(({ name, type }) => ({
+      name,
+      shape: shapeOf(type),
+      take: (json) =>
+        isJsonObject(json) && Object.hasOwn(json, nameOf(type)) ? json[nameOf(type)] : undefined,
+      wrap: (json) => ({ [nameOf(type)]: json }),
     })),
   );
-}
-
-function couldHold(type: AvroType, json: unknown): boolean {
-  const digits = digitsOf(json);
-  if (type.kind === "int") return typeof json === "number" && (json | 0) === json;
-  if (type.kind === "long") return /^-?\d+$/.test(digits ?? "");
-  if (type.kind === "float" || type.kind === "double" || decimalOf(type) !== null)
-    return digits !== null;
-  if (type.kind === "enum") return type.symbols.includes(json as string);
-  if (type.kind === "array") return Array.isArray(json);
-  if (type.kind === "record" || type.kind === "map") return isJsonObject(json);
-  return typeof json === (type.kind === "boolean" ? "boolean" : "string");
 }

@@ -2,7 +2,7 @@
 // shape names the SQL type of a part of a schema, and turns that JSON into the plain one of json-values.ts and back.
 
 import type { Codec } from "../../registry/codec.ts";
-import { isJsonObject } from "../../registry/exact-json.ts";
+import { isJsonObject, parseExact } from "../../registry/exact-json.ts";
 import type { SchemaSource, SchemaType } from "../../registry/format.ts";
 import { fail } from "../errors.ts";
 import { arrayOf, mapOf, STRING, type SqlType } from "../types.ts";
@@ -75,7 +75,7 @@ export function entriesShape(key: Shape, value: Shape): Shape {
       Object.fromEntries(entries.map((entry) => [keyText(entry.key), toPlain(value, entry.value)])),
     fromPlain: (map: object) =>
       Object.entries(map).map(([name, item]) => ({
-        key: kind === "STRING" ? name : (JSON.parse(name) as unknown),
+        key: kind === "STRING" ? name : parseExact(name),
         value: fromPlain(value, item),
       })),
   };
