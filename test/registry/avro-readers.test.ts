@@ -89,3 +89,8 @@ test("a short schema that stands for too many fields gives a sink values without
   const { schema, value } = sinkReads(sourceOf(["null", type]), "00");
   expect([schema?.type, value]).toEqual([undefined, { u: null }]);
 });
+
+test("NaN is not printed as the default of a union, which Java refuses", () => {
+  const { schema } = sinkReads(sourceOf(["float", "null"], "NaN"), "02");
+  expect(avro.print(schema!)).toContain('"type":["null","float"],"default":null');
+});

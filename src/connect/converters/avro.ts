@@ -107,7 +107,12 @@ type Printed = Map<string, string>;
 function nullableOf(schema: Schema, printed: Printed): unknown {
   const type = typeOf(schema, printed);
   if (!schema.optional) return type;
-  return (schema.default ?? null) === null ? ["null", type] : [type, "null"];
+  return defaultOf(schema) === null ? ["null", type] : [type, "null"];
+}
+
+/** Java refuses a schema in which "NaN" or "Infinity" is the default of a union. */
+function defaultOf({ default: given = null, optional: isUnion }: Schema): unknown {
+  return isUnion && typeof given === "number" && !Number.isFinite(given) ? null : given;
 }
 
 function typeOf(schema: Schema, printed: Printed): unknown {
@@ -153,7 +158,7 @@ function recordOf({ name = defaultName, fields = [] }: Schema, printed: Printed)
   const namespace = full.slice(0, Math.max(0, full.lastIndexOf(".")));
   const members = fields.map((field) => {
     const { schema } = field;
-    const standIn = schema.default ?? null;
+    const standIn = defaultOf(schema);
     const hasDefault = standIn !== null || schema.optional;
     const fallback = hasDefault ? parseExact(defaultWriterOf(schema)(standIn)) : undefined;
     return { name: field.name, type: nullableOf(schema, printed), default: fallback };
