@@ -54,6 +54,8 @@ const issuedCharsMax = 3_900;
 /** Failed checks for all addresses together that fail too often, at 0.16 ms each. A token cannot be guessed, so their
  *  limit only saves time, and one bad client behind a NAT should not lock out the others. */
 const spareChecksPerSecond = 300;
+/** A longer token counts as several: 15 KB of brackets took 5 ms. */
+const charsPerCheck = 1_024;
 const compactForm = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 
 export class Tokens {
@@ -83,13 +85,14 @@ export class Tokens {
     if (known !== undefined) return useOf(known) === use ? known : wrongToken;
     const limited = failures.refusal(host);
     const spare = limited && this.#spareNow();
-    if (limited !== null && spare?.left === 0) return limited;
+    if (limited !== null && spare!.left <= 0) return limited;
     if (text.length > tokenCharsMax || !compactForm.test(text)) return limited ?? wrongToken;
-    if (spare !== null) spare.left -= 1;
+    const checks = Math.ceil(text.length / charsPerCheck);
+    if (spare !== null) spare.left -= checks;
     const pending = this.#pending.get(text) ?? this.#learn(text);
     return pending.then((found) => {
       if ("ok" in found) return limited ?? found;
-      if (spare !== null) spare.left += 1;
+      if (spare !== null) spare.left += checks;
       return useOf(found) === use ? found : wrongToken;
     });
   }

@@ -190,6 +190,15 @@ test("an address that fails too often has few tokens verified, and its known one
   expect(security.authenticate(known, host)).toMatchObject({ subject: "neighbour" });
 });
 
+test("of long tokens, which take milliseconds each, fewer are verified", async () => {
+  const { security } = shop;
+  const later = security.world.monotonic() + 1_000;
+  using _clock = spyOn(security.world, "monotonic").mockReturnValue(later);
+  const check = () => security.authenticate(`${"a".repeat(16_000)}.b.c`, "192.0.2.2");
+  for (let i = 0; i < 70; i += 1) await check();
+  expect(check()).not.toBeInstanceOf(Promise);
+});
+
 test("the cache drops its oldest tokens", () => {
   const cache = new TokenCache();
   for (let i = 0; i <= 100_000; i++) cache.add(String(i), anonymous, 0);
