@@ -6,7 +6,7 @@ import { startCluster } from "../../src/testing/index.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { systemWorld } from "../../src/world.ts";
-import { aclOf } from "../security/secure-node.ts";
+import { aclOf, startSecureNode } from "../security/secure-node.ts";
 import { startShop } from "../security/shop.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 import { openTail } from "./tail-socket.ts";
@@ -60,6 +60,18 @@ test("tails that wait keep no compiled pattern, which may weigh 14 MB", async ()
   expect(made.length).toBeGreaterThanOrEqual(20);
   // The collector takes what it finds on the stack for alive.
   expect(made.filter((one) => one.deref() !== undefined).length).toBeLessThan(5);
+});
+
+test("a new topic compiles no pattern of those who may not read it", async () => {
+  await using node = await startSecureNode();
+  const follow = (key: string, pattern: string) =>
+    openTail(node.url, `pattern=${pattern}`, { authorization: `Bearer ${key}` });
+  await follow(await node.keyOf("nobody"), "a.*");
+  const allowed = await follow(node.admin, "a.");
+  using compile = spyOn(RE2JS, "compile");
+  await node.send(node.admin, "POST /v1/topics", { name: "a1" });
+  expect(await allowed.next()).toMatchObject({ type: "added", topic: "a1" });
+  expect(compile.mock.calls.flat()).not.toContain("a.*");
 });
 
 test("each credit brings one message, and topics that are behind take turns", async () => {

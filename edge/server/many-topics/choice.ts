@@ -60,14 +60,20 @@ export class TopicChoice {
   }
 
   /** One step's work; returns where to go on. The pattern is compiled anew for each: its tables take up to 14 MB, so that 200
-   *  tails which kept theirs took 1.7 GB. */
+   *  tails which kept theirs took 1.7 GB. But only for a name that the caller may read: every new topic is told to all tails. */
   #choose(names: readonly string[], from: number, chosen: string[]): number {
     const { query, services } = this.#call;
     const named = this.#names;
-    const matches = named === null ? matcherOf(query.pattern!) : (name: string) => named.has(name);
-    const until = services.world.monotonic() + stepMs;
+    let matches = named && ((name: string) => named.has(name));
+    let until = services.world.monotonic() + stepMs;
     for (let at = from; at < names.length; at += 1) {
-      if (this.#mayRead(names[at]) && matches(names[at])) chosen.push(names[at]);
+      if (this.#mayRead(names[at])) {
+        if (matches === null) {
+          matches = matcherOf(query.pattern!);
+          until = services.world.monotonic() + stepMs;
+        }
+        if (matches(names[at])) chosen.push(names[at]);
+      }
       if (services.world.monotonic() >= until) return at + 1;
     }
     return names.length;
@@ -84,8 +90,12 @@ export class TopicChoice {
     if (missing() !== undefined || cursors?.values().some(isAhead))
       granted(await cluster.catchUp());
     if (cursors === null && missing() !== undefined) granted(unknownTopic(call, missing()));
-    // Compiling is long work too.
-    if (this.#names === null) await this.#call.step();
+    // A bad pattern is refused also where there is nothing to match. Compiling is long work too.
+    if (this.#names === null) {
+      await call.step();
+      matcherOf(call.query.pattern!);
+      await call.step();
+    }
     const names = this.candidates();
     const views = await this.among(names);
     granted(tooMany(views) ?? {});
