@@ -6,6 +6,8 @@
 
 import { RE2JS, RE2JSException } from "re2js";
 
+/** Code points of all ranges under (?i): 3 ms. */
+const foldedMax = 20_000;
 const unicodeClassesMax = 4;
 /** Characters with all repetitions written out. */
 const expandedMax = { plain: 20_000, unicode: 100 } as const;
@@ -15,8 +17,11 @@ const onePassExpandedMax = 100;
 /** The compiled pattern, or why there is none. `sizeMax` bounds its characters and its compiled states. */
 export function compilePattern(pattern: string, sizeMax: number): RE2JS | string {
   if (pattern.length > sizeMax) return `it has more than ${sizeMax} characters`;
-  if (/\(\?[a-zU]*i/.test(pattern) && /-(?:[^ -\u052f]|\\x\{)/.test(pattern))
+  const folds = /\(\?[a-zU]*i/.test(pattern);
+  if (folds && /-(?:[^ -\u052f]|\\x\{)/.test(pattern))
     return "with (?i), a range may not end beyond U+052F or at \\x{...}";
+  if (folds && rangesWidth(pattern) > foldedMax)
+    return `with (?i), its ranges may span ${foldedMax} characters together`;
   const classes = pattern.match(/\\p/gi)?.length ?? 0;
   if (classes > unicodeClassesMax) return `it has more than ${unicodeClassesMax} Unicode classes`;
   const expanded = expandedLength(pattern);
@@ -40,6 +45,14 @@ function withoutOnePass(pattern: string): readonly [text: string, addedStates: n
   // An alternative that never matches always does it, but a search then skips no text by an anchor or a literal.
   if (/(?<!\[)\^|\\A/.test(rest)) return [`\\b\\B|${pattern}`, 3];
   return head === "" ? [pattern, 0] : [`${flags}(?:(?m:^)${head})${rest}`, 1];
+}
+
+/** Of the ranges that end in a character beyond ASCII; the others are narrow. */
+function rangesWidth(pattern: string): number {
+  let width = 0;
+  for (const { index } of pattern.matchAll(/(?<!^)-[^ -~]/g))
+    width += Math.max(0, pattern.charCodeAt(index + 1) - pattern.charCodeAt(index - 1));
+  return width;
 }
 
 /** An upper bound: a repeated group is taken to be the whole pattern. An empty \Q\E may stand between it and its count. */

@@ -23,6 +23,7 @@ describe("a pattern", () => {
   test.each([
     ["a range may not end", "(?i)[B-\u{1e900}]"],
     ["a range may not end", "(?si:[B-\\x{1e900}])"],
+    ["ranges may span", `(?i)[${"B-\u052f".repeat(160)}]`],
     ["Unicode classes", "\\pL|\\PC|".repeat(60)],
     ["written out", "^\\pL{450}$"],
     ["written out", `(${"a".repeat(480)}){1,1000}`],
@@ -33,6 +34,7 @@ describe("a pattern", () => {
 
   test.each([
     "(?i)orders-[a-z]+",
+    `(?i)${"[\u0430-\u044f]".repeat(90)}`,
     "\\p{L}+\\.\\d{4}",
     "t-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}",
   ])("of an ordinary kind is taken: %s", (pattern) =>
