@@ -3,7 +3,7 @@
 // Why not JSON.parse: six megabytes of `{},` hold the thread for 300 ms and become 150 MB. Promise: as JSON.parse, a name that
 // comes twice has its last value; the number of values is bounded, and with it their memory.
 
-import { objectFrom, parseAnyNames } from "../../src/bytes/numeric-names.ts";
+import { parseAnyNames, setMember } from "../../src/bytes/numeric-names.ts";
 import { JsonReader, type JsonKind } from "./json-reader.ts";
 
 /** Text that is read before others have their turn. */
@@ -54,44 +54,46 @@ export async function parseInSteps(
 
 interface Open {
   readonly kind: "object" | "list";
-  readonly names: string[];
-  readonly values: unknown[];
+  /** Filled as it is read: 250,000 members at once held the thread for 0.3 s. */
+  readonly value: unknown[] | Record<string, unknown>;
+  isEmpty: boolean;
 }
 
 /** Yields where a step is due. */
 function* read(text: string, wanted: ValuesWanted): Generator<void, unknown> {
   const { valuesMax } = wanted;
   const reader = new JsonReader(text);
-  const body: Open = { kind: "list", names: [], values: [] };
+  const whole: unknown[] = [];
+  const body: Open = { kind: "list", value: whole, isEmpty: true };
   const outer: Open[] = [];
   let [inner, stepAt] = [body, stepChars];
   reader.passMark();
-  for (let count = 1; body.values.length === 0; count += 1) {
+  for (let count = 1; body.isEmpty || inner !== body; count += 1) {
     if (count > valuesMax) throw new TooMuch(`it may have ${valuesMax} values`);
     if (reader.at >= stepAt) {
       yield;
       stepAt = reader.at + stepChars;
     }
-    const name = inner.kind === "object" ? inner.names[inner.names.push(reader.name()) - 1] : "";
+    const name = inner.kind === "object" ? reader.name() : "";
     const kind = reader.kind();
     const value = wanted.own?.(reader, name, kind);
-    if (value !== undefined) inner.values.push(value);
-    else if (kind !== "object" && kind !== "list") inner.values.push(reader.scalar(kind));
+    if (value !== undefined) add(inner, name, value);
+    else if (kind !== "object" && kind !== "list") add(inner, name, reader.scalar(kind));
     else {
       if (outer.push(inner) > depthMax) throw new TooMuch(`it may have ${depthMax} levels`);
       reader.open(kind);
-      inner = { kind, names: [], values: [] };
+      const opened: Open = { kind, value: kind === "list" ? [] : {}, isEmpty: true };
+      add(inner, name, opened.value);
+      inner = opened;
     }
-    while (inner !== body && !reader.more(inner.kind, inner.values.length === 0)) {
-      const closed = inner;
-      inner = outer.pop()!;
-      inner.values.push(valueOf(closed));
-    }
+    while (inner !== body && !reader.more(inner.kind, inner.isEmpty)) inner = outer.pop()!;
   }
   reader.finish();
-  return body.values[0];
+  return whole[0];
 }
 
-function valueOf({ kind, names, values }: Open): unknown {
-  return kind === "list" ? values : objectFrom(names.map((name, at) => [name, values[at]]));
+function add(open: Open, name: string, value: unknown): void {
+  open.isEmpty = false;
+  if (Array.isArray(open.value)) open.value.push(value);
+  else setMember(open.value, name, value);
 }

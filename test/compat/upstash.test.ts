@@ -118,3 +118,8 @@ test("a fetch lets others have turns between pages of aborted records", async ()
   expect(await response.text()).toContain("behind");
   expect(inTurnMax).toBe(1);
 }, 30_000);
+
+test("too many headers are refused before any is read", async () => {
+  const [status, body] = await post("/produce/e", { value: "x", headers: Array(1_001).fill(0) });
+  expect([status, body]).toMatchObject([400, { error: expect.stringContaining("may have 1000") }]);
+});

@@ -1,6 +1,7 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import * as fc from "fast-check";
 import { TooMuch, valuesAtOnce, valuesInSteps } from "../../edge/server/json-values.ts";
+import * as names from "../../src/bytes/numeric-names.ts";
 
 const wanted = { valuesMax: 100_000 };
 
@@ -31,4 +32,12 @@ test("a long text is read in steps, and one with too many values or levels is re
   expect(steps).toBeGreaterThan(5);
   for (const text of [JSON.stringify([list, list]), "[".repeat(9)])
     expect(() => valuesAtOnce(text, wanted)).toThrow(TooMuch);
+});
+
+test("an object of many members is made in steps too", async () => {
+  const object = Object.fromEntries(Array.from({ length: 10_000 }, (_, i) => [`name${i}`, i]));
+  using set = spyOn(names, "setMember");
+  const step = async (): Promise<void> => void set.mockClear();
+  expect(await valuesInSteps(JSON.stringify(object), wanted, step)).toEqual(object);
+  expect(set.mock.calls.length).toBeWithin(1, 3_000);
 });

@@ -5,7 +5,7 @@
 import { encodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
-import { listOf, objectOf, text, type Reader } from "../../../../src/registry/json-fields.ts";
+import { objectOf, text, type Reader } from "../../../../src/registry/json-fields.ts";
 import { headerNames } from "../../../contract/names.ts";
 import type { RecordInput } from "../../record-json.ts";
 import type { RouteContext } from "../../route-context.ts";
@@ -36,7 +36,7 @@ const readMessage = objectOf({
   timestamp: natural,
   key: data,
   value: data,
-  headers: listOf(objectOf({ key: textOf, value: data })),
+  headers: listUpTo(limits.headersPerRecordMax, objectOf({ key: textOf, value: data })),
 });
 
 async function produceFromPath({ http, params, query }: RestCall) {
