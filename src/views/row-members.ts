@@ -3,7 +3,9 @@
 // Why: JSON.parse() builds all that is nested, on the node's thread, and 70 KB of a compressed record can be five million objects.
 // Promise: one pass, and no memory but for the member at hand. Left to others: whether the texts are JSON.
 
-const [quote, backslash, comma, colon] = [0x22, 0x5c, 0x2c, 0x3a];
+import { quotedEnd } from "../bytes/quoted.ts";
+
+const [quote, comma, colon] = [0x22, 0x2c, 0x3a];
 
 /** A record has room for three million. */
 const membersMax = 50_000;
@@ -24,7 +26,7 @@ export function* membersOf(json: string): Generator<[name: string, text: string]
 function partEnd(json: string, start: number): number {
   for (let at = start, depth = 0; at < json.length; at++) {
     const code = json.charCodeAt(at);
-    if (code === quote) at = stringEnd(json, at);
+    if (code === quote) at = quotedEnd(json, at) - 1;
     else if (opens(code)) depth++;
     else if (closes(code) ? --depth < 0 : depth === 0 && (code === comma || code === colon))
       return at;
@@ -36,13 +38,6 @@ function partEnd(json: string, start: number): number {
 export function stringOf(text: string): string {
   if (!text.startsWith('"')) throw new SyntaxError("A JSON string must begin with a quote");
   return JSON.parse(text) as string;
-}
-
-function stringEnd(json: string, start: number): number {
-  let at = start + 1;
-  while (at < json.length && json.charCodeAt(at) !== quote)
-    at += json.charCodeAt(at) === backslash ? 2 : 1;
-  return at;
 }
 
 const opens = (code: number): boolean => code === 0x5b || code === 0x7b;

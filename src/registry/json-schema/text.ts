@@ -2,6 +2,7 @@
 // "404" before "default" wherever it was written.
 
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
+import { quotedEnd } from "../../bytes/quoted.ts";
 import { isJsonObject } from "../exact-json.ts";
 import { InvalidSchema } from "../format.ts";
 
@@ -35,7 +36,7 @@ function compact(text: string): string {
     const character = text[at];
     if (character === '"') {
       const start = at;
-      for (at += 1; at < text.length && text[at] !== '"';) at += text[at] === "\\" ? 2 : 1;
+      at = quotedEnd(text, at) - 1;
       parts.push(JSON.stringify(JSON.parse(text.slice(start, at + 1))));
     } else if (character > " ") parts.push(character);
     depth += Number("{[".includes(character)) - Number("}]".includes(character));

@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import type ZongJi from "@vlasky/zongji";
 import type { AnyBinlogEvent, BinlogEventByTypeName, TableMapEntry } from "@vlasky/zongji";
 import type { ConnectionOptions } from "mysql2";
+import { quotedEnd } from "../../../bytes/quoted.ts";
 import { GapError } from "../capture/capture.ts";
 import { Inbox } from "../capture/inbox.ts";
 import type { Row } from "../capture/table-events.ts";
@@ -230,11 +231,22 @@ function rowsOf(
       );
 }
 
-function cellOf(value: unknown, type: string): Row[number] {
+/** Of a value as the library reads it. */
+export function cellOf(value: unknown, type: string): Row[number] {
   // The library has undefined for the empty text that an ENUM holds in place of a wrong value.
   if (value === undefined) return "";
-  // As Debezium writes it: without blanks.
-  if (type === "json" && typeof value === "string")
-    return value.replaceAll(/("[^"\\]*(?:\\.[^"\\]*)*")| /g, "$1");
+  if (type === "json" && typeof value === "string") return withoutBlanks(value);
   return value as Row[number];
+}
+
+/** As Debezium writes JSON. */
+function withoutBlanks(json: string): string {
+  const parts: string[] = [];
+  let start = 0;
+  for (let at = 0; at < json.length; at = json[at] === '"' ? quotedEnd(json, at) : at + 1) {
+    if (json[at] !== " ") continue;
+    parts.push(json.slice(start, at));
+    start = at + 1;
+  }
+  return parts.join("") + json.slice(start);
 }

@@ -1,6 +1,7 @@
 // PostgreSQL's types as those of Debezium's events, read from the text that the server prints (see connection.ts).
 
 import { Buffer } from "node:buffer";
+import { quotedEnd } from "../../../bytes/quoted.ts";
 import { infiniteDays } from "../../change-event.ts";
 import { DataError, int64, optional, structSchema, type Schema } from "../../data.ts";
 import { decimalToBytes } from "../../decimal.ts";
@@ -218,13 +219,6 @@ function intervalType(config: PostgresConfig): ColumnType {
 }
 
 const unquote = (text: string): string => text.slice(1, -1).replaceAll(/\\(.)/gs, "$1");
-
-/** Behind the quote that closes the one at `start`. On Bun a regular expression gives up at a megabyte, as if nothing matched. */
-function quotedEnd(text: string, start: number): number {
-  let at = start + 1;
-  while (at < text.length && text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
-  return at + 1;
-}
 
 /** Reads `"a"=>"1", "b"=>NULL`. */
 function hstoreOf(text: string): unknown {
