@@ -2,7 +2,8 @@
 
 import { createHash, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { certificatesIn, keyFits } from "../transport/peer-auth.ts";
+import { certificatesIn } from "../certificate-chain.ts";
+import { keyFits } from "../transport/peer-auth.ts";
 
 /** "sha256:" and 64 hexadecimal digits. Throws for a text that is no certificate, as all here do but pairFault(). */
 export function fingerprintOf(pem: string): string {

@@ -13,7 +13,8 @@ import { fingerprintOf } from "./certificate.ts";
 const answerCharsMax = 16_384;
 const silenceMsMax = 10_000;
 
-/** A fetch that trusts only `authority`: a PEM text, a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a bad file. */
+/** A fetch that trusts only `authority`: a PEM text, a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a bad file.
+ *  Deno's cannot be told to forget the public authorities. */
 export function fetchTrusting(authority: string): Fetch {
   let trust = authority.startsWith("sha256:") ? null : fetchOptions(readAuthority(authority));
   return async (url, init) => {

@@ -17,8 +17,9 @@ import {
   sign,
   timingSafeEqual,
   verify,
-  X509Certificate,
+  type X509Certificate,
 } from "node:crypto";
+import { certificatesIn, trustedLeaf } from "../certificate-chain.ts";
 import { type Refusal, refuse } from "../errors.ts";
 import { isSignedBy, type NodeKey } from "../node-key.ts";
 import type { ServerTls } from "../sockets/tls.ts";
@@ -161,55 +162,6 @@ export class PeerAuth {
     return createHmac("sha256", this.#secret).update(message).digest();
   }
 }
-
-/** The leaf of a chain (PEM) that ends at an authority of `ca` and is valid at `now` (ms), or what is wrong. */
-export function trustedLeaf(pem: string, ca: string, now: number): X509Certificate | string {
-  try {
-    return leafOf(certificatesIn(pem, chainMax), ca, now);
-  } catch {
-    // Keys and names are decoded only when they are used, so any step may throw.
-    return "it must show a certificate, got something else";
-  }
-}
-
-function leafOf(chain: X509Certificate[], ca: string, now: number): X509Certificate | string {
-  if (chain.length === 0) return "it must show a certificate, got none";
-  const [leaf] = chain;
-  const authorities = authoritiesIn(ca);
-  const top = chain.findIndex((link) => authorities.some((authority) => issued(link, authority)));
-  const links = top < 0 ? [leaf] : chain.slice(0, top + 1);
-  const outdated = links.find((link) => !isCurrent(link, now));
-  if (outdated !== undefined) return `the certificate of ${outdated.subject} is not valid now`;
-  // From the authority down: a stranger would choose keys that are slow to verify with.
-  let at = top;
-  while (at > 0 && issued(chain[at - 1], chain[at])) at -= 1;
-  return at === 0 ? leaf : `the certificate of ${leaf.subject} is of another authority`;
-}
-
-/** Any stranger has it looked at, and parsing a system's 120 authorities takes 3 ms. */
-let lastBundle = { pem: "", authorities: [] as readonly X509Certificate[] };
-
-function authoritiesIn(pem: string): readonly X509Certificate[] {
-  if (lastBundle.pem !== pem) lastBundle = { pem, authorities: certificatesIn(pem) };
-  return lastBundle.authorities;
-}
-
-function isCurrent({ validFrom, validTo }: X509Certificate, now: number): boolean {
-  return Date.parse(validFrom) <= now && now <= Date.parse(validTo);
-}
-
-function issued(leaf: X509Certificate, authority: X509Certificate): boolean {
-  return authority.ca && leaf.checkIssued(authority) && leaf.verify(authority.publicKey);
-}
-
-/** Every certificate of a PEM text, in order; at most `max`. Throws about one that cannot be read. */
-export function certificatesIn(pem: string, max = Infinity): X509Certificate[] {
-  const found =
-    pem.match(/-----BEGIN (X509 )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g) ?? [];
-  return found.slice(0, max).map((one) => new X509Certificate(one));
-}
-
-const chainMax = 16;
 
 function messageOf(label: string, transcript: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.from(`rivulet peer ${label}\n`), transcript]);

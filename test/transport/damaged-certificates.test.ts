@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
-import { trustedLeaf } from "../../src/transport/peer-auth.ts";
+import { trustedLeaf } from "../../src/certificate-chain.ts";
 import { tlsOf } from "./certificates.ts";
 
 test("a stranger's chain is refused without a throw, whichever byte of its issuer is damaged", () => {

@@ -1,0 +1,97 @@
+// Where node:tls of Deno 2.9 cannot parse a server's certificate (version 1, or any flaw in the DER), it only compares the
+// issuers' names, and takes the handshake's signature on trust (Deno pull request 36248). Anybody could pass for any server, by
+// a forged certificate or by the real one with a byte appended. Its fetch is sound.
+//
+// Promise: a server's chain is signed by a trusted authority, and holds nothing that a stranger has spelled anew. Drivers make
+// their own sockets and take no such check, so this reaches into Deno's handles. Left to Deno: names, purposes, constraints.
+
+import { Buffer } from "node:buffer";
+import { X509Certificate } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import process from "node:process";
+import tls from "node:tls";
+import { certificatesIn, chainMax, trustedLeaf } from "./certificate-chain.ts";
+import { systemWorld } from "./world.ts";
+
+interface DenoSocket {
+  readonly _tlsOptions: { readonly isServer?: boolean };
+  readonly _handle: {
+    readonly _secureContext: { readonly context: { readonly ca?: string | string[] } };
+    /** "": none. */
+    verifyError(): string;
+    getPeerCertificateChain(): { readonly certificates: Uint8Array[] } | null;
+  } | null;
+  _finishInit: (this: DenoSocket) => void;
+}
+
+let isInstalled = false;
+let usualAuthorities: string | undefined;
+
+/** Call it before node:tls, node:https or node:http2 calls a server. It holds for the whole thread, and does nothing on Bun. */
+export function verifyChainsOnDeno(): void {
+  if (isInstalled || !("Deno" in globalThis)) return;
+  isInstalled = true;
+  const sockets = tls.TLSSocket.prototype as unknown as DenoSocket;
+  const finish = sockets._finishInit;
+  sockets._finishInit = function () {
+    const handle = this._handle;
+    if (handle && !this._tlsOptions.isServer) {
+      const { ca = (usualAuthorities ??= readUsualAuthorities()) } = handle._secureContext.context;
+      const shown = handle.getPeerCertificateChain()?.certificates ?? [];
+      const fault = handle.verifyError() || chainFault(shown, [ca].flat().join("\n"));
+      handle.verifyError = () => fault ?? "";
+    }
+    finish.call(this);
+  };
+}
+
+function readUsualAuthorities(): string {
+  const { DENO_CERT: file = "" } = process.env;
+  const own = existsSync(file) ? readFileSync(file, "utf8") : "";
+  return [own, ...tls.getCACertificates("default")].join("\n");
+}
+
+/** Null: none. `shown`: as it came, the leaf first and the rest in any order. `ca`: PEM; it may hold the leaf itself. */
+export function chainFault(shown: readonly Uint8Array[], ca: string): string | null {
+  try {
+    const all = shown.slice(0, chainMax).map((bytes) => strictCertificate(Buffer.from(bytes)));
+    const links = new Set([all[0]]);
+    for (const link of links) links.add(all.find((one) => one.subject === link.issuer) ?? link);
+    const leaf = trustedLeaf([...links].join("\n"), ca, systemWorld.now());
+    if (typeof leaf !== "string") return null;
+    return certificatesIn(ca).some(({ raw }) => raw.equals(shown[0])) ? null : leaf;
+  } catch {
+    return "on Deno its certificates must be X.509 version 3 in strict DER";
+  }
+}
+
+/** Throws unless all that the signature does not cover has its one right spelling (RFC 5280, 4.1). */
+function strictCertificate(bytes: Buffer): X509Certificate {
+  const [signed, , signature] = contentsOf(contentsOf(bytes)[0]);
+  const [version, , algorithm] = contentsOf(signed);
+  const bits = der(0x03, Buffer.of(0), signature.subarray(1));
+  const right = der(0x30, der(0x30, signed), der(0x30, algorithm), bits);
+  if (!right.equals(bytes) || !version.equals(der(0x02, Buffer.of(2)))) throw new RangeError();
+  return new X509Certificate(bytes);
+}
+
+/** Of the first three elements. */
+function contentsOf(bytes: Buffer): Buffer[] {
+  const contents: Buffer[] = [];
+  for (let at = 0; at < bytes.length && contents.length < 3;) {
+    const lengthBytes = Math.max(0, bytes[at + 1] - 0x80);
+    const start = at + 2 + lengthBytes;
+    at = start + (lengthBytes === 0 ? bytes[at + 1] : bytes.readUIntBE(at + 2, lengthBytes));
+    contents.push(bytes.subarray(start, at));
+  }
+  return contents;
+}
+
+/** Throws from 32 KiB on: a padded signature must not make a certificate too long for Deno's parser. */
+function der(tag: number, ...parts: Buffer[]): Buffer {
+  const content = Buffer.concat(parts);
+  const { length } = content;
+  if (length >= 32_768) throw new RangeError();
+  const long = length < 256 ? [0x81, length] : [0x82, length >> 8, length & 255];
+  return Buffer.concat([Buffer.of(tag, ...(length < 128 ? [length] : long)), content]);
+}

@@ -1,0 +1,34 @@
+// A program: calls a server by one of our ways out. Arguments: the way, the port, the authority's PEM or "".
+
+import process from "node:process";
+
+const [way, port, ca] = process.argv.slice(2);
+const url = new URL(`https://localhost:${port}`);
+
+const ways: Record<string, () => Promise<unknown>> = {
+  async outbound() {
+    const { Outbound } = await import("../../src/outbound.ts");
+    const { systemWorld: world } = await import("../../src/world.ts");
+    const { signal } = new AbortController();
+    const options = { world, signal, allowPrivate: ["localhost"], timeoutMs: 30_000 };
+    await new Outbound({ ...options, authority: ca || undefined }).send(url, { method: "GET" });
+  },
+  async driver() {
+    const { driver } = await import("../../src/connect/plugin.ts");
+    const { MongoClient } = await driver("mongodb", () => import("mongodb"));
+    const client = new MongoClient(`mongodb://${url.host}`, { tls: true, ca });
+    const failed = new Promise((resolve) => client.on("serverHeartbeatFailed", resolve));
+    await Promise.race([failed, client.connect()]);
+  },
+  async tracer() {
+    process.env.OTEL_EXPORTER_OTLP_ENDPOINT = url.href;
+    const { createTracer } = await import("../../src/monitoring/tracer.ts");
+    const tracer = createTracer(() => {});
+    const parent = `00-${"1".repeat(32)}-${"1".repeat(16)}-01`;
+    tracer.begin("span", { parent, kind: "server" }).end({});
+    await tracer.close();
+  },
+};
+
+await ways[way]().catch(() => {});
+process.exit();
