@@ -7,11 +7,12 @@ import { get } from "node:https";
 import type { Fetch } from "../../edge/client/client.ts";
 import { directly } from "../../edge/client/environment.ts";
 import { Fault } from "../errors.ts";
+import { systemWorld, type World } from "../world.ts";
 import { readPem } from "./certificate-files.ts";
 import { fingerprintOf } from "./certificate.ts";
 
 const answerCharsMax = 16_384;
-const silenceMsMax = 10_000;
+const answerMsMax = 10_000;
 
 /** A fetch that trusts only `authority`: a PEM text, a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a bad file.
  *  Deno's cannot be told to forget the public authorities. */
@@ -40,8 +41,12 @@ function fetchOptions(ca: string): object {
 
 /** The cluster's authority as PEM, from an HTTP door or a peer port. Rejects with Fault node_unreachable, and with
  *  invalid_config when it has another fingerprint. */
-export async function fetchAuthority(origin: string, fingerprint: string): Promise<string> {
-  const text = await getUnverified(`${origin}/v1/ca.pem`).catch((cause: Error) => {
+export async function fetchAuthority(
+  origin: string,
+  fingerprint: string,
+  world: World = systemWorld,
+): Promise<string> {
+  const text = await getUnverified(`${origin}/v1/ca.pem`, world).catch((cause: Error) => {
     throw new Fault("node_unreachable", `No answer from ${origin} (${cause.message})`, { cause });
   });
   const pem = firstCertificate(text);
@@ -63,9 +68,9 @@ function firstCertificate(text: string): string | null {
   }
 }
 
-function getUnverified(url: string): Promise<string> {
+function getUnverified(url: string, world: World): Promise<string> {
   return new Promise((resolve, reject) => {
-    const options = { rejectUnauthorized: false, agent: false, timeout: silenceMsMax };
+    const options = { rejectUnauthorized: false, agent: false };
     const request = get(url, options, (response) => {
       let text = "";
       response.on("data", (part: Buffer) => {
@@ -75,7 +80,9 @@ function getUnverified(url: string): Promise<string> {
       response.on("end", () => resolve(text));
       response.on("error", reject);
     });
-    request.on("timeout", () => request.destroy(new Error("it is silent")));
+    // On Bun the option `timeout` does not end a handshake.
+    const timer = world.setTimer(answerMsMax, () => request.destroy(new Error("it is silent")));
+    request.on("close", () => timer.cancel());
     request.on("error", reject);
   });
 }

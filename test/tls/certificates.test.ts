@@ -16,6 +16,7 @@ import type { CallHandler, Calls } from "../../src/transport/calls.ts";
 import { systemWorld, type World } from "../../src/world.ts";
 import { until } from "../node/cluster-processes.ts";
 import { tlsOf } from "../transport/certificates.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rivulet-certificates-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -171,3 +172,11 @@ test("a second authority behind the one with the fingerprint is not trusted", as
   expect(await fetchAuthority(origin, fingerprintOf(real.ca))).toBe(real.ca);
   server.close();
 }, 30_000);
+
+test("asking for the authority ends when a node accepts the connection and says nothing", async () => {
+  using server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const world = new VirtualWorld();
+  const asked = fetchAuthority(`https://127.0.0.1:${server.port}`, "", world).catch(String);
+  world.advance(10_000);
+  expect(await asked).toContain("it is silent");
+});

@@ -55,7 +55,7 @@ test("a real certificate in another spelling is refused, for Deno would not ask 
     other.writeUInt16BE(other.length - 4, 2);
     return other;
   };
-  const algorithmAt = bytes.lastIndexOf("300a06082a8648ce3d040302", undefined, "hex");
+  const algorithmAt = bytes.lastIndexOf("300a06082a8648ce3d040302", -1, "hex");
   const others = [
     Buffer.of(...bytes, 0),
     Buffer.of(0x30, 0x83, 0, ...bytes.subarray(2)),
