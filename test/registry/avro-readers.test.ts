@@ -1,6 +1,6 @@
 // What SQL and sink connectors make of Avro that others wrote.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { avro } from "../../src/connect/converters/avro.ts";
 import { avroCodec } from "../../src/registry/avro/codec.ts";
 import type { SchemaSource } from "../../src/registry/format.ts";
@@ -93,4 +93,16 @@ test("a short schema that stands for too many fields gives a sink values without
 test("NaN is not printed as the default of a union, which Java refuses", () => {
   const { schema } = sinkReads(sourceOf(["float", "null"], "NaN"), "02");
   expect(avro.print(schema!)).toContain('"type":["null","float"],"default":null');
+});
+
+test("a double's many digits beside a map cost SQL no exact parse", () => {
+  const source = sourceOf({ type: "map", values: "double" });
+  const format = createFormat(
+    { ...spec, columns: inferColumns(source, spec), schema: { id: 7, source } },
+    { sourceOf: () => source, idOf: () => 7 },
+  );
+  const bytes = format.encode([[["a", 1 / 3]]]);
+  using parse = spyOn(JSON, "parse");
+  expect(format.decode(bytes)).toEqual([[["a", 1 / 3]]]);
+  expect(parse.mock.lastCall![1]).toBeUndefined();
 });

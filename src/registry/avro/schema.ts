@@ -87,6 +87,8 @@ export const namespaceOf = (name: string): string =>
 
 /** Whether JSON shows a value of this branch as {"its.Name": value}. Plain JSON does where another is an object too. */
 export function isWrapped({ branches }: AvroUnion, branch: AvroType, form?: JsonForm): boolean {
+  // The usual union, asked about for each value.
+  if (branches.length === 2 && branches[0].kind === "null") return false;
   const counts = form?.namesBranches ? isPresent : isObject;
   return counts(branch) && branches.some((other) => other !== branch && counts(other));
 }

@@ -33,12 +33,13 @@ export function jsonTextReader(
   const doubt = { isRaised: false };
   const plain = readerOf(type, doubt);
   const read: Reader = prepare === undefined ? plain : (json) => plain(prepare(json));
+  const hasDecimal = typesIn(type).some(({ kind }) => kind === "DECIMAL");
   // `prepare` makes texts of a map's keys before a reader could doubt their digits.
-  const mayRound = typesIn(type).some(
-    ({ kind }) => kind === "DECIMAL" || (kind === "MAP" && prepare !== undefined),
-  );
+  const hasKeys = prepare !== undefined && typesIn(type).some(({ kind }) => kind === "MAP");
   return (text) => {
-    doubt.isRaised = mayRound && /[\d.]{16}/.test(text);
+    doubt.isRaised = hasDecimal
+      ? /[\d.]{16}/.test(text)
+      : hasKeys && /"key"\s*:\s*-?\d{16}/.test(text);
     try {
       const value = doubt.isRaised ? null : read(parseAnyNames(text));
       if (!doubt.isRaised) return value;
