@@ -24,16 +24,22 @@ import {
 
 const notFinite = new Set<unknown>(["NaN", "Infinity", "-Infinity"]);
 
+type Misfit = Pick<Mismatch, "message" | "path">;
+
 export class AvroEncoder {
   #bytes = Buffer.alloc(1_024);
   #at = 0;
   /** In a default, a decimal is written as its bytes. */
   #inDefault = false;
   #form: JsonForm = {};
+  /** Failed readings, by branch and value. Without them, unions within unions are tried 2^depth times. */
+  #misfits: Map<AvroType, WeakMap<object, Misfit>> | undefined;
+  #misfitCount = 0;
 
   /** `value`: as exact-json.ts parses it. The bytes are borrowed until the next call. Throws Mismatch. */
   encode(type: AvroType, value: unknown, form: JsonForm = {}): Uint8Array {
     this.#form = form;
+    this.#misfits = undefined;
     this.#at = 0;
     this.#write(type, value, 0);
     return this.#bytes.subarray(0, this.#at);
@@ -41,6 +47,7 @@ export class AvroEncoder {
 
   /** Throws Mismatch. */
   checkDefault(field: AvroField): void {
+    this.#misfits = undefined;
     this.#at = 0;
     this.#default(field, 0);
   }
@@ -137,23 +144,36 @@ export class AvroEncoder {
       return this.#write(union.branches[index], value, depth);
     }
     const start = this.#at;
-    let furthest: Mismatch | undefined;
+    let furthest: Misfit | undefined;
     for (const { branch, wrapper } of this.#readings(union, value)) {
-      try {
-        this.#at = start;
-        this.#int(union.branches.indexOf(branch));
-        return this.#write(
-          branch,
-          wrapper === null ? value : Reflect.get(value as object, wrapper),
-          depth,
-        );
-      } catch (thrown) {
-        if (!(thrown instanceof Mismatch)) throw thrown;
-        if (wrapper !== null) within(wrapper, thrown);
-        if (furthest === undefined || stepsOf(thrown) > stepsOf(furthest)) furthest = thrown;
-      }
+      this.#at = start;
+      this.#int(union.branches.indexOf(branch));
+      const inner: unknown = wrapper === null ? value : Reflect.get(value as object, wrapper);
+      let misfit = this.#attempt(branch, inner, depth);
+      if (misfit === undefined) return;
+      this.#misfitCount += 1;
+      if (wrapper !== null) misfit = { ...misfit, path: pointerTo(wrapper) + misfit.path };
+      if (furthest === undefined || stepsOf(misfit) > stepsOf(furthest)) furthest = misfit;
     }
-    throw furthest ?? wrong(union, value);
+    throw furthest ? new Mismatch(furthest.message, furthest.path) : wrong(union, value);
+  }
+
+  /** undefined: it was written. To spare memory, only a misfit with others within it is kept. */
+  #attempt(branch: AvroType, value: unknown, depth: number): Misfit | undefined {
+    const known = this.#misfits?.get(branch)?.get(value as object);
+    if (known !== undefined) return known;
+    const before = this.#misfitCount;
+    try {
+      this.#write(branch, value, depth);
+      return undefined;
+    } catch (thrown) {
+      if (!(thrown instanceof Mismatch)) throw thrown;
+      const misfit = { message: thrown.message, path: thrown.path };
+      if (this.#misfitCount === before) return misfit;
+      const byValue = this.#misfits?.get(branch) ?? new WeakMap<object, Misfit>();
+      (this.#misfits ??= new Map()).set(branch, byValue.set(value as object, misfit));
+      return misfit;
+    }
   }
 
   /** A default is of the first branch that fits, as for every other reader of the schema. */
@@ -240,7 +260,9 @@ function readingsOf(
   const branch = names.length === 1 && union.branches.find((one) => nameOf(one) === names[0]);
   if (!branch) return plain;
   const wrapped = { branch, wrapper: names[0] };
-  return isWrapped(union, branch, form) ? [wrapped, ...plain] : [...plain, wrapped];
+  // Who sends decimals as bytes speaks Avro's own JSON, which names every branch.
+  const isNamed = form.decimalsAsBytes === true || isWrapped(union, branch, form);
+  return isNamed ? [wrapped, ...plain] : [...plain, wrapped];
 }
 
 /** A double would round what a long keeps, and make a number of the string "NaN"; so would a decimal of "1". */
@@ -309,7 +331,7 @@ const isNumber = (value: unknown): boolean => typeof value === "number" || isRaw
 const numberOf = (value: unknown): number =>
   typeof value === "number" ? value : Number(digitsOf(value) ?? value);
 
-const stepsOf = ({ path }: Mismatch): number => path.split("/").length;
+const stepsOf = ({ path }: Misfit): number => path.split("/").length;
 
 const wrong = (type: AvroType, value: unknown): Mismatch =>
   new Mismatch(`must be ${wanted(type).slice(0, 300)}, got ${shown(value)}`);
