@@ -6,9 +6,11 @@
 // Promise: an offset never passes the copy's end, is not set while its group has members here, and moves back only for a
 // takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
 
+import { offsetsTopic } from "../broker/coordinators.ts";
 import { Fault, granted } from "../errors.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
+import { sleep } from "../world.ts";
 import type { Answer } from "./protocol.ts";
 import { checkSameOwners, endsOf, mapBounded, type MirrorParts } from "./site.ts";
 import type { GroupOffset } from "./tables.ts";
@@ -34,6 +36,34 @@ export type Footholds = Map<string, number>;
 type Positions = Map<string, { readonly offset: number; readonly floor: number }>;
 
 export const anywhere = { where: "anywhere" } as const;
+
+/** Longer than one try to write a transaction's markers: only then does its coordinator tell which are left. */
+const markers = { waitMsMax: 5_000, lookMs: 20 } as const;
+
+/** A commit is answered before its markers are written. Until then a group shows its former offsets, and a new one is not even
+ *  listed. Later commits are not waited for, so a busy cluster gets through. Throws unstable_offset_commit. */
+export async function awaitOffsetMarkers({ broker, world }: MirrorParts): Promise<void> {
+  const { transactions } = broker;
+  granted(await broker.cluster.catchUp());
+  const offsetsId = broker.controller.state.topic(offsetsTopic)?.topicId;
+  if (!transactions.isEnabled || offsetsId === undefined) return;
+  const decided = granted(await transactions.list()).filter(
+    (one) => one.status === "PrepareCommit",
+  );
+  const end = world.monotonic() + markers.waitMsMax;
+  const detail = "A committed transaction's offsets have not reached their group yet";
+  await mapBounded(decided, async ({ transactionalId, status, startTime }) => {
+    for (;;) {
+      const told = await transactions.describe(transactionalId);
+      if (!told.ok && told.code === "transactional_id_not_found") return;
+      const now = granted(told);
+      if (now.status !== status || now.startTime !== startTime) return;
+      if (!now.topics.some(({ topicId }) => topicId === offsetsId)) return;
+      if (world.monotonic() >= end) throw new Fault("unstable_offset_commit", detail);
+      await sleep(world, markers.lookMs);
+    }
+  });
+}
 
 export async function committedOf({ broker }: MirrorParts, groupId: string): Promise<Offsets> {
   const request = {

@@ -96,7 +96,11 @@ export const exchanges = {
   /** Committed offsets in the topics, and ACLs (null: the caller may not see them). */
   clients: {
     route: "reads",
-    question: shape({ topics: text }),
+    /** `awaitsMarkers`: with the offsets of every transaction that is committed by now. Older versions pass over it. */
+    question: shape<{ topics: string; awaitsMarkers?: boolean | undefined }>({
+      topics: text,
+      awaitsMarkers: optional(flag),
+    }),
     answer: shape({
       groups,
       /** Start offsets of share groups, and the groups that begin a topic at its earliest record. null: the source works in level 2. */

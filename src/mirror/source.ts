@@ -14,7 +14,7 @@ import { compilePattern } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
 import { configsOf } from "./clients.ts";
 import { differs, sourceHasLost } from "./divergence.ts";
-import { committedOf, hasShareGroups, startOffsetsOf } from "./groups.ts";
+import { awaitOffsetMarkers, committedOf, hasShareGroups, startOffsetsOf } from "./groups.ts";
 import { isSameTakeover } from "./history.ts";
 import { noPage, readPages } from "./pages.ts";
 import type { Answer, Page, Position, Question } from "./protocol.ts";
@@ -179,6 +179,7 @@ export async function clients(
   question: Question<"clients">,
 ): Promise<Answer<"clients">> {
   const { broker, security, caller } = asked;
+  if (question.awaitsMarkers === true) await awaitOffsetMarkers(asked);
   const names = new Set(matching(asked, question.topics).map(({ name }) => name));
   const listed = granted(await broker.groups.list({ where: "anywhere" })).filter(({ groupId }) =>
     security.allows(caller, "describe", { type: "group", name: groupId }),

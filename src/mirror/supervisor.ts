@@ -131,8 +131,9 @@ export class Supervisor {
   async #copyClients(copies: ReadonlyMap<string, Copy>): Promise<void> {
     const { mirror, remote, world } = this.#link;
     if (copies.size === 0) return;
-    if (copies.values().some(({ isDue }) => isDue) || world.monotonic() >= this.#clientsDue) {
-      const told = await remote.ask("clients", { topics: mirror.topics });
+    const awaitsMarkers = copies.values().some(({ isDue }) => isDue);
+    if (awaitsMarkers || world.monotonic() >= this.#clientsDue) {
+      const told = await remote.ask("clients", { topics: mirror.topics, awaitsMarkers });
       // What is known of a topic that has failed in this round still holds.
       const kept = this.#ahead().filter(({ topic }) => !copies.has(topic));
       const { problems, ahead } = await copyClients(

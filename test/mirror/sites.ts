@@ -198,6 +198,7 @@ export async function beginTransaction(
   );
   return {
     baseOffset,
+    known,
     end: async (outcome: "commit" | "abort") =>
       granted(await transactions.end({ ...known, outcome })),
   };

@@ -1,8 +1,11 @@
 // What else happens while a switch is under way.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { beginTransaction } from "./sites.ts";
-import { mirrored, switchTo, write } from "./two-sites.ts";
+import { offsetsTopic } from "../../src/broker/coordinators.ts";
+import { verbs } from "../../src/broker/partition-verbs.ts";
+import { granted, refuse } from "../../src/errors.ts";
+import { beginTransaction, type Site } from "./sites.ts";
+import { commit, committed, mirrored, stateOf, switchTo, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -35,4 +38,68 @@ test.each([
   await switchTo(b);
   way.resolve();
   expect(await world.until(altered)).toMatchObject(outcome);
+});
+
+/** An open transaction that writes to t, and moves the group "g" to offset 2. */
+async function beginStep(site: Site) {
+  const { transactions } = site.broker;
+  const open = await beginTransaction(site.broker, "step");
+  const partitions = [{ partition: 0, offset: 2, leaderEpoch: -1, metadata: "" }];
+  const topics = [{ topic: "t", topicId: stateOf(site).topicId, partitions }];
+  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  granted(await transactions.addPartitions({ ...open.known, groupId: "g" }));
+  granted(await transactions.commitOffsets(open.known, { groupId: "g", topics, ...nobody }));
+  return open;
+}
+
+/** Until the result is disposed. */
+function loseMarkers({ broker }: Site, name: string): DisposableStack {
+  const topic = broker.forMirrors.topics.byName(name)!;
+  const loss = new DisposableStack();
+  for (let partition = 0; partition < topic.partitions; partition += 1) {
+    const log = topic.log(partition)!;
+    const atLeader = log.atLeader.bind(log);
+    log.atLeader = async (verb, ...rest) =>
+      Object.is(verb, verbs.endTransaction) && !loss.disposed
+        ? refuse("request_timed_out", "lost")
+        : await atLeader(verb, ...rest);
+  }
+  return loss;
+}
+
+test.each([
+  ["a group's first offset", "before"],
+  ["a later offset", "before"],
+  ["a later offset", "behind"],
+])("a switch waits for the marker of %s, committed %s the release", async (which, when) => {
+  const { world, a, b } = await mirrored();
+  if (which === "a later offset") await commit(a, 1);
+  const open = await world.until(beginStep(a));
+  const loss = loseMarkers(a, offsetsTopic);
+  if (when === "before") await world.until(open.end("commit"));
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  if (when === "behind") {
+    await a.cluster.eventually("the release", () => a.owner !== undefined);
+    await world.until(open.end("commit"));
+  }
+  await world.run(15_000);
+  const meanwhile = await write(a, "c");
+  loss.dispose();
+  await world.run(15_000);
+  expect(b.owner!.other).toBeNull();
+  expect(await b.read()).toContain("2 step");
+  expect(await committed(b)).toBe(2);
+  expect(meanwhile).toBe(when === "before" ? 4 : "topic_is_mirrored");
+});
+
+test("a switch does not wait for a marker in a topic that stays", async () => {
+  const { world, a, b } = await mirrored();
+  granted(await world.until(a.broker.topics.create({ name: "other", partitions: 1 })));
+  const open = await world.until(beginStep(a));
+  const partitions = [{ topic: "other", partition: 0 }];
+  granted(await world.until(a.broker.transactions.addPartitions({ ...open.known, partitions })));
+  loseMarkers(a, "other");
+  await world.until(open.end("commit"));
+  await switchTo(b);
+  expect(await committed(b)).toBe(2);
 });
