@@ -75,6 +75,7 @@ function partsOf({ items, keys, values, fields }: Schema): object {
 function schemaOf(json: unknown): Schema | null {
   if (!isJsonObject(json) || "$ref" in json || "allOf" in json) return null;
   const { type, oneOf, anyOf, title, description } = json;
+  if ("properties" in json && (oneOf ?? anyOf) !== undefined) return null;
   const choices = Array.isArray(type)
     ? type.map((one) => ({ ...json, type: one }))
     : (oneOf ?? anyOf);
@@ -121,8 +122,13 @@ function bareSchemaOf(json: Record<string, unknown>): Schema | null {
 }
 
 /** A member that need not be there is optional, unless a converter wrote the schema and would have said so. */
-function structOf({ properties, required }: Record<string, unknown>): Schema | null {
+function structOf({
+  properties,
+  required,
+  additionalProperties,
+}: Record<string, unknown>): Schema | null {
   if (!isJsonObject(properties)) return null;
+  if (additionalProperties && Object.keys(properties).length === 0) return null;
   const fields: (Field & { index: number })[] = [];
   for (const [name, json] of Object.entries(properties)) {
     const schema = schemaOf(json);

@@ -9,7 +9,7 @@ import { Mismatch } from "../../registry/codec.ts";
 import { protobufCodec } from "../../registry/protobuf/codec.ts";
 import { link } from "../../registry/protobuf/link.ts";
 import { dateSchema, decimalSchema, int64, logical, optional, scaleOf } from "../data.ts";
-import { structSchema, timeSchema, timestampSchema } from "../data.ts";
+import { oncePerSchema, structSchema, timeSchema, timestampSchema } from "../data.ts";
 import type { Field, Schema, SchemaType } from "../data.ts";
 import { decimalFromBytes, decimalText, decimalToBytes, unscaledOf } from "../decimal.ts";
 import { parseJson, textReadersOf, type Reader } from "./json-reader.ts";
@@ -46,7 +46,11 @@ const wellKnown: readonly WellKnown[] = [
       const date = dateOf(days * dayMs);
       return { year: date.getUTCFullYear(), month: date.getUTCMonth() + 1, day: date.getUTCDate() };
     },
-    read: ({ year, month, day }: Parts) => new Date(0).setUTCFullYear(year, month - 1, day) / dayMs,
+    read({ year, month, day }: Parts) {
+      if (month && day) return new Date(0).setUTCFullYear(year, month - 1, day) / dayMs;
+      if (year || month || day) throw new Mismatch("must have a month and a day");
+      return null;
+    },
   },
   {
     message: "google.type.TimeOfDay",
@@ -181,13 +185,22 @@ function messageOf(name: string, fields: readonly Field[], files: Set<string>): 
   return [`message ${name} {`, ...lines, ...nested, "}"].join("\n");
 }
 
-/** null: it is recursive. */
+/** A few messages that use each other twice stand for millions of fields, and each would get a reader. */
+const partsMax = 100_000;
+
+const countParts = oncePerSchema(({ items, values, fields = [] }): number => {
+  const parts = [items, values, ...fields.map(({ schema }) => schema)];
+  return parts.reduce((sum, part) => sum + (part ? countParts(part) : 0), 1);
+});
+
+/** null: it is recursive, or has too many parts. */
 function structOf(message: DescMessage, made: Map<DescMessage, Schema | null>): Schema | null {
   if (made.has(message)) return made.get(message)!;
   made.set(message, null);
   const fields = message.fields.map((field) => [field.name, fieldOf(field, made)] as const);
   if (fields.some(([, schema]) => schema === null)) return null;
-  made.set(message, structSchema(message.typeName, fields as [string, Schema][]));
+  const schema = structSchema(message.typeName, fields as [string, Schema][]);
+  if (countParts(schema) <= partsMax) made.set(message, schema);
   return made.get(message)!;
 }
 

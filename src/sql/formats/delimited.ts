@@ -70,7 +70,7 @@ function fieldsOf(text: string, delimiter: string): string[] {
   const endsField = (at: number) =>
     at >= text.length || text[at] === delimiter || text[at] === "\n" || text[at] === "\r";
   let at = text.search(/[^\r\n]/);
-  if (at < 0) return fields;
+  if (at < 0) return [""];
   do {
     const start = at;
     if (text[start] === '"') {

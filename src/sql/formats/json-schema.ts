@@ -20,11 +20,14 @@ import {
   arrayShape,
   entriesShape,
   mapShape,
+  objectTextShape,
   shaping,
   structShape,
+  toPlain,
   unionShape,
   unknownShape,
   type Language,
+  type Member,
   type Shape,
 } from "./shape.ts";
 
@@ -119,14 +122,25 @@ class Shaper {
   }
 
   #shape(schema: Schema): Shape {
-    const { $ref, type, title, allOf, items, additionalProperties } = schema;
+    const { $ref, type, allOf, properties, items } = schema;
     if (typeof $ref === "string") return this.#reference($ref);
-    const choices = Array.isArray(type)
-      ? type.map((one) => ({ ...schema, type: one as unknown }))
-      : (schema.oneOf ?? schema.anyOf);
-    if (Array.isArray(choices) && !isJsonObject(schema.properties)) return this.#choice(choices);
-    if (isJsonObject(schema.properties)) return this.#struct(schema.properties, schema.required);
-    if (Array.isArray(allOf)) return merged(allOf.map((part) => this.#shapeOf(part)));
+    if (Array.isArray(type) && !isJsonObject(properties))
+      return this.#choice(type.map((one: unknown) => ({ ...schema, type: one })));
+    // Beside a type that is fully said, choices only narrow its values.
+    const isSaid = isJsonObject(properties ?? items) || simpleTypes.has(type);
+    const choices = schema.oneOf ?? schema.anyOf;
+    if (Array.isArray(choices) && !isSaid) return this.#choice(choices);
+    const own = this.#uncombined(schema);
+    return Array.isArray(allOf) ? merged([...allOf.map((part) => this.#shapeOf(part)), own]) : own;
+  }
+
+  #uncombined(schema: Schema): Shape {
+    const { type, title, properties, items, additionalProperties } = schema;
+    const isMap =
+      type === "object" &&
+      isJsonObject(additionalProperties) &&
+      Object.keys(properties ?? {}).length === 0;
+    if (isJsonObject(properties) && !isMap) return this.#struct(properties, schema.required);
     if (title === `${connect}Decimal`) {
       const parameters = (schema["connect.parameters"] ?? {}) as Schema;
       return {
@@ -138,22 +152,30 @@ class Shaper {
     }
     if (type === "array" && schema["connect.type"] === "map") {
       const { key, value } = ((items as Schema | undefined)?.properties ?? {}) as Schema;
-      return entriesShape(this.#shapeOf(key), this.#shapeOf(value));
+      return {
+        ...entriesShape(this.#shapeOf(key), this.#shapeOf(value)),
+        lossOf: (json) => (Array.isArray(json) ? 0 : Infinity),
+      };
     }
-    if (type === "array") return arrayShape(this.#shapeOf(items));
+    if (type === "array") {
+      const item = this.#shapeOf(items);
+      return { ...arrayShape(item), lossOf: lossOfParts(Array.isArray, () => item) };
+    }
+    if (isMap) {
+      const value = this.#shapeOf(additionalProperties);
+      return { ...mapShape(value), lossOf: lossOfParts(isJsonObject, () => value) };
+    }
     if (type === "object")
-      return isJsonObject(additionalProperties)
-        ? mapShape(this.#shapeOf(additionalProperties))
-        : { type: STRING };
+      return { ...objectTextShape, lossOf: (json) => (isJsonObject(json) ? 0 : Infinity) };
     const logicalName = typeof title === "string" && title.startsWith(connect) ? title : undefined;
     const names = [
       logicalName,
       type === "string" && schema["connect.type"] !== "bytes" ? type : schema["connect.type"],
-      type ?? ("enum" in schema || "const" in schema ? "string" : undefined),
+      type,
     ];
-    return {
-      type: names.map((name) => simpleTypes.get(name)).find((found) => found !== undefined),
-    };
+    const found = names.map((name) => simpleTypes.get(name)).find((one) => one !== undefined);
+    const values = "const" in schema ? [schema.const] : schema.enum;
+    return Array.isArray(values) ? enumShape(values, found) : { type: found };
   }
 
   #reference(reference: string): Shape {
@@ -172,7 +194,7 @@ class Shaper {
   #struct(properties: Schema, required: unknown): Shape {
     const indexOf = (name: string) => Number((properties[name] as Schema)["connect.index"] ?? 0);
     const names = Object.keys(properties).toSorted((one, other) => indexOf(one) - indexOf(other));
-    return structShape(
+    return objectShape(
       names.map((name) => {
         const { oneOf, anyOf, type } = properties[name] as Schema;
         const isKept =
@@ -192,13 +214,19 @@ class Shaper {
   #choice(choices: readonly unknown[]): Shape {
     const shapes = choices.filter((one) => !isNull(one)).map((one) => this.#shapeOf(one));
     if (shapes.length < 2) return shapes[0] ?? unknownShape;
-    return unionShape(
-      shapes.map((shape, at) => ({
-        name: `connect_union_field_${at}`,
-        shape,
-        take: (json) => (couldHold(shape.type, json) ? json : undefined),
-      })),
-    );
+    const branches = shapes.map((shape, at) => ({ name: `connect_union_field_${at}`, shape }));
+    const lossesOf = (json: unknown) =>
+      shapes.map((shape) => (shape.type ? lossIn(shape, json) : Infinity));
+    return {
+      ...unionShape(branches),
+      lossOf: (json) => Math.min(...lossesOf(json)),
+      toPlain(json: unknown) {
+        const losses = lossesOf(json);
+        const least = Math.min(...losses);
+        const { name, shape } = branches[losses.indexOf(least)];
+        return least === Infinity ? null : { [name]: toPlain(shape, json) };
+      },
+    };
   }
 }
 
@@ -207,26 +235,60 @@ const isNull = (choice: unknown): boolean =>
 
 /** Of allOf: the fields of all structs, or the first type. */
 function merged(shapes: readonly Shape[]): Shape {
-  const fields = shapes.flatMap(({ type }) => (type?.kind === "STRUCT" ? type.fields : []));
-  if (fields.length === 0) return shapes.find(({ type }) => type !== undefined) ?? unknownShape;
-  const byName = new Map(
-    fields.map(({ name, type }) => [name, { name, shape: { type, forNull: { json: undefined } } }]),
-  );
-  return structShape([...byName.values()]);
+  const byName = new Map<string, Member>();
+  for (const member of shapes.flatMap(({ members = [] }) => members))
+    if (member.shape.type || !byName.has(member.name)) byName.set(member.name, member);
+  if (byName.size === 0) return shapes.find(({ type }) => type !== undefined) ?? unknownShape;
+  return objectShape([...byName.values()]);
 }
 
-function couldHold(type: SqlType | undefined, json: unknown): boolean {
-  if (type === undefined) return false;
-  if (type.kind === "STRUCT")
-    return (
-      isJsonObject(json) &&
-      Object.keys(json).every((name) => type.fields.some((field) => field.name === name))
-    );
-  if (type.kind === "MAP") return isJsonObject(json);
-  if (type.kind === "ARRAY") return Array.isArray(json);
+function objectShape(members: readonly Member[]): Shape {
+  const shapes = new Map(members.map(({ name, shape }) => [name, shape]));
+  return { ...structShape(members), lossOf: lossOfParts(isJsonObject, (name) => shapes.get(name)) };
+}
+
+/** Without a type, its values are texts. */
+function enumShape(values: readonly unknown[], type: SqlType = STRING): Shape {
+  const known = new Set(values);
+  const byText = new Map<unknown, unknown>(values.map((one) => [JSON.stringify(one), one]));
+  return {
+    type,
+    fromPlain: (json: unknown) => (known.has(json) ? json : (byText.get(json) ?? json)),
+    lossOf(json) {
+      const digits = digitsOf(json);
+      return known.has(digits === null ? json : Number(digits)) ? 0 : Infinity;
+    },
+  };
+}
+
+/** A part of the wrong kind weighs more than members that a branch does not name. */
+const wrongPartLoss = 1e6;
+
+function lossOfParts(
+  isKind: (json: unknown) => boolean,
+  shapeAt: (name: string) => Shape | undefined,
+) {
+  return (json: unknown): number => {
+    if (!isKind(json)) return Infinity;
+    let loss = 0;
+    for (const [name, part] of Object.entries(json as object)) {
+      const shape = shapeAt(name);
+      if (shape === undefined) loss += 1;
+      else if (part !== null) loss += Math.min(lossIn(shape, part), wrongPartLoss);
+    }
+    return loss;
+  };
+}
+
+function lossIn({ type, lossOf }: Shape, json: unknown): number {
+  if (type === undefined) return 1;
+  return lossOf?.(json) ?? (couldHold(type, json) ? 0 : Infinity);
+}
+
+function couldHold(type: SqlType, json: unknown): boolean {
   if (type.kind === "BOOLEAN") return typeof json === "boolean";
   if (type.kind === "STRING" || type.kind === "BYTES") return typeof json === "string";
-  return (type.kind === "DOUBLE" || type.kind === "DECIMAL" ? /./ : /^-?\d+$/).test(
+  return (type.kind === "DOUBLE" || type.kind === "DECIMAL" ? /./ : /^-?\d+(?:\.0+)?$/).test(
     digitsOf(json) ?? "",
   );
 }

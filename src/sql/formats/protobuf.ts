@@ -33,6 +33,7 @@ import {
   entriesShape,
   fromPlain,
   mapShape,
+  objectTextShape,
   shaping,
   structShape,
   toPlain,
@@ -260,11 +261,19 @@ const scalarShapes: Readonly<Partial<Record<ScalarType, Shape>>> = {
 
 type Parts = Record<string, number>;
 
-const timeShapes: Readonly<Record<string, Shape>> = {
+const wellKnownShapes: Readonly<Record<string, Shape>> = {
+  "google.protobuf.Any": objectTextShape,
+  "google.protobuf.Empty": objectTextShape,
+  "google.protobuf.Struct": objectTextShape,
+  "google.protobuf.Value": { type: STRING, forNull: { json: undefined } },
   "google.protobuf.Timestamp": { type: TIMESTAMP, toPlain: Date.parse, fromPlain: dateAt },
   "google.type.Date": {
     type: DATE,
-    toPlain: ({ year, month, day }: Parts) => daysOf(year, month, day),
+    toPlain({ year, month, day }: Parts) {
+      if (month && day) return daysOf(year, month, day);
+      // 0 stands for a part that is not said. Only a column of the type DATE refuses the object.
+      return year || month || day ? { year, month, day } : null;
+    },
     fromPlain(days: number) {
       const date = dateAt(days * dayMs);
       return { year: date.getUTCFullYear(), month: date.getUTCMonth() + 1, day: date.getUTCDate() };
@@ -286,15 +295,21 @@ const timeShapes: Readonly<Record<string, Shape>> = {
   },
 };
 
+/** A value that the schema does not name is its number. */
+const enumShape: Shape = {
+  type: STRING,
+  fromPlain: (name: string) => (/^-?\d+$/.test(name) ? Number(name) : name),
+};
+
 /** Enums, and Google's messages with a JSON of their own (Duration, Struct, Any), are strings. */
 function itemShape(field: DescField, shapeOf: (message: DescMessage) => Shape): Shape {
   const { scalar, message } = field;
   if (scalar !== undefined) return scalarShapes[scalar] ?? { type: BIGINT };
-  if (message === undefined) return { type: STRING };
+  if (message === undefined) return enumShape;
   if (message.typeName === "confluent.type.Decimal") return decimalShape(field);
   if (message.file.name === "google/protobuf/wrappers")
     return itemShape(message.fields[0], shapeOf);
-  if (Object.hasOwn(timeShapes, message.typeName)) return timeShapes[message.typeName];
+  if (Object.hasOwn(wellKnownShapes, message.typeName)) return wellKnownShapes[message.typeName];
   return message.typeName.startsWith("google.protobuf.") ? { type: STRING } : shapeOf(message);
 }
 

@@ -19,6 +19,10 @@ export interface Shape {
   readonly fromPlain?: Change | undefined;
   /** What is written for null; default: null. A member that is undefined is left out. */
   readonly forNull?: { readonly json: unknown };
+  /** Of a struct. */
+  readonly members?: readonly Member[];
+  /** Where data does not name its branch of a union: how many parts of it this one would lose. Infinity: it is of another kind. */
+  readonly lossOf?: (json: unknown) => number;
 }
 
 /** A schema language. */
@@ -32,6 +36,12 @@ export interface Language {
 }
 
 export const unknownShape: Shape = { type: undefined };
+
+/** An object of any members is its JSON text. */
+export const objectTextShape: Shape = {
+  type: STRING,
+  fromPlain: (json: unknown) => (typeof json === "string" ? parseExact(json) : json),
+};
 
 export function toPlain(shape: Shape, json: unknown): unknown {
   return json === null || json === undefined || !shape.toPlain
@@ -103,6 +113,7 @@ export function structShape(members: readonly Member[]): Shape {
   };
   return {
     type: { kind: "STRUCT", fields },
+    members,
     toPlain: changed.length === 0 ? undefined : read,
     fromPlain(json: object) {
       const values: unknown[] = [];
@@ -119,7 +130,7 @@ export function structShape(members: readonly Member[]): Shape {
 
 export interface Branch extends Member {
   /** The branch's value in JSON of the union; undefined where it is of another branch. */
-  take(json: unknown): unknown;
+  take?(json: unknown): unknown;
   wrap?(json: unknown): unknown;
 }
 
@@ -128,8 +139,8 @@ export function unionShape(branches: readonly Branch[]): Shape {
   return {
     type: structShape(branches).type,
     toPlain(json: unknown) {
-      const branch = branches.find((one) => one.take(json) !== undefined);
-      return branch ? { [branch.name]: toPlain(branch.shape, branch.take(json)) } : null;
+      const branch = branches.find((one) => one.take?.(json) !== undefined);
+      return branch ? { [branch.name]: toPlain(branch.shape, branch.take!(json)) } : null;
     },
     fromPlain(json: unknown) {
       const [name, value] =
