@@ -28,6 +28,8 @@ import { tryPatiently, type Patience } from "./tries.ts";
 
 /** Of one listing: a store that never ends it must not hold the command for ever. */
 const pagesMax = 10_000;
+/** Bytes may go wrong on their way, too. */
+const readsMax = 3;
 const mark = {
   key: "README.txt",
   text: "Backups of a Rivulet cluster. See: rivulet backup list --help\n",
@@ -60,23 +62,21 @@ export class Archive {
     return numbers.map(Number).sort((a, b) => a - b);
   }
 
-  async summary(number: number): Promise<Summary> {
-    const bytes = await this.#get(manifestKey(number), summaryBytesMax);
-    return this.#decoded(number, () => decodeSummary(bytes));
+  summary(number: number): Promise<Summary> {
+    return this.#decoded(number, summaryBytesMax, decodeSummary);
   }
 
-  async manifest(number: number): Promise<Manifest> {
-    const bytes = await this.#get(manifestKey(number), manifestBytesMax);
-    return this.#decoded(number, () => decodeManifest(bytes));
+  manifest(number: number): Promise<Manifest> {
+    return this.#decoded(number, manifestBytesMax, decodeManifest);
   }
 
   /** Its batches, owned by the caller. */
-  async batches(object: PlacedObject): Promise<Uint8Array[]> {
-    const key = objectKey(object);
-    const bytes = await this.#get(key, object.bytes);
-    if (bytes.length !== object.bytes || crc32c(bytes) !== object.sum)
-      throw this.#damaged(key, "it fails its checksum");
-    return this.#checked(key, () => orderedBatches(bytes, object));
+  batches(object: PlacedObject): Promise<Uint8Array[]> {
+    return this.#read(objectKey(object), object.bytes, (bytes) => {
+      if (bytes.length !== object.bytes || crc32c(bytes) !== object.sum)
+        throw new Fault("corrupt_message", "it fails its checksum");
+      return orderedBatches(bytes, object);
+    });
   }
 
   /** Every object that is there, with the number of the backup that wrote it; drafts in a folder too. */
@@ -128,7 +128,9 @@ export class Archive {
   async #create(key: string, bytes: Uint8Array): Promise<boolean> {
     if (await this.#request("write", key, (signal) => this.#store.create(key, bytes, signal)))
       return true;
-    return Buffer.compare(await this.#get(key, bytes.length), bytes) === 0;
+    for (let reads = 0; reads < readsMax; reads += 1)
+      if (Buffer.compare(await this.#get(key, bytes.length), bytes) === 0) return true;
+    return false;
   }
 
   #get(key: string, bytes: number): Promise<Uint8Array> {
@@ -173,18 +175,29 @@ export class Archive {
     }
   }
 
-  #decoded<T extends { readonly number: number }>(number: number, decode: () => T): T {
-    const found = this.#checked(manifestKey(number), decode);
-    if (found.number === number) return found;
-    throw this.#damaged(manifestKey(number), `it calls itself ${found.number}`);
+  #decoded<T extends { readonly number: number }>(
+    number: number,
+    bytesMax: number,
+    decode: (bytes: Uint8Array) => T,
+  ): Promise<T> {
+    return this.#read(manifestKey(number), bytesMax, (bytes) => {
+      const found = decode(bytes);
+      if (found.number === number) return found;
+      throw new Fault("corrupt_message", `it calls itself ${found.number}`);
+    });
   }
 
-  #checked<T>(key: string, check: () => T): T {
-    try {
-      return check();
-    } catch (thrown) {
-      if (!(thrown instanceof Fault) || thrown.code === "unsupported_version") throw thrown;
-      throw this.#damaged(key, thrown.message.replace(/^Cannot read what .*?: /, ""));
+  /** `decode` throws a Fault for wrong bytes. */
+  async #read<T>(key: string, bytesMax: number, decode: (bytes: Uint8Array) => T): Promise<T> {
+    for (let reads = 1; ; reads += 1) {
+      const bytes = await this.#get(key, bytesMax);
+      try {
+        return decode(bytes);
+      } catch (thrown) {
+        if (!(thrown instanceof Fault) || thrown.code === "unsupported_version") throw thrown;
+        if (reads === readsMax)
+          throw this.#damaged(key, thrown.message.replace(/^Cannot read what .*?: /, ""));
+      }
     }
   }
 

@@ -12,15 +12,23 @@ export async function numbersIn(archive: Archive): Promise<number[]> {
   throw new Fault("resource_not_found", `There is no backup in ${archive.name}`);
 }
 
-/** The newest one that was taken by that time; null: the newest, and never an older one in place of a damaged one. */
+/** The newest one that was taken by that time; null: the newest. Never an older one in place of a damaged one. */
 export async function findBackup(archive: Archive, until: number | null): Promise<Manifest> {
   const numbers = await numbersIn(archive);
   if (until === null) return await archive.manifest(numbers.at(-1)!);
+  /** Of the next newer one, which may have been taken by then too. */
+  let damage: Fault | null = null;
   for (const number of numbers.toReversed()) {
     const summary = await archive.summary(number).catch(damageOf);
-    if (!(summary instanceof Fault) && summary.takenAt <= until)
-      return await archive.manifest(number);
+    if (summary instanceof Fault) damage = summary;
+    else if (summary.takenAt > until) damage = null;
+    else if (damage === null || summary.takenAt === until) return await archive.manifest(number);
+    else {
+      const detail = `${damage.message}. For the backup before it: --until ${new Date(summary.takenAt).toISOString()}`;
+      throw new Fault("storage_damaged", detail);
+    }
   }
+  if (damage !== null) throw damage;
   const detail = `No backup in ${archive.name} was taken by ${new Date(until).toISOString()}. See: rivulet backup list`;
   throw new Fault("resource_not_found", detail);
 }
@@ -65,24 +73,32 @@ export async function prune(
   const numbers = await numbersIn(archive);
   // If the newest is damaged, the older ones may be all there is.
   await archive.manifest(numbers.at(-1)!);
-  let backups = -1;
-  for (const [at, number] of numbers.entries()) {
-    const summary = await archive.summary(number).catch(damageOf);
-    // It may be young, and whole at the next read. The one before it stays too, and tells which objects are dead.
-    if (summary instanceof Fault) continue;
-    if (summary.takenAt < before || at === backups + 1) backups = at;
-    if (summary.takenAt >= before) break;
-  }
-  if (backups < 0) return { backups: 0, objects: 0 };
-  const oldest = await archive.manifest(numbers[backups]);
+  const kept = await oldestKept(archive, numbers, before);
+  if (kept === null) return { backups: 0, objects: 0 };
+  const older = numbers.filter((number) => number < kept);
+  const oldest = await archive.manifest(kept);
   const needed = new Set(oldest.topics.flatMap(objectsOf).map(objectKey));
   const dead = (await archive.objects()).filter(
-    ({ key, number }) => number <= oldest.number && !needed.has(key),
+    ({ key, number }) => number <= kept && !needed.has(key),
   );
   if (!isDryRun) {
     // Manifests first: no backup is ever listed without its objects.
-    for (const number of numbers.slice(0, backups)) await archive.delete(manifestKey(number));
+    for (const number of older) await archive.delete(manifestKey(number));
     await inLanes(dead, ({ key }) => archive.delete(key));
   }
-  return { backups, objects: dead.length };
+  return { backups: older.length, objects: dead.length };
+}
+
+/** The first young backup. But an unreadable one just before it may be young too, and cannot tell which objects are dead: then,
+ *  and where none is young, the last old one. Null: there is none. */
+async function oldestKept(archive: Archive, numbers: readonly number[], before: number) {
+  let lastOld: number | null = null;
+  let followsDamage = false;
+  for (const number of numbers) {
+    const summary = await archive.summary(number).catch(damageOf);
+    if (summary instanceof Fault) followsDamage = true;
+    else if (summary.takenAt < before) [lastOld, followsDamage] = [number, false];
+    else return followsDamage ? lastOld : number;
+  }
+  return lastOld;
 }

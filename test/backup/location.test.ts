@@ -216,6 +216,18 @@ test.each([
   expect(found).toEqual([{ number: 1, damage: [] }]);
 });
 
+test("wrong bytes in one answer are no damage, and no other writer's", async () => {
+  let reads = 0;
+  await using bucket = newBucket(({ headers }) =>
+    headers.has("range") && (reads += 1) % 2 === 1 ? new Response("garbled") : undefined,
+  );
+  await a.backUp(bucket);
+  expect((await a.backUp(bucket)).notes).toEqual([]);
+  const found = await Array.fromAsync(verify(bucket.archive, [2], () => undefined));
+  expect(found).toEqual([{ number: 2, damage: [] }]);
+  expect(await bucket.archive.summary(2)).toMatchObject({ number: 2 });
+});
+
 test.each([1, 2, 3])(
   "backup %d, unreadable, is pruned only once a later one is old",
   async (bad) => {
