@@ -15,7 +15,7 @@ import type { JobSpec } from "../jobs/job.ts";
 import type { Asked } from "../mirror/source.ts";
 import { mirrorTable } from "../mirror/tables.ts";
 import { SubscriptionTable, type Subscription } from "../push/subscription.ts";
-import type { PersistentQuery, Source } from "../sql/catalogue.ts";
+import { scriptOf, type PersistentQuery, type Source } from "../sql/catalogue.ts";
 import { printName } from "../sql/printer.ts";
 import { showsQuery, showsSource } from "../sql/server/rights.ts";
 import { aclNameOf } from "../sql/server/stored-catalogue.ts";
@@ -125,13 +125,6 @@ function ofSql({ security, caller }: Asked, specs: readonly JobSpec[]): SavedDef
     const source = spec.config as Source;
     return maker ? ofQuery(maker) : told(source.text, { isShown: showsSource(rights, source) });
   });
-}
-
-const literal = (value: unknown) => `'${String(value).replaceAll("'", "''")}'`;
-
-function scriptOf({ settings, text }: PersistentQuery): string {
-  const sets = Object.entries(settings).map((pair) => `SET ${pair.map(literal).join(" = ")};`);
-  return [...sets, text].join("\n");
 }
 
 function remarkOn({ role, from, sink: { topic } }: PersistentQuery): string | null {

@@ -5,7 +5,7 @@
 
 import { fail } from "./errors.ts";
 import type { FormatSpec } from "./formats/format.ts";
-import { printName } from "./printer.ts";
+import { printName, printStatement } from "./printer.ts";
 import type { SourceKind } from "./syntax.ts";
 import type { Column, SqlType } from "./types.ts";
 
@@ -24,7 +24,7 @@ export type CatalogueChange =
 export interface Source {
   readonly name: string;
   readonly kind: SourceKind | "view";
-  /** The statement that made it, and those that altered it. */
+  /** The statement that made it, behind the SETs that chose its formats or topic, and those that altered it. */
   readonly text: string;
   readonly keys: readonly Column[];
   readonly values: readonly Column[];
@@ -124,6 +124,19 @@ export function sourceNamed(sources: Catalogue["sources"], name: string): Source
       : `Did you mean ${printName(near)}? A name in quotes keeps its case.`;
   return fail("unknown_source", `${printName(name)} does not exist. ${hint}`);
 }
+
+type Said = Pick<PersistentQuery, "settings" | "text">;
+
+/** The statement, behind a SET for each of its settings whose name matches. */
+export function scriptOf({ settings, text }: Said, names = /^/): string {
+  const sets = Object.entries(settings)
+    .filter(([name, value]) => names.test(name) && value !== null)
+    .map(([name, value]) => printStatement({ kind: "set", name, value: String(value) }));
+  return [...sets, text].join("\n");
+}
+
+export const sourceTextOf = (said: Said): string =>
+  scriptOf(said, /^ksql\.(?:persistence|output)\./);
 
 /** The keys, the values and the headers. */
 export const columnsOf = (source: Source): Column[] => [

@@ -7,6 +7,7 @@
 //
 // Left to others: rights, sessions, and the statements that only ask or steer (SHOW, DESCRIBE, TERMINATE, SET, ...).
 
+import { isDeepStrictEqual } from "node:util";
 import type { OutputRecord, Registry } from "../dataflow/ports.ts";
 import type { Catalogue, CatalogueChange, Settings, StreamingQuery } from "./catalogue.ts";
 import { fail } from "./errors.ts";
@@ -141,9 +142,11 @@ export async function planStatement(written: PlannedStatement, given: PlanContex
     text = printStatement(written),
   } = given;
   const statement = bind(written, { parameters, types: given.catalogue.types });
-  // The catalogue keeps the text, which must make the same again when variables and parameters are gone.
+  // The catalogue keeps the text, which must make the same again when variables, parameters and types are gone.
   const whole =
-    Object.keys(parameters).length > 0 || text.includes("${") ? printStatement(statement) : text;
+    !isDeepStrictEqual(statement, written) || text.includes("${")
+      ? printStatement(statement)
+      : text;
   const context: Planning = { ...given, settings, parameters, environment, text: whole };
   switch (statement.kind) {
     case "select":

@@ -139,3 +139,16 @@ test("no name of a connector's setting fails a backup", async () => {
   const [{ settings }] = (await site.backUp(folder)).definitions;
   expect(settings).toMatchObject({ constructor: "b", toJSON: "c" });
 });
+
+test("a stream is made again with the types and the default formats that it was made with", async () => {
+  using folder = newFolder();
+  await using site = await startSite({ jobs: {} });
+  const sql = (text: string) => ran(site, ["sql", "-e", text]);
+  await sql(`SET 'ksql.persistence.default.format.key' = 'JSON'; CREATE TYPE money AS DOUBLE;
+    CREATE STREAM s (k STRING KEY, v money) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+    DROP TYPE money; CREATE TYPE money AS INT;`);
+  const before = await sql("SHOW STREAMS; DESCRIBE s;");
+  const [{ settings }] = (await site.backUp(folder)).definitions;
+  await sql(`DROP STREAM s; ${String(settings!["sql"])}`);
+  expect(await sql("SHOW STREAMS; DESCRIBE s;")).toBe(before);
+});

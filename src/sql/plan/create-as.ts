@@ -3,6 +3,7 @@
 import {
   columnsOf,
   sourceNamed,
+  sourceTextOf,
   windowBounds,
   type PersistentQuery,
   type RecordFormat,
@@ -57,7 +58,7 @@ export async function createAs(statement: CreateAs, context: Planning): Promise<
   const bare: Source = {
     name,
     kind,
-    text: context.text,
+    text: sourceTextOf(context),
     keys: result.keys.map(columnOf),
     values: result.values.map(columnOf),
     headers: [],

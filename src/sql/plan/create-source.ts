@@ -4,6 +4,7 @@ import {
   columnsOf,
   isSystemColumn,
   sourceNamed,
+  sourceTextOf,
   type HeaderColumn,
   type KeyWindow,
   type PersistentQuery,
@@ -56,7 +57,7 @@ export async function createSource(
   const source: Stored = {
     name,
     kind,
-    text: context.text,
+    text: sourceTextOf(context),
     keys: key.columns,
     values: value.columns,
     headers: headersOf(columns),
