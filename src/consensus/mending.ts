@@ -64,6 +64,8 @@ export class Mending {
   readonly #attempts = new WeakMap<OpenLog, "under way" | "failed">();
   /** Since when a damaged replica has heard of no whole one and made no attempt, ms. */
   readonly #leaderlessAt = new WeakMap<OpenLog, number>();
+  /** The journal has named damage of these. A damaged state it never names, so of others its silence says nothing. */
+  readonly #noted = new WeakSet<OpenLog>();
   /** By the number of their question. */
   readonly #waiting = new Map<number, (page: Uint8Array | null) => void>();
   /** Not from 0: an answer to the process before must fit no question of this one. */
@@ -78,6 +80,7 @@ export class Mending {
   damageOf(replica: LocalReplicaId, log: OpenLog): FoundDamage | null {
     const { journal } = this.#parts;
     const found = damageOf(this.#parts, replica);
+    if (found !== null) this.#noted.add(log);
     const attempt = this.#attempts.get(log);
     if (found?.votes !== true || attempt === "failed") return found;
     // The entries would come back, but not the transactions that the state has aborted for their loss.
@@ -91,7 +94,7 @@ export class Mending {
     return null;
   }
 
-  /** To be asked again and again for a replica that waits to be replaced. True: this call has mended it. */
+  /** To be asked again and again for a replica that waits to be replaced. True: its entries are whole now. */
   async lastResort(
     { number: replica, role }: Pick<Replica, "number" | "role">,
     log: OpenLog,
@@ -105,8 +108,10 @@ export class Mending {
     if (!this.#leaderlessAt.has(log)) this.#leaderlessAt.set(log, world.monotonic());
     if (world.monotonic() - this.#leaderlessAt.get(log)! < leaderlessMsMax) return false;
     this.#leaderlessAt.delete(log);
-    if (damageOf(this.#parts, replica)?.votes !== true) return false;
-    return this.#isMendable(replica) && (await this.mend(replica, log));
+    const found = damageOf(this.#parts, replica);
+    // What was damaged has been overwritten or deleted since.
+    if (found === null) return this.#noted.delete(log) && !log.feed.hasPassedOver;
+    return found.votes && this.#isMendable(replica) && (await this.mend(replica, log));
   }
 
   /** A page of the first peer that has the log's own entries there; nothing is stored. Empty: each has answered without them.
