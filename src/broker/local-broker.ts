@@ -294,6 +294,7 @@ export class LocalBroker implements Broker {
     return [
       ...clock,
       ...damageWarning(journal, logs, this.#parts.nodeId),
+      ...(controller.state.nodes.get(this.#parts.nodeId)?.quarantined ? [inQuarantine] : []),
       ...(journal.outdated === null ? [] : [journal.outdated]),
       ...lostStateWarning(journal, logs),
       ...this.#parts.warnings(),
@@ -394,6 +395,9 @@ function lostStateWarning({ stateCopies }: Journal, logs: PartitionLogs): readon
     `the saved states of ${lost.length} partitions are lost with their copies, the first is ${logs.nameOf(lost[0].logId)}: they take no writes. ${lostStateAdvice}`,
   ];
 }
+
+const inQuarantine =
+  "this node is in quarantine: its disk may have lost writes, so its older replicas count as behind until all are compared with their peers. If that lasts, look for nodes that are down and partitions without a leader: rivulet cluster status";
 
 const flushesLost =
   "this start found that the disk has lost writes. Those that no other node has are gone: see to the disk, and check topics, configs, keys, ACLs and the last records. A restart ends this warning";
