@@ -1,0 +1,119 @@
+// Replicas that have stepped aside for damage, and have no leader to replace them: which of them may lead again.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+
+import { logIndex } from "../../src/quantities.ts";
+import { record, TestCluster } from "./cluster.ts";
+
+setDefaultTimeout(60_000);
+
+async function write(cluster: TestCluster, word: string, logId = "g"): Promise<void> {
+  const node = await cluster.leader(logId);
+  const { replica } = cluster.on(node.nodeId, logId);
+  const draft = record(node, replica, word);
+  expect(replica.propose(draft, replica.role.term).ok).toBe(true);
+  draft.batch!.release();
+  await cluster.world.run(50);
+}
+
+/** Every replica saves its state for that. */
+async function deleteAll(cluster: TestCluster): Promise<void> {
+  const { replica } = cluster.on((await cluster.leader()).nodeId);
+  const { lastIndex, role, nextOffset: offset } = replica;
+  const start = { index: logIndex(lastIndex + 1), prevTerm: role.term, offset };
+  expect(await cluster.until(replica.advanceLogStart(start))).toEqual({ ok: true });
+  await cluster.world.run(1_000);
+}
+
+/** Node 1 has replayed without "a" while its learner was down. That one has "a", and leads now. */
+async function passedOver(): Promise<TestCluster> {
+  const cluster = await TestCluster.of(2);
+  const [one, two] = cluster.nodes;
+  cluster.group("g", [one]);
+  await cluster.until(cluster.on(1).replica.lead());
+  for (const word of ["a", "b", "c"]) await write(cluster, word);
+  two.create("g", { incarnation: 1, voters: [] });
+  await cluster.until(
+    cluster.on(1).replica.changeMembers({ voters: [one.id], learners: [two.id] }),
+  );
+  await cluster.heard(["a", "b", "c"]);
+  for (const node of cluster.nodes) node.crash();
+  expect(one.store.flip(one.store.entries()[1])).toBe(true);
+  await one.start();
+  cluster.wake();
+  await cluster.heard(["b", "c"], [await cluster.leader()]);
+  await two.start();
+  await cluster.world.run(1_000);
+  await cluster.until(
+    cluster.on(1).replica.changeMembers({ voters: [one.id, two.id], learners: [] }),
+  );
+  await cluster.eventually("node 2 to lead", () => cluster.leading("g") === two);
+  return cluster;
+}
+
+test("one whose damaged entries were overwritten leads", async () => {
+  const cluster = await TestCluster.of(3);
+  const { world, network } = cluster;
+  cluster.group("g");
+  void cluster.on(1).replica.lead();
+  for (const word of ["a", "b"]) {
+    const node = await cluster.leader();
+    network.isolate(node.nodeId);
+    await write(cluster, "never committed");
+    node.crash();
+    node.store.flip(node.store.entries().at(-1)!);
+    network.heal();
+    cluster.wake();
+    await write(cluster, word);
+    await node.start();
+    expect(cluster.on(node.nodeId).replica.damaged).toBe(true);
+    await cluster.eventually("the cut", () => node.host.stored("g")!.damage.length === 0);
+    await world.run(1_000);
+  }
+  (await cluster.leader()).crash();
+  await world.run(30_000);
+  await write(cluster, "c");
+  await cluster.heard(["a", "b", "c"], [await cluster.leader()]);
+});
+
+test("one whose state alone is damaged stays aside", async () => {
+  const cluster = await TestCluster.of(3);
+  const node = cluster.node(1);
+  const pair = [node, cluster.node(2)];
+  for (const logId of ["g", "h"]) {
+    cluster.group(logId, pair);
+    cluster.wake(logId);
+    await write(cluster, "a", logId);
+  }
+  const ofOtherLog = node.store.entries().at(-1)!;
+  await deleteAll(cluster);
+  for (const one of pair) one.crash();
+  // Only a node with some damaged entry, and a living peer, looks for a last resort.
+  expect([node.store.flip(ofOtherLog), node.store.flipStates()]).toEqual([true, true]);
+  await node.start();
+  for (const logId of ["g", "h"]) cluster.wake(logId);
+  await cluster.world.run(40_000);
+  expect(node.host.stored("g")!.damage).toEqual([]);
+  expect(["g", "h"].map((logId) => cluster.on(1, logId).replica.damaged)).toEqual([true, true]);
+});
+
+test("one whose replay skipped entries stays aside when they are deleted", async () => {
+  const cluster = await passedOver();
+  await deleteAll(cluster);
+  expect(cluster.node(1).host.stored("g")!.damage).toEqual([]);
+  cluster.node(2).crash();
+  await cluster.world.run(40_000);
+  expect(cluster.on(1).replica.damaged).toBe(true);
+});
+
+test("one whose replay skipped entries leaves the lead to a peer that is damaged too", async () => {
+  const cluster = await passedOver();
+  const peer = cluster.node(2);
+  peer.crash();
+  expect(peer.store.flip(peer.store.entries()[3])).toBe(true);
+  await cluster.world.run(5_000);
+  await peer.start();
+  cluster.wake();
+  await cluster.heard(["a", "b", "c"], [await cluster.leader("g", 60_000)]);
+  expect(cluster.on(1).replica.damaged).toBe(true);
+});
