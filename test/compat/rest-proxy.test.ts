@@ -1,7 +1,8 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { connect } from "node:net";
 import * as fc from "fast-check";
 import { JsonObjects } from "../../edge/server/compat/rest-proxy/v3/json-objects.ts";
+import { RecordWriter } from "../../edge/server/compat/rest-proxy/v3/record-writer.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { proxyAt, typeOf, type Told } from "./rest.ts";
 
@@ -301,4 +302,35 @@ test("objects are found wherever their bytes are cut", () => {
       expect(found.map((one) => Buffer.from(one).toString())).toEqual(texts);
     }),
   );
+});
+
+const withHeaders = (count: number, header: unknown = { name: "", value: "" }) => ({
+  headers: Array<unknown>(count).fill(header),
+});
+
+async function reportsOf(topic: string, records: readonly object[]) {
+  const response = await fetch(`${broker.url}/compat/rest-proxy${v3}/topics/${topic}/records`, {
+    method: "POST",
+    headers: { "content-type": "application/json", "content-encoding": "gzip" },
+    body: Bun.gzipSync(records.map((record) => JSON.stringify(record)).join("")),
+  });
+  const lines = (await response.text()).trim().split("\r\n");
+  return lines.map((line) => JSON.parse(line) as { offset?: number });
+}
+
+test("v3 reads no more of a record than the most headers take", async () => {
+  const records = [withHeaders(1_001, 0), withHeaders(10_000, 0), withHeaders(1_000)];
+  expect(await reportsOf("headers", records)).toMatchObject([
+    { error_code: 400, message: expect.stringContaining("may have 1000 items") },
+    { error_code: 400, message: expect.stringContaining("may have 5000 values") },
+    { error_code: 200 },
+  ]);
+});
+
+test("v3 works on a stream that came as a whole in parts", async () => {
+  using write = spyOn(RecordWriter.prototype, "write");
+  const records = Array.from({ length: 30 }, () => withHeaders(1_000));
+  const reports = await reportsOf("parts", records);
+  expect(reports.map(({ offset }) => offset)).toEqual([...records.keys()]);
+  expect(write.mock.calls.map(([sent]) => sent.length)).toEqual([12, 12, 6]);
 });

@@ -16,6 +16,8 @@ import { withFewestEscapes } from "./json-key.ts";
 
 /** Of what is not records' data: enough for limits.recordsPerRequestMax records with a few headers each. */
 const valuesMax = 250_000;
+/** Of one record: a header has three. */
+const recordValuesMax = 5 * limits.headersPerRecordMax;
 /** Partitions or topics that one request names. */
 export const placesMax = 1_000;
 
@@ -99,16 +101,16 @@ async function bytesOf(http: RouteContext): Promise<Uint8Array> {
   return bytes;
 }
 
-/** Throws the Fault invalid_request, or message_too_large. */
+/** One record, in one go. Throws the Fault invalid_request, or message_too_large. */
 export function parseJson(bytes: Uint8Array, raw: readonly string[]): unknown {
   try {
-    return valuesAtOnce(textOf(bytes), wantedWith(raw));
+    return valuesAtOnce(textOf(bytes), { ...wantedWith(raw), valuesMax: recordValuesMax });
   } catch (thrown) {
     throw faultOf(thrown);
   }
 }
 
-/** The same, in steps. The bytes are used up. */
+/** A whole body, in steps. The bytes are used up. */
 async function parseLong(http: RouteContext, bytes: Uint8Array, wanted: ValuesWanted) {
   const json = textOf(bytes);
   freeBytes(bytes);

@@ -5,13 +5,14 @@
 import type { TopicView } from "../../../../../src/broker/broker.ts";
 import { encodeUtf8 } from "../../../../../src/bytes/unicode.ts";
 import { faultOf } from "../../../../../src/errors.ts";
+import { limits } from "../../../../../src/limits.ts";
 import { recordParts, type RecordPart } from "../../../../../src/records/schema-id.ts";
-import { int32, listOf, objectOf, oneOf, text } from "../../../../../src/registry/json-fields.ts";
+import { int32, objectOf, oneOf, text } from "../../../../../src/registry/json-fields.ts";
 import { parseTime } from "../../../positions.ts";
 import type { RecordInput } from "../../../record-json.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import { admit, append, newRecord, writableTopic } from "../../kafka-rest/append.ts";
-import { natural, rawJson } from "../../kafka-rest/json-body.ts";
+import { listUpTo, natural, rawJson } from "../../kafka-rest/json-body.ts";
 import { bytesOfBase64, exactObjectOf } from "../record-fields.ts";
 import { errorOf, fail } from "../errors.ts";
 import {
@@ -45,7 +46,7 @@ const readRecord = exactObjectOf({
   // Of an entry of a batch.
   id: text,
   partition_id: natural,
-  headers: listOf(objectOf({ name: text, value: text })),
+  headers: listUpTo(limits.headersPerRecordMax, objectOf({ name: text, value: text })),
   key: readPart,
   value: readPart,
   timestamp(value, at) {

@@ -27,6 +27,8 @@ export const recordOperations: readonly Operation[] = [
 
 /** Of a batch, and of what a stream writes together. */
 const recordsMax = 500;
+/** A stream writes what it has at so many bytes: they become objects in one step. */
+const togetherBytes = 262_144;
 const idPattern = /^[\w-]{1,80}$/;
 
 async function produceStream({ http }: RestCall) {
@@ -83,9 +85,14 @@ async function* objectsIn(
     // All of it lives until the next one has come.
     http.context.request.body?.keep(objects.heldBytes + piece.length);
     const some: Uint8Array[] = [];
+    let bytes = 0;
     try {
-      for (const one of objects.take(piece))
-        if (some.push(one) === recordsMax) yield some.splice(0);
+      for (const one of objects.take(piece)) {
+        bytes += one.length;
+        if (some.push(one) < recordsMax && bytes < togetherBytes) continue;
+        bytes = 0;
+        yield some.splice(0);
+      }
     } finally {
       // Also those before something that is no object.
       if (some.length > 0) yield some;
