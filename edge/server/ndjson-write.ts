@@ -50,9 +50,8 @@ import { ReceiptBacklog } from "./receipt-backlog.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
 import { carryingTrace, produce } from "./traces.ts";
 import { catchUpForWrite, topicForWrite } from "./topic-for-write.ts";
-import type { Holder } from "./turns.ts";
 import { payDebt } from "./throttling.ts";
-import { applySchemas, schemaViolation, usesSchemas } from "./schema-write.ts";
+import { applySchemas, schemaViolation, usesSchemas, type PlacedHolder } from "./schema-write.ts";
 
 /** What the request asks of every batch of its stream. */
 export interface LinePlan {
@@ -264,8 +263,8 @@ class LineWriter {
 
   /** One batch of lines, appended and told. */
   async #step(): Promise<Step> {
-    const holder: Holder = { turn: null };
     const place = this.#call.context.place.another();
+    const holder: PlacedHolder = { turn: null, place };
     // For a fault that is thrown: the first line that was read and has no receipt, and the receipts before it.
     let line: number | undefined;
     let receipts = "";
@@ -312,7 +311,7 @@ class LineWriter {
   }
 
   /** Ends before the first record that does not fit its schema. */
-  async #encoded(batch: LineBatch, view: TopicView, holder: Holder): Promise<LineBatch> {
+  async #encoded(batch: LineBatch, view: TopicView, holder: PlacedHolder): Promise<LineBatch> {
     const first = await applySchemas(this.#call, view, { records: batch.records, holder }).then(
       (all) => all.at(0),
       refusalOf,

@@ -27,8 +27,8 @@ export interface RequestContext {
   readonly ownHeaders: Record<string, string>;
   /** Anonymous until authenticate.ts has found out more. */
   caller: Caller;
-  /** What it holds until its handler has ended. */
-  readonly place: Place;
+  /** What it holds until its handler has ended. A stream that goes on may put another here, and ends that itself. */
+  place: Place;
   /** Of its large body, or of a large page; ends with the answer. */
   turn: Turn | null;
   /** Its turn and weight as a heavy request (heavy-requests.ts); ends with the answer. */

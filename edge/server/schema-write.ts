@@ -15,10 +15,13 @@ import {
   type RecordPart,
   type SchemaUse,
 } from "../../src/records/schema-id.ts";
+import type { Datum } from "../../src/registry/codec-port.ts";
+import type { Misfit } from "../../src/registry/codec-worker.ts";
 import type { FoundSchema } from "../../src/registry/lookup.ts";
 import { qualify } from "../../src/registry/subject-names.ts";
 import { firstForeign, subjectOf } from "../../src/registry/topic-schemas.ts";
 import { word } from "../../src/shell-word.ts";
+import type { Place } from "../../src/sockets/under-way.ts";
 import { errorsMax, type RecordInput } from "./record-json.ts";
 import { endTurn, sentBytesOf } from "./request-context.ts";
 import type { Holder } from "./turns.ts";
@@ -40,12 +43,14 @@ interface Plain {
   readonly id: number | undefined;
 }
 
+export type PlacedHolder = Holder & { readonly place: Place };
+
 interface Writing {
   readonly records: readonly RecordInput[];
   /** All that the request holds, if it has records for other topics too. */
   readonly held?: readonly RecordInput[];
-  /** Of the turn for large bodies, if the request itself is not. */
-  readonly holder?: Holder;
+  /** Of the turn for large bodies and the place, if the request itself is not. */
+  readonly holder?: PlacedHolder;
 }
 
 export const usesSchemas = (view: TopicView, records: readonly RecordInput[]): boolean =>
@@ -108,6 +113,7 @@ export async function applySchemas(
       { topic: view.name, heldBytes, stepAside },
       data.slice(at),
     )) {
+      countGrowth(holder.place, data[at], encoded);
       const { index, part } = plain[at++];
       if (encoded instanceof Uint8Array) bytes += (records[index][part] = encoded).length;
       else
@@ -125,6 +131,13 @@ export async function applySchemas(
       );
   }
   return last === null ? violations : [...violations, last];
+}
+
+/** A request was let in for what it sent, but by a schema's defaults 120 bytes became 1 GB. Throws the Fault overloaded. */
+export function countGrowth(place: Place, sent: Datum, encoded: Uint8Array | Misfit): void {
+  const bytes = encoded instanceof Uint8Array ? encoded.length - 2 * sent.bytes.length : 0;
+  if (bytes > 0 && !place.take(bytes))
+    throw new Fault("overloaded", "There is no room for what defaults add: send fewer at once");
 }
 
 /** Refusals name a schema's fields, and what is stored has its defaults. */

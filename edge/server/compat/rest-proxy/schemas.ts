@@ -21,6 +21,7 @@ import { readSubmission } from "../../../../src/registry/submission.ts";
 import { subjectOf } from "../../../../src/registry/topic-schemas.ts";
 import { endTurn, sentBytesOf } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
+import { countGrowth } from "../../schema-write.ts";
 import { isOwnSubject, resourceOf } from "../../subject-rights.ts";
 import { fail } from "./errors.ts";
 
@@ -147,6 +148,7 @@ export async function encodeAll(http: RouteContext, data: readonly Datum[]): Pro
           `The data does not fit schema ${id}: data${one.path} ${one.message}`,
         );
       }
+      countGrowth(http.context.place, data[encoded.length], one);
       encoded.push(one);
       bytes += one.length;
     }

@@ -65,7 +65,9 @@ async function* reportTexts(
       await http.step();
       if (http.services.closing.aborted) throw stoppingFault();
       granted(http.lapsed() ?? {});
-      yield textOf(await writer.write(some.map((bytes) => () => parseJson(bytes, rawMembers))));
+      const place = (http.context.place = http.context.place.another());
+      const sent = some.map((bytes) => () => parseJson(bytes, rawMembers));
+      yield textOf(await writer.write(sent).finally(() => place.end()));
     }
   } catch (thrown) {
     yield textOf([failureOf(thrown)]);

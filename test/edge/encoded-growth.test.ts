@@ -1,0 +1,39 @@
+// A schema's defaults make much of little: on every way in, that counts among what is under way.
+
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { UnderWay } from "../../src/sockets/under-way.ts";
+import { startBroker } from "../../src/testing/index.ts";
+
+const broker = await startBroker();
+afterAll(() => broker[Symbol.asyncDispose]());
+
+async function post(path: string, type: string, body: unknown): Promise<string> {
+  const headers = { "content-type": `application/${type}` };
+  const sent = { method: "POST", headers, body: JSON.stringify(body) };
+  return await (await fetch(broker.url + path, sent)).text();
+}
+
+const clusters = await fetch(`${broker.url}/compat/rest-proxy/v3/clusters`);
+const { data } = (await clusters.json()) as { data: { cluster_id: string }[] };
+const v3 = `/compat/rest-proxy/v3/clusters/${data[0].cluster_id}/topics/t/records`;
+const fields = [{ name: "a", type: "string", default: "x".repeat(100_000) }];
+const schema = JSON.stringify({ type: "record", name: "R", fields });
+await broker.createTopic("t", { configs: { "value.schema.subject": "t-value" } });
+await post(v3, "json", { value: { type: "AVRO", schema, data: {} } });
+const records = [{ value: {} }];
+
+test.each([
+  ["JSON", "/v1/topics/t/records", "json", { records: [{ valueJson: {} }] }],
+  ["lines", "/v1/topics/t/records", "x-ndjson", { valueJson: {} }],
+  ["a transaction", "/v1/transactions", "json", { records: [{ topic: "t", valueJson: {} }] }],
+  ["Upstash", "/compat/upstash/produce/t", "json", records],
+  ["v2", "/compat/rest-proxy/topics/t", "vnd.kafka.avro.v2+json", { value_schema_id: 1, records }],
+  ["a batch of v3", `${v3}:batch`, "json", { entries: [{ id: "a", value: { data: {} } }] }],
+  ["a stream of v3", v3, "json", { value: { data: {} } }],
+])("%s: defaults need room, and give it back", async (_, path, type, body) => {
+  using hasRoom = spyOn(UnderWay.prototype, "hasRoom");
+  expect(await post(path, type, body)).toMatch(/"offset":\d/);
+  expect((hasRoom.mock.contexts[0] as UnderWay).bytes).toBe(0);
+  hasRoom.mockImplementation((_asker, bytes) => bytes < 90_000);
+  expect(await post(path, type, body)).toContain("no room for what defaults add");
+});
