@@ -22,11 +22,15 @@ export interface SchemaSource {
   /** Direct and indirect references, each name once, each after those that it needs. */
   readonly references: readonly { readonly name: string; readonly text: string }[];
   readonly metadata?: Metadata;
-  /** For its codec: a decimal of Avro is the string of its bytes, as in Avro's own JSON. Numbers are still taken. */
-  readonly decimalsAsBytes?: boolean;
-  /** For its codec: a value of an Avro union with several branches beside null is always {"its.Name": value}. */
-  readonly namesBranches?: boolean;
+  /** For Avro's codec; default: "plain". */
+  readonly jsonForm?: JsonForm;
 }
+
+/**
+ * named: a value of a union with several branches beside null is always {"its.Name": value}.
+ * restProxy: Avro's own JSON is taken before the plain one, and a decimal is given as the string of its bytes.
+ */
+export type JsonForm = "plain" | "named" | "restProxy";
 
 /** One reason why a reader cannot read a writer's data. */
 export interface Incompatibility {

@@ -32,5 +32,5 @@ export type Schemas = () => Promise<SchemaLookup>;
 /** The schema for those who speak Avro's own JSON. */
 export const withDecimalsAsBytes = (found: FoundSchema): FoundSchema =>
   found.source.type === "AVRO"
-    ? { ...found, source: { ...found.source, decimalsAsBytes: true } }
+    ? { ...found, source: { ...found.source, jsonForm: "restProxy" } }
     : found;

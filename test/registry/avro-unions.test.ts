@@ -24,7 +24,6 @@ test("records that differ only behind their recursive field are not tried 2^dept
 
 test("the REST Proxy's named branch is not taken for a map of one entry", () => {
   const type = typeOf(["string", { type: "map", values: "string" }]);
-  const encode = (value: object) =>
-    new AvroEncoder().encode(type, value, { decimalsAsBytes: true }).toHex();
+  const encode = (value: object) => new AvroEncoder().encode(type, value, "restProxy").toHex();
   expect([{ string: "a" }, { b: "a" }].map(encode)).toEqual(["000261", "02020262026100"]);
 });

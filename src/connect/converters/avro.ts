@@ -21,12 +21,10 @@ import { timeSchema, timestampSchema, type Schema, type SchemaType } from "../da
 import { decimalToBytes } from "../decimal.ts";
 import { readerOf, textReadersOf, type Reader, type ReaderDialect } from "./json-reader.ts";
 import { member, wrong, writersOf, type Writer } from "./json-writer.ts";
-import type { Format } from "./registry.ts";
+import { partsMax, type Format } from "./registry.ts";
 
 const unionName = "io.confluent.connect.avro.Union";
 const defaultName = "io.confluent.connect.avro.ConnectDefault";
-/** A few named types that use each other twice stand for millions of fields, and each would get a reader. */
-const partsMax = 100_000;
 
 const primitives: Readonly<Record<string, SchemaType>> = {
   boolean: "boolean",
@@ -86,7 +84,7 @@ export const avro: Format = {
   codecOf(source) {
     const plain = avroCodec(source);
     if (!hasSchema(parseAvro(source).root)) return plain;
-    const named = avroCodec({ ...source, namesBranches: true });
+    const named = avroCodec({ ...source, jsonForm: "named" });
     return { encode: (json) => plain.encode(json), decode: (payload) => named.decode(payload) };
   },
   // Null is a tombstone, so the whole is never a union with it.

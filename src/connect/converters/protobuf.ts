@@ -14,7 +14,7 @@ import type { Field, Schema, SchemaType } from "../data.ts";
 import { decimalFromBytes, decimalText, decimalToBytes, unscaledOf } from "../decimal.ts";
 import { parseJson, textReadersOf, type Reader } from "./json-reader.ts";
 import { fail, writersOf } from "./json-writer.ts";
-import type { Format } from "./registry.ts";
+import { partsMax, type Format } from "./registry.ts";
 import { dayMs, shortestFloat } from "./value-text.ts";
 
 type Parts = Record<string, number>;
@@ -184,9 +184,6 @@ function messageOf(name: string, fields: readonly Field[], files: Set<string>): 
   });
   return [`message ${name} {`, ...lines, ...nested, "}"].join("\n");
 }
-
-/** A few messages that use each other twice stand for millions of fields, and each would get a reader. */
-const partsMax = 100_000;
 
 const countParts = oncePerSchema(({ items, values, fields = [] }): number => {
   const parts = [items, values, ...fields.map(({ schema }) => schema)];

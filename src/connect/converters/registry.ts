@@ -27,6 +27,9 @@ export interface Format {
   readerOf(source: SchemaSource): (json: string) => Typed;
 }
 
+/** A few named types that use each other twice stand for millions of fields, and each would get a reader. */
+export const partsMax = 100_000;
+
 const strategy = oneOfClasses(["TopicName", "RecordName", "TopicRecordName"], /Strategy$/, {
   default: "TopicName",
   doc: "How subjects are named.",

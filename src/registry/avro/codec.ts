@@ -11,9 +11,10 @@ const encoder = new AvroEncoder();
 
 export function avroCodec(source: SchemaSource): Codec {
   const { root } = parseAvro(source);
-  const encode = (json: string): Uint8Array => encoder.encode(root, parseValue(json), source);
+  const form = source.jsonForm ?? "plain";
+  const encode = (json: string): Uint8Array => encoder.encode(root, parseValue(json), form);
   if (root.kind !== "bytes")
-    return { encode, decode: (payload) => decodeAvro(root, payload, source) };
+    return { encode, decode: (payload) => decodeAvro(root, payload, form) };
   // Where the whole value is bytes, they write no length.
   return {
     encode(json) {
@@ -22,7 +23,7 @@ export function avroCodec(source: SchemaSource): Codec {
     },
     decode(payload) {
       const length = encoder.encode({ kind: "int", properties: {} }, payload.length);
-      return decodeAvro(root, Buffer.concat([length, payload]), source);
+      return decodeAvro(root, Buffer.concat([length, payload]), form);
     },
   };
 }

@@ -5,6 +5,7 @@ import { fromTwosComplement, withPoint } from "../../bytes/decimal.ts";
 import { unreachable } from "../../assert.ts";
 import { decodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, valueBytesMax, valueDepthMax } from "../codec.ts";
+import type { JsonForm } from "../format.ts";
 import {
   decimalOf,
   isWrapped,
@@ -12,7 +13,6 @@ import {
   type AvroRecord,
   type AvroType,
   type AvroUnion,
-  type JsonForm,
 } from "./schema.ts";
 
 /** Each takes some 50 bytes of memory until the text is whole. */
@@ -155,7 +155,7 @@ function append(list: string, item: string): string {
 }
 
 function binaryText(type: AvroType, bytes: Buffer, form: JsonForm): string {
-  const scale = form.decimalsAsBytes ? undefined : decimalOf(type)?.scale;
+  const scale = form === "restProxy" ? undefined : decimalOf(type)?.scale;
   if (scale === undefined) return JSON.stringify(bytes.toString("latin1"));
   if (bytes.length > 1_000) throw new Mismatch("has a decimal of more than 1000 bytes");
   return withPoint(fromTwosComplement(bytes), scale);

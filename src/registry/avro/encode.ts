@@ -10,6 +10,7 @@ import { toTwosComplement } from "../../bytes/decimal.ts";
 import { unreachable } from "../../assert.ts";
 import { Mismatch, pointerTo, valueBytesMax, valueDepthMax, within } from "../codec.ts";
 import { digitsOf, isJsonObject, isRawNumber, shown } from "../exact-json.ts";
+import type { JsonForm } from "../format.ts";
 import { timeOf, timeUnitOf } from "./dates.ts";
 import {
   decimalOf,
@@ -19,7 +20,6 @@ import {
   type AvroRecord,
   type AvroType,
   type AvroUnion,
-  type JsonForm,
 } from "./schema.ts";
 
 const notFinite = new Set<unknown>(["NaN", "Infinity", "-Infinity"]);
@@ -31,13 +31,13 @@ export class AvroEncoder {
   #at = 0;
   /** In a default, a decimal is written as its bytes. */
   #inDefault = false;
-  #form: JsonForm = {};
+  #form: JsonForm = "plain";
   /** Failed readings, by branch and value. Without them, unions within unions are tried 2^depth times. */
   #misfits: Map<AvroType, WeakMap<object, Misfit>> | undefined;
   #misfitCount = 0;
 
   /** `value`: as exact-json.ts parses it. The bytes are borrowed until the next call. Throws Mismatch. */
-  encode(type: AvroType, value: unknown, form: JsonForm = {}): Uint8Array {
+  encode(type: AvroType, value: unknown, form: JsonForm = "plain"): Uint8Array {
     this.#form = form;
     this.#misfits = undefined;
     this.#at = 0;
@@ -178,7 +178,7 @@ export class AvroEncoder {
 
   /** A default is of the first branch that fits, as for every other reader of the schema. */
   #readings(union: AvroUnion, value: unknown): ReturnType<typeof readingsOf> {
-    const readings = readingsOf(union, value, this.#inDefault ? {} : this.#form);
+    const readings = readingsOf(union, value, this.#inDefault ? "plain" : this.#form);
     if (!this.#inDefault) return readings;
     return readings.sort(
       (a, b) => union.branches.indexOf(a.branch) - union.branches.indexOf(b.branch),
@@ -186,7 +186,7 @@ export class AvroEncoder {
   }
 
   #binary(type: AvroType, value: unknown): void {
-    const isBytes = typeof value === "string" && (this.#inDefault || this.#form.decimalsAsBytes);
+    const isBytes = typeof value === "string" && (this.#inDefault || this.#form === "restProxy");
     const isDecimal = decimalOf(type) !== null && !isBytes;
     const bytes = isDecimal ? decimalBytes(type, value) : Buffer.from(value as string, "latin1");
     if (type.kind !== "fixed") this.#int(bytes.length);
@@ -260,8 +260,7 @@ function readingsOf(
   const branch = names.length === 1 && union.branches.find((one) => nameOf(one) === names[0]);
   if (!branch) return plain;
   const wrapped = { branch, wrapper: names[0] };
-  // Who sends decimals as bytes speaks Avro's own JSON, which names every branch.
-  const isNamed = form.decimalsAsBytes === true || isWrapped(union, branch, form);
+  const isNamed = form === "restProxy" || isWrapped(union, branch, form);
   return isNamed ? [wrapped, ...plain] : [...plain, wrapped];
 }
 

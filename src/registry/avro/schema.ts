@@ -1,9 +1,7 @@
 // An Avro schema as a graph: a named type is one object wherever it is used, so a recursive schema has cycles.
 // Source: Apache Avro 1.12, Specification.
 
-import type { SchemaSource } from "../format.ts";
-
-export type JsonForm = Pick<SchemaSource, "decimalsAsBytes" | "namesBranches">;
+import type { JsonForm } from "../format.ts";
 
 export const primitives = [
   "null",
@@ -89,7 +87,7 @@ export const namespaceOf = (name: string): string =>
 export function isWrapped({ branches }: AvroUnion, branch: AvroType, form?: JsonForm): boolean {
   // The usual union, asked about for each value.
   if (branches.length === 2 && branches[0].kind === "null") return false;
-  const counts = form?.namesBranches ? isPresent : isObject;
+  const counts = form === "named" ? isPresent : isObject;
   return counts(branch) && branches.some((other) => other !== branch && counts(other));
 }
 

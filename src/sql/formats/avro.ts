@@ -13,7 +13,7 @@ import {
   type AvroType,
   type AvroUnion,
 } from "../../registry/avro/schema.ts";
-import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
+import { digitsOf } from "../../registry/exact-json.ts";
 import { fail } from "../errors.ts";
 import { fromLatin1, latin1 } from "../functions/bytes.ts";
 import {
@@ -43,7 +43,7 @@ import {
 
 export const avro: Language = {
   type: "AVRO",
-  codecOf: (source) => avroCodec({ ...source, namesBranches: true }),
+  codecOf: (source) => avroCodec({ ...source, jsonForm: "named" }),
   print(type, { fullSchemaName = "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema" }) {
     if (fullSchemaName.trim() === "") fail("invalid_property", "The schema name cannot be empty");
     return JSON.stringify(schemaOf(type, fullSchemaName.trim()));
@@ -180,9 +180,11 @@ function shapeOfUnion(union: AvroUnion, shapeOf: (type: AvroType) => Shape): Sha
     members.map(({ name, type }) => ({
       name,
       shape: shapeOf(type),
-      take: (json) =>
-        isJsonObject(json) && Object.hasOwn(json, nameOf(type)) ? json[nameOf(type)] : undefined,
       wrap: (json) => ({ [nameOf(type)]: json }),
     })),
+    (json) => {
+      const [[name, value]] = Object.entries(json as object);
+      return [members.findIndex(({ type }) => nameOf(type) === name), value];
+    },
   );
 }

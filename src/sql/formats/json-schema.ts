@@ -23,7 +23,6 @@ import {
   objectTextShape,
   shaping,
   structShape,
-  toPlain,
   unionShape,
   unknownShape,
   type Language,
@@ -217,16 +216,12 @@ class Shaper {
     const branches = shapes.map((shape, at) => ({ name: `connect_union_field_${at}`, shape }));
     const lossesOf = (json: unknown) =>
       shapes.map((shape) => (shape.type ? lossIn(shape, json) : Infinity));
-    return {
-      ...unionShape(branches),
-      lossOf: (json) => Math.min(...lossesOf(json)),
-      toPlain(json: unknown) {
-        const losses = lossesOf(json);
-        const least = Math.min(...losses);
-        const { name, shape } = branches[losses.indexOf(least)];
-        return least === Infinity ? null : { [name]: toPlain(shape, json) };
-      },
-    };
+    const union = unionShape(branches, (json) => {
+      const losses = lossesOf(json);
+      const least = Math.min(...losses);
+      return [least === Infinity ? -1 : losses.indexOf(least), json];
+    });
+    return { ...union, lossOf: (json) => Math.min(...lossesOf(json)) };
   }
 }
 

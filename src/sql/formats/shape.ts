@@ -129,18 +129,20 @@ export function structShape(members: readonly Member[]): Shape {
 }
 
 export interface Branch extends Member {
-  /** The branch's value in JSON of the union; undefined where it is of another branch. */
-  take?(json: unknown): unknown;
   wrap?(json: unknown): unknown;
 }
 
-/** A choice of several types is a struct with a field for each, of which one is set. */
-export function unionShape(branches: readonly Branch[]): Shape {
+/** A choice of several types is a struct with a field for each, of which one is set. `pick`: the index of the
+ *  branch that JSON of the union is of, or -1, and its value there. */
+export function unionShape(
+  branches: readonly Branch[],
+  pick: (json: unknown) => [at: number, value: unknown],
+): Shape {
   return {
     type: structShape(branches).type,
     toPlain(json: unknown) {
-      const branch = branches.find((one) => one.take?.(json) !== undefined);
-      return branch ? { [branch.name]: toPlain(branch.shape, branch.take!(json)) } : null;
+      const [at, value] = pick(json);
+      return at < 0 ? null : { [branches[at].name]: toPlain(branches[at].shape, value) };
     },
     fromPlain(json: unknown) {
       const [name, value] =
