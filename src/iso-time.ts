@@ -7,3 +7,12 @@ export function parseIsoTime(text: string): number | null {
   if (!/^\d{4}-\d\d-\d\d$/.test(day) || Number.isNaN(ms)) return null;
   return new Date(day).getUTCDate() === Number(day.slice(8)) ? ms : null;
 }
+
+/** Days since 1970; the month counts from 1. undefined: the calendar has no such day. */
+export function calendarDay(year: number, month: number, day: number): number | undefined {
+  const date = new Date(0);
+  const ms = date.setUTCFullYear(year, month - 1, day);
+  return date.getUTCMonth() === month - 1 && date.getUTCDate() === day
+    ? ms / 86_400_000
+    : undefined;
+}

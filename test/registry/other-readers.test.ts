@@ -28,11 +28,12 @@ const protoOf = (type: string, more = ""): SchemaSource => ({
   references: [],
 });
 
-function throughSql(source: SchemaSource, u: unknown) {
+function throughSql(source: SchemaSource, u: unknown, declared?: string) {
   const spec = { name: source.type === "JSON" ? "JSON_SR" : "PROTOBUF", isKey: false } as const;
   const codec = (source.type === "JSON" ? jsonSchema : protobuf).codecOf(source);
+  const columns = declared ? columnsOf(`U ${declared}`) : inferColumns(source, spec);
   const format = createFormat(
-    { ...spec, columns: inferColumns(source, spec), schema: { id: 7, source } },
+    { ...spec, columns, schema: { id: 7, source } },
     { sourceOf: () => source, idOf: () => 7 },
   );
   const row = format.decode(Uint8Array.of(0, 0, 0, 0, 7, ...codec.encode(JSON.stringify({ u }))));
@@ -51,8 +52,17 @@ test.each<[object, unknown, Value]>([
   [{ ...object({ a: {}, b: integer }), allOf: [object({ a: integer })] }, { a: 1, b: 2 }, [1, 2]],
   [{ ...string, anyOf: [{ maxLength: 1 }, { minLength: 3 }] }, "a", "a"],
   [{ ...string, allOf: [{ minLength: 1 }] }, "a", "a"],
+  [{ ...array({}), oneOf: [array(integer), array(string)] }, ["a"], [null, ["a"]]],
 ])("SQL reads and writes a value of a combined JSON Schema unchanged: %#", (schema, u, value) => {
   expect(throughSql(jsonOf(schema), u)).toEqual({ row: [value], written: { u } });
+});
+
+test("a stream that has the choices beside a type as a struct goes on reading and writing", () => {
+  const source = jsonOf({ ...string, oneOf: [{ const: "a" }, { const: "b" }] });
+  const declared = "STRUCT<CONNECT_UNION_FIELD_0 STRING, CONNECT_UNION_FIELD_1 STRING>";
+  expect(throughSql(source, "b", declared)).toEqual({ row: [[null, "b"]], written: { u: "b" } });
+  const narrowed = jsonOf({ ...string, anyOf: [{ maxLength: 1 }, { minLength: 3 }] });
+  expect(throughSql(narrowed, "b", "STRUCT< >").row).toEqual([null]);
 });
 
 test("a member that no branch names does not make a union null", () => {
@@ -72,13 +82,29 @@ test.each<[string, unknown, Value]>([
   ["E", 7, "7"],
   ["google.protobuf.Struct", { a: 1 }, '{"a":1}'],
   ["google.protobuf.Value", undefined, null],
+  ["repeated google.protobuf.Value", [1, "1", "a", "", null], ["1", '"1"', "a", "", null]],
+  ["google.protobuf.Value", { a: [true] }, '{"a":[true]}'],
+  ["google.protobuf.ListValue", [1, "1", "a, b"], '[1,"1","a, b"]'],
   ["repeated google.type.Date", [{ year: 0, month: 0, day: 0 }], [null]],
 ])("SQL writes Protobuf's %s as it read it", (type, u, value) => {
   expect(throughSql(protoOf(type), u)).toEqual({ row: [value], written: { u } });
 });
 
-test("a date that lacks parts does not become another day", () => {
-  const [source, u] = [protoOf("google.type.Date"), { year: 2024, month: 3, day: 0 }];
+test.each<[string, unknown, string]>([
+  ["Value", true, "BOOLEAN"],
+  ["ListValue", ["1"], "ARRAY<STRING>"],
+])("a Protobuf %s may be declared as what it holds", (type, u, declared) => {
+  const through = throughSql(protoOf(`google.protobuf.${type}`), u, declared);
+  expect(through).toEqual({ row: [u as Value], written: { u } });
+});
+
+test.each([
+  [3, 0],
+  [2, 30],
+  [13, 1],
+  [1, 367],
+])("a date of month %d and day %d does not become another day", (month, day) => {
+  const [source, u] = [protoOf("google.type.Date"), { year: 2024, month, day }];
   const read = protobuf.readerOf(source);
   expect(() => throughSql(source, u)).toThrow("as DATE");
   expect(() => read(JSON.stringify({ u }))).toThrow("a month and a day");

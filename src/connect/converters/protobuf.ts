@@ -5,6 +5,7 @@
 
 import { ScalarType, type DescField, type DescMessage } from "@bufbuild/protobuf";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
+import { calendarDay } from "../../iso-time.ts";
 import { Mismatch } from "../../registry/codec.ts";
 import { protobufCodec } from "../../registry/protobuf/codec.ts";
 import { link } from "../../registry/protobuf/link.ts";
@@ -47,9 +48,11 @@ const wellKnown: readonly WellKnown[] = [
       return { year: date.getUTCFullYear(), month: date.getUTCMonth() + 1, day: date.getUTCDate() };
     },
     read({ year, month, day }: Parts) {
-      if (month && day) return new Date(0).setUTCFullYear(year, month - 1, day) / dayMs;
-      if (year || month || day) throw new Mismatch("must have a month and a day");
-      return null;
+      if (!year && !month && !day) return null;
+      return (
+        calendarDay(year, month, day) ??
+        fail("a month and a day of the calendar", `${year}-${month}-${day}`)
+      );
     },
   },
   {

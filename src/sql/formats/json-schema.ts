@@ -16,13 +16,16 @@ import {
   TIMESTAMP,
   type SqlType,
 } from "../types.ts";
+import { ByType } from "./json-values.ts";
 import {
   arrayShape,
   entriesShape,
+  fromPlain,
   mapShape,
   objectTextShape,
   shaping,
   structShape,
+  toPlain,
   unionShape,
   unknownShape,
   type Language,
@@ -121,15 +124,16 @@ class Shaper {
   }
 
   #shape(schema: Schema): Shape {
-    const { $ref, type, allOf, properties, items } = schema;
+    const { $ref, type, allOf, properties } = schema;
     if (typeof $ref === "string") return this.#reference($ref);
     if (Array.isArray(type) && !isJsonObject(properties))
       return this.#choice(type.map((one: unknown) => ({ ...schema, type: one })));
-    // Beside a type that is fully said, choices only narrow its values.
-    const isSaid = isJsonObject(properties ?? items) || simpleTypes.has(type);
-    const choices = schema.oneOf ?? schema.anyOf;
-    if (Array.isArray(choices) && !isSaid) return this.#choice(choices);
     const own = this.#uncombined(schema);
+    const choices = schema.oneOf ?? schema.anyOf;
+    if (Array.isArray(choices) && !isJsonObject(properties)) {
+      const isSaid = simpleTypes.has(type) || own.type?.kind === "ARRAY";
+      return isSaid ? narrowed(own, this.#choice(choices)) : this.#choice(choices);
+    }
     return Array.isArray(allOf) ? merged([...allOf.map((part) => this.#shapeOf(part)), own]) : own;
   }
 
@@ -227,6 +231,16 @@ class Shaper {
 
 const isNull = (choice: unknown): boolean =>
   choice === "null" || (isJsonObject(choice) && choice.type === "null");
+
+/** Beside a type that is fully said, choices only narrow its values. Streams from earlier versions have them as a struct. */
+function narrowed(own: Shape, choice: Shape): Shape {
+  return {
+    ...own,
+    toPlain: (json: unknown) =>
+      new ByType((kind) => toPlain(kind === "STRUCT" ? choice : own, json)),
+    fromPlain: (json: unknown) => fromPlain(isJsonObject(json) ? choice : own, json),
+  };
+}
 
 /** Of allOf: the fields of all structs, or the first type. */
 function merged(shapes: readonly Shape[]): Shape {

@@ -19,6 +19,19 @@ interface Doubt {
   isRaised: boolean;
 }
 
+/** In prepared JSON: a part whose form depends on the type that reads it. undefined: it stands within a JSON text. */
+export class ByType {
+  readonly as: (kind?: SqlType["kind"]) => unknown;
+
+  constructor(as: ByType["as"]) {
+    this.as = as;
+  }
+
+  toJSON(): unknown {
+    return this.as();
+  }
+}
+
 /** Of parsed JSON, with numbers as they are, as bigints, or as exact-json.ts has them. Throws SqlError (invalid_value). */
 export const jsonReader = (type: SqlType): Reader => readerOf(type, { isRaised: false });
 
@@ -53,6 +66,7 @@ export function jsonTextReader(
 function readerOf(type: SqlType, doubt: Doubt): Reader {
   const read = presentReader(type, doubt);
   return (json) => {
+    while (json instanceof ByType) json = json.as(type.kind);
     if (json === null || json === undefined) return null;
     return read(json) ?? fail("invalid_value", `Cannot read ${kindOf(json)} as ${typeText(type)}`);
   };
@@ -171,6 +185,7 @@ function time(json: unknown, kind: SqlType["kind"]): number | undefined {
 }
 
 function asText(json: unknown): string {
+  if (json instanceof ByType) return asText(json.as());
   if (typeof json === "string" || typeof json === "bigint") return String(json);
   return Array.isArray(json) ? `[${json.map(asText).join(", ")}]` : JSON.stringify(json);
 }

@@ -5,13 +5,14 @@ import { ScalarType, type DescField, type DescMessage, type DescOneof } from "@b
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { fromTwosComplement, toTwosComplement } from "../../bytes/decimal.ts";
-import { digitsOf } from "../../registry/exact-json.ts";
+import { calendarDay } from "../../iso-time.ts";
+import { digitsOf, parseExact } from "../../registry/exact-json.ts";
 import type { SchemaSource } from "../../registry/format.ts";
 import { protobufCodec } from "../../registry/protobuf/codec.ts";
 import { link } from "../../registry/protobuf/link.ts";
 import { exactOf, fitted, unscaledOf } from "../decimal.ts";
 import { fail } from "../errors.ts";
-import { dateAt, dayMs, daysOf } from "../time-text.ts";
+import { dateAt, dayMs } from "../time-text.ts";
 import {
   BIGINT,
   BOOLEAN,
@@ -28,6 +29,7 @@ import {
   type StructType,
 } from "../types.ts";
 import { widenedFloat } from "./avro.ts";
+import { ByType } from "./json-values.ts";
 import {
   arrayShape,
   entriesShape,
@@ -241,6 +243,7 @@ function fieldShape(field: DescField, shapeOf: (message: DescMessage) => Shape):
 
 function emptyOf({ kind }: SqlType, field: DescField): unknown {
   if (kind === "TIMESTAMP") return dateAt(0);
+  if (field.message?.typeName === "google.protobuf.Value") return null;
   if (field.enum !== undefined) return field.enum.values[0].name;
   if (kind === "STRING" || kind === "BYTES") return "";
   if (kind === "INTEGER" || kind === "BIGINT" || kind === "DOUBLE") return 0;
@@ -261,18 +264,40 @@ const scalarShapes: Readonly<Partial<Record<ScalarType, Shape>>> = {
 
 type Parts = Record<string, number>;
 
+/** Any JSON, as its text. A string has quotes only where it would be taken for other JSON. */
+const valueShape: Shape = {
+  type: STRING,
+  toPlain: (json: unknown) =>
+    typeof json === "string" && parsedIfJson(json) === json
+      ? json
+      : new ByType((kind) => (kind === "STRING" ? JSON.stringify(json) : json)),
+  fromPlain: parsedIfJson,
+  forNull: { json: undefined },
+};
+
+function parsedIfJson(value: unknown): unknown {
+  if (typeof value !== "string" || !/^(?:["[{]|(?:[-+.\deE]+|true|false|null)$)/.test(value))
+    return value;
+  try {
+    return parseExact(value);
+  } catch {
+    return value;
+  }
+}
+
 const wellKnownShapes: Readonly<Record<string, Shape>> = {
   "google.protobuf.Any": objectTextShape,
   "google.protobuf.Empty": objectTextShape,
   "google.protobuf.Struct": objectTextShape,
-  "google.protobuf.Value": { type: STRING, forNull: { json: undefined } },
+  "google.protobuf.Value": valueShape,
+  "google.protobuf.ListValue": valueShape,
   "google.protobuf.Timestamp": { type: TIMESTAMP, toPlain: Date.parse, fromPlain: dateAt },
   "google.type.Date": {
     type: DATE,
     toPlain({ year, month, day }: Parts) {
-      if (month && day) return daysOf(year, month, day);
-      // 0 stands for a part that is not said. Only a column of the type DATE refuses the object.
-      return year || month || day ? { year, month, day } : null;
+      if (!year && !month && !day) return null;
+      // Only a column of the type DATE refuses the object.
+      return calendarDay(year, month, day) ?? { year, month, day };
     },
     fromPlain(days: number) {
       const date = dateAt(days * dayMs);
