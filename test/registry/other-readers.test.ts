@@ -42,6 +42,16 @@ function throughSql(source: SchemaSource, u: unknown, declared?: string) {
 
 test.each<[object, unknown, Value]>([
   [events, { k: "refunded", n: 1 }, [null, ["refunded", 1]]],
+  [
+    {
+      oneOf: [
+        { ...object({ id: integer, name: string }), required: ["name"] },
+        object({ id: integer }),
+      ],
+    },
+    { id: 1 },
+    [null, [1]],
+  ],
   [{ anyOf: [object({ n: integer }), object({ n: number })] }, { n: 1.5 }, [null, [1.5]]],
   [{ oneOf: [array(integer), array(string)] }, ["007"], [null, ["007"]]],
   [{ oneOf: [map(integer), map(string)] }, { a: "007" }, [null, [["a", "007"]]]],

@@ -200,11 +200,11 @@ class Shaper {
     return objectShape(
       names.map((name) => {
         const { oneOf, anyOf, type } = properties[name] as Schema;
-        const isKept =
-          [oneOf, anyOf, type].flat().some(isNull) ||
-          (Array.isArray(required) && required.includes(name));
+        const isRequired = Array.isArray(required) && required.includes(name);
+        const isKept = isRequired || [oneOf, anyOf, type].flat().some(isNull);
         return {
           name,
+          isRequired,
           shape: {
             ...this.#shapeOf(properties[name]),
             ...(!isKept && { forNull: { json: undefined } }),
@@ -253,7 +253,14 @@ function merged(shapes: readonly Shape[]): Shape {
 
 function objectShape(members: readonly Member[]): Shape {
   const shapes = new Map(members.map(({ name, shape }) => [name, shape]));
-  return { ...structShape(members), lossOf: lossOfParts(isJsonObject, (name) => shapes.get(name)) };
+  const lossOf = lossOfParts(isJsonObject, (name) => shapes.get(name));
+  const lacksOne = (json: unknown) =>
+    isJsonObject(json) &&
+    members.some(({ name, isRequired }) => isRequired && !Object.hasOwn(json, name));
+  return {
+    ...structShape(members),
+    lossOf: (json) => lossOf(json) + (lacksOne(json) ? wrongPartLoss : 0),
+  };
 }
 
 /** Without a type, its values are texts. */
@@ -270,7 +277,7 @@ function enumShape(values: readonly unknown[], type: SqlType = STRING): Shape {
   };
 }
 
-/** A part of the wrong kind weighs more than members that a branch does not name. */
+/** A part that is missing or of the wrong kind weighs more than members that a branch does not name. */
 const wrongPartLoss = 1e6;
 
 function lossOfParts(

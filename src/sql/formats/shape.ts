@@ -96,6 +96,8 @@ const keyText = (key: unknown): string => (typeof key === "string" ? key : JSON.
 export interface Member {
   readonly name: string;
   readonly shape: Shape;
+  /** An object without it is of another branch. */
+  readonly isRequired?: boolean;
 }
 
 /** A column is written to the member of its name, or of its name in another case. One that has no member is an error. */
