@@ -20,8 +20,9 @@ interface DenoSocket {
     /** "": none. */
     verifyError(): string;
     getPeerCertificateChain(): { readonly certificates: Uint8Array[] } | null;
-  } | null;
-  _finishInit: (this: DenoSocket) => void;
+  };
+  emit: (this: DenoSocket, event: string, ...rest: unknown[]) => boolean;
+  destroy(error: Error): void;
 }
 
 let isInstalled = false;
@@ -32,17 +33,25 @@ export function verifyChainsOnDeno(): void {
   if (isInstalled || !("Deno" in globalThis)) return;
   isInstalled = true;
   const sockets = tls.TLSSocket.prototype as unknown as DenoSocket;
-  const finish = sockets._finishInit;
-  sockets._finishInit = function () {
-    const handle = this._handle;
-    if (handle && !this._tlsOptions.isServer) {
-      const { ca = (usualAuthorities ??= readUsualAuthorities()) } = handle._secureContext.context;
-      const shown = handle.getPeerCertificateChain()?.certificates ?? [];
-      const fault = handle.verifyError() || chainFault(shown, [ca].flat().join("\n"));
-      handle.verifyError = () => fault ?? "";
+  const { emit } = sockets;
+  // The event is Node's, and drivers depend on it. A private method could be renamed, and the check be gone unnoticed.
+  sockets.emit = function (event, ...rest) {
+    try {
+      if (event === "secure" && !this._tlsOptions.isServer) verify(this);
+    } catch (cause) {
+      const why = "Cannot verify a server's certificate on this Deno: use Deno 2.9 or Bun";
+      this.destroy(new Error(why, { cause }));
+      return false;
     }
-    finish.call(this);
+    return emit.call(this, event, ...rest);
   };
+}
+
+function verify({ _handle: handle }: DenoSocket): void {
+  const { ca = (usualAuthorities ??= readUsualAuthorities()) } = handle._secureContext.context;
+  const shown = handle.getPeerCertificateChain()?.certificates ?? [];
+  const fault = handle.verifyError() || chainFault(shown, [ca].flat().join("\n"));
+  handle.verifyError = () => fault ?? "";
 }
 
 function readUsualAuthorities(): string {
@@ -59,7 +68,8 @@ export function chainFault(shown: readonly Uint8Array[], ca: string): string | n
     for (const link of links) links.add(all.find((one) => one.subject === link.issuer) ?? link);
     const leaf = trustedLeaf([...links].join("\n"), ca, systemWorld.now());
     if (typeof leaf !== "string") return null;
-    return certificatesIn(ca).some(({ raw }) => raw.equals(shown[0])) ? null : leaf;
+    if (certificatesIn(ca).some(({ raw }) => raw.equals(shown[0]))) return null;
+    return `${leaf}, or Deno cannot verify its kind (docs/tls.md)`;
   } catch {
     return "on Deno its certificates must be X.509 version 3 in strict DER";
   }

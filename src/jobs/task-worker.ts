@@ -3,6 +3,7 @@
 import { format } from "node:util";
 import { parentPort } from "node:worker_threads";
 import { connect } from "../../edge/client/client.ts";
+import { verifyChainsOnDeno } from "../deno-chains.ts";
 import { codes, Fault, type Code } from "../errors.ts";
 import { systemWorld as world, within } from "../world.ts";
 import { fenceIdOf, takeFence } from "./fence.ts";
@@ -45,6 +46,8 @@ parentPort?.on("message", (message: ToWorker) => {
       return heardOwner(message);
   }
 });
+// Plugins and apps make their own sockets.
+verifyChainsOnDeno();
 beat();
 
 function beat(): void {

@@ -1,6 +1,9 @@
 // A program: calls a server by one of our ways out. Arguments: the way, the port, the authority's PEM or "".
 
+import { once } from "node:events";
+import { get } from "node:https";
 import process from "node:process";
+import { connect, TLSSocket } from "node:tls";
 
 const [way, port, ca] = process.argv.slice(2);
 const url = new URL(`https://localhost:${port}`);
@@ -19,6 +22,21 @@ const ways: Record<string, () => Promise<unknown>> = {
     const client = new MongoClient(`mongodb://${url.host}`, { tls: true, ca });
     const failed = new Promise((resolve) => client.on("serverHeartbeatFailed", resolve));
     await Promise.race([failed, client.connect()]);
+  },
+  async plugin() {
+    await import("../../src/jobs/task-worker.ts");
+    await once(get(url, { ca }), "response");
+  },
+  /** As a Deno whose private parts have other names. */
+  async renamed() {
+    const finish = Reflect.get(TLSSocket.prototype, "_finishInit") as () => void;
+    (await import("../../src/deno-chains.ts")).verifyChainsOnDeno();
+    const socket = connect({ port: Number(port), host: "127.0.0.1", ca });
+    Object.assign(Reflect.get(socket, "_handle") as object, {
+      onhandshakedone: () => finish.call(socket),
+      _secureContext: undefined,
+    });
+    process.stdout.write(await once(socket, "secureConnect").then(() => "connected", String));
   },
   async tracer() {
     process.env.OTEL_EXPORTER_OTLP_ENDPOINT = url.href;

@@ -19,6 +19,7 @@ test.each([
   ["outbound", "an option"],
   ["outbound", "DENO_CERT"],
   ["driver", "an option"],
+  ["plugin", "an option"],
   ["tracer", "NODE_EXTRA_CA_CERTS"],
 ])(
   "on Deno the %s says nothing to a server that only names the authority of %s",
@@ -47,6 +48,14 @@ test.each([
   },
   120_000,
 );
+
+test("a Deno whose chains cannot be looked at calls no server, and says why", async () => {
+  const tls = { cert: real.cert, key: real.key };
+  using server = Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } });
+  const program = join(import.meta.dir, "call-servers.ts");
+  const { stdout } = Bun.spawn([...deno, program, "renamed", `${server.port}`, real.ca]);
+  expect(await stdout.text()).toContain("use Deno 2.9");
+}, 120_000);
 
 test("a real certificate in another spelling is refused, for Deno would not ask for its key", () => {
   const [bytes] = bytesOf(real.cert);
