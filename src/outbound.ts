@@ -192,10 +192,13 @@ type Guard = (host: { readonly name: string; readonly address: string }) => bool
 /** Pure. */
 export function guardOf(allowPrivate: readonly string[]): Guard {
   const names = new Set(allowPrivate.map((allowed) => allowed.toLowerCase()));
-  const networks = listOf(allowPrivate);
+  // To Bun, ::/0 holds all of IPv4 too.
+  const ipv4 = listOf(allowPrivate.filter((allowed) => allowed.includes(".")));
+  const networks = { ipv4, ipv6: listOf(allowPrivate) };
   return ({ name, address }) => {
     const plain = plainOf(address);
-    return names.has(name) || isPublic(plain) || networks.check(plain, familyOf(plain));
+    const family = familyOf(plain);
+    return names.has(name) || isPublic(plain) || networks[family].check(plain, family);
   };
 }
 

@@ -65,6 +65,11 @@ test("public addresses pass, and a network without its length allows one address
   expect(mayCall("169.254.169.254", ["10.0.0.0/"])).toBe(false);
 });
 
+test("all of IPv6 holds no IPv4 address", () => {
+  const addresses = ["fd00::1", "169.254.169.254", "::ffff:a00:1"];
+  expect(addresses.filter((address) => mayCall(address, ["::/0"]))).toEqual(["fd00::1"]);
+});
+
 test.each(
   "127.0.0.1 127.1 2130706433 0x7f.0.0.1 0177.0.0.1 localhost [::1] [::ffff:127.0.0.1]".split(" "),
 )("%s is refused", async (host) => {
