@@ -62,8 +62,10 @@ function readUsualAuthorities(): string {
 
 /** Null: none. `shown`: as it came, the leaf first and the rest in any order. `ca`: PEM; it may hold the leaf itself. */
 export function chainFault(shown: readonly Uint8Array[], ca: string): string | null {
+  // Deno goes on to parse them all, and one that it cannot would end the process.
+  if (shown.length > chainMax) return `it must show at most ${chainMax} certificates`;
   try {
-    const all = shown.slice(0, chainMax).map((bytes) => strictCertificate(Buffer.from(bytes)));
+    const all = shown.map((bytes) => strictCertificate(Buffer.from(bytes)));
     const links = new Set([all[0]]);
     for (const link of links) links.add(all.find((one) => one.subject === link.issuer) ?? link);
     const leaf = trustedLeaf([...links].join("\n"), ca, systemWorld.now());

@@ -54,7 +54,7 @@ test("a Deno whose chains cannot be looked at calls no server, and says why", as
   using server = Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } });
   const program = join(import.meta.dir, "call-servers.ts");
   const { stdout } = Bun.spawn([...deno, program, "renamed", `${server.port}`, real.ca]);
-  expect(await stdout.text()).toContain("use Deno 2.9");
+  expect(await new Response(stdout).text()).toContain("use Deno 2.9");
 }, 120_000);
 
 test("a real certificate in another spelling is refused, for Deno would not ask for its key", () => {
@@ -85,4 +85,10 @@ test("a chain counts in any order, and a leaf that is trusted itself, but none t
   expect(chainFault([leaf, link], bad.ca)).toContain("another authority");
   expect(chainFault(bytesOf(bad.cert), bad.ca)).toContain("another authority");
   expect(chainFault([], good.ca)).not.toBeNull();
+});
+
+test("rubbish at the end of a long chain is refused, for Deno would throw where nobody can catch", () => {
+  const many = bytesOf(real.cert.repeat(16));
+  expect(chainFault(many, real.ca)).toBeNull();
+  expect(chainFault([...many, Buffer.of(0, 0, 0)], real.ca)).toContain("at most 16");
 });
