@@ -128,6 +128,9 @@ function ofSql({ security, caller }: Asked, specs: readonly JobSpec[]): SavedDef
 }
 
 function remarkOn({ role, from, sink: { topic } }: PersistentQuery): string | null {
-  if (role === "keep" || topic === undefined || from === "latest") return null;
-  return `It begins anew, and writes again what the restored topic ${topic.name} holds. Delete that topic first, or begin with SET 'auto.offset.reset' = 'latest';`;
+  if (role === "keep") return null;
+  const anew = `It begins anew: totals and joins know only what its inputs ${from === "latest" ? "get from now on" : "still hold"}.`;
+  if (topic === undefined) return anew;
+  if (from === "latest") return `${anew} Keep the restored topic ${topic.name}.`;
+  return `${anew} It writes its results to the restored topic ${topic.name} again. Deleting that first loses its other records and its readers' positions: see "SQL begins anew" in docs/backup.md.`;
 }

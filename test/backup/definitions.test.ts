@@ -152,3 +152,16 @@ test("a stream is made again with the types and the default formats that it was 
   await sql(`DROP STREAM s; ${String(settings!["sql"])}`);
   expect(await sql("SHOW STREAMS; DESCRIBE s;")).toBe(before);
 });
+
+test("the script says what a query loses by beginning anew", async () => {
+  using folder = newFolder();
+  await using site = await startSite({ jobs: {} });
+  const sql = `CREATE STREAM s (k STRING KEY, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+    CREATE STREAM copied AS SELECT * FROM s; CREATE VIEW total AS SELECT SUM(v) AS v FROM s;
+    SET 'auto.offset.reset' = 'latest'; CREATE STREAM late AS SELECT * FROM s;`;
+  await ran(site, ["sql", "-e", sql]);
+  const [, copied, total, late] = (await site.backUp(folder)).definitions;
+  expect(copied.remark).toContain("its readers' positions");
+  expect(total.remark).toContain("what its inputs still hold");
+  expect(late.remark).toContain("Keep the restored topic LATE");
+});
