@@ -142,6 +142,8 @@ export type Command =
       readonly topicId: string;
       readonly partitions: number;
       readonly owner: TopicOwner;
+      /** As that of alterConfigs. */
+      readonly expected?: ConfigValues;
     }
   | { readonly kind: "deleteTopic"; readonly topicId: string }
   /** The node takes no part in these deleted topics ever again, not even after a restart. */
@@ -244,7 +246,7 @@ export const commandRows: {
   replaceControllerReplica: { since: 2, repeatable: true },
   endQuarantine: { since: 2, repeatable: true },
   createTopic: { since: 2, repeatable: true },
-  setTopicOwner: { since: 2, repeatable: false },
+  setTopicOwner: { since: 2, repeatable: false, later: { expected: 4 } },
   deleteTopic: { since: 2, repeatable: false },
   confirmDeletions: { since: 4, repeatable: true },
   forgetTopics: { since: 2, repeatable: true },

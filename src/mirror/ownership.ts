@@ -34,12 +34,12 @@ export interface Link extends MirrorParts {
 export async function askRelease(
   link: Link,
   { name, owner }: TopicState,
-  epoch: number,
+  { epoch, configs }: { readonly epoch: number; readonly configs?: SourceTopic["configs"] },
 ): Promise<readonly number[] | null> {
   const clusterId = clusterIdOf(link);
   const to = { clusterId, url: link.mirror.back?.urls[0] ?? `cluster ${clusterId}` };
   const question = { topic: name, originId: owner!.originId, epoch, to, mirror: link.mirror.name };
-  return (await link.remote.ask("release", question)).ends;
+  return (await link.remote.ask("release", { ...question, configs })).ends;
 }
 
 export async function takeOver(parts: MirrorParts, topic: TopicState): Promise<void> {

@@ -120,7 +120,15 @@ export const exchanges = {
   /** Gives up a topic. `ends`: null until its open transactions have ended. */
   release: {
     route: "changes",
-    question: shape({ topic: text, originId: text, epoch: count, to: cluster, mirror: short }),
+    question: shape({
+      topic: text,
+      originId: text,
+      epoch: count,
+      to: cluster,
+      mirror: short,
+      /** As described: the topic is not given up with others, which the asker may refuse. Older versions pass over it. */
+      configs: optional(list(pair(text, text))),
+    }),
     answer: shape({ ends: nullable(list(count)) }),
   },
 } as const;

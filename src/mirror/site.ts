@@ -61,11 +61,15 @@ export function topicsOf({ broker }: MirrorParts, mirror: string): TopicState[] 
     .filter(({ owner }) => owner?.mirror === mirror);
 }
 
-/** The topic after the change. Throws precondition_failed if its owner or its partitions are no longer those of `topic`. */
+/** The topic after the change. Throws precondition_failed if its owner or its partitions are no longer those of `topic`,
+ *  or its configs not the `expected`. */
 export async function changeOwner(
   parts: MirrorParts,
   topic: TopicState,
-  change: Partial<TopicOwner>,
+  {
+    expected,
+    ...change
+  }: Partial<TopicOwner> & { readonly expected?: TopicState["configs"] | undefined },
 ): Promise<TopicState> {
   const before = ownerOf(parts, topic);
   const owner = { ...before, ...change, revision: before.revision + 1 };
@@ -73,9 +77,8 @@ export async function changeOwner(
     topicId,
     assignments: { length: partitions },
   } = topic;
-  granted(
-    await parts.broker.controller.submit({ kind: "setTopicOwner", topicId, partitions, owner }),
-  );
+  const command = { topicId, partitions, owner, ...(expected && { expected }) };
+  granted(await parts.broker.controller.submit({ kind: "setTopicOwner", ...command }));
   return { ...topic, owner };
 }
 

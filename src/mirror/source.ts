@@ -3,6 +3,7 @@
 // Promise: a caller gets only topics that it may read, only records of the history that it names, and none for a region
 // outside placement.only. A source keeps nothing about its mirrors until one takes a topic over.
 
+import { isDeepStrictEqual } from "node:util";
 import { theCluster, type Caller } from "../authorize.ts";
 import { startConfig } from "../broker/shares.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
@@ -64,21 +65,24 @@ export async function describe(
   const topics = await mapBounded(matching(asked, question.topics), async (topic) => {
     const { name, assignments } = topic;
     const { originId, other, history } = ownerOf(asked, topic);
-    const configs = broker.forMirrors.topics
-      .describeConfigs(topic.configs)
-      .filter((config) => config.source !== "default" && isMirroredConfig(config.name))
-      .map((config) => [config.name, config.value] as const);
     return {
       name,
       originId,
       partitions: assignments.length,
-      configs,
+      configs: mirroredConfigsOf(asked, topic),
       other,
       history,
       ends: await endsOf(asked, name),
     };
   });
   return { clusterId: clusterIdOf(asked), topics };
+}
+
+function mirroredConfigsOf({ broker }: Asked, topic: TopicState) {
+  return broker.forMirrors.topics
+    .describeConfigs(topic.configs)
+    .filter((config) => config.source !== "default" && isMirroredConfig(config.name))
+    .map((config) => [config.name, config.value] as const);
 }
 
 function matching({ broker, security, caller }: Asked, topics: string): TopicState[] {
@@ -225,7 +229,7 @@ export async function release(
   question: Question<"release">,
 ): Promise<Answer<"release">> {
   const { broker, security, caller } = asked;
-  const { topic: name, originId, epoch, to, mirror } = question;
+  const { topic: name, originId, epoch, to, mirror, configs } = question;
   const refused = (why: string) =>
     new Fault("precondition_failed", `Cannot give up ${name}: ${why}`);
   granted(await broker.cluster.catchUp());
@@ -234,8 +238,11 @@ export async function release(
     throw refused("it was deleted");
   const owner = ownerOf(asked, topic);
   if (owner.other === null && owner.epoch < epoch) {
+    if (configs && !isDeepStrictEqual(new Map(configs), new Map(mirroredConfigsOf(asked, topic))))
+      throw refused("its configs have just changed");
+    const expected = configs && topic.configs;
     const url = security.rows(mirrorTable).get(mirror)?.from.urls[0] ?? to.url;
-    await changeOwner(asked, topic, { epoch, other: { ...to, url }, mirror });
+    await changeOwner(asked, topic, { epoch, other: { ...to, url }, mirror, expected });
     security.audit.changed(caller, "mirror.release", { topic: name, epoch, to });
   } else if (owner.epoch !== epoch || owner.other?.clusterId !== to.clusterId)
     throw refused(`${owner.other?.url ?? "the source"} owns it in epoch ${owner.epoch}`);

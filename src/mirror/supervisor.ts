@@ -40,6 +40,7 @@ const aheadCharsMax = 256 * 1_024;
 interface Copy {
   readonly topic: TopicState;
   readonly ends: readonly number[];
+  readonly sourceConfigs: SourceTopic["configs"];
   readonly sourceEnds: SourceTopic["ends"];
   /** The source's ends of this round or an earlier one, kept until the copy is that far. */
   readonly goal: SourceTopic["ends"];
@@ -99,7 +100,7 @@ export class Supervisor {
     const copies = new Map<string, Copy>();
     await mapBounded(topics, (source) =>
       this.#attempt(source.name, async () => {
-        const copy = await this.#step({ ...source, configs: source.configs.filter(isCopied) });
+        const copy = await this.#step(source);
         if (copy) copies.set(source.name, copy);
       }),
     );
@@ -154,7 +155,7 @@ export class Supervisor {
 
   /** Groups are put in their places before the release, so that one which cannot be holds up the switch, and not the writers.
    *  Behind it none is waited for: a group can be reset later, while a write that is refused may never come again. */
-  async #switch({ topic, isReleased }: Copy): Promise<void> {
+  async #switch({ topic, sourceConfigs, isReleased }: Copy): Promise<void> {
     const link = this.#link;
     const ahead = this.#ahead().filter((one) => one.topic === topic.name);
     if (isReleased) {
@@ -163,7 +164,7 @@ export class Supervisor {
       await takeOver(link, topic);
     } else if (ahead.length > 0)
       throw conflict(`The switch waits: ${adviceFor(ahead.map(({ groupId }) => groupId))}`);
-    else await askRelease(link, topic, topic.owner!.epoch + 1);
+    else await askRelease(link, topic, { epoch: topic.owner!.epoch + 1, configs: sourceConfigs });
   }
 
   #ahead(): Ahead[] {
@@ -174,9 +175,10 @@ export class Supervisor {
     const link = this.#link;
     const topic = link.broker.controller.state.topic(source.name);
     const last = source.history.at(-1)!;
+    const copied = { ...source, configs: source.configs.filter(isCopied) };
     // What this cluster owned and has deleted does not come back from its own mirror.
     if (topic === null)
-      return last.clusterId === clusterIdOf(link) ? undefined : await createCopy(link, source);
+      return last.clusterId === clusterIdOf(link) ? undefined : await createCopy(link, copied);
     const owner = ownerOf(link, topic);
     if (owner.originId !== source.originId)
       throw conflict(
@@ -191,7 +193,8 @@ export class Supervisor {
       return void (await changeOwner(link, topic, { mirror: link.mirror.name }));
     }
     if (last.epoch < owner.epoch) {
-      if (owner.other === null && source.other === null) await askRelease(link, topic, owner.epoch);
+      if (owner.other === null && source.other === null)
+        await askRelease(link, topic, { epoch: owner.epoch });
       return;
     }
     if (isSameTakeover(last, owner.history.at(-1)!))
@@ -203,7 +206,7 @@ export class Supervisor {
       throw conflict(
         "Both clusters take writes: the source was promoted, and has not reached this one",
       );
-    await follow(link, topic, source);
+    await follow(link, topic, copied);
   }
 
   async #keepUp(topic: TopicState, source: SourceTopic): Promise<Copy | void> {
@@ -211,7 +214,7 @@ export class Supervisor {
     const { name, assignments } = topic;
     const { revision: ownerRevision, wanted, epoch } = topic.owner!;
     const { admin, topics } = link.broker.forMirrors;
-    const theirs = Object.fromEntries(source.configs);
+    const theirs = Object.fromEntries(source.configs.filter(isCopied));
     const changes: Record<string, string | null> = {};
     for (const config of topics.describeConfigs(topic.configs)) {
       const value = effective(config.name, theirs, {});
@@ -244,10 +247,11 @@ export class Supervisor {
     if (detail !== null) this.#problems.push({ topic: name, detail });
     // Configs and partitions are final only in a description that was made behind the release.
     const isGivenUp = !hasLost && maySwitch && source.other !== null;
-    const final = isGivenUp ? await askRelease(link, topic, epoch + 1) : null;
+    const final = isGivenUp ? await askRelease(link, topic, { epoch: epoch + 1 }) : null;
     const isReleased = final !== null && lagOf(ends, { ends: final }) === 0;
     const isDue = isReleased || (!hasLost && isReady && source.other === null);
-    return { topic, ends, sourceEnds: source.ends, goal, isDue, isReleased };
+    const { configs: sourceConfigs, ends: sourceEnds } = source;
+    return { topic, ends, sourceConfigs, sourceEnds, goal, isDue, isReleased };
   }
 
   async #differs(topic: string, ends: readonly number[]): Promise<boolean> {

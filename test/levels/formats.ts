@@ -92,7 +92,12 @@ const commands: Samples = {
     owner,
     replaces: id(3),
   },
-  setTopicOwner: { topicId, partitions: 2, owner: { ...owner, revision: 2 } },
+  setTopicOwner: {
+    topicId,
+    partitions: 2,
+    owner: { ...owner, revision: 2 },
+    expected: { "retention.ms": "5" },
+  },
   addPartitions: { topicId, first: 2, assignments: [replicas], ownerRevision: 2 },
   alterConfigs: {
     topicId,

@@ -58,7 +58,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   [
     "under faults",
     "mirror/source",
-    "{ epoch, other: { ...to, url }, mirror }",
+    "{ epoch, other: { ...to, url }, mirror, expected }",
     "{ epoch, mirror }",
   ],
 ];

@@ -1,8 +1,10 @@
 // What else happens while a switch is under way.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { unpack } from "msgpackr";
 import { offsetsTopic } from "../../src/broker/coordinators.ts";
 import { verbs } from "../../src/broker/partition-verbs.ts";
+import type { Controller } from "../../src/cluster/controller.ts";
 import { granted, refuse } from "../../src/errors.ts";
 import { beginTransaction, type Site } from "./sites.ts";
 import { commit, committed, mirrored, stateOf, switchTo, write } from "./two-sites.ts";
@@ -39,6 +41,59 @@ test.each([
   way.resolve();
   expect(await world.until(altered)).toMatchObject(outcome);
 });
+
+/** Runs `instead` when the site first submits a change of owner. */
+function atRelease({ broker: { controller } }: Site, instead: Controller["submit"]): void {
+  const submit = controller.submit.bind(controller);
+  controller.submit = (command, ...rest) => {
+    if (command.kind !== "setTopicOwner") return submit(command, ...rest);
+    controller.submit = submit;
+    return instead(command, ...rest);
+  };
+}
+
+/** Proposes at once a config that b refuses. */
+function keepInEurope(site: Site) {
+  const { topicId, configs: expected } = stateOf(site);
+  const changes = { "placement.only": "eu" };
+  return site.broker.controller.submit({ kind: "alterConfigs", topicId, changes, expected });
+}
+
+test("no config is set behind a release that is proposed, and not applied yet", async () => {
+  const { world, a, b } = await mirrored();
+  atRelease(a, async (release) => {
+    const [released] = await Promise.all([a.broker.controller.submit(release), keepInEurope(a)]);
+    return released;
+  });
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await world.run(10_000);
+  expect([await write(a, "c"), await write(b, "c")]).toEqual(["topic_is_mirrored", 2]);
+});
+
+test.each(["asked for", "submitted", "proposed"])(
+  "a config that the target refuses, set just before the release is %s, stops no writer",
+  async (when) => {
+    const { world, a, b } = await mirrored();
+    await world.until(b.mirrors.switchOver("m", b.endpoint));
+    const answer = a.mirrors.answer.bind(a.mirrors);
+    a.mirrors.answer = async (route, body, ...rest) => {
+      const { verb } = unpack(body) as { verb: string };
+      if (when === "asked for" && verb === "release") await keepInEurope(a);
+      return await answer(route, body, ...rest);
+    };
+    if (when !== "asked for")
+      atRelease(a, async (release) => {
+        const kept = keepInEurope(a);
+        if (when === "submitted") await kept;
+        return await a.broker.controller.submit(release);
+      });
+    await world.run(10_000);
+    expect(await write(a, "c")).toBe(2);
+    a.mirrors.answer = answer;
+    granted(await world.until(a.broker.topics.alterConfigs("t", { "placement.only": "all" })));
+    await b.cluster.eventually("the takeover", () => b.owner!.other === null);
+  },
+);
 
 /** An open transaction that writes to t, and moves the group "g" to offset 2. */
 async function beginStep(site: Site) {
