@@ -229,7 +229,8 @@ async function listAll<T>(
   const request: RequestOf<"listGroups"> = {
     kind: "listGroups",
     groupId: "",
-    ...(whole && { query: whole }),
+    // Mirrors and backups rely on the full list. Metrics ask "here", and must not wait at a node that is cut off.
+    ...(whole ? { query: whole } : { confirms: where === "anywhere" }),
   };
   const told = await askEveryCoordinator<Listed>(topic, request, where);
   return "ok" in told ? told : told.flatMap(pick);

@@ -120,7 +120,11 @@ async function list(
   parts: TransactionParts,
   where: Where,
 ): Promise<readonly ListedTransaction[] | Refusal> {
-  const first: RequestOf<"list"> = { kind: "list", transactionalId: "" };
+  const first: RequestOf<"list"> = {
+    kind: "list",
+    transactionalId: "",
+    confirms: where === "anywhere",
+  };
   const told = await askEveryCoordinator<Page>(
     parts.topics.byName(transactionsTopic),
     first,
@@ -131,7 +135,7 @@ async function list(
   for (const { next } of pages) {
     if (next === null) continue;
     await nextTurn(parts.world);
-    const page = await ask(parts, { kind: "list", transactionalId: next }, where);
+    const page = await ask(parts, { ...first, transactionalId: next }, where);
     if (!page.ok) return page;
     pages.push(page);
   }

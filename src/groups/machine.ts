@@ -212,6 +212,7 @@ function decide(turn: Turn, request: GroupRequest, ticket: Ticket): void {
     case "deleteGroup":
       return turn.answer(ticket, deleteGroup(turn, request));
     case "listGroups":
+      if (request.confirms === true) turn.confirm();
       return turn.answer(ticket, listGroups(turn, request.query));
     case "commitHistory":
       return turn.answer(ticket, commitHistory(turn, request));

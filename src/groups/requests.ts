@@ -331,8 +331,8 @@ interface Exchanges {
   };
   /** Of one partition of the log: all that it coordinates. */
   listGroups: {
-    /** Without a query: all groups, and `configured`. */
-    request: { readonly query?: GroupQuery };
+    /** Without a query: all groups, and `configured`. `confirms`: a deposed leader, who lacks the newest, does not answer. */
+    request: { readonly query?: GroupQuery; readonly confirms?: boolean };
     answer: {
       readonly groups: readonly ListedGroup[];
       /** Names with configs of their own, also where there is no group yet. */

@@ -248,6 +248,7 @@ function decide(turn: Turn, request: TransactionRequest, ticket: Ticket): void {
       turn.confirm = true;
       return tell(describe(turn, request));
     case "list":
+      turn.confirm = request.confirms === true;
       return tell(list(turn, request));
     case "holdCommits":
       return tell(holdCommits(turn, request));

@@ -88,7 +88,8 @@ interface Exchanges {
   };
   /** Of one partition of the log: a page of its ids behind the one that is named; `next` null: the last. */
   list: {
-    request: object;
+    /** `confirms`: a deposed leader, who lacks the newest commits, does not answer. */
+    request: { readonly confirms?: boolean };
     answer: { readonly transactions: readonly ListedTransaction[]; readonly next: string | null };
   };
   /** Of one partition of the log, since level 3: no commit is decided until the release, or for holdMsMax; so a backup finds

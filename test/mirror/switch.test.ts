@@ -3,11 +3,10 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { unpack } from "msgpackr";
 import { offsetsTopic } from "../../src/broker/coordinators.ts";
-import { verbs } from "../../src/broker/partition-verbs.ts";
 import type { Controller } from "../../src/cluster/controller.ts";
-import { granted, refuse } from "../../src/errors.ts";
+import { granted } from "../../src/errors.ts";
 import { beginTransaction, type Site } from "./sites.ts";
-import { commit, committed, mirrored, stateOf, switchTo, write } from "./two-sites.ts";
+import { commit, committed, loseMarkers, mirrored, stateOf, switchTo, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -105,21 +104,6 @@ async function beginStep(site: Site) {
   granted(await transactions.addPartitions({ ...open.known, groupId: "g" }));
   granted(await transactions.commitOffsets(open.known, { groupId: "g", topics, ...nobody }));
   return open;
-}
-
-/** Until the result is disposed. */
-function loseMarkers({ broker }: Site, name: string): DisposableStack {
-  const topic = broker.forMirrors.topics.byName(name)!;
-  const loss = new DisposableStack();
-  for (let partition = 0; partition < topic.partitions; partition += 1) {
-    const log = topic.log(partition)!;
-    const atLeader = log.atLeader.bind(log);
-    log.atLeader = async (verb, ...rest) =>
-      Object.is(verb, verbs.endTransaction) && !loss.disposed
-        ? refuse("request_timed_out", "lost")
-        : await atLeader(verb, ...rest);
-  }
-  return loss;
 }
 
 test.each([

@@ -1,7 +1,8 @@
 // Two clusters of one node, a and b, and the topic "t" of a, as the tests of mirrors use them.
 
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import { committedOf } from "../../src/mirror/groups.ts";
-import { granted } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { produce } from "../broker/requests.ts";
 import { keyedBatch, Sites, type Site } from "./sites.ts";
 
@@ -59,4 +60,19 @@ export async function commit(site: Site, offset: number, member = {}): Promise<v
       ),
     ),
   );
+}
+
+/** Until the result is disposed. */
+export function loseMarkers({ broker }: Pick<Site, "broker">, name: string): DisposableStack {
+  const topic = broker.forMirrors.topics.byName(name)!;
+  const loss = new DisposableStack();
+  for (let partition = 0; partition < topic.partitions; partition += 1) {
+    const log = topic.log(partition)!;
+    const atLeader = log.atLeader.bind(log);
+    log.atLeader = async (verb, ...rest) =>
+      Object.is(verb, verbs.endTransaction) && !loss.disposed
+        ? refuse("request_timed_out", "lost")
+        : await atLeader(verb, ...rest);
+  }
+  return loss;
 }
