@@ -16,7 +16,7 @@ import { fingerprintOf, hasNames, nodeSubject, pairFault, validityOf } from "../
 import { invitationRefusal } from "../tls/invitation.ts";
 import type { CertificateRequest } from "../tls/x509.ts";
 import { trustedLeaf } from "../certificate-chain.ts";
-import { type PeerTls } from "../transport/peer-auth.ts";
+import type { PeerTls } from "../transport/peer-auth.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { Timer, World } from "../world.ts";
 import { authorityFile, readOrNull, writeSecret, writeWhole } from "./data-folder.ts";

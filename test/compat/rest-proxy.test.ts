@@ -106,6 +106,23 @@ test("a decimal of Avro is the string of its bytes, also where those look like d
   expect(await own.text()).toMatch(/"price":1234567\.90.*"price":0\.49.*"price":0\.50/);
 }, 30_000);
 
+const strings = { type: "map", values: "string" };
+
+test.each<[string, unknown[], object, unknown]>([
+  ["string", ["string", strings], { string: "a" }, "a"],
+  ["empty", ["null", { type: "map", values: strings }], { map: {} }, {}],
+  ["named", ["string", strings], { map: { string: "a" } }, { string: "a" }],
+  ["plain", ["null", strings], { map: "a" }, { map: "a" }],
+])(
+  "a union of Avro is taken as in Avro's own JSON if it can be: %s",
+  async (name, union, value, read) => {
+    const body = { value_schema: JSON.stringify(union), records: [{ value }] };
+    await ask(`POST /topics/union-${name}`, body, typeOf("avro"));
+    expect(await (await reader(`union-${name}`, { format: "avro" })).values()).toEqual([read]);
+  },
+  30_000,
+);
+
 test("an answer has more records than are decoded at a time", async () => {
   const records = Array.from({ length: 700 }, (_, value) => ({ value }));
   await ask("POST /topics/many", { value_schema: '"int"', records }, typeOf("avro"));
