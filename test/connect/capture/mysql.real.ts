@@ -122,11 +122,13 @@ function logSuite(subject: Subject): void {
 
   test("the log gives the values that a snapshot gives, also those that Debezium is not asked about", async () => {
     const members = Array.from({ length: 64 }, (_, at) => `'m${at}'`).join();
-    const row = `'0000-00-00', 0, 'm31,m63', 18446744073709551615, 1.2345678, '-00:00:01.000001', '-00:00:00.1', '-12:00:00.001', 4.9e-324, 1e-40`;
+    const row = `'0000-00-00', 0, 'm31,m63', 18446744073709551615, 1.2345678, '-00:00:01.000001', '-00:00:00.1', '-12:00:00.001', 4.9e-324, 1e-40,
+      '-08:00:00', '-00:30:00', x'c381809d9fff', x'8d8f90', '€'`;
     await using trial = await trialOf(
       subject,
       `SET sql_mode = ''; CREATE TABLE items (id int PRIMARY KEY, d date, y year, s set(${members}), u bigint unsigned, f float,
-         t6 time(6), t1 time(1), t3 time(3), tiny double, small float);
+         t6 time(6), t1 time(1), t3 time(3), tiny double, small float, hours time, minutes time(6),
+         v varchar(9), t text, e enum('€')) CHARACTER SET latin1;
        INSERT INTO items VALUES (1, ${row})`,
     );
     const reading = await trial.reading.start();

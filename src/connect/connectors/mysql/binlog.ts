@@ -135,6 +135,9 @@ function entryOf(event: AnyBinlogEvent, { tableMap: tables, useChecksum }: ZongJ
       return { ...at, ...rowsOf(event as Event<typeof name>, tables) };
     case "TableMap": {
       const map = event as Event<typeof name>;
+      // The library loses five of latin1's bytes, of which UTF-8 in such a column is full. So it hands each over as it is.
+      for (const column of tables[map.tableId].columns ?? [])
+        if (column.charset === "latin1") column.charset = "binary";
       return {
         ...at,
         kind: "table",
@@ -210,7 +213,10 @@ function rowsOf(
       );
 
   const cells = (row: Readonly<Record<string, unknown>>): Row =>
-    columnSchemas.map(({ COLUMN_NAME, COLUMN_TYPE }) => cellOf(row[COLUMN_NAME], COLUMN_TYPE));
+    columnSchemas.map(({ COLUMN_NAME, COLUMN_TYPE, CHARACTER_SET_NAME }) => {
+      const cell = cellOf(row[COLUMN_NAME], COLUMN_TYPE);
+      return CHARACTER_SET_NAME === "latin1" && typeof cell === "string" ? fromLatin1(cell) : cell;
+    });
   const changes = (op: "c" | "u" | "d", rows: RowChange[]) =>
     ({ kind: "rows", op, tableId, rows }) as const;
   const name = event.getTypeName();
@@ -236,8 +242,22 @@ export function cellOf(value: unknown, type: string): Row[number] {
   // The library has undefined for the empty text that an ENUM holds in place of a wrong value.
   if (value === undefined) return "";
   if (type === "json" && typeof value === "string") return withoutBlanks(value);
+  if (type.startsWith("time") && typeof value === "string") return withCarry(value);
   return value as Row[number];
 }
+
+/** The library negates a time's fields of six bits without a carry: -08:00:00 comes as -07:63:64. */
+function withCarry(time: string): string {
+  return time.replace(/(\d+):64/, carried).replace(/(\d+):64/, carried);
+}
+
+const carried = (_: string, before: string): string => `${String(+before + 1).padStart(2, "0")}:00`;
+
+/** What the bytes from 0x80 to 0x9f mean in MySQL's latin1. */
+const latin1Signs = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
+
+const fromLatin1 = (bytes: string): string =>
+  bytes.replaceAll(/[\x80-\x9f]/g, (byte) => latin1Signs[byte.charCodeAt(0) - 0x80]);
 
 /** As Debezium writes JSON. */
 function withoutBlanks(json: string): string {
