@@ -61,6 +61,12 @@ export function ownCommand(args: readonly string[]): CommandLine {
 /** A package that is loaded at its first use, by code that cannot await. */
 export const requireLate: (name: "snappy" | "lz4-napi") => unknown = createRequire(import.meta.url);
 
+/** A module that its package does not export. */
+export function importBinlogEvents(): Promise<unknown> {
+  const index = pathToFileURL(createRequire(import.meta.url).resolve("@vlasky/zongji"));
+  return import(new URL("lib/binlog_event.js", index).href);
+}
+
 /** A module of the operator's, which may import "rivulet/connect" and the like. Rejects with what it throws. */
 export const importPlugin = (path: string): Promise<object> =>
   import(pathToFileURL(path).href) as Promise<object>;

@@ -82,6 +82,10 @@ function embedding(platform: Platform): BunPlugin {
       build.onResolve({ filter: /\/program-files\.ts$/ }, () => ({
         path: source("launcher/embedded-files.ts"),
       }));
+      // For importBinlogEvents(). In a chunk of their own the classes would be renamed, and events are told by those names.
+      build.onLoad({ filter: /\/@vlasky\/zongji\/index\.js$/ }, ({ path }) => ({
+        contents: `${readFileSync(path, "utf8")}\nexport { TableMap } from "./lib/binlog_event.js";`,
+      }));
       for (const user of ["@node-rs/crc32", "snappy", "lz4-napi"] as const)
         build.onLoad({ filter: new RegExp(`/node_modules/${user}/index\\.js$`) }, () => ({
           contents: `Object.assign(exports, ${addon(user)});`,

@@ -33,6 +33,8 @@ export const ownCommand: typeof Files.ownCommand = (args) => [process.execPath, 
 export const requireLate: typeof Files.requireLate = (name): unknown =>
   name === "snappy" ? require("snappy") : require("lz4-napi");
 
+export const importBinlogEvents: typeof Files.importBinlogEvents = () => import("@vlasky/zongji");
+
 /** No package of Rivulet is installed beside an executable: a plugin gets these from it. */
 const ownModules = {
   "rivulet/client": () => import("../../edge/client/client.ts"),

@@ -39,6 +39,7 @@ for (const [name, find, start] of kinds) {
     tableSuite(subjectOf(server));
     unfitTests(subjectOf(server));
     logSuite(subjectOf(server));
+    charsetTest(subjectOf(server));
   });
 }
 
@@ -155,5 +156,28 @@ function unfitTests(subject: Subject): void {
       { "snapshot.mode": "initial_only" },
     );
     expect(await failureOf(trial.reading.run())).toContain("items.id");
+  });
+}
+
+function charsetTest(subject: Subject): void {
+  test("the log's texts and bytes are right behind a geometry, and in each collation", async () => {
+    await using trial = await trialOf(subject, items);
+    const { reading, run } = trial;
+    const collations = await run(
+      `SELECT * FROM information_schema.collation_character_set_applicability
+       WHERE character_set_name RLIKE '^(latin1|ucs2|utf)' AND collation_name RLIKE 'bin|croatian_ci|1400_ai_ci'`,
+    );
+    const texts = collations.map(
+      (one, at) =>
+        `t${at} varchar(1) COLLATE ${String(one.FULL_COLLATION_NAME ?? one.COLLATION_NAME)} DEFAULT 'ü'`,
+    );
+    await run(
+      `ALTER TABLE items ADD (p point, v varchar(1) DEFAULT 'ü', b binary(1) DEFAULT x'ff', ${texts.join()})`,
+    );
+    await reading.start();
+    await run("INSERT INTO items (id, version) VALUES (2, 0)");
+    await reading.until(() => story(reading).length === 2);
+    const [read, logged] = reading.events().map(({ after }) => after);
+    expect(logged).toEqual({ ...read, id: 2, v: "ü", t0: "ü" });
   });
 }

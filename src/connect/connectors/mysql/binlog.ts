@@ -14,8 +14,7 @@ import type { Layout } from "./catalog.ts";
 import { explained, patience } from "./connection.ts";
 import type { Offset } from "./offset.ts";
 import { tableFilter, type MysqlContext } from "./settings.ts";
-
-export type Zongji = typeof import("@vlasky/zongji");
+import type { Zongji } from "./zongji.ts";
 
 /** `pos` and `end`: where it lies in the present file. `timeMs`: in whole seconds. */
 export type Entry = { readonly pos: number; readonly end: number; readonly timeMs: number } & (

@@ -7,12 +7,13 @@ import { momentOf } from "../capture/envelope.ts";
 import { coverage, type Progress } from "../capture/snapshot.ts";
 import { TableEvents, type Row, type Table } from "../capture/table-events.ts";
 import { TransactionEvents } from "../capture/transaction.ts";
-import type { Entry, Zongji } from "./binlog.ts";
+import type { Entry } from "./binlog.ts";
 import type { Catalog, Layout } from "./catalog.ts";
 import type { Offset } from "./offset.ts";
 import type { Server } from "./server.ts";
 import { tableFilter, type MysqlContext, type TableName } from "./settings.ts";
 import { sourceBlock, sourceSchemas, type Circumstances } from "./source-block.ts";
+import type { Zongji } from "./zongji.ts";
 
 type EntryOf<Kind> = Extract<Entry, { kind: Kind }>;
 

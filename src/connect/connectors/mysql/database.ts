@@ -1,6 +1,6 @@
 // MySQL or MariaDB as a database whose changes are captured: views at a point of the binary log, and the stream.
 
-import { driver, type Position, type SourceBatch } from "../../plugin.ts";
+import type { Position, SourceBatch } from "../../plugin.ts";
 import type { CatchUp, Database, View } from "../capture/capture.ts";
 import { momentOf } from "../capture/envelope.ts";
 import { Binlog } from "./binlog.ts";
@@ -11,6 +11,7 @@ import { isBefore, offsetOf } from "./offset.ts";
 import { scanOf } from "./scan.ts";
 import { beginReading, Server } from "./server.ts";
 import type { MysqlContext } from "./settings.ts";
+import { loadZongji } from "./zongji.ts";
 
 /** How often the offset moves while only other tables change, so that it does not fall behind the oldest log. */
 const idleOffsetMs = 10_000;
@@ -80,7 +81,7 @@ export class MysqlDatabase implements Database {
   async *stream(from: Position, catchUp: CatchUp | null): AsyncGenerator<SourceBatch> {
     const { config, world, signal } = this.#context;
     const { connection, server } = this.#joined!;
-    const zongji = await driver("@vlasky/zongji", () => import("@vlasky/zongji"));
+    const zongji = await loadZongji();
     signal.throwIfAborted();
     const [offset, catalog] = [offsetOf(from), new Catalog(config, connection, server.flavor)];
     const changes = new Changes(this.#context, {

@@ -1,0 +1,52 @@
+// The library that reads the binary log, taught how MariaDB tells the character sets of a table's columns.
+//
+// MariaDB lists one for a geometry too, so each column behind it would get its neighbour's: texts came as bytes, and bytes as
+// spoiled texts. The end of that list is gone once an event is made, so the library's own class must be changed.
+
+import { importBinlogEvents } from "../../../program-files.ts";
+import { driver } from "../../plugin.ts";
+
+export type Zongji = typeof import("@vlasky/zongji");
+
+interface TableMap {
+  columnTypes: number[];
+  _columnCharsetIds: number[] | undefined;
+  _readOptionalMetadata: (this: TableMap, parser: unknown, reader: { isMariaDb: boolean }) => void;
+}
+
+const [blobType, geometryType] = [252, 255];
+
+/** The library takes MariaDB's own collations for UTF-8. These are of ucs2, utf16 and utf32. */
+const wideCollations = [
+  { start: 640, end: 672, known: 35 },
+  { start: 672, end: 704, known: 54 },
+  { start: 736, end: 768, known: 60 },
+  { start: 2_560, end: 2_816, known: 35 },
+  { start: 2_816, end: 3_072, known: 54 },
+  { start: 3_072, end: 3_328, known: 60 },
+];
+
+let original: TableMap["_readOptionalMetadata"] | undefined;
+
+/** Throws if the package is not installed. */
+export async function loadZongji(): Promise<Zongji> {
+  const zongji = await driver("@vlasky/zongji", () => import("@vlasky/zongji"));
+  const events = await importBinlogEvents();
+  const { prototype } = (events as { TableMap: { prototype: TableMap } }).TableMap;
+  const read = (original ??= prototype._readOptionalMetadata);
+  prototype._readOptionalMetadata = function (parser, reader) {
+    if (!reader.isMariaDb) return read.call(this, parser, reader);
+    const types = this.columnTypes;
+    this.columnTypes = types.map((type) => (type === geometryType ? blobType : type));
+    read.call(this, parser, reader);
+    this.columnTypes = types;
+    this._columnCharsetIds = this._columnCharsetIds?.map(knownCollation);
+  };
+  return zongji;
+}
+
+/** One of the same character set. A NO PAD collation has its sibling's number and 1,024. */
+function knownCollation(id: number): number {
+  if (id >= 1_024 && id < 2_048) return id - 1_024;
+  return wideCollations.find(({ start, end }) => id >= start && id < end)?.known ?? id;
+}
