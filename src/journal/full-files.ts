@@ -78,11 +78,12 @@ export class FullFiles {
   async noteSealed(ends: readonly SealedTo[]): Promise<void> {
     const row = controlRow("sealed", { meta: packSealed(ends) });
     // No flat file will tell a start where a hole right behind begins (recovery.ts).
-    const holes = ends.flatMap(([log, lastIndex]) => {
-      const range = this.#parts.table.logs.get(log)?.damageAt(lastIndex + 1);
-      return range === undefined ? [] : { log, row: damageRow(range) };
-    });
-    if (ends.length > 0) await this.#parts.writer.note([...holes, { log: -1, row }]);
+    const holes = () =>
+      ends.flatMap(([log, lastIndex]) => {
+        const range = this.#parts.table.logs.get(log)?.damageAt(lastIndex + 1);
+        return range === undefined ? [] : { log, row: damageRow(range) };
+      });
+    if (ends.length > 0) await this.#parts.writer.note(() => [...holes(), { log: -1, row }]);
   }
 
   /** Writes again what the file still has of a log. */

@@ -255,8 +255,12 @@ class OpenJournal implements Journal {
     this.#noteDamage(log, range).catch(() => undefined);
   }
 
-  #noteDamage({ replica }: ReplicaLog, range: DamagedRange): Promise<void> {
-    return this.#writer.note([{ log: replica, row: damageRow(range) }]);
+  #noteDamage(log: ReplicaLog, { firstIndex }: DamagedRange): Promise<void> {
+    return this.#writer.note(() =>
+      log.damagedRanges
+        .filter((range) => range.firstIndex === firstIndex)
+        .map((range) => ({ log: log.replica, row: damageRow(range) })),
+    );
   }
 
   *replicas(): IterableIterator<ReplicaState> {

@@ -58,7 +58,8 @@ export interface WriterParts {
 
 /** Rows of the journal itself that ride with the next flush; none: it only wants that flush to be over. */
 interface Note {
-  readonly rows: readonly LogRow[];
+  /** A function is asked when its flush begins: the one under way may yet cut off what the rows speak of. */
+  readonly rows: readonly LogRow[] | (() => readonly LogRow[]);
   readonly resolve: () => void;
   readonly reject: (reason: unknown) => void;
 }
@@ -169,7 +170,7 @@ export class Writer {
 
   /** Writes rows of the journal itself with the next flush; their batches are borrowed until it settles. They pass when
    *  entries must wait for the compactor, which relies on them. */
-  note(rows: readonly LogRow[]): Promise<void> {
+  note(rows: Note["rows"]): Promise<void> {
     if (this.#fault !== null && !this.stopped) return Promise.reject(this.#fault);
     if (this.#closed) return Promise.reject(new Fault("shutting_down", "The journal is closed"));
     return new Promise((resolve, reject) => {
@@ -299,7 +300,7 @@ export class Writer {
   async #flush(writes: readonly QueuedWrite[]): Promise<void> {
     const notes = this.#notes.splice(0);
     const flush = new Flush(writes, {
-      notes: notes.flatMap(({ rows }) => rows),
+      notes: notes.flatMap(({ rows }) => (typeof rows === "function" ? rows() : rows)),
       committed: liveOf(this.#committed),
       trimmed: liveOf(this.#trimmed),
     });

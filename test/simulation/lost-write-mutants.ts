@@ -57,7 +57,7 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a hole takes the offsets of the entries that were sealed before it",
     file: "src/journal/full-files.ts",
-    find: "[...holes, { log: -1, row }]",
+    find: "[...holes(), { log: -1, row }]",
     replace: "[{ log: -1, row }]",
     test: "test/journal/damage-alone.test.ts",
   },
