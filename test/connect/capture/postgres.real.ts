@@ -286,3 +286,26 @@ test("TLS is used, and verified where that is asked; a server without logical de
   expect(await attempt(server, { "database.sslmode": "require" })).toStartWith("Cannot connect");
   await $`rm -r ${folder}`;
 });
+
+test("a default of another type is left out unless it fits", async () => {
+  const defaults = Object.entries({
+    "int DEFAULT 1.5": undefined,
+    "smallint DEFAULT -2.5": undefined,
+    "bigint DEFAULT 7.0": 7,
+    "smallint DEFAULT 99999": undefined,
+    "bigint DEFAULT 1e30": undefined,
+    "int DEFAULT 'NaN'::real": undefined,
+    "timestamp(3) DEFAULT timestamptz '2020-01-01Z'": undefined,
+    "time DEFAULT timetz '10:00+02'": undefined,
+    "timestamptz DEFAULT date '2020-01-01'": undefined,
+    "timestamptz DEFAULT timestamp '2020-01-01 10:00:05'": undefined,
+    "timestamptz(0) DEFAULT '2020-01-01Z'": "2020-01-01T00:00:00Z",
+  });
+  await using trial = await trialOf(subject, items);
+  const columns = defaults.map(([column], at) => `c${at} ${column}`);
+  await trial.run(`DROP TABLE items; CREATE TABLE items (${columns.join()})`);
+  await trial.run(`INSERT INTO items VALUES (${columns.map(() => "NULL").join()})`);
+  await trial.reading.run({ batches: 1 });
+  const { fields } = trial.reading.records[0].valueSchema!.fields![1].schema;
+  expect(fields!.map(({ schema }, at) => [defaults[at][0], schema.default])).toEqual(defaults);
+});

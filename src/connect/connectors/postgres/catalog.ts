@@ -3,6 +3,7 @@
 // The log tells the names and types of a table's columns as they were at each change. Which may be null, their defaults
 // and the order of the key come from the catalogue as it is now, which may have lost the column or the table since.
 
+import { writersOf } from "../../converters/json-writer.ts";
 import { decimalText, unscaledOf } from "../../decimal.ts";
 import type { ColumnType } from "../capture/column-type.ts";
 import type { Column, Table } from "../capture/table-events.ts";
@@ -187,6 +188,9 @@ const madeDefaults: readonly (readonly [types: RegExp, text: string])[] = [
   [/^(time|interval)$/, "00:00:00"],
 ];
 
+const checkOf = writersOf({ defaults: false, decimals: "NUMERIC", entries: "pairs" });
+
+/** A constant may be of another type than its column. One that does not fit is left out: converters would refuse each event. */
 function defaultOf(
   expression: string,
   { name, labels, modifier }: PostgresType,
@@ -200,11 +204,15 @@ function defaultOf(
   const quoted = /^'((?:[^']|'')*)'::/.exec(expression)?.[1].replaceAll("''", "'");
   let text = isMade ? made : (quoted ?? /^(?:[\d.]+|true|false)$/.exec(expression)?.[0]);
   if (text === undefined) return undefined;
+  // Without a zone, the moment depends on the session that inserts.
+  if (name === "timestamptz" && !/\+|infinity/.test(text)) return undefined;
 
   try {
     // The server rounds a default to the column's scale only when it is used.
     if (name === "numeric" && modifier >= 0) text = withScale(text, digitsOf(modifier).scale);
-    return type.convert(text);
+    const value = type.convert(text);
+    checkOf(type.schema)(value);
+    return value;
   } catch {
     return undefined;
   }
