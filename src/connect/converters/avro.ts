@@ -17,7 +17,7 @@ import {
 } from "../../registry/avro/schema.ts";
 import { parseExact } from "../../registry/exact-json.ts";
 import { dateSchema, decimalSchema, logical, optional, scaleOf, structSchema } from "../data.ts";
-import { timeSchema, timestampSchema, type Schema, type SchemaType } from "../data.ts";
+import { timeSchema, timestampSchema, type Schema, type SchemaType, type Struct } from "../data.ts";
 import { decimalToBytes } from "../decimal.ts";
 import { readerOf, textReadersOf, type Reader, type ReaderDialect } from "./json-reader.ts";
 import { member, wrong, writersOf, type Writer } from "./json-writer.ts";
@@ -108,9 +108,29 @@ function nullableOf(schema: Schema, printed: Printed): unknown {
   return defaultOf(schema) === null ? ["null", type] : [type, "null"];
 }
 
-/** Java refuses a schema in which "NaN" or "Infinity" is the default of a union. */
-function defaultOf({ default: given = null, optional: isUnion }: Schema): unknown {
-  return isUnion && typeof given === "number" && !Number.isFinite(given) ? null : given;
+/** null: it has none, or one for which other readers would refuse the schema. */
+function defaultOf(schema: Schema): unknown {
+  const given = schema.default ?? null;
+  return given !== null && isLegalDefault(schema, given) ? given : null;
+}
+
+/** Java refuses "NaN" and "Infinity" for a union; avsc, at any depth, what is not of a union's first branch. */
+function isLegalDefault(schema: Schema, value: unknown): boolean {
+  const { fields, items, keys, values } = schema;
+  if (typeof value === "number") return !schema.optional || Number.isFinite(value);
+  if (fields) return fields.every((one) => isLegalMember(one.schema, (value as Struct)[one.name]));
+  if (items) return (value as unknown[]).every((item) => isLegalMember(items, item));
+  if (!keys) return true;
+  const entries = value instanceof Map ? [...value] : Object.entries(value as Struct);
+  return entries.every(
+    ([key, item]) =>
+      (keys.type === "string" || isLegalMember(keys, key)) && isLegalMember(values!, item),
+  );
+}
+
+function isLegalMember(schema: Schema, value: unknown = null): boolean {
+  if (schema.optional && defaultOf(schema) === null) return value === null;
+  return value !== null && isLegalDefault(schema, value);
 }
 
 function typeOf(schema: Schema, printed: Printed): unknown {
