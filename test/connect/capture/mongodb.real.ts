@@ -119,3 +119,43 @@ test("an offset that the oplog has lost stops the task", async () => {
   });
   expect(await failureOf(reading.run())).toMatch(/oplog no longer holds.*when_needed/);
 });
+
+test.each<[string, (n: number) => [string, unknown][]]>([
+  [
+    "digits",
+    (n) => [
+      ["b", n],
+      ["1", n],
+    ],
+  ],
+  [
+    "nested",
+    (n) => [
+      [
+        "a",
+        [
+          new Map<string, unknown>([
+            ["b", n],
+            ["1", "x"],
+          ]),
+        ],
+      ],
+    ],
+  ],
+  [
+    "references",
+    (n) => [
+      ["$ref", "fs.pictures"],
+      ["$id", n],
+    ],
+  ],
+])("a snapshot goes on behind an id that the driver would change: %s", async (name, fieldsOf) => {
+  await things(name).insertMany(documents([1, 2, 3, 4].map((n) => new Map(fieldsOf(n)))));
+  await using reading = new Reading(mongodb, {
+    ...mongodbConfig(server, name),
+    "max.batch.size": "1",
+  });
+  await reading.run({ batches: 2 });
+  await reading.run({ snapshotOnly: true });
+  expect([story(reading).length, new Set(story(reading)).size]).toEqual([4, 4]);
+});

@@ -153,11 +153,7 @@ export class MongodbDatabase implements Database {
       const min =
         behind === null
           ? {}
-          : {
-              min: mongodb.BSON.deserialize(Buffer.from(behind, "base64"), {
-                promoteValues: false,
-              }),
-            };
+          : { min: valueOf(documentOf(Buffer.from(behind, "base64")), mongodb) as Document };
       const cursor = collection.find({}, { ...min, hint: { _id: 1 }, raw: true, batchSize: 2_000 });
       try {
         while (await cursor.hasNext()) {
@@ -221,7 +217,20 @@ function next(stream: ChangeStream<Document, Wrapped>): Promise<Wrapped | null> 
 
 /** The document `{ _id }` in base64. */
 function keyOf(document: Element): string {
-  const { type, bytes } = fieldsOf(document).get("_id")!;
+  return asId(fieldsOf(document).get("_id")!).toString("base64");
+}
+
+/** For the driver to write back. Its own reading puts names of digits first and splits a $ref: another place in the index. */
+function valueOf(element: Element, mongodb: Driver): unknown {
+  if (element.type !== 0x03 && element.type !== 0x04)
+    return mongodb.BSON.deserialize(asId(element), { promoteValues: false, bsonRegExp: true })._id;
+  const fields = [...fieldsOf(element)].map(
+    ([name, one]) => [name, valueOf(one, mongodb)] as const,
+  );
+  return element.type === 0x03 ? new Map(fields) : fields.map(([, value]) => value);
+}
+
+function asId({ type, bytes }: Element): Buffer {
   const key = Buffer.concat([
     Buffer.of(0, 0, 0, 0, type),
     Buffer.from("_id\0"),
@@ -229,7 +238,7 @@ function keyOf(document: Element): string {
     Buffer.of(0),
   ]);
   key.writeInt32LE(key.length);
-  return key.toString("base64");
+  return key;
 }
 
 /** The server leaves out what is not captured, so that it neither looks those documents up nor sends them. */
