@@ -49,6 +49,8 @@ interface Writing {
   readonly records: readonly RecordInput[];
   /** All that the request holds, if it has records for other topics too. */
   readonly held?: readonly RecordInput[];
+  /** Of those that are encoded already. */
+  readonly encodedBytes?: number;
   /** Of the turn for large bodies and the place, if the request itself is not. */
   readonly holder?: PlacedHolder;
 }
@@ -75,7 +77,7 @@ export async function encodeRecords(
 export async function applySchemas(
   call: RouteContext,
   view: TopicView,
-  { records, held = records, holder = call.context }: Writing,
+  { records, held = records, encodedBytes = 0, holder = call.context }: Writing,
 ): Promise<readonly Violation[]> {
   const { services } = call;
   const { schemas } = services.broker;
@@ -108,7 +110,7 @@ export async function applySchemas(
     if (schema !== undefined) data.push({ schema, bytes: records[index][part]! });
   }
   const violations: Violation[] = [];
-  for (let at = 0, bytes = 0; at < data.length && violations.length < errorsMax;) {
+  for (let at = 0, bytes = encodedBytes; at < data.length && violations.length < errorsMax;) {
     for (const encoded of await services.codecs.encode(
       { topic: view.name, heldBytes, stepAside },
       data.slice(at),

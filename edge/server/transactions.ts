@@ -197,7 +197,8 @@ async function refuseRecords(
     const own = places.map((at) => records[at]);
     if (view.created) call.setHeader(headerNames.topicCreated, "true");
     if (usesSchemas(view, own)) {
-      const violations = await applySchemas(call, view, { records: own, held: records });
+      const writing = { records: own, held: records, encodedBytes };
+      const violations = await applySchemas(call, view, writing);
       if (violations.length > 0)
         return schemaViolation(
           topic,

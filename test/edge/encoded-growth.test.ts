@@ -37,3 +37,10 @@ test.each([
   hasRoom.mockImplementation((_asker, bytes) => bytes < 90_000);
   expect(await post(path, type, body)).toContain("no room for what defaults add");
 });
+
+test("a transaction whose topics are too large only together is not told to try again", async () => {
+  await broker.createTopic("u", { configs: { "value.schema.subject": "t-value" } });
+  const sent = Array.from({ length: 500 }, (_, at) => ({ topic: "tu"[at % 2], valueJson: {} }));
+  const answer = await post("/v1/transactions", "json", { records: sent });
+  expect(JSON.parse(answer)).toMatchObject({ status: 413, retryable: false });
+});
