@@ -107,8 +107,10 @@ async function untilReady(
     if (url !== undefined && (await answers(url + path))) return url;
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
+  const end = child.signalCode ?? child.exitCode;
+  const what = end === null ? `did not become ready within ${readyMsMax} ms` : `ended with ${end}`;
   child.kill("SIGKILL");
-  throw new Error(`The node did not become ready within ${readyMsMax} ms:\n${output()}`);
+  throw new Error(`The node ${what}:\n${output()}`);
 }
 
 async function answers(url: string): Promise<boolean> {
