@@ -149,6 +149,20 @@ function logSuite(subject: Subject): void {
 }
 
 function unfitTests(subject: Subject): void {
+  test.each(["char(1) CHARSET dec8", "char(1) CHARSET swe7", "enum('a','ä') CHARSET hp8"])(
+    "a sign of %s that cannot be decoded is refused",
+    async (type) => {
+      await using trial = await trialOf(subject, `CREATE TABLE items (id ${type} PRIMARY KEY)`);
+      const reading = await trial.reading.start();
+      await trial.run("INSERT INTO items VALUES ('a')");
+      await reading.until(() => reading.events().length === 1);
+      await trial.run("INSERT INTO items VALUES ('ä')");
+      expect(await failureOf(reading.until(() => reading.events().length === 2))).toContain(
+        "items.id",
+      );
+    },
+  );
+
   test("the 30th of February in a key is neither changed nor null", async () => {
     await using trial = await trialOf(
       subject,

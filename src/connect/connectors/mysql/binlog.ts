@@ -14,7 +14,7 @@ import type { Layout } from "./catalog.ts";
 import { explained, patience } from "./connection.ts";
 import type { Offset } from "./offset.ts";
 import { tableFilter, type MysqlContext } from "./settings.ts";
-import type { Zongji } from "./zongji.ts";
+import { otherLibrary, undecodedSigns, type Zongji } from "./zongji.ts";
 
 /** `pos` and `end`: where it lies in the present file. `timeMs`: in whole seconds. */
 export type Entry = { readonly pos: number; readonly end: number; readonly timeMs: number } & (
@@ -49,6 +49,9 @@ const heartbeatNs = 1e9;
 const silenceMsMax = 60_000;
 /** ER_SOURCE_FATAL_ERROR_READING_BINLOG */
 const unreadableLog = 1_236;
+/** They change no rows. Events are told by the names of their classes, which a bundler may change. */
+const idleEvents =
+  /^(Format|PreviousGtids|IntVar|RowsQuery|AnnotateRows|BinlogCheckpoint|MariadbGtidList|StartEncryption|Unknown)$/;
 
 export class Binlog {
   readonly entries: Inbox<Entry>;
@@ -122,7 +125,10 @@ function failureOf(cause: unknown, { hasBegun }: { readonly hasBegun: boolean })
 
 type Event<Name extends ReturnType<AnyBinlogEvent["getTypeName"]>> = BinlogEventByTypeName<Name>;
 
-function entryOf(event: AnyBinlogEvent, { tableMap: tables, useChecksum }: ZongJi): Entry | null {
+export function entryOf(
+  event: AnyBinlogEvent,
+  { tableMap: tables, useChecksum }: ZongJi,
+): Entry | null {
   const end = event.nextPosition;
   const bytes = headerBytes + event.size + (useChecksum ? 4 : 0);
   const at = { pos: Math.max(0, end - bytes), end, timeMs: event.timestamp };
@@ -136,7 +142,8 @@ function entryOf(event: AnyBinlogEvent, { tableMap: tables, useChecksum }: ZongJ
       const map = event as Event<typeof name>;
       // The library loses five of latin1's bytes, of which UTF-8 in such a column is full. So it hands each over as it is.
       for (const column of tables[map.tableId].columns ?? [])
-        if (column.charset === "latin1") column.charset = "binary";
+        if (column.charset === "latin1" || undecodedSigns(column.charset) !== null)
+          column.charset = "binary";
       return {
         ...at,
         kind: "table",
@@ -170,7 +177,8 @@ function entryOf(event: AnyBinlogEvent, { tableMap: tables, useChecksum }: ZongJ
       return { ...at, kind: "place", file: binlogName, end: Number(position ?? end) };
     }
     default:
-      return null;
+      if (idleEvents.test(name)) return null;
+      throw otherLibrary(`has an unknown kind of event, ${name}`);
   }
 }
 
@@ -183,6 +191,7 @@ function layoutOf(map: Event<"TableMap">, { columnSchemas }: TableMapEntry): Lay
   const columns = columnSchemas.map((column) => ({
     name: column.COLUMN_NAME,
     type: column.COLUMN_TYPE,
+    charset: column.CHARACTER_SET_NAME,
   }));
   return {
     database,

@@ -5,16 +5,21 @@
 
 import { Buffer } from "node:buffer";
 import { DataError } from "../../data.ts";
-import type { ColumnType } from "../capture/column-type.ts";
+import type { Cell, ColumnType } from "../capture/column-type.ts";
 import type { Column, Table } from "../capture/table-events.ts";
 import type { Connection } from "./connection.ts";
 import { tableFilter, type MysqlConfig, type TableName } from "./settings.ts";
 import { columnType, parseType, withZeroDates, type MysqlType } from "./types.ts";
+import { undecodedSigns } from "./zongji.ts";
 
 /** A table as the log or the catalogue describes it. */
 export interface Layout extends TableName {
   /** `type`: "decimal(10,2) unsigned" */
-  readonly columns: readonly { readonly name: string; readonly type: string }[];
+  readonly columns: readonly {
+    readonly name: string;
+    readonly type: string;
+    readonly charset?: string | null;
+  }[];
   readonly primaryKey: readonly string[];
 }
 
@@ -66,13 +71,10 @@ export class Catalog {
   }
 
   #describe(layout: Layout, rows: readonly ColumnRow[]): Table {
-    const columns = layout.columns.map(({ name, type }) =>
-      this.#column(
-        name,
-        type,
-        rows.find((row) => row.name === name),
-      ),
-    );
+    const columns = layout.columns.map(({ name, type, charset }) => {
+      const present = rows.find((row) => row.name === name);
+      return refusingUndecoded(this.#column(name, type, present), charset);
+    });
     return { id: `${layout.database}.${layout.name}`, columns, primaryKey: layout.primaryKey };
   }
 
@@ -127,4 +129,16 @@ export class Catalog {
       [database, name],
     );
   }
+}
+
+function refusingUndecoded(column: Column, charset: string | null | undefined): Column {
+  const signs = undecodedSigns(charset);
+  if (signs === null || column.type === null) return column;
+  const convert = (cell: Cell): string => {
+    if (!signs.test(String(cell))) return String(cell);
+    throw new DataError(
+      `Cannot read ${charset} from the binary log. Convert the column to utf8mb4`,
+    );
+  };
+  return { ...column, type: { ...column.type, convert } };
 }
