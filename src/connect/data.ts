@@ -150,12 +150,6 @@ export function isStruct(value: unknown): value is Struct {
 export const memberOf = (struct: Struct, name: string): unknown =>
   Object.hasOwn(struct, name) ? (struct[name] ?? null) : null;
 
-/** Sets a member of an object in the making. A field may be named "__proto__". */
-export function setMember(struct: Record<string, unknown>, name: string, value: unknown): void {
-  if (name !== "__proto__") struct[name] = value;
-  else Object.defineProperty(struct, name, { value, enumerable: true, writable: true });
-}
-
 /** `make`, called once for each schema. */
 export function oncePerSchema<T>(make: (schema: Schema) => T): (schema: Schema) => T {
   const made = new WeakMap<Schema, T>();

@@ -3,6 +3,7 @@
 //
 // A serde never sees null: a record without a key or value has none to decode.
 
+import { parseAnyNames } from "../bytes/numeric-names.ts";
 import type { Payload } from "../dataflow/change.ts";
 import type { Registry } from "../dataflow/ports.ts";
 
@@ -145,8 +146,8 @@ function isDeeper(value: unknown, depth: number): boolean {
 
 /** Eight times slower where 16 digits stand in a row. */
 function parseExactly(text: string): unknown {
-  if (!/\d{16}/.test(text)) return JSON.parse(text);
-  return JSON.parse(text, (_, value: unknown, context?: { source?: string }) => {
+  if (!/\d{16}/.test(text)) return parseAnyNames(text);
+  return parseAnyNames(text, (_, value, context) => {
     const isInexact = typeof value === "number" && !Number.isSafeInteger(value);
     const source = context?.source ?? "";
     if (!isInexact || !/^-?\d+$/.test(source)) return value;

@@ -14,6 +14,7 @@ import { peekJwt, verifyJwt } from "../../src/security/jwt.ts";
 import { jsonTextReader } from "../../src/sql/formats/json-values.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
 import { INTEGER } from "../../src/sql/types.ts";
+import { parseJson as parseAppJson } from "../../src/streams/serde.ts";
 
 /** Each lies just behind the array that those before it have made. */
 const names = [999, 1003, 1506, 2260, 3391, 5088, 7633, 11451, 17178, 25768, 38653, 57981, 86973];
@@ -40,6 +41,7 @@ test.each<[string, () => unknown]>([
       return parsed;
     },
   ],
+  ["an app's JSON", () => parseAppJson(json)],
   ["strict JSON", () => parseStrictJson(json)],
   ["JSON in steps", () => valuesAtOnce(json, { valuesMax: 100 })],
   ["MessagePack", () => unpackFromStranger(pack(new Map(names.map((name) => [name, 0]))))],

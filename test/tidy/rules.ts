@@ -134,6 +134,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/jobs",
     "src/journal",
     "src/records",
+    "src/bytes",
     "edge/client",
     "src/registry",
     ".",

@@ -3,10 +3,10 @@
 // Promise: no digit of an int64 or a decimal is lost. Unlike Kafka's JsonConverter, which reads "abc" as the number 0 and
 // 300 as the int8 44, a value that does not fit its schema is refused.
 
-import { parseAnyNames } from "../../bytes/numeric-names.ts";
+import { parseAnyNames, setMember } from "../../bytes/numeric-names.ts";
 import { Mismatch, parseValue, valueDepthMax } from "../../registry/codec.ts";
 import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
-import { int64, logical, oncePerSchema, scaleOf, setMember } from "../data.ts";
+import { int64, logical, oncePerSchema, scaleOf } from "../data.ts";
 import type { Schema } from "../data.ts";
 import { decimalFromBytes, decimalText, unscaledOf } from "../decimal.ts";
 import { fail, member, wrong } from "./json-writer.ts";

@@ -1,9 +1,10 @@
 // Kafka's Cast. Numbers are narrowed as Java narrows them: a fraction is cut off, and an integer keeps its low bits.
 
+import { setMember } from "../../bytes/numeric-names.ts";
 import { list } from "../config.ts";
 import { shortestFloat, valueText } from "../converters/value-text.ts";
 import type { Typed } from "../converters/wire.ts";
-import { DataError, int64, kindOf, logical, memberOf, setMember, type Schema } from "../data.ts";
+import { DataError, int64, kindOf, logical, memberOf, type Schema } from "../data.ts";
 import { defaultsSetting, defineSided, membersOf, schemaChange } from "./transform.ts";
 
 const targets = [

@@ -2,10 +2,11 @@
 //
 // Kafka fails on a tombstone in MaskField, ValueToKey and HeaderFrom, and a stream of changes is full of them: here they pass.
 
+import { setMember } from "../../bytes/numeric-names.ts";
 import { int, list, oneOf, text } from "../config.ts";
 import type { Typed } from "../converters/wire.ts";
 import { DataError, isStruct, kindOf, logical, memberOf, oncePerSchema } from "../data.ts";
-import { int64, setMember, structSchema, timestampSchema } from "../data.ts";
+import { int64, structSchema, timestampSchema } from "../data.ts";
 import type { ConnectRecord, Field, Schema, SinkRecord, Struct } from "../data.ts";
 import { defaultsSetting, define, defineSided, fieldOf, membersOf, notEmpty } from "./transform.ts";
 import { partOf, refuseSetting, schemaChange, withFields } from "./transform.ts";

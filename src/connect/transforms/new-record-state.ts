@@ -2,9 +2,10 @@
 //
 // Unlike Debezium's, it also takes events that came without a schema. Other records pass as they are.
 
+import { setMember } from "../../bytes/numeric-names.ts";
 import { changeEventOf, rowSchemaOf, type ChangeEvent } from "../change-event.ts";
 import { bool, list, oneOf, text, type ConfigOf } from "../config.ts";
-import { isStruct, memberOf, oncePerSchema, optional, setMember } from "../data.ts";
+import { isStruct, memberOf, oncePerSchema, optional } from "../data.ts";
 import type { ConnectRecord, Header, Schema } from "../data.ts";
 import { defaultsSetting, define, fieldOf, membersOf, withFields } from "./transform.ts";
 

@@ -1,8 +1,9 @@
 // What a transform is: settings, and a function from a record to another one or to none. And what those of fields share.
 
+import { setMember } from "../../bytes/numeric-names.ts";
 import { bool, ConfigError, type ConfigOf, type ConfigTable } from "../config.ts";
 import type { Typed } from "../converters/wire.ts";
-import { DataError, isStruct, kindOf, memberOf, oncePerSchema, setMember } from "../data.ts";
+import { DataError, isStruct, kindOf, memberOf, oncePerSchema } from "../data.ts";
 import type { ConnectRecord, Schema, Struct } from "../data.ts";
 
 /** null drops the record. Members that it does not know are kept. Throws DataError. */

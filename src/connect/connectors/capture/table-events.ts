@@ -5,10 +5,10 @@
 //   update of the key: d and a tombstone under the old key, c under the new one; a header on each names the other key
 
 import { isDeepStrictEqual } from "node:util";
+import { setMember } from "../../../bytes/numeric-names.ts";
 import { oldKeyHeader, unavailableHeader } from "../../change-event.ts";
 import {
   optional,
-  setMember,
   structSchema,
   type ConnectRecord,
   type Header,
