@@ -13,6 +13,7 @@ import { TrieRouter } from "hono/router/trie-router";
 import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
+import { givenUp } from "../../src/leaving.ts";
 import { limits } from "../../src/limits.ts";
 import { withoutKeySecrets } from "../../src/security/api-keys.ts";
 import { changesSomething } from "../../src/security/audit.ts";
@@ -31,7 +32,7 @@ import { accessRoutes } from "./access.ts";
 import { appRoutes } from "./apps.ts";
 import { authenticate } from "./authenticate.ts";
 import { blockRoute } from "./blocks.ts";
-import { runRoute } from "./leaving.ts";
+import { isEndedRead, runRoute } from "./leaving.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import { joiningRoutes } from "./joining.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -484,8 +485,10 @@ function finish(
   services: Services,
   context: RequestContext,
   started: Started,
-  outcome: Outcome,
+  given: Outcome,
 ): HttpAnswer {
+  const isLeft = "thrown" in given && isEndedRead(context, given.thrown);
+  const outcome = isLeft ? { refused: givenUp } : given;
   context.place.end();
   endTurn(context);
   endHeavyTurn(context);

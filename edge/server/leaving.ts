@@ -16,3 +16,7 @@ export function forCaller<T>({ context }: RouteContext, work: () => T | Promise<
   const { request, startedAt } = context;
   return onBehalfOf({ signal: request.signal, graceEnd: startedAt + graceMs }, work);
 }
+
+/** Whether a read has thrown only because its caller hung up. */
+export const isEndedRead = ({ request }: RouteContext["context"], thrown: unknown): boolean =>
+  request.method === "GET" && request.signal.aborted && thrown === request.signal.reason;

@@ -179,6 +179,23 @@ describe("every answer", () => {
     ]);
     expect(lines[0]).toMatchObject({ level: "error", cause: new Error("secret path") });
   });
+
+  test("of a read that its caller has ended is no error in the log", async () => {
+    const lines: DoorLogLine[] = [];
+    const caller = new AbortController();
+    node = await openDoor({ log: (line) => lines.push(line) }, (broker) =>
+      overriding(broker, {
+        topics: {
+          describe() {
+            caller.abort();
+            throw caller.signal.reason;
+          },
+        },
+      }),
+    );
+    await node.send("GET /v1/topics/t", { signal: caller.signal });
+    expect(lines).toMatchObject([{ level: "warn", status: 503 }]);
+  });
 });
 
 describe("routes", () => {
