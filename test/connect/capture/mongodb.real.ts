@@ -1,7 +1,7 @@
 // The MongoDB source against a real replica set.
 
 import { afterAll, expect, test } from "bun:test";
-import { Long, ObjectId, type Document } from "mongodb";
+import { Long, MaxKey, ObjectId, type Document } from "mongodb";
 import { mongodb } from "../../../src/connect/connectors/mongodb/mongodb.ts";
 import { mongodbPrograms, startMongodb } from "../servers/mongodb.ts";
 import { isFound } from "../servers/packages.ts";
@@ -153,6 +153,17 @@ test.each<[string, (n: number) => [string, unknown][]]>([
   await things(name).insertMany(documents([1, 2, 3, 4].map((n) => new Map(fieldsOf(n)))));
   await using reading = new Reading(mongodb, {
     ...mongodbConfig(server, name),
+    "max.batch.size": "1",
+  });
+  await reading.run({ batches: 2 });
+  await reading.run({ snapshotOnly: true });
+  expect([story(reading).length, new Set(story(reading)).size]).toEqual([4, 4]);
+});
+
+test("a snapshot that is cut off has the highest of all ids once", async () => {
+  await things("highest").insertMany(documents([1, 2, 3, new MaxKey()]));
+  await using reading = new Reading(mongodb, {
+    ...mongodbConfig(server, "highest"),
     "max.batch.size": "1",
   });
   await reading.run({ batches: 2 });

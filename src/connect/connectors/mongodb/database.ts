@@ -154,16 +154,20 @@ export class MongodbDatabase implements Database {
         behind === null
           ? {}
           : { min: valueOf(documentOf(Buffer.from(behind, "base64")), mongodb) as Document };
-      const cursor = collection.find({}, { ...min, hint: { _id: 1 }, raw: true, batchSize: 2_000 });
+      const options = { hint: { _id: 1 }, raw: true, batchSize: 2_000 };
+      const cursors = [collection.find({}, { ...min, ...options })];
+      // A scan from min() ends just before MaxKey, which is an id like any other.
+      if (behind !== null) cursors.push(collection.find({ _id: { $type: "maxKey" } }, options));
       try {
-        while (await cursor.hasNext()) {
-          const documents = (cursor.readBufferedDocuments() as unknown as Uint8Array[]).map(
-            documentOf,
-          );
-          yield behind === null
-            ? documents
-            : documents.filter((document) => keyOf(document) !== behind);
-        }
+        for (const cursor of cursors)
+          while (await cursor.hasNext()) {
+            const documents = (cursor.readBufferedDocuments() as unknown as Uint8Array[]).map(
+              documentOf,
+            );
+            yield behind === null
+              ? documents
+              : documents.filter((document) => keyOf(document) !== behind);
+          }
       } catch (cause) {
         throw explained(`read ${id}`, cause);
       }
