@@ -14,7 +14,7 @@ import {
   type RecordPart,
   type SchemaId,
 } from "../../src/records/schema-id.ts";
-import { withDecimalsAsBytes, type FoundSchema } from "../../src/registry/lookup.ts";
+import { inRestProxyForm, type FoundSchema } from "../../src/registry/lookup.ts";
 import { subjectOf } from "../../src/registry/topic-schemas.ts";
 import { RecordReader, type DecodedPartition } from "./record-reader.ts";
 import type { Services } from "./services.ts";
@@ -180,7 +180,7 @@ async function schemasOf(
       const schema = await (typeof id === "number"
         ? lookup.byId(id, subject, shows)
         : lookup.byGuid(id, subject, shows));
-      return schema && decimalsAsBytes ? withDecimalsAsBytes(schema) : schema;
+      return schema && decimalsAsBytes ? inRestProxyForm(schema) : schema;
     }),
   );
   return places.map((own) => own.map((at) => found[at]));

@@ -30,7 +30,7 @@ export interface SchemaLookup {
 export type Schemas = () => Promise<SchemaLookup>;
 
 /** The schema for those who speak Avro's own JSON. */
-export const withDecimalsAsBytes = (found: FoundSchema): FoundSchema =>
+export const inRestProxyForm = (found: FoundSchema): FoundSchema =>
   found.source.type === "AVRO"
     ? { ...found, source: { ...found.source, jsonForm: "restProxy" } }
     : found;

@@ -13,7 +13,7 @@ import type { Datum } from "../../../../src/registry/codec-port.ts";
 import type { Version } from "../../../../src/registry/content.ts";
 import { RegistryError } from "../../../../src/registry/errors.ts";
 import type { SchemaSource } from "../../../../src/registry/format.ts";
-import { withDecimalsAsBytes, type FoundSchema } from "../../../../src/registry/lookup.ts";
+import { inRestProxyForm, type FoundSchema } from "../../../../src/registry/lookup.ts";
 import { resolveAlias } from "../../../../src/registry/scopes.ts";
 import type { RegistryState } from "../../../../src/registry/state.ts";
 import { qualify } from "../../../../src/registry/subject-names.ts";
@@ -63,7 +63,7 @@ export async function resolveSchema(
   if (subject !== named) authorize(subject);
   const version = wanted.source ? await register(http, subject, wanted.source) : pick(state);
   const found = version && (await registry.byId(version.id, subject));
-  if (version && found) return { ...withDecimalsAsBytes(found), subject, version: version.version };
+  if (version && found) return { ...inRestProxyForm(found), subject, version: version.version };
   const which = isByNumber ? ` ${wanted.id ?? `of version ${wanted.version}`}` : "";
   return fail("invalid_schema", `Invalid schema: subject ${subject} has no schema${which}`);
 }

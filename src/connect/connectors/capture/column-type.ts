@@ -3,6 +3,7 @@
 // Promise: values are read from the database's own text, so no digit is lost to a Date or a float on the way.
 
 import { Buffer } from "node:buffer";
+import { calendarDay } from "../../../iso-time.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import {
   DataError,
@@ -132,13 +133,12 @@ export function daysOf(text: string): number {
   const year = text.endsWith(" BC") ? 1 - written : written;
   const month = Number(text.slice(dash + 1, dash + 3));
   const day = Number(text.slice(dash + 4, dash + 6));
-  if (!(month >= 1 && day >= 1)) throw new DataError(`${text} is no date`);
-  // Date.UTC() takes years below 100 for 19xx and ends at 275,760; the calendar repeats itself every 400 years.
+  // A Date ends in the year 275,760; the calendar repeats itself every 400 years.
   const cycles = Math.floor(year / 400) - 5;
-  const ms = Date.UTC(year - cycles * 400, month - 1, day);
+  const days = calendarDay(year - cycles * 400, month, day);
   // MySQL may hold a 30th of February.
-  if (day > 28 && new Date(ms).getUTCDate() !== day) throw new DataError(`${text} is no date`);
-  return ms / dayMs + cycles * 146_097;
+  if (days === undefined) throw new DataError(`${text} is no date`);
+  return days + cycles * 146_097;
 }
 
 /** Microseconds of "10:11:12.5" or "-838:59:59". */
