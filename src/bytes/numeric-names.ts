@@ -15,7 +15,7 @@ const mark = "\udfff";
 /** A caller can write the mark too. Taken from any name, it would let that member replace one that was checked. */
 const markedName = /^\udfff\d{1,10}$/;
 
-/** As `object[name] = value`, but "__proto__" is a name like any other. */
+/** As `object[name] = value`, but "__proto__" is a name like any other. Not for an array, whose length it would change. */
 export function setMember<T>(object: Members<T>, name: string, value: NoInfer<T>): void {
   // An object that has had so high an index keeps all of them in a hash table.
   if (name.charCodeAt(0) <= nine && !(indexMax in object)) {

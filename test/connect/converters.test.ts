@@ -206,6 +206,12 @@ test.each([
   expect(parseJson(text)).toEqual(parsed);
 });
 
+test("a long integer leaves its list's length alone, and may be named __proto__", () => {
+  expect((parseJson("[9007199254740993]") as unknown[]).length).toBe(1);
+  const members = Object.entries(parseJson('{"__proto__":9007199254740993}') as object);
+  expect(members).toEqual([["__proto__", 2n ** 53n + 1n]]);
+});
+
 test.each([
   ["0.00", 2, "00"],
   ["1.28", 2, "0080"],

@@ -73,7 +73,7 @@ function withExact(json: unknown, exact: ReadonlyMap<number, bigint>, depth: num
   const members = json as Record<string, unknown>;
   for (const name of Object.keys(members)) {
     const member = withExact(members[name], exact, depth + 1);
-    if (typeof member === "bigint") setMember(members, name, member);
+    if (typeof member === "bigint") members[name] = member;
   }
   return json;
 }
