@@ -25,13 +25,11 @@ interface DenoSocket {
   destroy(error: Error): void;
 }
 
-let isInstalled = false;
 let usualAuthorities: string | undefined;
 
-/** Call it before node:tls, node:https or node:http2 calls a server. It holds for the whole thread, and does nothing on Bun. */
+/** Called once, by the entry of each thread that calls servers or loads plugins. Does nothing on Bun. */
 export function verifyChainsOnDeno(): void {
-  if (isInstalled || !("Deno" in globalThis)) return;
-  isInstalled = true;
+  if (!("Deno" in globalThis)) return;
   const sockets = tls.TLSSocket.prototype as unknown as DenoSocket;
   const { emit } = sockets;
   // The event is Node's, and drivers depend on it. A private method could be renamed, and the check be gone unnoticed.

@@ -10,6 +10,7 @@ import { restartWithCollectorSettings } from "./launcher/collector.ts";
 import { freshBundle } from "./launcher/fresh-bundle.ts";
 
 if (process.argv[2] === "start") restartWithCollectorSettings();
+if ("Deno" in globalThis) (await import("./deno-chains.ts")).verifyChainsOnDeno();
 
 // What is preloaded may change the sources as they load, which a bundle would pass over.
 const isPreloaded = process.execArgv.some((option) =>

@@ -16,7 +16,6 @@ import { Agent as TlsAgent, request as tlsRequest } from "node:https";
 import { Buffer } from "node:buffer";
 import { BlockList, isIP } from "node:net";
 import { unbracketed } from "./hosts.ts";
-import { verifyChainsOnDeno } from "./deno-chains.ts";
 import { sleep, type World } from "./world.ts";
 
 export interface OutboundOptions {
@@ -86,7 +85,6 @@ export class Outbound {
   };
 
   constructor(options: OutboundOptions) {
-    verifyChainsOnDeno();
     this.#options = options;
     this.#mayCall = guardOf(options.allowPrivate);
   }

@@ -10,7 +10,6 @@
 //   RetriableError   of a sink's write() or flush(): the same call again, after a back-off, for as long as it takes
 //   anything else    the task starts anew from what was committed, after a back-off; its status shows the message
 
-import { verifyChainsOnDeno } from "../deno-chains.ts";
 import { pause as pauseUnlessAborted, type World } from "../world.ts";
 import type { ConfigErrors, ConfigOf, ConfigTable, RawConfig } from "./config.ts";
 import type { ConnectRecord, Origin, SinkRecord } from "./data.ts";
@@ -141,7 +140,6 @@ export class RetriableError extends Error {
 
 /** `await driver("pg", () => import("pg"))`: a package that is not installed is named with the cure. */
 export async function driver<Module>(name: string, load: () => Promise<Module>): Promise<Module> {
-  verifyChainsOnDeno();
   try {
     return await load();
   } catch (cause) {

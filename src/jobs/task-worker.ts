@@ -46,7 +46,6 @@ parentPort?.on("message", (message: ToWorker) => {
       return heardOwner(message);
   }
 });
-// Plugins and apps make their own sockets.
 verifyChainsOnDeno();
 beat();
 

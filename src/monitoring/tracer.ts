@@ -8,7 +8,6 @@ import { ROOT_CONTEXT, SpanKind, SpanStatusCode, trace, TraceFlags } from "@open
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";
 import { BatchSpanProcessor, TracerProvider, type SpanExporter } from "@opentelemetry/sdk-trace";
-import { verifyChainsOnDeno } from "../deno-chains.ts";
 import { version } from "../version.ts";
 
 export type Attributes = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -31,7 +30,6 @@ const kinds = { server: SpanKind.SERVER, internal: SpanKind.INTERNAL } as const;
 
 /** `onChange`: why the collector has begun to lose spans, or null when it takes them again. */
 export function createTracer(onChange: (fault: string | null) => void): Tracer {
-  verifyChainsOnDeno();
   const own = resourceFromAttributes({ "service.name": "rivulet", "service.version": version });
   const provider = new TracerProvider({
     resource: own.merge(detectResources({ detectors: [envDetector] })),

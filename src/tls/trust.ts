@@ -6,7 +6,6 @@ import { X509Certificate } from "node:crypto";
 import { get } from "node:https";
 import type { Fetch } from "../../edge/client/client.ts";
 import { directly } from "../../edge/client/environment.ts";
-import { verifyChainsOnDeno } from "../deno-chains.ts";
 import { Fault } from "../errors.ts";
 import { systemWorld, type World } from "../world.ts";
 import { readPem } from "./certificate-files.ts";
@@ -70,8 +69,6 @@ function firstCertificate(text: string): string | null {
 }
 
 function getUnverified(url: string, world: World): Promise<string> {
-  // Not for trust: it keeps Deno from parsing a damaged chain, which would end the process.
-  verifyChainsOnDeno();
   return new Promise((resolve, reject) => {
     const options = { rejectUnauthorized: false, agent: false };
     const request = get(url, options, (response) => {

@@ -1,10 +1,8 @@
 // The options of node:tls with which a node calls a peer.
 
-import { verifyChainsOnDeno } from "../deno-chains.ts";
 import type { PeerTls } from "./peer-auth.ts";
 
 /** The own certificate is for a proxy that asks for one. */
 export function clientTls({ cert, key, ca }: PeerTls) {
-  verifyChainsOnDeno();
   return { ...(cert === "" ? {} : { cert, key }), ca, rejectUnauthorized: true };
 }

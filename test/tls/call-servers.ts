@@ -9,7 +9,18 @@ const [way, port, ca] = process.argv.slice(2);
 const url = new URL(`https://localhost:${port}`);
 
 const ways: Record<string, () => Promise<unknown>> = {
+  async command() {
+    await enterMain();
+    await once(get(url, { ca }), "response");
+  },
+  async "SQL function"() {
+    process.argv.length = 2;
+    const ready = new Promise((send) => Object.assign(process, { send }));
+    await Promise.all([ready, import("../../src/sql/pull/pull-process.ts")]);
+    await once(get(url, { ca }), "response");
+  },
   async outbound() {
+    await enterMain();
     const { Outbound } = await import("../../src/outbound.ts");
     const { systemWorld: world } = await import("../../src/world.ts");
     const { signal } = new AbortController();
@@ -17,6 +28,7 @@ const ways: Record<string, () => Promise<unknown>> = {
     await new Outbound({ ...options, authority: ca || undefined }).send(url, { method: "GET" });
   },
   async driver() {
+    await import("../../src/jobs/task-worker.ts");
     const { driver } = await import("../../src/connect/plugin.ts");
     const { MongoClient } = await driver("mongodb", () => import("mongodb"));
     const client = new MongoClient(`mongodb://${url.host}`, { tls: true, ca });
@@ -39,6 +51,7 @@ const ways: Record<string, () => Promise<unknown>> = {
     process.stdout.write(await once(socket, "secureConnect").then(() => "connected", String));
   },
   async tracer() {
+    await enterMain();
     process.env.OTEL_EXPORTER_OTLP_ENDPOINT = url.href;
     const { createTracer } = await import("../../src/monitoring/tracer.ts");
     const tracer = createTracer(() => {});
@@ -47,6 +60,14 @@ const ways: Record<string, () => Promise<unknown>> = {
     await tracer.close();
   },
 };
+
+/** Runs a command, and stays in its process. */
+async function enterMain(): Promise<void> {
+  const exit = process.exit.bind(process);
+  process.argv.splice(2, Infinity, "--version");
+  Object.assign(process, { exit() {} });
+  await import("../../src/main.ts").finally(() => Object.assign(process, { exit }));
+}
 
 await ways[way]().catch(() => {});
 process.exit();

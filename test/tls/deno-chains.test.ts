@@ -16,6 +16,8 @@ const real = tlsOf("servers");
 const bytesOf = (pem: string) => certificatesIn(pem).map(({ raw }) => raw);
 
 test.each([
+  ["command", "an option"],
+  ["SQL function", "an option"],
   ["outbound", "an option"],
   ["outbound", "DENO_CERT"],
   ["driver", "an option"],

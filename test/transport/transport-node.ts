@@ -6,10 +6,13 @@
 //
 // Packets carry their number as head; what arrives is checked for order and samples of its bytes.
 
+import { verifyChainsOnDeno } from "../../src/deno-chains.ts";
 import { int32At, putInt32 } from "../../src/bytes/big-endian.ts";
 import { createHttp2Transport } from "../../src/transport/http2-transport.ts";
 import type { InPacket, Lane, Peer } from "../../src/transport/transport.ts";
 import { systemWorld } from "../../src/world.ts";
+
+verifyChainsOnDeno();
 
 interface Command {
   readonly peers?: readonly Peer[];

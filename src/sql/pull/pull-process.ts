@@ -53,6 +53,7 @@ async function serve(): Promise<void> {
     import("../functions/plugins.ts"),
     import("../errors.ts"),
   ]);
+  if ("Deno" in globalThis) (await import("../../deno-chains.ts")).verifyChainsOnDeno();
   const functions = await loadFunctions(process.argv.slice(2));
   const scanner = new Scanner();
   const idleMb = megabytes();
