@@ -16,7 +16,9 @@ function leafOf(chain: X509Certificate[], ca: string, now: number): X509Certific
   if (chain.length === 0) return "it must show a certificate, got none";
   const [leaf] = chain;
   const authorities = authoritiesIn(ca);
-  const top = chain.findIndex((link) => authorities.some((authority) => issued(link, authority)));
+  const top = chain.findIndex((link) =>
+    authorities.some((authority) => issued(link, authority) && isCurrent(authority, now)),
+  );
   const links = top < 0 ? [leaf] : chain.slice(0, top + 1);
   const outdated = links.find((link) => !isCurrent(link, now));
   if (outdated !== undefined) return `the certificate of ${outdated.subject} is not valid now`;

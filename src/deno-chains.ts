@@ -3,7 +3,7 @@
 // a forged certificate or by the real one with a byte appended. Its fetch is sound.
 //
 // Promise: a server's chain is signed by a trusted authority, and holds nothing that a stranger has spelled anew. Drivers make
-// their own sockets and take no such check, so this reaches into Deno's handles. Left to Deno: names, purposes, constraints.
+// their own sockets and take no such check, so this reaches into Deno's handles. Left to Deno: names, constraints.
 
 import { Buffer } from "node:buffer";
 import { X509Certificate } from "node:crypto";
@@ -66,6 +66,8 @@ export function chainFault(shown: readonly Uint8Array[], ca: string): string | n
     const all = shown.map((bytes) => strictCertificate(Buffer.from(bytes)));
     const links = new Set([all[0]]);
     for (const link of links) links.add(all.find((one) => one.subject === link.issuer) ?? link);
+    const unfit = [...links].find((link) => !isForServers(link));
+    if (unfit !== undefined) return `the certificate of ${unfit.subject} is not for servers`;
     const leaf = trustedLeaf([...links].join("\n"), ca, systemWorld.now());
     if (typeof leaf !== "string") return null;
     if (certificatesIn(ca).some(({ raw }) => raw.equals(shown[0]))) return null;
@@ -85,10 +87,24 @@ function strictCertificate(bytes: Buffer): X509Certificate {
   return new X509Certificate(bytes);
 }
 
-/** Of the first three elements. */
-function contentsOf(bytes: Buffer): Buffer[] {
+/** By the extended key usage (RFC 5280, 4.2.1.12), which Deno's X509Certificate does not tell. */
+function isForServers({ raw }: X509Certificate): boolean {
+  const [extendedKeyUsage, serverAuth] = ["551d25", "2b06010505070301"];
+  const fields = contentsOf(listIn(raw)[0], Infinity);
+  // Seven fields are always there; extensions come last.
+  const extensions = fields.length > 7 ? listIn(fields.at(-1)!) : [];
+  return extensions
+    .map((extension) => contentsOf(extension))
+    .filter(([id]) => id.toString("hex") === extendedKeyUsage)
+    .every((parts) => listIn(parts.at(-1)!).some((id) => id.toString("hex") === serverAuth));
+}
+
+const listIn = (sequence: Buffer): Buffer[] => contentsOf(contentsOf(sequence)[0], Infinity);
+
+/** Of the first `max` elements. */
+function contentsOf(bytes: Buffer, max = 3): Buffer[] {
   const contents: Buffer[] = [];
-  for (let at = 0; at < bytes.length && contents.length < 3;) {
+  for (let at = 0; at < bytes.length && contents.length < max;) {
     const lengthBytes = Math.max(0, bytes[at + 1] - 0x80);
     const start = at + 2 + lengthBytes;
     at = start + (lengthBytes === 0 ? bytes[at + 1] : bytes.readUIntBE(at + 2, lengthBytes));

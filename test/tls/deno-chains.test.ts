@@ -89,6 +89,19 @@ test("a chain counts in any order, and a leaf that is trusted itself, but none t
   expect(chainFault([], good.ca)).not.toBeNull();
 });
 
+test("an authority that has expired vouches for nobody", () => {
+  const { cert, ca } = chainedTls({ link: "authority", rootDays: -0.5 });
+  expect(chainFault(bytesOf(cert), ca)).not.toBeNull();
+});
+
+test("an authority that is only for clients vouches for no server", () => {
+  const [good, bad] = [chainedTls({ link: "for both" }), chainedTls({ link: "for clients" })];
+  expect(chainFault(bytesOf(good.cert), good.ca)).toBeNull();
+  expect(chainFault(bytesOf(bad.cert), bad.ca)).toBe(
+    "the certificate of CN=link is not for servers",
+  );
+});
+
 test("rubbish at the end of a long chain is refused, for Deno would throw where nobody can catch", () => {
   const many = bytesOf(real.cert.repeat(16));
   expect(chainFault(many, real.ca)).toBeNull();

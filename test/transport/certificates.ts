@@ -36,15 +36,22 @@ export function tlsOf(authority: string): PeerTls {
  *  mere node that plays one. The link's certificate stands behind the node's. */
 export function chainedTls({
   link,
+  rootDays,
 }: {
-  readonly link: "authority" | "node";
+  readonly link: "authority" | "node" | "for clients" | "for both";
+  readonly rootDays?: number;
 }): PeerTls & { readonly linkCert: string } {
   const [root, middle, node] = [0, 1, 2].map(() =>
     generateKeyPairSync("ec", { namedCurve: "P-256" }),
   );
   const rootIssuer = { name: "root", key: root.privateKey };
   const middleIssuer = { name: "link", key: middle.privateKey };
-  const names = { authority: isAuthority, node: nodeNames };
+  const names = {
+    authority: isAuthority,
+    node: nodeNames,
+    "for clients": [...isAuthority, purposes(2)],
+    "for both": [...isAuthority, purposes(2, 1)],
+  };
   const own = { subject: "node", publicKey: node.publicKey, issuer: middleIssuer };
   const chain = [
     certificate({ ...own, extensions: nodeNames }),
@@ -64,6 +71,7 @@ export function chainedTls({
       publicKey: root.publicKey,
       issuer: rootIssuer,
       extensions: isAuthority,
+      days: rootDays,
     }),
   };
 }
@@ -121,6 +129,10 @@ const isAuthority = [
   extension("551d0f", truth, der(0x04, der(0x03, Buffer.of(1, 6)))),
 ];
 
+/** Extended key usage. 1: servers, 2: clients. */
+const purposes = (...ids: readonly number[]): Buffer =>
+  extension("551d25", der(0x04, sequence(...ids.map((id) => objectId(`2b0601050507030${id}`)))));
+
 /** Alternative names. */
 const nodeNames = [
   extension(
@@ -134,8 +146,9 @@ function certificate(options: {
   readonly publicKey: KeyObject;
   readonly issuer: { readonly name: string; readonly key: KeyObject };
   readonly extensions: readonly Uint8Array[];
+  readonly days?: number | undefined;
 }): string {
-  const { subject, publicKey, issuer, extensions } = options;
+  const { subject, publicKey, issuer, extensions, days = 30 } = options;
   const day = 86_400_000;
   const ofVersion3 = (part: Buffer) => (extensions.length === 0 ? Buffer.of() : part);
   const toBeSigned = sequence(
@@ -144,7 +157,7 @@ function certificate(options: {
     der(0x02, Buffer.of(1), randomBytes(15)),
     ecdsaWithSha256,
     nameOf(issuer.name),
-    sequence(timeOf(Date.now() - day), timeOf(Date.now() + 30 * day)),
+    sequence(timeOf(Date.now() - day), timeOf(Date.now() + days * day)),
     nameOf(subject),
     publicKey.export({ type: "spki", format: "der" }),
     ofVersion3(der(0xa3, sequence(...extensions))),
