@@ -76,6 +76,8 @@ test.each([
     import { readSource } from "./src/connect/harness.ts";
     import { mysql } from "./src/connect/connectors/mysql/mysql.ts";
     import { sqlSource } from "./src/connect/connectors/sql/source.ts";
+    import { verifyChainsOnDeno } from "./src/deno-chains.ts";
+    verifyChainsOnDeno();
     for (const source of [mysql, sqlSource])
       console.log(await readSource(source, ${JSON.stringify(settings)}, { count: 1 }).catch(String));
     process.exit();`;
