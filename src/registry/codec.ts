@@ -10,6 +10,8 @@ export interface Codec {
   encode(json: string): Uint8Array;
   /** JSON text. */
   decode(payload: Uint8Array): string;
+  /** Where the JSON, once parsed, may lack a union's branch or a decimal's digits: a codec whose text has both. */
+  readonly exact?: Codec;
 }
 
 /** Of one value, as data or as JSON. A few bytes of Avro can stand for a list of 2^60 nulls. */

@@ -7,7 +7,8 @@ import type { Registry } from "../dataflow/ports.ts";
 import { schemaPrefixBytes, unframe } from "../records/schema-id.ts";
 import type { Codec } from "../registry/codec.ts";
 import type { SchemaSource, SchemaType } from "../registry/format.ts";
-import { bytesOf, json, jsonText, parseJson, type Encoded, type Serde } from "./serde.ts";
+import { decodeWithOrigin, encodeByOrigin } from "./origins.ts";
+import { bytesOf, json, type Encoded, type Serde } from "./serde.ts";
 
 export interface SubjectOptions {
   /** To write with. Default: the latest. */
@@ -22,7 +23,7 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
   return {
     encode(value) {
       if (standIn !== undefined) return standIn.encode(value);
-      const payload = writer!.codec.encode(jsonText(value));
+      const payload = encodeByOrigin(writer!.codec, value);
       const framed = new Uint8Array(schemaPrefixBytes + payload.length);
       new DataView(framed.buffer).setInt32(1, writer!.id);
       framed.set(payload, schemaPrefixBytes);
@@ -34,7 +35,7 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
       if (reader === undefined)
         throw new TypeError(`Cannot read a record of ${name}: it must begin with a schema's id`);
       if (reader instanceof Error) throw reader;
-      return parseJson(reader.decode(bytesOf(payload).subarray(schemaPrefixBytes))) as T;
+      return decodeWithOrigin(reader, bytesOf(payload).subarray(schemaPrefixBytes)) as T;
     },
     schemas: {
       async prepareToRead(payloads, registry) {

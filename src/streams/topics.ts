@@ -3,6 +3,7 @@
 import type { Change, Header, Payload } from "../dataflow/change.ts";
 import { Graph, type Flow, type Named } from "../dataflow/graph.ts";
 import { sink, source, type InputRecord } from "../dataflow/ports.ts";
+import { forgetOrigin } from "./origins.ts";
 import { anyKey, json, string, type Serde } from "./serde.ts";
 
 export interface ReadOptions<K, V> extends Named {
@@ -84,6 +85,7 @@ export class Topics {
       topic,
       encode(change) {
         const [itsKey, after] = [keyOf(change) as K, (change.after ?? null) as V];
+        if (key.schemas) forgetOrigin(itsKey);
         return {
           key: encoded(key, itsKey),
           value: encoded(value, after),

@@ -12,6 +12,7 @@ import {
   isEntry,
   longName,
   membersOf,
+  partsOf,
   simpleName,
   type AvroType,
 } from "../../registry/avro/schema.ts";
@@ -186,12 +187,6 @@ function recordOf({ name = defaultName, fields = [] }: Schema, printed: Printed)
 
 const withDigits = (_name: string, value: unknown) =>
   typeof value === "bigint" ? String(value) : value;
-
-function partsOf(type: AvroType): readonly AvroType[] {
-  if (type.kind === "record") return type.fields.map((field) => field.type);
-  if (type.kind === "union") return type.branches;
-  return type.kind === "array" ? [type.items] : type.kind === "map" ? [type.values] : [];
-}
 
 const hasSchema = (root: AvroType): boolean => countParts(root, new Map()) <= partsMax;
 

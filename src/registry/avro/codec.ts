@@ -2,16 +2,32 @@
 
 import { Buffer } from "node:buffer";
 import { parseValue, type Codec } from "../codec.ts";
-import type { SchemaSource } from "../format.ts";
+import type { JsonForm, SchemaSource } from "../format.ts";
 import { decodeAvro } from "./decode.ts";
 import { AvroEncoder } from "./encode.ts";
 import { parseAvro } from "./parse.ts";
+import { decimalOf, membersOf, partsOf, type AvroType } from "./schema.ts";
 
 const encoder = new AvroEncoder();
 
 export function avroCodec(source: SchemaSource): Codec {
   const { root } = parseAvro(source);
-  const form = source.jsonForm ?? "plain";
+  const codec = codecOf(root, source.jsonForm ?? "plain");
+  return isLossy(root) ? { ...codec, exact: codecOf(root, "named") } : codec;
+}
+
+function isLossy(root: AvroType): boolean {
+  const types = new Set([root]);
+  for (const type of types) {
+    if (type.kind === "union" && membersOf(type).length > 1) return true;
+    // A double holds 15 digits.
+    if ((decimalOf(type)?.precision ?? 0) > 15) return true;
+    for (const part of partsOf(type)) types.add(part);
+  }
+  return false;
+}
+
+function codecOf(root: AvroType, form: JsonForm): Codec {
   const encode = (json: string): Uint8Array => encoder.encode(root, parseValue(json), form);
   if (root.kind !== "bytes")
     return { encode, decode: (payload) => decodeAvro(root, payload, form) };

@@ -130,3 +130,10 @@ export function decimalOf(
   const isValid = Number.isInteger(scale) && scale >= 0 && scale <= precision && precision <= 1_000;
   return isValid ? { precision, scale } : null;
 }
+
+/** The types directly within it. */
+export function partsOf(type: AvroType): readonly AvroType[] {
+  if (type.kind === "record") return type.fields.map((field) => field.type);
+  if (type.kind === "union") return type.branches;
+  return type.kind === "array" ? [type.items] : type.kind === "map" ? [type.values] : [];
+}
