@@ -14,11 +14,12 @@ import { Ajv2020 } from "ajv/dist/2020.js";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, parseValue, pointerTo, type Codec } from "../codec.ts";
-import { isJsonObject } from "../exact-json.ts";
+import { isJsonObject, shown } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
 import { isMultiple } from "./compare-values.ts";
 import { draftOf, subschemasOf, type Draft } from "./documents.ts";
 import { resolveDynamicReferences } from "./dynamic-references.ts";
+import { mendEvaluated } from "./evaluated.ts";
 
 /** Both bound memory. job-watch.ts is late on Deno, whose Workers run on for seconds after they were ended. */
 const errorsMax = 100_000;
@@ -32,7 +33,7 @@ const options: Options = {
   inlineRefs: false,
   ownProperties: true,
   code: {
-    regExp: Object.assign(regExpOf, { code: "RegExp" }),
+    regExp: Object.assign(matcherOf, { code: "RegExp" }),
     process(code, compiled) {
       checkId(compiled!.schema);
       return withErrorsBounded(code);
@@ -52,10 +53,11 @@ const multipleOf: FuncKeywordDefinition = {
 };
 
 export function jsonCodec(source: SchemaSource): Codec {
-  let validate: ValidateFunction | undefined;
+  let validate: ValidateFunction | Error | undefined;
   return {
     encode(json) {
-      validate ??= compile(source);
+      validate ??= validatorOf(source);
+      if (validate instanceof Error) throw validate;
       if (!validate(parseValue(json, Number))) throw mismatchOf(validate.errors!);
       return encodeUtf8(json);
     },
@@ -67,6 +69,16 @@ export function jsonCodec(source: SchemaSource): Codec {
   };
 }
 
+/** The error is kept, since it may take seconds to get it. ajv nests its code once for each property. */
+function validatorOf(source: SchemaSource): ValidateFunction | Error {
+  try {
+    return compile(source);
+  } catch (thrown) {
+    if (!(thrown instanceof RangeError)) return thrown as Error;
+    return new Mismatch("cannot be checked: its JSON Schema has too many properties or levels");
+  }
+}
+
 function compile({ text, references }: SchemaSource): ValidateFunction {
   const draft = draftOf(parseAnyNames(text));
   const root = schemaOf(text, draft);
@@ -75,6 +87,8 @@ function compile({ text, references }: SchemaSource): ValidateFunction {
   ajv.removeKeyword("multipleOf").addKeyword(multipleOf);
   // ajv refuses what later drafts only ignore.
   if (draft !== 4) ajv.removeKeyword("id");
+  if (draft >= 2019 && [{ text }, ...references].some((one) => one.text.includes('"unevaluated')))
+    mendEvaluated(ajv, draft);
   const base = root["$id"] ?? root["id"];
   const standard = ajv.opts.uriResolver;
   // Only a fragment can be relative to a URN.
@@ -157,6 +171,21 @@ function withErrorsBounded(code: string): string {
     "errors = vErrors.length;",
     `$&if (errors > ${errorsMax}) throw new Error('too many branches fail');`,
   );
+}
+
+/** Bun's engine answers "no match" when it gives up, which `not` would take for a pass. It then also misses the text's end. */
+function matcherOf(pattern: string, flags: string): Pick<RegExp, "test"> & { toString(): string } {
+  const regExp = regExpOf(pattern, flags);
+  const orEnd = new RegExp(`${regExp.source}|$(?![^])`, regExp.flags);
+  return {
+    test(text) {
+      if (regExp.test(text)) return true;
+      if (text.search(orEnd) === text.length) return false;
+      throw new Mismatch(`has a text that takes too many steps to check by ${shown(pattern)}`);
+    },
+    // ajv tells patterns apart by this.
+    toString: () => String(regExp),
+  };
 }
 
 /** Patterns that were written for Java may begin with flags, and escape more characters than the flag u allows. */
