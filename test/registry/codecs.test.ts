@@ -336,3 +336,16 @@ test("a $dynamicRef that ajv would follow to the wrong anchor is refused", () =>
   const schema = { ...draft2020, $ref: "list", $defs: { anyList, anchored } };
   expect(encodeBy(schema)).toThrow("several targets");
 });
+
+test("a big number in a Protobuf Value stays a number, unless that would change its digits", () => {
+  const codec =
+    proto(`syntax = "proto3"; import "google/protobuf/struct.proto"; import "google/protobuf/any.proto";
+    message M { google.protobuf.Value v = 1; map<string, M> m = 2; optional int64 i = 3; google.protobuf.Any a = 4; }`);
+  const again = (json: string) => codec.decode(codec.encode(json));
+  const n = "1700000000123456800";
+  const json = `{"v":${n},"m":{"k":{"v":[{"x":${n}},"${n}"],"m":{}}},"a":{"v":${n},"m":{},"@type":"type.googleapis.com/M"}}`;
+  expect(again(json)).toBe(json);
+  expect(again(`{"v":1700000000123456801,"i":${n}}`)).toBe(
+    `{"v":"1700000000123456801","m":{},"i":"${n}"}`,
+  );
+});

@@ -42,6 +42,7 @@ export function protobufCodec(source: SchemaSource): Codec {
     (most, type) => Math.max(most, type.kind === "message" ? type.fields.length : 0),
     0,
   );
+  const hasValues = types.getMessage("google.protobuf.Value") !== undefined;
   return {
     encode: function encode(text): Uint8Array {
       const probe = withFalseDaysSpoiled(text);
@@ -59,6 +60,8 @@ export function protobufCodec(source: SchemaSource): Codec {
       if (message === undefined)
         throw new Mismatch(`must name a message of the schema, got ${shown(name)}`, "/@type");
       try {
+        if (hasValues && /\d{16}/.test(text))
+          restoreNumbers(message, { json: fields, rounded: parseValue(text, Number) }, types);
         return Buffer.concat([
           prefixes.get(message)!,
           toBinary(message, fromJson(message, fields, { registry: types })),
@@ -97,6 +100,43 @@ function withFalseDaysSpoiled(json: string): string {
     parseIsoTime(day) === null ? `"${day}_` : found,
   );
 }
+
+/**
+ * In a Value, digits as a string would stay a string. They become a number again, in place, if that is printed with the same
+ * digits. `rounded`: the same JSON with doubles.
+ */
+function restoreNumbers(
+  message: DescMessage,
+  { json, rounded }: { json: unknown; rounded: unknown },
+  types: Registry,
+): void {
+  type Members = Record<string, unknown>;
+  const restore = (
+    type: DescMessage | undefined,
+    name: string,
+    [ours, doubles]: Members[],
+  ): void => {
+    if (type === undefined) return;
+    if (isFree(type) && typeof doubles[name] === "number" && String(doubles[name]) === ours[name])
+      ours[name] = doubles[name];
+    else restoreNumbers(type, { json: ours[name], rounded: doubles[name] }, types);
+  };
+  if (typeof json !== "object" || json === null) return;
+  const both = [json, rounded] as Members[];
+  const isAny = message.typeName === AnySchema.typeName;
+  const type = isAny ? types.getMessage(String(both[0]["@type"]).split("/").pop()!) : message;
+  if (type === undefined) return;
+  for (const [name, value] of Object.entries(json)) {
+    const field = type.fields.find((one) => one.name === name || one.jsonName === name);
+    if (isFree(type)) restore(type, name, both);
+    else if (field?.fieldKind === "message") restore(field.message, name, both);
+    else if (field?.message && typeof value === "object")
+      for (const step in value) restore(field.message, step, [value, both[1][name]]);
+  }
+}
+
+/** Value, Struct and ListValue hold any JSON. */
+const isFree = ({ file }: DescMessage): boolean => file.name === "google/protobuf/struct";
 
 function prefixOf(message: DescMessage): Uint8Array {
   const indexes = [];
