@@ -22,3 +22,6 @@ export function toTwosComplement(value: bigint, bytesMin = 1): Uint8Array {
 export function fromTwosComplement(bytes: Uint8Array): bigint {
   return BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toHex()}`));
 }
+
+/** To print a bigint of millions of digits takes longer than a task may be busy. */
+export const digitsMax = 10_000;

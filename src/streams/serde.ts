@@ -3,6 +3,7 @@
 //
 // A serde never sees null: a record without a key or value has none to decode.
 
+import { digitsMax } from "../bytes/decimal.ts";
 import { parseAnyNames } from "../bytes/numeric-names.ts";
 import type { Payload } from "../dataflow/change.ts";
 import type { Registry } from "../dataflow/ports.ts";
@@ -125,8 +126,6 @@ export function jsonText(value: unknown): string {
 
 /** Well below the bound of state (value-bytes.ts): a step that nests it further when a window closes has no record to fail. */
 const depthMax = 400;
-/** To print a bigint of millions of digits takes longer than a task may be busy. */
-const digitsMax = 10_000;
 
 /** Throws SyntaxError, and RangeError for a value that is nested too deep or has too many digits. */
 export function parseJson(text: string): unknown {

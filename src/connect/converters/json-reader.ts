@@ -3,6 +3,7 @@
 // Promise: no digit of an int64 or a decimal is lost. Unlike Kafka's JsonConverter, which reads "abc" as the number 0 and
 // 300 as the int8 44, a value that does not fit its schema is refused.
 
+import { digitsMax } from "../../bytes/decimal.ts";
 import { parseAnyNames, setMember } from "../../bytes/numeric-names.ts";
 import { Mismatch, parseValue, valueDepthMax } from "../../registry/codec.ts";
 import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
@@ -35,8 +36,7 @@ export function textReadersOf(
   return (schema) => (schema === undefined ? parseJson : textReaderOf(schema));
 }
 
-/** To print a bigint of millions of digits takes longer than a task may be busy. */
-const wholeNumber = /^-?\d{1,10000}$/;
+const wholeNumber = new RegExp(`^-?\\d{1,${digitsMax}}$`);
 
 /** JSON.parse, but an integer beyond 2^53 is a bigint. Throws Mismatch.
  *
@@ -63,7 +63,7 @@ export function parseJson(text: string): unknown {
 function exactNumber(source: string): number | bigint {
   if (wholeNumber.test(source)) return int64(source);
   if (/[.eE]/.test(source)) return Number(source);
-  throw new RangeError("a whole number may have 10000 digits");
+  throw new RangeError(`a whole number may have ${digitsMax} digits`);
 }
 
 function withExact(json: unknown, exact: ReadonlyMap<number, bigint>, depth: number): unknown {
