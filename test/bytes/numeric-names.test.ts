@@ -8,10 +8,11 @@ import { parseStrictJson } from "../../edge/server/json-reader.ts";
 import { valuesAtOnce } from "../../edge/server/json-values.ts";
 import { unpackFromStranger } from "../../src/bytes/message-pack.ts";
 import { hasNumericNames, parseAnyNames, parseKnownNames } from "../../src/bytes/numeric-names.ts";
-import { parseJson } from "../../src/connect/converters/json-reader.ts";
+import { parseJson, readerOf } from "../../src/connect/converters/json-reader.ts";
 import { parseExact } from "../../src/registry/exact-json.ts";
 import { peekJwt, verifyJwt } from "../../src/security/jwt.ts";
 import { jsonTextReader } from "../../src/sql/formats/json-values.ts";
+import { fromPlain, mapShape } from "../../src/sql/formats/shape.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
 import { INTEGER } from "../../src/sql/types.ts";
 import { parseJson as parseAppJson } from "../../src/streams/serde.ts";
@@ -41,6 +42,15 @@ test.each<[string, () => unknown]>([
       return parsed;
     },
   ],
+  [
+    "a connector's map",
+    () =>
+      readerOf(
+        { type: "map", keys: { type: "string" }, values: { type: "int32" } },
+        { defaults: false },
+      )(parseJson(json)),
+  ],
+  ["a query's map", () => fromPlain(mapShape({ type: INTEGER }), parseJson(json))],
   ["an app's JSON", () => parseAppJson(json)],
   ["strict JSON", () => parseStrictJson(json)],
   ["JSON in steps", () => valuesAtOnce(json, { valuesMax: 100 })],

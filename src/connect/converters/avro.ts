@@ -4,6 +4,7 @@
 // values come without one.
 
 import { Buffer } from "node:buffer";
+import { objectFrom } from "../../bytes/numeric-names.ts";
 import { avroCodec } from "../../registry/avro/codec.ts";
 import { parseAvro } from "../../registry/avro/parse.ts";
 import {
@@ -278,6 +279,6 @@ function mapReader({ keys, values }: Schema): Reader {
     const entries = Array.isArray(json)
       ? json.map(({ key, value }: Record<string, unknown>) => [member("key", readKey, key), value])
       : Object.entries(json as object);
-    return Object.fromEntries(entries.map(([key, item]) => [key, member(key, read, item)]));
+    return objectFrom(entries.map(([key, item]) => [String(key), member(key, read, item)]));
   };
 }

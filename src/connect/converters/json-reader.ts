@@ -4,7 +4,7 @@
 // 300 as the int8 44, a value that does not fit its schema is refused.
 
 import { digitsMax } from "../../bytes/decimal.ts";
-import { parseAnyNames, setMember } from "../../bytes/numeric-names.ts";
+import { objectFrom, parseAnyNames, setMember } from "../../bytes/numeric-names.ts";
 import { Mismatch, parseValue, valueDepthMax } from "../../registry/codec.ts";
 import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
 import { int64, logical, oncePerSchema, scaleOf } from "../data.ts";
@@ -164,7 +164,7 @@ function map({ keys, values }: Schema, dialect: ReaderDialect): Reader {
   return (json) => {
     if (!isJsonObject(json)) throw wrong("an object", json);
     const entries = Object.entries(json);
-    return Object.fromEntries(entries.map(([key, item]) => [key, member(key, readValue, item)]));
+    return objectFrom(entries.map(([key, item]) => [key, member(key, readValue, item)]));
   };
 }
 

@@ -1,5 +1,6 @@
 // Kafka's transforms of headers.
 
+import { objectFrom } from "../../bytes/numeric-names.ts";
 import { list, oneOf, text, type ConfigOf } from "../config.ts";
 import { parseValueText } from "../converters/value-text.ts";
 import { memberOf, type ConnectRecord } from "../data.ts";
@@ -58,7 +59,7 @@ export const headerFrom: Definition<Transform> = {
       }));
       const copied = { ...record, headers: [...(record.headers ?? []), ...added] };
       if (settings.operation === "copy") return copied;
-      const value = Object.fromEntries(Object.entries(members).filter(([name]) => isKept(name)));
+      const value = objectFrom(Object.entries(members).filter(([name]) => isKept(name)));
       return withPart(copied, side, { schema: narrowed(part.schema), value });
     };
   },

@@ -1,6 +1,7 @@
 // What a registered schema means to SQL. The registry's codecs speak a JSON of their own for each schema language; a
 // shape names the SQL type of a part of a schema, and turns that JSON into the plain one of json-values.ts and back.
 
+import { objectFrom } from "../../bytes/numeric-names.ts";
 import type { Codec } from "../../registry/codec.ts";
 import { isJsonObject, parseExact } from "../../registry/exact-json.ts";
 import type { SchemaSource, SchemaType } from "../../registry/format.ts";
@@ -65,9 +66,7 @@ export function arrayShape(item: Shape): Shape {
 /** A map as an object. */
 export function mapShape(value: Shape): Shape {
   const each = (change: typeof toPlain) => (map: object) =>
-    Object.fromEntries(
-      Object.entries(map).map(([key, item]) => [key, change(value, item) ?? null]),
-    );
+    objectFrom(Object.entries(map).map(([key, item]) => [key, change(value, item) ?? null]));
   return {
     type: value.type && mapOf(STRING, value.type),
     toPlain: value.toPlain && each(toPlain),
@@ -82,7 +81,7 @@ export function entriesShape(key: Shape, value: Shape): Shape {
   return {
     type: isKey ? mapShape(value).type : undefined,
     toPlain: (entries: { key: unknown; value: unknown }[]) =>
-      Object.fromEntries(entries.map((entry) => [keyText(entry.key), toPlain(value, entry.value)])),
+      objectFrom(entries.map((entry) => [keyText(entry.key), toPlain(value, entry.value)])),
     fromPlain: (map: object) =>
       Object.entries(map).map(([name, item]) => ({
         key: kind === "STRING" ? name : parseExact(name),
@@ -91,7 +90,8 @@ export function entriesShape(key: Shape, value: Shape): Shape {
   };
 }
 
-const keyText = (key: unknown): string => (typeof key === "string" ? key : JSON.stringify(key));
+const keyText = (key: unknown): string =>
+  typeof key === "string" ? key : (JSON.stringify(key) ?? "undefined");
 
 export interface Member {
   readonly name: string;
@@ -123,9 +123,7 @@ export function structShape(members: readonly Member[]): Shape {
         const at = places.get(name) ?? places.get(name.replaceAll(".", "_"));
         values[at ?? fail("invalid_value", `The registered schema has no field ${name}`)] = value;
       }
-      return Object.fromEntries(
-        members.map(({ name, shape }, at) => [name, fromPlain(shape, values[at])]),
-      );
+      return objectFrom(members.map(({ name, shape }, at) => [name, fromPlain(shape, values[at])]));
     },
   };
 }
