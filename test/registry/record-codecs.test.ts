@@ -46,7 +46,8 @@ test("while a pattern never ends, other topics are served, and what waits for it
   };
   const hostile = encode(
     "a",
-    Array.from({ length: 9_999 }, () => `${"a".repeat(60)}!`),
+    // Each just short of where the engine gives up, which would end the job.
+    Array.from({ length: 9_999 }, () => `${"a".repeat(20)}!`),
   );
   (await nextJob(codecLimits.fastMsMax))();
   const expire = await nextJob(codecLimits.slowMsMax);
