@@ -117,7 +117,12 @@ export class LogCopies implements Copies {
     const { firstIndex, lastIndex } = range;
     const endIndex = lastIndex + 1;
     const mended = controlRow("mended", { meta: packNumbers([firstIndex, lastIndex]) });
-    const note = (...rows: Row[]) => writer.note(rows.map((row) => ({ log: log.replica, row })));
+    // A copy that takes the log's place meanwhile must get neither the blocks nor the rows.
+    const name = log.sealedName;
+    const note = (...rows: Row[]) =>
+      writer.note(() =>
+        log.sealedAs === name.log ? rows.map((row) => ({ log: log.replica, row })) : [],
+      );
     const blocks: Block[] = [];
     await seal(log, lastIndex);
     if (log.rows.first <= lastIndex) throw misfit(log, "its damaged entries cannot be sealed");
@@ -133,7 +138,7 @@ export class LogCopies implements Copies {
       }
       const isLast = index === endIndex || page.length === 0;
       if (blocks.length > 0 && (isLast || batchBytesOf(blocks) >= settings.cleanedFileBytes))
-        await compactor.adopt(log.sealedName, blocks.splice(0));
+        await compactor.adopt(name, blocks.splice(0));
       if (page.length > 0) continue;
       // One write: no start finds the range mended without its rest.
       if (rest !== range) await note(mended, damageRow(rest));
