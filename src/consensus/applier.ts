@@ -87,9 +87,12 @@ export class Applier {
     return this.loaded || (this.#restored && this.#unreadable === this.#applied + 1);
   }
 
-  /** A replay of this run went on without damaged entries: the state is not that of a replica which has them. */
+  /** A replay went on without damaged entries, in this run or before the saved state: the state is not that of a replica
+   *  which has them. */
   get hasPassedOver(): boolean {
-    return this.#hasPassedOver;
+    const { damage, snapshotIndex } = this.#parts.journal.state(this.#parts.replica);
+    const isSaved = damage.some((one) => one.isPassedOver === true && one.index! <= snapshotIndex);
+    return this.#hasPassedOver || isSaved;
   }
 
   /** Committed entries, in order. Left alone while the machine is behind them: load() reads them from the journal. So it does
@@ -309,6 +312,7 @@ export class Applier {
     // What committed meanwhile may have been fed from memory.
     if (generation !== this.#generation || this.#applied >= index) return;
     if (typeof nextOffset === "number") machine.passOver?.(nextOffset);
+    journal.notePassedOver(replica, index);
     this.#hasPassedOver = true;
     this.#applied = index;
   }

@@ -14,7 +14,7 @@
 //   sealed                                                 (log, last index, bytes)...  up to there it lies in segments
 //   part         log, index, first offset: number,         a part of a state, which stands as the batch
 //                records: 1 for the last
-//   damage       log, index, first offset, records         [last index, what was wrong]
+//   damage       log, index, first offset, records         [last index, what was wrong, true if a replay has passed over it]
 //   lost tail    as damage                                 the log goes on behind these entries, which are nowhere (from level 4 on)
 //   mended       log                                       (first index, last index) are whole again
 //   drop         log                                       the log ends
@@ -102,14 +102,18 @@ export function unpackIdentity({ meta }: Pick<Row, "meta">): LogIdentity {
 export function damageRow(range: DamagedRange, kind: "damage" | "lostTail" = "damage"): Row {
   const { firstIndex, lastIndex, firstOffset, nextOffset, detail } = range;
   const place = { index: logIndex(firstIndex), baseOffset: offset(firstOffset) };
-  const meta = pack([lastIndex, detail]);
+  const meta = pack(range.isPassedOver === true ? [lastIndex, detail, true] : [lastIndex, detail]);
   return controlRow(kind, { ...place, offsetCount: nextOffset - firstOffset, meta });
 }
 
 export function unpackDamage(row: Omit<Row, "batch">): DamagedRange {
-  const [lastIndex, detail] = unpackArray(row.meta);
+  const [lastIndex, detail, isPassedOver] = unpackArray(row.meta);
   if (typeof lastIndex !== "number" || typeof detail !== "string") throw malformed("damage");
-  return { ...damagedEntry(row, detail), lastIndex };
+  return {
+    ...damagedEntry(row, detail),
+    lastIndex,
+    ...(isPassedOver === true && { isPassedOver }),
+  };
 }
 
 /** How a log has gone on since it was cut. */

@@ -113,6 +113,8 @@ export interface Damage {
 export interface ReplicaDamage extends Damage {
   /** The last entry that is lost with the first. */
   readonly lastIndex: LogIndex | null;
+  /** See Journal.notePassedOver(). */
+  readonly isPassedOver?: true;
 }
 
 /** What the journal knows of a replica without reading an entry; every completed write keeps the same object current. */
@@ -363,6 +365,9 @@ export interface Journal {
   /** Writes down that the replica lacks what it once had, as others know: it is damaged, now and after every start.
    *  Settles when that is durable. */
   noteLoss(replica: LocalReplicaId, detail: string): Promise<void>;
+  /** Marks the damage at that entry, for as long as it lasts: a replay goes on without it. Durable no later than any write that
+   *  is queued afterwards, so no state that lacks the entry is found without the mark. */
+  notePassedOver(replica: LocalReplicaId, index: LogIndex): void;
   /** Makes up for the replica's losses (consensus/vote-floor.ts) until the next start or noteLoss(). Nothing is written. */
   setVoteFloor(replica: LocalReplicaId, floor: LogEnd): void;
   /** The log ends before its commit index, and nobody has the rest: those entries become damage, which takes

@@ -342,6 +342,13 @@ class OpenJournal implements Journal {
     if (log.noteDamage(range)) await this.#noteDamage(log, range);
   }
 
+  notePassedOver(replica: LocalReplicaId, index: LogIndex): void {
+    const log = this.#log(replica);
+    const range = log.damageAt(index);
+    if (range !== undefined && log.noteDamage({ ...range, isPassedOver: true }))
+      this.#noteDamage(log, range).catch(() => undefined);
+  }
+
   setVoteFloor(replica: LocalReplicaId, floor: LogEnd): void {
     this.#log(replica).voteFloor = floor;
   }

@@ -34,6 +34,8 @@ export interface DamagedRange {
   readonly nextOffset: number;
   /** What was wrong, for a person. */
   readonly detail: string;
+  /** See Journal.notePassedOver(). */
+  readonly isPassedOver?: true;
 }
 
 /** Where no entry is concerned. */
@@ -154,11 +156,14 @@ export class ReplicaLog implements ReplicaState {
     return this.damagedRanges.find((one) => one.firstIndex <= index && last <= one.lastIndex);
   }
 
-  /** Remembers a loss once. Returns whether it is news. */
+  /** Remembers a loss once, and once that it was passed over. Returns whether it is news. */
   noteDamage(range: DamagedRange): boolean {
-    if (this.damageAt(range.firstIndex, range.lastIndex) !== undefined || this.#isPassed(range))
-      return false;
-    this.damagedRanges = [...this.damagedRanges, range];
+    if (this.#isPassed(range)) return false;
+    const ranges = this.damagedRanges;
+    const noted = this.damageAt(range.firstIndex, range.lastIndex);
+    if (noted === undefined) this.damagedRanges = [...ranges, range];
+    else if (range.isPassedOver !== true || noted.isPassedOver === true) return false;
+    else this.damagedRanges = ranges.with(ranges.indexOf(noted), { ...noted, isPassedOver: true });
     this.packed = null;
     return true;
   }
@@ -421,5 +426,6 @@ function damageOf({ replica, logId }: ReplicaLog, range: DamagedRange): ReplicaD
     baseOffset: firstIndex === 0 ? null : offset(firstOffset),
     offsetCount: nextOffset - firstOffset,
     detail: firstIndex === lastIndex ? detail : `${detail} (up to index ${lastIndex})`,
+    ...(range.isPassedOver && { isPassedOver: true }),
   };
 }

@@ -199,6 +199,8 @@ export class ArrayJournal implements Journal {
 
   async noteLoss(): Promise<void> {}
 
+  notePassedOver(): void {}
+
   setVoteFloor(): void {}
 
   async giveUpTail(): Promise<void> {}

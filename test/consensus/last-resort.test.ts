@@ -117,3 +117,23 @@ test("one whose replay skipped entries leaves the lead to a peer that is damaged
   await cluster.heard(["a", "b", "c"], [await cluster.leader("g", 60_000)]);
   expect(cluster.on(1).replica.damaged).toBe(true);
 });
+
+test.each([
+  { state: "saved", damaged: true },
+  { state: "not saved", damaged: false },
+])(
+  "one that restarts after such a replay, its state $state: aside $damaged",
+  async ({ state, damaged }) => {
+    const cluster = await passedOver();
+    const [one, peer] = cluster.nodes;
+    if (state === "saved") await cluster.until(one.host.close());
+    for (const node of cluster.nodes) node.crash();
+    expect(peer.store.flip(peer.store.entries()[3])).toBe(true);
+    await one.start();
+    await cluster.world.run(5_000);
+    await peer.start();
+    cluster.wake();
+    await cluster.heard(["a", "b", "c"], [await cluster.leader("g", 60_000)]);
+    expect(cluster.on(1).replica.damaged).toBe(damaged);
+  },
+);

@@ -6,7 +6,8 @@ import { expect, spyOn, test } from "bun:test";
 import { int64At } from "../../src/bytes/big-endian.ts";
 import type { FetchedPartition } from "../../src/broker/broker.ts";
 import { visibleBatches } from "../../src/broker/visible-batches.ts";
-import { granted } from "../../src/errors.ts";
+import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { lostMarkers, markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
@@ -190,46 +191,63 @@ test.each(["saved before it", "none"] as const)(
   60_000,
 );
 
-test("what a sole voter's replay has aborted comes back if its learner has the lost entries", async () => {
-  const cluster = await BrokerCluster.of(2);
-  const [learner, node] = cluster.nodes;
-  const { broker } = learner;
-  const done = async (step: Promise<Answer>) => must(await cluster.until(step, 60_000));
-  Object.assign(cluster.journal, { cacheBytesMax: 0, mendedLogBytesMin: 0 });
-  must(await cluster.until(broker.topics.create({ name: topic, replicas: [[2]] })));
-  const logId = `${broker.topics.named(topic)!.topicId}/0`;
-  const writer = new Writer((ask) => ask(broker), { transactionalId: "w", version: 2 });
-  await done(writer.init());
-  await done(writer.send("committed"));
-  await done(cluster.append(1, topic, ["damaged"]));
-  const { number: log, lastIndex: index } = node.host.replica(logId)!;
-  await done(writer.end("commit"));
-  await cluster.world.run(1_000);
-  void broker.cluster.reassign([{ topic, partition: 0, nodes: [2, 1] }]);
-  while (learner.host.replica(logId)?.nextOffset !== 3) await cluster.world.run(1);
-  expect(node.store.flip({ log, index })).toBe(true);
-  // The learner's disk gives nothing while the replay asks.
-  const reads = spyOn(learner.journal.copies, "readRange").mockResolvedValue([]);
-  node.crash();
-  await cluster.until(node.start());
-  await cluster.eventually("the replay", () => node.abortedAtLoss.length > 0);
-  reads.mockRestore();
-  const isWhole = () => [...node.journal.replicas()].every(({ damage }) => damage.length === 0);
-  await cluster.eventually(
-    "the repair",
-    () => isWhole() && node.host.replica(logId)?.members.voters.length === 2,
-  );
-  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
-  const leader = cluster.leaderOf(topic)!;
-  if (leader !== node) await done(leader.host.replica(logId)!.transferLeadership(2));
-  await cluster.eventually("its lead", () => node.host.replica(logId)!.ready);
+test.each([
+  { lost: "batch", restarts: 0 },
+  { lost: "marker", restarts: 1 },
+  { lost: "marker", restarts: 2 },
+])(
+  "what a sole voter's replay has aborted comes back if its learner has the lost $lost, after $restarts restarts",
+  async ({ lost, restarts }) => {
+    const cluster = await BrokerCluster.of(2);
+    const [learner, node] = cluster.nodes;
+    const { broker } = learner;
+    const done = async (step: Promise<Answer>) => must(await cluster.until(step, 60_000));
+    Object.assign(cluster.journal, { cacheBytesMax: 0, mendedLogBytesMin: 0 });
+    must(await cluster.until(broker.topics.create({ name: topic, replicas: [[2]] })));
+    const logId = `${broker.topics.named(topic)!.topicId}/0`;
+    const writer = new Writer((ask) => ask(broker), { transactionalId: "w", version: 2 });
+    await done(writer.init());
+    await done(writer.send("committed"));
+    await done(cluster.append(1, topic, ["damaged"]));
+    const { number: log, lastIndex: index } = node.host.replica(logId)!;
+    await done(writer.end("commit"));
+    await cluster.world.run(1_000);
+    void broker.cluster.reassign([{ topic, partition: 0, nodes: [2, 1] }]);
+    while (learner.host.replica(logId)?.nextOffset !== 3) await cluster.world.run(1);
+    expect(node.store.flip({ log, index: lost === "batch" ? index : index + 1 })).toBe(true);
+    // The learner's disk gives nothing while the replay asks.
+    const reads = spyOn(learner.journal.copies, "readRange").mockResolvedValue([]);
+    using changes = spyOn(HostedReplica.prototype, "changeMembers");
+    if (restarts > 0) changes.mockResolvedValue(refuse("overloaded", "It stays the only voter"));
+    node.crash();
+    await cluster.until(node.start());
+    await cluster.eventually("the replay", () => node.abortedAtLoss.length > 0);
+    // The second start reads the checkpoint of the first.
+    for (let count = 0; count < restarts; count += 1) {
+      await cluster.until(node.host.close());
+      node.crash();
+      await cluster.until(node.start());
+    }
+    reads.mockRestore();
+    changes.mockRestore();
+    const isWhole = () => [...node.journal.replicas()].every(({ damage }) => damage.length === 0);
+    await cluster.eventually(
+      "the repair",
+      () => isWhole() && node.host.replica(logId)?.members.voters.length === 2,
+    );
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+    const leader = cluster.leaderOf(topic)!;
+    if (leader !== node) await done(leader.host.replica(logId)!.transferLeadership(2));
+    await cluster.eventually("its lead", () => node.host.replica(logId)!.ready);
 
-  const positions = [{ topic, partition: 0, offset: 0, maxBytes: 1 }];
-  const request = { positions, maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
-  const fetched = await cluster.until(node.broker.records.fetch(request));
-  if ("ok" in fetched) throw new Error(fetched.detail);
-  expect(asKafkaReads(granted(fetched.partitions[0]))).toEqual(["committed"]);
-}, 60_000);
+    const positions = [{ topic, partition: 0, offset: 0, maxBytes: 1 }];
+    const request = { positions, maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
+    const fetched = await cluster.until(node.broker.records.fetch(request));
+    if ("ok" in fetched) throw new Error(fetched.detail);
+    expect(asKafkaReads(granted(fetched.partitions[0]))).toEqual(["committed"]);
+  },
+  60_000,
+);
 
 test("a lost marker aborts where the state has forgotten aborts that came behind the log's end", () => {
   const state = new PartitionState();
