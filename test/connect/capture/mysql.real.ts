@@ -40,6 +40,7 @@ for (const [name, find, start] of kinds) {
     unfitTests(subjectOf(server));
     logSuite(subjectOf(server));
     charsetTest(subjectOf(server));
+    signTests(subjectOf(server));
   });
 }
 
@@ -149,20 +150,6 @@ function logSuite(subject: Subject): void {
 }
 
 function unfitTests(subject: Subject): void {
-  test.each(["char(1) CHARSET dec8", "char(1) CHARSET swe7", "enum('a','ä') CHARSET hp8"])(
-    "a sign of %s that cannot be decoded is refused",
-    async (type) => {
-      await using trial = await trialOf(subject, `CREATE TABLE items (id ${type} PRIMARY KEY)`);
-      const reading = await trial.reading.start();
-      await trial.run("INSERT INTO items VALUES ('a')");
-      await reading.until(() => reading.events().length === 1);
-      await trial.run("INSERT INTO items VALUES ('ä')");
-      expect(await failureOf(reading.until(() => reading.events().length === 2))).toContain(
-        "items.id",
-      );
-    },
-  );
-
   test("the 30th of February in a key is neither changed nor null", async () => {
     await using trial = await trialOf(
       subject,
@@ -193,5 +180,51 @@ function charsetTest(subject: Subject): void {
     await reading.until(() => story(reading).length === 2);
     const [read, logged] = reading.events().map(({ after }) => after);
     expect(logged).toEqual({ ...read, id: 2, v: "ü", t0: "ü" });
+  });
+}
+
+function signTests(subject: Subject): void {
+  test("the log gives each sign of each character set as a snapshot does", async () => {
+    await using trial = await trialOf(subject, items);
+    const { reading, run } = trial;
+    const names = (await run("SHOW CHARSET WHERE Charset <> 'binary'")).map(({ Charset }) =>
+      String(Charset),
+    );
+    const signs = Array.from({ length: 0x10100 }, (_, at) => String.fromCodePoint(at));
+    // The library, which decodes gb18030, takes it for a blank.
+    signs[0xe5e5] = "";
+    await run(`ALTER TABLE items ADD (${names.map((name) => `${name} mediumtext CHARSET ${name}`).join()});
+      SET sql_mode = '', @signs = _utf8mb4 x'${Buffer.from(signs.join("")).toHex()}';
+      UPDATE items SET ${names.map((name) => `${name} = CONVERT(@signs USING ${name})`).join()}`);
+    await reading.start();
+    await run("UPDATE items SET version = 1");
+    await reading.until(() => story(reading).length === 2);
+    const [{ after: read }, { before, after }] = reading.events();
+    for (const logged of [before, after])
+      expect(names.filter((name) => logged![name] !== read![name]).join()).toBe("");
+  });
+
+  test.each([
+    ["char(2) CHARSET ujis", "x'8fb0a18eb1'"],
+    ["char(1) CHARSET dec8", "'ä'"],
+    ["char(1) CHARSET swe7", "'ä'"],
+    ["char(3) CHARSET sjis", "x'8740815f41'"],
+    ["enum('a','ä') CHARSET hp8", "2"],
+    ["set('〜','表''') CHARSET sjis", "3"],
+    ["enum(x'c381') CHARSET latin1", "1"],
+    ["enum('a','ä') CHARSET binary", "2"],
+    ["set('','a')", "3"],
+    ["set('a','','b')", "7"],
+    ["set('a','')", "3"],
+  ])("the log gives a key of %s as a snapshot does", async (type, value) => {
+    await using trial = await trialOf(
+      subject,
+      `CREATE TABLE items (id ${type} PRIMARY KEY); INSERT INTO items VALUES (${value})`,
+    );
+    const reading = await trial.reading.start();
+    await trial.run("DELETE FROM items");
+    await reading.until(() => reading.events().length === 2);
+    const [read, logged] = reading.records;
+    expect([logged.key, logged.keySchema]).toEqual([read.key, read.keySchema]);
   });
 }

@@ -2,6 +2,7 @@
 //
 // Promise: an event that cannot be read ends the stream with an error; none is passed over.
 
+import type { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import type ZongJi from "@vlasky/zongji";
 import type { AnyBinlogEvent, BinlogEventByTypeName, TableMapEntry } from "@vlasky/zongji";
@@ -11,10 +12,11 @@ import { GapError } from "../capture/capture.ts";
 import { Inbox } from "../capture/inbox.ts";
 import type { Row } from "../capture/table-events.ts";
 import type { Layout } from "./catalog.ts";
+import { hasTable } from "./charset.ts";
 import { explained, patience } from "./connection.ts";
 import type { Offset } from "./offset.ts";
 import { tableFilter, type MysqlContext } from "./settings.ts";
-import { otherLibrary, undecodedSigns, type Zongji } from "./zongji.ts";
+import { otherLibrary, type Zongji } from "./zongji.ts";
 
 /** `pos` and `end`: where it lies in the present file. `timeMs`: in whole seconds. */
 export type Entry = { readonly pos: number; readonly end: number; readonly timeMs: number } & (
@@ -140,10 +142,6 @@ export function entryOf(
       return { ...at, ...rowsOf(event as Event<typeof name>, tables) };
     case "TableMap": {
       const map = event as Event<typeof name>;
-      // The library loses five of latin1's bytes, of which UTF-8 in such a column is full. So it hands each over as it is.
-      for (const column of tables[map.tableId].columns ?? [])
-        if (column.charset === "latin1" || undecodedSigns(column.charset) !== null)
-          column.charset = "binary";
       return {
         ...at,
         kind: "table",
@@ -182,22 +180,40 @@ export function entryOf(
   }
 }
 
-function layoutOf(map: Event<"TableMap">, { columnSchemas }: TableMapEntry): Layout {
+function layoutOf(map: Event<"TableMap">, table: TableMapEntry): Layout {
   const { schemaName: database, tableName: name, columnNames } = map;
   if (columnNames === undefined)
     throw new GapError(
       `A change of ${database}.${name} was logged while binlog_row_metadata was not FULL, so its columns are not known`,
     );
-  const columns = columnSchemas.map((column) => ({
+  const columns = table.columnSchemas.map((column, at) => ({
     name: column.COLUMN_NAME,
     type: column.COLUMN_TYPE,
-    charset: column.CHARACTER_SET_NAME,
+    ...(hasTable(column.CHARACTER_SET_NAME) && leaveUndecoded(map, table, at)),
   }));
   return {
     database,
     name,
     columns,
     primaryKey: (map.primaryKey ?? []).map((index) => columnNames[index]),
+  };
+}
+
+/** Makes the library hand over a column's bytes as they are. */
+function leaveUndecoded(map: Event<"TableMap">, table: TableMapEntry, at: number) {
+  const column = table.columnSchemas[at];
+  const charset = column.CHARACTER_SET_NAME!;
+  table.columns![at].charset = "binary";
+  const kind = /^(enum|set)/.exec(column.COLUMN_TYPE)?.[0];
+  if (kind === undefined) return { charset };
+  const labels = column.ENUM_VALUES ?? column.SET_VALUES;
+  // For a table with MariaDB's old times the library has asked the catalogue, whose labels are decoded.
+  if (labels === undefined) return {};
+  const logged = (map as unknown as { _enumSetValues: Buffer[][] })._enumSetValues[at];
+  for (const [index, bytes] of logged.entries()) labels[index] = bytes.toString("latin1");
+  return {
+    charset,
+    type: `${kind}(${labels.map((one) => `'${one.replaceAll("'", "''")}'`).join()})`,
   };
 }
 
@@ -221,10 +237,7 @@ function rowsOf(
       );
 
   const cells = (row: Readonly<Record<string, unknown>>): Row =>
-    columnSchemas.map(({ COLUMN_NAME, COLUMN_TYPE, CHARACTER_SET_NAME }) => {
-      const cell = cellOf(row[COLUMN_NAME], COLUMN_TYPE);
-      return CHARACTER_SET_NAME === "latin1" && typeof cell === "string" ? fromLatin1(cell) : cell;
-    });
+    columnSchemas.map(({ COLUMN_NAME, COLUMN_TYPE }) => cellOf(row[COLUMN_NAME], COLUMN_TYPE));
   const changes = (op: "c" | "u" | "d", rows: RowChange[]) =>
     ({ kind: "rows", op, tableId, rows }) as const;
   const name = event.getTypeName();
@@ -251,6 +264,8 @@ export function cellOf(value: unknown, type: string): Row[number] {
   if (value === undefined) return "";
   if (type === "json" && typeof value === "string") return withoutBlanks(value);
   if (type.startsWith("time") && typeof value === "string") return withCarry(value);
+  // The server writes no comma behind an empty first member.
+  if (type.startsWith("set") && typeof value === "string") return value.replace(/^,+/, "");
   return value as Row[number];
 }
 
@@ -260,12 +275,6 @@ function withCarry(time: string): string {
 }
 
 const carried = (_: string, before: string): string => `${String(+before + 1).padStart(2, "0")}:00`;
-
-/** What the bytes from 0x80 to 0x9f mean in MySQL's latin1. */
-const latin1Signs = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
-
-const fromLatin1 = (bytes: string): string =>
-  bytes.replaceAll(/[\x80-\x9f]/g, (byte) => latin1Signs[byte.charCodeAt(0) - 0x80]);
 
 /** As Debezium writes JSON. */
 function withoutBlanks(json: string): string {

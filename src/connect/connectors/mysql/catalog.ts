@@ -5,12 +5,12 @@
 
 import { Buffer } from "node:buffer";
 import { DataError } from "../../data.ts";
-import type { Cell, ColumnType } from "../capture/column-type.ts";
-import type { Column, Table } from "../capture/table-events.ts";
+import type { ColumnType } from "../capture/column-type.ts";
+import type { Column, Row, Table } from "../capture/table-events.ts";
+import { decoderOf, type Decode } from "./charset.ts";
 import type { Connection } from "./connection.ts";
 import { tableFilter, type MysqlConfig, type TableName } from "./settings.ts";
 import { columnType, parseType, withZeroDates, type MysqlType } from "./types.ts";
-import { undecodedSigns } from "./zongji.ts";
 
 /** A table as the log or the catalogue describes it. */
 export interface Layout extends TableName {
@@ -18,7 +18,8 @@ export interface Layout extends TableName {
   readonly columns: readonly {
     readonly name: string;
     readonly type: string;
-    readonly charset?: string | null;
+    /** From which its cells and the labels in its type are still to be decoded. */
+    readonly charset?: string;
   }[];
   readonly primaryKey: readonly string[];
 }
@@ -35,6 +36,7 @@ export class Catalog {
   readonly #config: MysqlConfig;
   readonly #connection: Connection;
   readonly #flavor: "mysql" | "mariadb";
+  readonly #decoders = new Map<string | undefined, Decode>();
 
   constructor(config: MysqlConfig, connection: Connection, flavor: "mysql" | "mariadb") {
     this.#config = config;
@@ -66,14 +68,28 @@ export class Catalog {
     return this.#describe({ ...table, columns, primaryKey: key.map(({ name }) => name) }, columns);
   }
 
-  async ofLayout(layout: Layout): Promise<Table> {
-    return this.#describe(layout, await this.#columns(layout));
+  /** `decode` is for its rows from the log. */
+  async ofLayout(layout: Layout): Promise<{ table: Table; decode: (row: Row) => Row }> {
+    for (const { charset } of layout.columns)
+      if (charset !== undefined && !this.#decoders.has(charset))
+        this.#decoders.set(charset, await decoderOf(this.#connection, charset));
+    const decoders = layout.columns.map(({ charset }) => this.#decoders.get(charset));
+    const columns = layout.columns.map(({ name, type }, at) => ({
+      name,
+      type: decoders[at]?.(type) ?? type,
+    }));
+    const decode = (row: Row): Row =>
+      row.map((cell, at) => (typeof cell === "string" ? (decoders[at]?.(cell) ?? cell) : cell));
+    return {
+      table: this.#describe({ ...layout, columns }, await this.#columns(layout)),
+      decode: decoders.some(Boolean) ? decode : (row) => row,
+    };
   }
 
   #describe(layout: Layout, rows: readonly ColumnRow[]): Table {
-    const columns = layout.columns.map(({ name, type, charset }) => {
+    const columns = layout.columns.map(({ name, type }) => {
       const present = rows.find((row) => row.name === name);
-      return refusingUndecoded(this.#column(name, type, present), charset);
+      return this.#column(name, type, present);
     });
     return { id: `${layout.database}.${layout.name}`, columns, primaryKey: layout.primaryKey };
   }
@@ -129,16 +145,4 @@ export class Catalog {
       [database, name],
     );
   }
-}
-
-function refusingUndecoded(column: Column, charset: string | null | undefined): Column {
-  const signs = undecodedSigns(charset);
-  if (signs === null || column.type === null) return column;
-  const convert = (cell: Cell): string => {
-    if (!signs.test(String(cell))) return String(cell);
-    throw new DataError(
-      `Cannot read ${charset} from the binary log. Convert the column to utf8mb4`,
-    );
-  };
-  return { ...column, type: { ...column.type, convert } };
 }

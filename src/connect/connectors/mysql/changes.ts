@@ -43,6 +43,7 @@ interface Transaction {
 interface Captured {
   readonly name: TableName;
   readonly events: TableEvents;
+  readonly decode: (row: Row) => Row;
   readonly isCovered: ((row: Row) => boolean) | undefined;
 }
 
@@ -194,26 +195,33 @@ export class Changes {
 
   #row({ op, tableId, rows }: EntryOf<"rows">, row: number, circumstances: Circumstances): void {
     const open = this.#transaction!;
-    const { name, events, isCovered } = this.#tables.get(tableId)!;
+    const { name, events, decode, isCovered } = this.#tables.get(tableId)!;
     const [before, after] = rows[row];
     open.rows += 1;
     const wasSent = open.rows <= open.sent;
     const source = sourceBlock(circumstances, name, row);
     events.change(
       wasSent ? this.#discarded : this.batch,
-      { op, before, after, source, transaction: open.events },
+      {
+        op,
+        before: before && decode(before),
+        after: after && decode(after),
+        source,
+        transaction: open.events,
+      },
       isCovered,
     );
     if (wasSent) this.#discarded.take();
   }
 
   async #learn(key: string, layout: Layout): Promise<Captured> {
-    const captured = this.#captured(layout, await this.#options.catalog.ofLayout(layout));
+    const { table, decode } = await this.#options.catalog.ofLayout(layout);
+    const captured = { ...this.#captured(layout, table), decode };
     this.#layouts.set(key, captured);
     return captured;
   }
 
-  #captured(name: TableName, table: Table): Captured {
+  #captured(name: TableName, table: Table): Omit<Captured, "decode"> {
     const { progress, server } = this.#options;
     const events = new TableEvents(this.#context, table, sourceSchemas[server.flavor]);
     return {

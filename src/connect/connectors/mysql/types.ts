@@ -75,11 +75,14 @@ export function columnType(
       return { ...textType(named("string", "data.Uuid")), convert: uuidOf };
     case "enum":
     case "set":
-      return textType(
-        named("string", name === "set" ? "data.EnumSet" : "data.Enum", {
+      return {
+        schema: named("string", name === "set" ? "data.EnumSet" : "data.Enum", {
           allowed: sizes.map((size) => size.replaceAll(",", "\\,")).join(","),
         }),
-      );
+        // In the character set binary, a snapshot has a Buffer.
+        convert: String,
+        zero: "",
+      };
     case "year":
       // The log's reader takes the year 0000 for 1900, which a column cannot hold.
       return {

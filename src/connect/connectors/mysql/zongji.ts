@@ -33,12 +33,6 @@ export const otherLibrary = (how: string): Error =>
     `Cannot follow the binary log: this copy of @vlasky/zongji ${how}. On each node, beside Rivulet, run: npm install @vlasky/zongji@0.9.0`,
   );
 
-/** Of a character set that the library lacks: the signs that are not as in ASCII. */
-export function undecodedSigns(charset: string | null | undefined): RegExp | null {
-  if (charset === "swe7") return /[@[-^`{-\uffff]/;
-  return /^(dec8|geostd8|hp8|keybcs2)$/.test(charset ?? "") ? /\P{ASCII}/u : null;
-}
-
 /** Throws if the package is not installed, or is not as expected. */
 export async function loadZongji(): Promise<Zongji> {
   const zongji = await driver("@vlasky/zongji", () => import("@vlasky/zongji"));
