@@ -170,3 +170,35 @@ test("a snapshot that is cut off has the highest of all ids once", async () => {
   await reading.run({ snapshotOnly: true });
   expect([story(reading).length, new Set(story(reading)).size]).toEqual([4, 4]);
 });
+
+test("a snapshot that is cut off at a date beyond JavaScript's misses nothing", async () => {
+  await things("times").insertMany(documents([1n, 2n, 3n, 4n].map((n) => n - 2n ** 62n)));
+  await things("times")
+    .aggregate([{ $set: { _id: { $toDate: "$_id" } } }, { $out: "things" }], {
+      writeConcern: { w: "majority" },
+    })
+    .toArray();
+  await using reading = new Reading(mongodb, {
+    ...mongodbConfig(server, "times"),
+    "max.batch.size": "1",
+  });
+  await reading.run({ batches: 2 });
+  await reading.run({ snapshotOnly: true });
+  expect(new Set(story(reading)).size).toBe(4);
+});
+
+test.each([
+  ["clustered", { clusteredIndex: { key: { _id: 1 }, unique: true } }],
+  ["collated", { collation: { locale: "en" } }],
+  ["both", { clusteredIndex: { key: { _id: 1 }, unique: true }, collation: { locale: "en" } }],
+])("a snapshot goes on behind its last id in a collection that is %s", async (name, options) => {
+  await client.db(name).createCollection("things", options);
+  await things(name).insertMany(documents(["a", "B", "c", new MaxKey()]));
+  await using reading = new Reading(mongodb, {
+    ...mongodbConfig(server, name),
+    "max.batch.size": "1",
+  });
+  await reading.run({ batches: 2 });
+  await reading.run({ snapshotOnly: true });
+  expect([story(reading).length, new Set(story(reading)).size]).toEqual([4, 4]);
+});

@@ -150,14 +150,12 @@ export class MongodbDatabase implements Database {
     const id = `${namespace.db}.${namespace.coll}`;
     async function* rows(behind: string | null): AsyncGenerator<Element[]> {
       // min() goes by the index, across types; a filter with $gt would find the ids of one type alone.
-      const min =
-        behind === null
-          ? {}
-          : { min: valueOf(documentOf(Buffer.from(behind, "base64")), mongodb) as Document };
+      const min = behind === null ? null : boundOf(behind, mongodb);
       const options = { hint: { _id: 1 }, raw: true, batchSize: 2_000 };
-      const cursors = [collection.find({}, { ...min, ...options })];
-      // A scan from min() ends just before MaxKey, which is an id like any other.
-      if (behind !== null) cursors.push(collection.find({ _id: { $type: "maxKey" } }, options));
+      const cursors = [collection.find({}, { ...(min && { min }), ...options })];
+      // A scan from min() ends just before MaxKey, which is an id like any other; but not in a clustered collection.
+      if (min !== null) cursors.push(collection.find({ _id: { $type: "maxKey" } }, options));
+      let last = behind;
       try {
         for (const cursor of cursors)
           while (await cursor.hasNext()) {
@@ -166,7 +164,8 @@ export class MongodbDatabase implements Database {
             );
             yield behind === null
               ? documents
-              : documents.filter((document) => keyOf(document) !== behind);
+              : documents.filter((document) => keyOf(document) !== last);
+            last = keyOf(documents.at(-1)!);
           }
       } catch (cause) {
         throw explained(`read ${id}`, cause);
@@ -222,6 +221,13 @@ function next(stream: ChangeStream<Document, Wrapped>): Promise<Wrapped | null> 
 /** The document `{ _id }` in base64. */
 function keyOf(document: Element): string {
   return asId(fieldsOf(document).get("_id")!).toString("base64");
+}
+
+/** null: the driver cannot write this id, such as a date beyond JavaScript's, and a scan from another might miss documents. */
+function boundOf(key: string, mongodb: Driver): Document | null {
+  const bytes = Buffer.from(key, "base64");
+  const bound = valueOf(documentOf(bytes), mongodb) as Document;
+  return bytes.equals(mongodb.BSON.serialize(bound)) ? bound : null;
 }
 
 /** For the driver to write back. Its own reading puts names of digits first and splits a $ref: another place in the index. */
