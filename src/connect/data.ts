@@ -168,3 +168,9 @@ export function kindOf(value: unknown): string {
   if (typeof value === "object") return "an object";
   return typeof value === "bigint" ? "a number" : `a ${typeof value}`;
 }
+
+/** Of all floats' shortest texts, one reads as the double just between two floats, which would be rounded to the wrong one. */
+export function float32Of(text: string): number {
+  const value = Number(text);
+  return Math.abs(value) === 7.038531e-26 ? Math.sign(value) * 7.0385307e-26 : value;
+}

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { quotedEnd } from "../../../bytes/quoted.ts";
 import { infiniteDays } from "../../change-event.ts";
-import { DataError, int64, optional, structSchema, type Schema } from "../../data.ts";
+import { DataError, float32Of, int64, optional, structSchema, type Schema } from "../../data.ts";
 import { decimalToBytes } from "../../decimal.ts";
 import {
   bigintType,
@@ -46,7 +46,7 @@ const makers = new Map<string, Maker>(
     int4: () => numberType(int32),
     int8: () => bigintType,
     oid: () => bigintType,
-    float4: () => numberType({ type: "float32" }),
+    float4: () => ({ schema: { type: "float32" }, convert: float32Of, zero: 0 }),
     float8: () => numberType({ type: "float64" }),
     numeric: numericType,
     money: (config) =>
@@ -142,7 +142,7 @@ function numericType(config: PostgresConfig, modifier: number): ColumnType {
 }
 
 function variableScaleOf(text: string): unknown {
-  const scale = (finite(text).split(".")[1] ?? "").replace(/0+$/, "").length;
+  const scale = /\.(\d*[1-9])/.exec(finite(text))?.[1].length ?? 0;
   return { scale, value: decimalToBytes(text, scale) };
 }
 

@@ -6,6 +6,7 @@ import {
   DataError,
   dateSchema,
   decimalSchema,
+  float32Of,
   int64,
   optional,
   timeSchema,
@@ -31,7 +32,7 @@ export const readings = {
   int16: reading({ type: "int16" }, Number),
   int32: reading({ type: "int32" }, Number),
   int64: reading({ type: "int64" }, int64),
-  float32: reading({ type: "float32" }, Number),
+  float32: reading({ type: "float32" }, float32Of),
   float64: reading({ type: "float64" }, Number),
   string: reading({ type: "string" }, (value: string | number | bigint | object) =>
     typeof value === "object" ? undefined : String(value),
