@@ -2,6 +2,7 @@
 
 import { afterAll, describe, expect, test } from "bun:test";
 import { mysql } from "../../../src/connect/connectors/mysql/mysql.ts";
+import { sqlSource } from "../../../src/connect/connectors/sql/source.ts";
 import {
   mariadbPrograms,
   mysqlPrograms,
@@ -41,6 +42,7 @@ for (const [name, find, start] of kinds) {
     logSuite(subjectOf(server));
     charsetTest(subjectOf(server));
     signTests(subjectOf(server));
+    limitTest(server);
   });
 }
 
@@ -226,5 +228,28 @@ function signTests(subject: Subject): void {
     await reading.until(() => reading.events().length === 2);
     const [read, logged] = reading.records;
     expect([logged.key, logged.keySchema]).toEqual([read.key, read.keySchema]);
+  });
+}
+
+function limitTest(server: MysqlServer): void {
+  test("the server's sql_select_limit cuts neither a snapshot nor a poll short", async () => {
+    const subject = subjectOf(server);
+    await using trial = await trialOf(
+      subject,
+      `${items}; INSERT INTO items SELECT n + 1, 0 FROM ${subject.numbers(50)}`,
+    );
+    const poll = new Reading(sqlSource, {
+      "connection.url": server.url(trial.database),
+      mode: "bulk",
+      "table.whitelist": "items",
+    });
+    await trial.run("SET GLOBAL sql_select_limit = 50");
+    try {
+      await trial.reading.run({ snapshotOnly: true });
+      await poll.run({ batches: 1 });
+    } finally {
+      await trial.run("SET GLOBAL sql_select_limit = DEFAULT");
+    }
+    expect([trial.reading.records.length, poll.records.length]).toEqual([51, 51]);
   });
 }

@@ -47,7 +47,7 @@ export class Connection {
       const connection = new Connection(context, createConnection(options), options);
       try {
         await connection.#ask(
-          `SET time_zone = '+00:00', sql_mode = '', wait_timeout = 2147483, ${patience}`,
+          `SET time_zone = '+00:00', sql_mode = '', sql_select_limit = 18446744073709551615, wait_timeout = 2147483, ${patience}`,
         );
         return connection;
       } catch (error) {

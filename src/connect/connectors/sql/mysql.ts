@@ -110,7 +110,7 @@ export async function connect(server: Server): Promise<Database> {
   try {
     // Else it cuts values off in silence.
     await database.run(
-      "SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO'",
+      "SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO', sql_select_limit = 18446744073709551615",
     );
     // With utf8mb4_bin, which is all that old servers have, "a" and "a " are one key.
     const { rows } = await select(
