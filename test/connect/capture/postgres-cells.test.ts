@@ -5,10 +5,12 @@ import { columnType } from "../../../src/connect/connectors/postgres/types.ts";
 import { readings } from "../../../src/connect/connectors/sql/readings.ts";
 
 const convert = (name: string, text: string): unknown =>
-  columnType(
-    { "decimal.handling.mode": "precise" } as never,
-    { name, modifier: -1, labels: null, element: null } as never,
-  )!.convert(text);
+  columnType({ "decimal.handling.mode": "precise" } as never, {
+    name,
+    modifier: -1,
+    labels: null,
+    element: null,
+  })!.convert(text);
 
 test.each(["7.038531e-26", "-7.038531e-26"])("the real %s is not rounded twice", (text) => {
   for (const value of [convert("float4", text), readings.float32.read(text as never)])

@@ -32,7 +32,7 @@ async function tableOf(connection: Connection, charset: string): Promise<Record<
   const codes = [
     "SELECT n FROM bytes",
     "SELECT a.n * 256 + b.n FROM bytes a, bytes b WHERE a.n > 127",
-    `SELECT ${0x8f_00_00} + a.n * 256 + b.n FROM bytes a, bytes b WHERE a.n > 127 AND b.n > 127`,
+    "SELECT 143 * 65536 + a.n * 256 + b.n FROM bytes a, bytes b WHERE a.n > 127 AND b.n > 127",
   ].slice(0, Number(Maxlen));
   const sign = `CONVERT(CHAR(n) USING ${charset})`;
   return await connection.query(
