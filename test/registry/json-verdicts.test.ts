@@ -48,6 +48,12 @@ test("a pattern on which the engine gives up lets nothing pass", () => {
   expect(checking(schema, `${"a".repeat(40)}c`)).toThrow("too many steps");
 }, 60_000);
 
+test("a pattern that begins with .* does not take hours over a long line", () => {
+  const [schema, line] = [{ not: { pattern: ".*secret.*" } }, "a".repeat(4_000_000)];
+  expect(checking(schema, line)).not.toThrow();
+  expect(checking(schema, `${line}secret`)).toThrow("must NOT be valid");
+});
+
 test("a schema that overflows the stack says why", () => {
   const entries = Array.from({ length: 50_000 }, (_, at) => [`p${at}`, { type: "string" }]);
   const schema = { $schema: undefined, properties: Object.fromEntries(entries) };

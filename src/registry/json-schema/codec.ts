@@ -191,7 +191,8 @@ function matcherOf(pattern: string, flags: string): Pick<RegExp, "test"> & { toS
 /** Patterns that were written for Java may begin with flags, and escape more characters than the flag u allows. */
 function regExpOf(pattern: string, flags: string): RegExp {
   const [head = "", own = ""] = /^\(\?([ims]+)\)/.exec(pattern) ?? [];
-  const source = pattern.slice(head.length);
+  // A leading .* changes no verdict, but would run to the line's end from each character.
+  const source = pattern.slice(head.length).replace(/^(\.\*\??)+/, "");
   try {
     return new RegExp(source, own + flags);
   } catch {
