@@ -89,14 +89,15 @@ function strictCertificate(bytes: Buffer): X509Certificate {
 
 /** By the extended key usage (RFC 5280, 4.2.1.12), which Deno's X509Certificate does not tell. */
 function isForServers({ raw }: X509Certificate): boolean {
-  const [extendedKeyUsage, serverAuth] = ["551d25", "2b06010505070301"];
+  const [extendedKeyUsage, anyPurpose, serverAuth] = ["551d25", "551d2500", "2b06010505070301"];
   const fields = contentsOf(listIn(raw)[0], Infinity);
   // Seven fields are always there; extensions come last.
   const extensions = fields.length > 7 ? listIn(fields.at(-1)!) : [];
   return extensions
     .map((extension) => contentsOf(extension))
     .filter(([id]) => id.toString("hex") === extendedKeyUsage)
-    .every((parts) => listIn(parts.at(-1)!).some((id) => id.toString("hex") === serverAuth));
+    .map((parts) => listIn(parts.at(-1)!).map((id) => id.toString("hex")))
+    .every((purposes) => purposes.includes(serverAuth) || purposes.includes(anyPurpose));
 }
 
 const listIn = (sequence: Buffer): Buffer[] => contentsOf(contentsOf(sequence)[0], Infinity);

@@ -102,6 +102,11 @@ test("an authority that is only for clients vouches for no server", () => {
   );
 });
 
+test("a trusted authority for any purpose may be shown with the chain", () => {
+  const { cert, linkCert } = chainedTls({ link: "for any" });
+  expect(chainFault(bytesOf(cert), linkCert)).toBeNull();
+});
+
 test("rubbish at the end of a long chain is refused, for Deno would throw where nobody can catch", () => {
   const many = bytesOf(real.cert.repeat(16));
   expect(chainFault(many, real.ca)).toBeNull();

@@ -38,7 +38,7 @@ export function chainedTls({
   link,
   rootDays,
 }: {
-  readonly link: "authority" | "node" | "for clients" | "for both";
+  readonly link: "authority" | "node" | "for clients" | "for both" | "for any";
   readonly rootDays?: number;
 }): PeerTls & { readonly linkCert: string } {
   const [root, middle, node] = [0, 1, 2].map(() =>
@@ -49,8 +49,9 @@ export function chainedTls({
   const names = {
     authority: isAuthority,
     node: nodeNames,
-    "for clients": [...isAuthority, purposes(2)],
-    "for both": [...isAuthority, purposes(2, 1)],
+    "for clients": [...isAuthority, purposes(clientAuth)],
+    "for both": [...isAuthority, purposes(clientAuth, serverAuth)],
+    "for any": [...isAuthority, purposes(anyPurpose)],
   };
   const own = { subject: "node", publicKey: node.publicKey, issuer: middleIssuer };
   const chain = [
@@ -129,9 +130,11 @@ const isAuthority = [
   extension("551d0f", truth, der(0x04, der(0x03, Buffer.of(1, 6)))),
 ];
 
-/** Extended key usage. 1: servers, 2: clients. */
-const purposes = (...ids: readonly number[]): Buffer =>
-  extension("551d25", der(0x04, sequence(...ids.map((id) => objectId(`2b0601050507030${id}`)))));
+const [serverAuth, clientAuth, anyPurpose] = ["2b06010505070301", "2b06010505070302", "551d2500"];
+
+/** Extended key usage. */
+const purposes = (...ids: readonly string[]): Buffer =>
+  extension("551d25", der(0x04, sequence(...ids.map(objectId))));
 
 /** Alternative names. */
 const nodeNames = [
