@@ -6,30 +6,40 @@ import { Buffer } from "node:buffer";
 import type { Codec } from "../registry/codec.ts";
 import { jsonText, parseJson } from "./serde.ts";
 
-/** By the value: its JSON from `Codec.exact`. */
-const origins = new WeakMap<object, string>();
+/** A schema of the registry. */
+export interface Registered {
+  readonly id: number;
+  readonly codec: Codec;
+}
+
+/** By the value. A string is the cheapest copy of a few bytes; a view would keep its whole batch alive. */
+const origins = new WeakMap<object, { readonly reader: Registered; readonly latin1: string }>();
 
 /** Throws as `codec.decode` and `parseJson` do. */
-export function decodeWithOrigin(codec: Codec, payload: Uint8Array): unknown {
-  const value = parseJson(codec.decode(payload));
-  if (codec.exact && typeof value === "object" && value !== null)
-    origins.set(value, codec.exact.decode(payload));
+export function decodeWithOrigin(reader: Registered, payload: Uint8Array): unknown {
+  const value = parseJson(reader.codec.decode(payload));
+  if (reader.codec.exact && typeof value === "object" && value !== null)
+    origins.set(value, { reader, latin1: Buffer.from(payload).toString("latin1") });
   return value;
 }
 
 /** The bytes are borrowed until the next call. Throws Mismatch. */
-export function encodeByOrigin(codec: Codec, value: unknown): Uint8Array {
-  const plain = codec.encode(jsonText(value));
+export function encodeByOrigin({ id, codec }: Registered, value: unknown): Uint8Array {
+  const text = jsonText(value);
+  const plain = codec.encode(text);
   const origin = codec.exact && origins.get(value as object);
   if (origin === undefined) return plain;
-  const guessed = new Uint8Array(plain);
-  const seen = (payload: Uint8Array): string => jsonText(parseJson(codec.decode(payload)));
+  const seen = (bytes: Uint8Array): string => jsonText(parseJson(codec.decode(bytes)));
+  const payload = Buffer.from(origin.latin1, "latin1");
+  // Only saves time: the guess was right, or the app has changed the object.
+  if (origin.reader.id === id && (payload.equals(plain) || seen(payload) !== text)) return plain;
+  const guessed = Buffer.from(plain);
   try {
-    const exact = codec.exact!.encode(origin);
+    const exact = codec.exact!.encode(origin.reader.codec.exact!.decode(payload));
     // The app may have changed the object, and another schema may take a branch's name for a key of a map.
-    return Buffer.compare(exact, guessed) === 0 || seen(exact) === seen(guessed) ? exact : guessed;
+    return guessed.equals(exact) || seen(exact) === seen(guessed) ? exact : guessed;
   } catch {
-    // This schema lacks the branch.
+    // This schema lacks the branch, or the branches' names make the text too long.
     return guessed;
   }
 }

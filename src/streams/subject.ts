@@ -7,7 +7,7 @@ import type { Registry } from "../dataflow/ports.ts";
 import { schemaPrefixBytes, unframe } from "../records/schema-id.ts";
 import type { Codec } from "../registry/codec.ts";
 import type { SchemaSource, SchemaType } from "../registry/format.ts";
-import { decodeWithOrigin, encodeByOrigin } from "./origins.ts";
+import { decodeWithOrigin, encodeByOrigin, type Registered } from "./origins.ts";
 import { bytesOf, json, type Encoded, type Serde } from "./serde.ts";
 
 export interface SubjectOptions {
@@ -17,13 +17,13 @@ export interface SubjectOptions {
 
 /** `T` is the caller's word; `rivulet schema types` writes it. Under `drive()` records are plain JSON. */
 export function subject<T = unknown>(name: string, { version }: SubjectOptions = {}): Serde<T> {
-  const readers = new Map<number, Codec | Error>();
-  let writer: { readonly id: number; readonly codec: Codec } | undefined;
+  const readers = new Map<number, Registered | Error>();
+  let writer: Registered | undefined;
   let standIn: Serde<T> | undefined;
   return {
     encode(value) {
       if (standIn !== undefined) return standIn.encode(value);
-      const payload = encodeByOrigin(writer!.codec, value);
+      const payload = encodeByOrigin(writer!, value);
       const framed = new Uint8Array(schemaPrefixBytes + payload.length);
       new DataView(framed.buffer).setInt32(1, writer!.id);
       framed.set(payload, schemaPrefixBytes);
@@ -70,9 +70,9 @@ function idIn(payload: Encoded): number {
 }
 
 /** An id that the registry does not know is the record's fault, and must not hold up the records around it. */
-async function readerOf(id: number, registry: Registry): Promise<Codec | Error> {
+async function readerOf(id: number, registry: Registry): Promise<Registered | Error> {
   try {
-    return await codecOf((await registry(`/schemas/ids/${id}`)) as Stored, registry);
+    return { id, codec: await codecOf((await registry(`/schemas/ids/${id}`)) as Stored, registry) };
   } catch (cause) {
     if ((cause as { status?: number }).status !== 404) throw cause;
     return new TypeError(`Cannot read a record: the registry has no schema ${id}`, { cause });
