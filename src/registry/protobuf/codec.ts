@@ -61,7 +61,7 @@ export function protobufCodec(source: SchemaSource): Codec {
         throw new Mismatch(`must name a message of the schema, got ${shown(name)}`, "/@type");
       try {
         if (hasValues && /\d{16}/.test(text))
-          restoreNumbers(message, { json: fields, rounded: parseValue(text, Number) }, types);
+          restoreNumbers({ json: fields, rounded: parseValue(text, Number) }, message, types);
         return Buffer.concat([
           prefixes.get(message)!,
           toBinary(message, fromJson(message, fields, { registry: types })),
@@ -106,37 +106,39 @@ function withFalseDaysSpoiled(json: string): string {
  * digits. `rounded`: the same JSON with doubles.
  */
 function restoreNumbers(
-  message: DescMessage,
   { json, rounded }: { json: unknown; rounded: unknown },
+  type: JsonType,
   types: Registry,
 ): void {
-  type Members = Record<string, unknown>;
-  const restore = (
-    type: DescMessage | undefined,
-    name: string,
-    [ours, doubles]: Members[],
-  ): void => {
-    if (type === undefined) return;
-    if (isFree(type) && typeof doubles[name] === "number" && String(doubles[name]) === ours[name])
-      ours[name] = doubles[name];
-    else restoreNumbers(type, { json: ours[name], rounded: doubles[name] }, types);
-  };
   if (typeof json !== "object" || json === null) return;
-  const both = [json, rounded] as Members[];
-  const isAny = message.typeName === AnySchema.typeName;
-  const type = isAny ? types.getMessage(String(both[0]["@type"]).split("/").pop()!) : message;
-  if (type === undefined) return;
-  for (const [name, value] of Object.entries(json)) {
-    const field = type.fields.find((one) => one.name === name || one.jsonName === name);
-    if (isFree(type)) restore(type, name, both);
-    else if (field?.fieldKind === "message") restore(field.message, name, both);
-    else if (field?.message && typeof value === "object")
-      for (const step in value) restore(field.message, step, [value, both[1][name]]);
+  const [members, doubles] = [json, rounded] as Record<string, unknown>[];
+  const isAny = type.kind === "message" && type.typeName === AnySchema.typeName;
+  const own = isAny ? types.getMessage(String(members["@type"]).split("/").pop()!) : type;
+  for (const [name, value] of Object.entries(members)) {
+    const [inner, double] = [own && memberType(own, name), doubles[name]];
+    if (inner === undefined) continue;
+    if (typeof double !== "number") restoreNumbers({ json: value, rounded: double }, inner, types);
+    else if (isFree(inner) && String(double) === value) members[name] = double;
   }
 }
 
+/** A message, or a field that is a list or a map of them. */
+type JsonType = DescMessage | DescField;
+
+/** undefined: it holds no message. */
+function memberType(type: JsonType, name: string): JsonType | undefined {
+  if (type.kind === "field") return type.message;
+  if (isFree(type)) return type;
+  const field = fieldNamed(type, name);
+  return field?.message && (field.fieldKind === "message" ? field.message : field);
+}
+
 /** Value, Struct and ListValue hold any JSON. */
-const isFree = ({ file }: DescMessage): boolean => file.name === "google/protobuf/struct";
+const isFree = (type: JsonType): boolean =>
+  type.kind === "message" && type.file.name === "google/protobuf/struct";
+
+const fieldNamed = ({ fields }: DescMessage, name: string): DescField | undefined =>
+  fields.find((one) => one.name === name || one.jsonName === name);
 
 function prefixOf(message: DescMessage): Uint8Array {
   const indexes = [];
@@ -240,7 +242,7 @@ function* nestedIn(bytes: Uint8Array): Generator<[number, Uint8Array]> {
 function locate(message: DescMessage, json: JsonValue, types: Registry): unknown {
   if (!isJsonObject(json) || message.typeName.startsWith("google.protobuf.")) return null;
   for (const [name, value] of Object.entries(json)) {
-    const field = message.fields.find((one) => one.name === name || one.jsonName === name);
+    const field = fieldNamed(message, name);
     if (field === undefined)
       return within(name, new Mismatch(`is not a field of ${message.typeName}`));
     for (const { step, item, alone } of itemsOf(field, value)) {
