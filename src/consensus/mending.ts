@@ -6,7 +6,7 @@
 // Meanwhile the replica goes on, also as leader, as it did before anybody noticed: it never sends or serves what it cannot
 // read. A small log, and one whose replay needs the entries or went on without them, is replaced at once. But only a leader
 // replaces, and where every copy is damaged somewhere there is none: so a damaged replica that stays without a leader is mended
-// after all, unless its replay went on without entries: it would lead with a state that lacks them.
+// after all, unless its replay went on without entries: it would lead with a state that lacks them. That one stands in.
 //
 // Promise: one attempt at a time for a log; after a failed one only that last resort. Left to others: which ranges can be
 // mended, and whether the blocks are this log's (journal/log-copies.ts).
@@ -98,9 +98,10 @@ export class Mending {
   async lastResort(
     { number: replica, role }: Pick<Replica, "number" | "role">,
     log: OpenLog,
-    { standIn }: { readonly standIn: StandIn },
+    elections: { readonly standIn: StandIn; use(): void },
   ): Promise<boolean> {
     const { world } = this.#parts;
+    const { standIn } = elections;
     if (role.leaderId !== 0 || standIn.isAsked || this.#attempts.get(log) === "under way") {
       this.#leaderlessAt.delete(log);
       return false;
@@ -108,7 +109,12 @@ export class Mending {
     if (!this.#leaderlessAt.has(log)) this.#leaderlessAt.set(log, world.monotonic());
     if (world.monotonic() - this.#leaderlessAt.get(log)! < leaderlessMsMax) return false;
     this.#leaderlessAt.delete(log);
-    if (log.feed.hasPassedOver) return false;
+    if (log.feed.hasPassedOver) {
+      // It was the only voter: the others may not have heard that they are voters now, and then never ask.
+      standIn.ask();
+      elections.use();
+      return false;
+    }
     const found = damageOf(this.#parts, replica);
     // What was damaged has been overwritten or deleted since.
     if (found === null) return this.#noted.delete(log);

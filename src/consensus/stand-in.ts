@@ -9,7 +9,8 @@
 // different places loses nothing. An entry that all have lost stops them: they try ever more seldom, and a person decides
 // (`rivulet cluster recover`).
 //
-// Promise: nothing happens while nobody asks in vain. It is as safe as the vote of a damaged replica: to Raft this is a leader
+// Promise: nothing happens while nobody asks in vain, nor mending.ts for one that cannot.
+// It is as safe as the vote of a damaged replica: to Raft this is a leader
 // like any other, which knows its terms, its vote and where its log ends, and entries that it cannot read are never sent; it
 // takes no records from callers. Left to others: that nobody outside of the group takes it for a leader (hosted-replica.ts).
 
@@ -54,8 +55,12 @@ export class StandIn {
     const { index, logTerm: term } = message;
     if (core.lead !== 0) this.#ledLast = core.lead === core.id;
     if (core.lead !== 0) this.#askedAt = null;
-    else if (asksForVote(message) && !core.log.isUpToDate({ index, term }))
-      this.#askedAt ??= this.#world.monotonic();
+    else if (asksForVote(message) && !core.log.isUpToDate({ index, term })) this.ask();
+  }
+
+  /** A replica that is behind wants to lead, or would if it knew of its vote. */
+  ask(): void {
+    this.#askedAt ??= this.#world.monotonic();
   }
 
   /** It leads, to be asked with each tick. False: it has nothing more to give; it should step down, and others come first next

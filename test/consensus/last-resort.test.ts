@@ -25,8 +25,8 @@ async function deleteAll(cluster: TestCluster): Promise<void> {
   await cluster.world.run(1_000);
 }
 
-/** Node 1 has replayed without "a" while its learner was down. That one has "a", and leads now. */
-async function passedOver(): Promise<TestCluster> {
+/** Node 1 has replayed without "a" while its learner was down. That one has "a". */
+async function passedOverAlone(): Promise<TestCluster> {
   const cluster = await TestCluster.of(2);
   const [one, two] = cluster.nodes;
   cluster.group("g", [one]);
@@ -44,10 +44,19 @@ async function passedOver(): Promise<TestCluster> {
   await cluster.heard(["b", "c"], [await cluster.leader()]);
   await two.start();
   await cluster.world.run(1_000);
-  await cluster.until(
-    cluster.on(1).replica.changeMembers({ voters: [one.id, two.id], learners: [] }),
-  );
-  await cluster.eventually("node 2 to lead", () => cluster.leading("g") === two);
+  return cluster;
+}
+
+async function promote(cluster: TestCluster): Promise<void> {
+  const voters = cluster.nodes.map(({ id }) => id);
+  await cluster.until(cluster.on(1).replica.changeMembers({ voters, learners: [] }));
+}
+
+/** And node 2 leads now. */
+async function passedOver(): Promise<TestCluster> {
+  const cluster = await passedOverAlone();
+  await promote(cluster);
+  await cluster.eventually("node 2 to lead", () => cluster.leading("g") === cluster.node(2));
   return cluster;
 }
 
@@ -135,5 +144,31 @@ test.each([
     cluster.wake();
     await cluster.heard(["a", "b", "c"], [await cluster.leader("g", 60_000)]);
     expect(cluster.on(1).replica.damaged).toBe(damaged);
+  },
+);
+
+test.each([
+  { peer: "whole", restarts: false },
+  { peer: "whole", restarts: true },
+  { peer: "damaged", restarts: true },
+])(
+  "one whose replay skipped entries tells a $peer peer that it has a vote, restarts: $restarts",
+  async ({ peer, restarts }) => {
+    const cluster = await passedOverAlone();
+    const [one, two] = cluster.nodes;
+    two.crash();
+    await promote(cluster);
+    if (restarts) {
+      await cluster.until(one.host.close());
+      one.crash();
+      await one.start();
+    }
+    await cluster.world.run(40_000);
+    if (peer === "damaged") expect(two.store.flip(two.store.entries()[3])).toBe(true);
+    await two.start();
+    expect(cluster.on(2).replica.members.voters).toEqual([one.id]);
+    cluster.wake();
+    expect((await cluster.leader("g", 90_000)).nodeId).toBe(2);
+    await cluster.heard(["a", "b", "c"], [two]);
   },
 );
