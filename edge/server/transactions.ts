@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { ownerOf } from "../../src/authorize.ts";
 import type { AtomicCommit, Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
 import { topicsFor } from "../../src/broker/atomic/plan.ts";
-import { codes, refuse, type Refusal } from "../../src/errors.ts";
+import { codes, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { batchBytes } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
@@ -127,7 +127,8 @@ async function commitBody(
   const { broker, options } = call.services;
   const offsets = body.offsets && (await offsetsOf(call, body.offsets));
   if (offsets !== undefined && "ok" in offsets) return offsets;
-  const invalid = await refuseRecords(call, body.records);
+  // Thrown, a fault of encoding would pass by what commit() has to say of the key.
+  const invalid = await refuseRecords(call, body.records).catch(refusalOf);
   if (invalid !== null) return invalid;
   const committed = await broker.atomic.commit({
     ...body,

@@ -7,8 +7,8 @@ import { startBroker } from "../../src/testing/index.ts";
 const broker = await startBroker();
 afterAll(() => broker[Symbol.asyncDispose]());
 
-async function post(path: string, type: string, body: unknown): Promise<string> {
-  const headers = { "content-type": `application/${type}` };
+async function post(path: string, type: string, body: unknown, more = {}): Promise<string> {
+  const headers = { "content-type": `application/${type}`, ...more };
   const sent = { method: "POST", headers, body: JSON.stringify(body) };
   return await (await fetch(broker.url + path, sent)).text();
 }
@@ -43,4 +43,27 @@ test("a transaction whose topics are too large only together is not told to try 
   const sent = Array.from({ length: 500 }, (_, at) => ({ topic: "tu"[at % 2], valueJson: {} }));
   const answer = await post("/v1/transactions", "json", { records: sent });
   expect(JSON.parse(answer)).toMatchObject({ status: 413, retryable: false });
+});
+
+async function commit(key: string, body: unknown): Promise<unknown> {
+  return JSON.parse(await post("/v1/transactions", "json", body, { "idempotency-key": key }));
+}
+
+test("a repeat that a new default has made too large hears that its first try may count", async () => {
+  const register = (text: string) =>
+    post("/compat/registry/subjects/v-value/versions", "json", { schema: text });
+  await broker.createTopic("v", { configs: { "value.schema.subject": "v-value" } });
+  await register(JSON.stringify({ type: "record", name: "R", fields: [] }));
+  const body = { records: Array.from({ length: 500 }, () => ({ topic: "v", valueJson: {} })) };
+  expect(await commit("grown", body)).toHaveProperty("receipts");
+  await register(schema);
+  expect(await commit("grown", body)).toMatchObject({ status: 413, sideEffects: "unknown" });
+});
+
+test("a fenced commit without room is not told to try again under its spent key", async () => {
+  const fence: unknown = JSON.parse(await post("/v1/transactions/fences/f", "json", undefined));
+  using hasRoom = spyOn(UnderWay.prototype, "hasRoom");
+  hasRoom.mockImplementation((_asker, bytes) => bytes < 90_000);
+  const told = await commit("fenced", { fence, records: [{ topic: "t", valueJson: {} }] });
+  expect(told).toMatchObject({ code: "overloaded", sideEffects: "none", retryable: false });
 });
