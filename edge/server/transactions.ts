@@ -8,7 +8,6 @@ import { ownerOf } from "../../src/authorize.ts";
 import type { AtomicCommit, Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
 import { topicsFor } from "../../src/broker/atomic/plan.ts";
 import { codes, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
-import { limits } from "../../src/limits.ts";
 import { batchBytes } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { sessionText } from "../contract/session.ts";
@@ -206,11 +205,6 @@ async function refuseRecords(
           violations.map((one) => ({ ...one, index: places[one.index] })),
         );
       encodedBytes += batchBytes(own);
-      if (encodedBytes > limits.commitBytesMax)
-        return refuse(
-          "body_too_large",
-          `Encoded, one commit may have ${limits.commitBytesMax} bytes`,
-        );
     }
     expired += countExpired(own, view, services.world);
     for (const error of checkRecords(call, view, own))

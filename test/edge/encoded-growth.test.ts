@@ -42,7 +42,11 @@ test("a transaction whose topics are too large only together is not told to try 
   await broker.createTopic("u", { configs: { "value.schema.subject": "t-value" } });
   const sent = Array.from({ length: 500 }, (_, at) => ({ topic: "tu"[at % 2], valueJson: {} }));
   const answer = await post("/v1/transactions", "json", { records: sent });
-  expect(JSON.parse(answer)).toMatchObject({ status: 413, retryable: false });
+  expect(JSON.parse(answer)).toMatchObject({
+    status: 413,
+    code: "message_too_large",
+    retryable: false,
+  });
 });
 
 async function commit(key: string, body: unknown): Promise<unknown> {
