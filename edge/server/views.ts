@@ -52,7 +52,13 @@ const tailHeaders = {
   },
 } as const satisfies Fields;
 
-const ofView = { method: "GET", action: "read", resource: "named_in_body", headers: {} } as const;
+const ofView = {
+  method: "GET",
+  action: "read",
+  resource: "named_in_body",
+  quota: "consumer_byte_rate",
+  headers: {},
+} as const;
 
 export const viewRoutes: readonly Route[] = [
   route({

@@ -17,6 +17,7 @@ import type { HttpAnswer } from "../../http/message.ts";
 import { weightOfValue } from "../object-turn.ts";
 import type { RouteContext } from "../route-context.ts";
 import { streamed } from "../streamed.ts";
+import { throttle } from "../throttling.ts";
 
 /** Proxies close what is silent for long, and some readers on node:http after 5 s (../impatient-readers.ts). */
 const keepAliveMs = 4_000;
@@ -49,6 +50,7 @@ export class ScriptCall {
           void granted(call.forbidden(action, { type: "topic", name }) ?? {}),
       },
       step: () => call.step(),
+      throttleRead: async () => void granted((await throttle(call, "consumer_byte_rate")) ?? {}),
       signal: AbortSignal.any([this.#ending.signal, call.context.request.signal, closing]),
     };
   }

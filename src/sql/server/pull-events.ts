@@ -22,6 +22,7 @@ export async function* pullEvents(
 ): AsyncGenerator<SqlEvent> {
   const { rights, views, step, signal, owner } = parts;
   const { sources } = stored.catalogue;
+  await parts.throttleRead();
   for (const name of names) rights.demand("read", topicOfView(name));
   const reader = await views();
   // The catalogue does not hold the views of apps. A name that is neither is refused as by any other statement.

@@ -41,6 +41,8 @@ export interface ScriptParts {
   readonly rights: Rights;
   /** Resolves when other requests have had their turn. */
   readonly step: () => Promise<void>;
+  /** Waits until the caller's quota lets it read, or rejects with a Fault. A Worker meets that at the door. */
+  readonly throttleRead: () => Promise<void>;
   /** The caller has gone. */
   readonly signal: AbortSignal;
 }
