@@ -1,9 +1,10 @@
 // Every operation of ksqlDB's API with every kind of credential, and the rights that statements need.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { connect } from "node:net";
 import process from "node:process";
 import { operations } from "../../edge/server/ksql/api.ts";
+import { LocalBroker } from "../../src/broker/local-broker.ts";
 import { granted } from "../../src/errors.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
@@ -33,6 +34,16 @@ for (const [line] of operations)
       line === "GET /healthcheck" ? ["in", 401, "in", "in"] : [401, 401, 403, "in"],
     );
   });
+
+test("a stranger's health check does not hear why the node is not ready", async () => {
+  using status = spyOn(LocalBroker.prototype, "status");
+  await node.send(null, "GET /readyz");
+  const ready = status.mock.results[0].value as ReturnType<LocalBroker["status"]>;
+  status.mockReturnValue({ ...ready, ready: false, reason: "storage is failed: /secret" });
+  const answer = await node.send(null, "GET /compat/ksql/healthcheck");
+  expect(answer.status).toBe(503);
+  expect(await answer.text()).not.toContain("secret");
+});
 
 test.each([
   ["DESCRIBE orders", "describe topic orders"],

@@ -30,9 +30,10 @@ export function metadata({ services }: RouteContext): object {
   return { version, clusterId: { scope: { path: [], clusters }, id: "" } };
 }
 
+/** Anybody may ask, and the reason may name nodes and files. */
 export function health({ services }: RouteContext): object {
-  const { ready: isHealthy, reason } = services.broker.status();
-  if (!isHealthy) throw new Fault("task_unavailable", reason ?? "The node is not ready");
+  const { ready: isHealthy } = services.broker.status();
+  if (!isHealthy) throw new Fault("task_unavailable", "The node is not ready: see /readyz");
   const details = { metastore: { isHealthy }, kafka: { isHealthy }, commandRunner: { isHealthy } };
   return { isHealthy, details, serverState: "READY" };
 }
