@@ -6,7 +6,7 @@
 
 import { freeBytes } from "../../src/bytes/free.ts";
 import { appendPiece, joinBytes, joinInSteps, lengthOf } from "../../src/bytes/join.ts";
-import { refuse, type Refusal } from "../../src/errors.ts";
+import { Fault, faultOf, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { isOffender } from "../../src/world.ts";
 import { mediaTypes } from "../contract/names.ts";
@@ -212,6 +212,24 @@ async function readChunks(
     chunks.forEach(freeBytes);
     body.keep(0);
   }
+}
+
+/** For a stream that is written as it comes; null: its end. Throws a Fault when it breaks off, or falls silent. */
+export async function readPiece(
+  { world }: Services,
+  { request: { body } }: RequestContext,
+): Promise<Uint8Array | null> {
+  if (body === null) return null;
+  let isSilent = false;
+  const silence = world.setTimer(limits.bodyMsMax, () => {
+    isSilent = true;
+    body.cancel();
+  });
+  const piece = await body.read().catch(() => undefined);
+  silence.cancel();
+  if (isSilent) throw faultOf(tooSilent());
+  if (piece === undefined) throw new Fault("invalid_request", "The body broke off");
+  return piece;
 }
 
 function tooSilent(): Refusal {

@@ -1,9 +1,11 @@
 // ksqlDB's REST API, as its clients use it. Its own cases are run by rest-cases.ts.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { once } from "node:events";
 import { request, type IncomingMessage } from "node:http";
+import { limits } from "../../src/limits.ts";
 import { startBroker } from "../../src/testing/index.ts";
+import { eventually } from "../connect/rest.ts";
 import { orders, revenue, sqlAt } from "./node-sql.ts";
 
 const broker = await startBroker();
@@ -153,6 +155,25 @@ test("ksqlDB's Java client gets the head of the answer before its first row, thr
   sending.end();
   expect([answer.statusCode, (await Array.fromAsync(answer)).join("")]).toEqual([200, "\n"]);
 });
+
+test("/inserts-stream tells a sender who has fallen silent that it reads no more", async () => {
+  const { bodyMsMax } = limits;
+  using afterwards = new DisposableStack();
+  afterwards.defer(() => void Object.assign(limits, { bodyMsMax }));
+  // No other timer has this length.
+  Object.assign(limits, { bodyMsMax: 77_777 });
+  using timers = spyOn(globalThis, "setTimeout");
+  const sending = request(`${broker.url}/compat/ksql/inserts-stream`, { method: "POST" });
+  sending.write('{"target":"orders"}\n');
+  const [answer] = (await once(sending, "response")) as [IncomingMessage];
+  const [, [expire]] = await eventually(
+    () => timers.mock.calls.filter(([, ms]) => ms === limits.bodyMsMax),
+    (silences) => silences.length >= 2,
+  );
+  (expire as () => void)();
+  expect((await Array.fromAsync(answer)).join("")).toMatch(/"status":"error","seq":0,.*40800/);
+  sending.destroy();
+}, 60_000);
 
 test("connectors are made, listed and dropped", async () => {
   const ksql = `CREATE SOURCE CONNECTOR gen WITH ("connector.class"='datagen', "kafka.topic"='made', "quickstart"='orders', "iterations"=1);

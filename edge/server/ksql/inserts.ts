@@ -2,7 +2,6 @@
 // Through a proxy all are acknowledged when the body is read no more (../streamed.ts says why): only their number waits.
 
 import { Fault, granted } from "../../../src/errors.ts";
-import { limits } from "../../../src/limits.ts";
 import { isJsonObject, parseExact } from "../../../src/registry/exact-json.ts";
 import { sourceNamed, type Source } from "../../../src/sql/catalogue.ts";
 import { fail } from "../../../src/sql/errors.ts";
@@ -12,6 +11,7 @@ import { Script, scriptCharsMax, type ScriptParts } from "../../../src/sql/serve
 import { StoredCatalogue } from "../../../src/sql/server/stored-catalogue.ts";
 import type { InsertValues } from "../../../src/sql/syntax.ts";
 import type { HttpAnswer } from "../../http/message.ts";
+import { readPiece } from "../body.ts";
 import type { RouteContext } from "../route-context.ts";
 import { ScriptCall } from "../sql/script-call.ts";
 import { isProxied } from "../streamed.ts";
@@ -108,16 +108,11 @@ function jsonOf(line: string): unknown {
 
 /** The whole lines that have come, never none, about `scriptCharsMax` characters at a time. */
 async function* linesOf(call: RouteContext): AsyncGenerator<string[]> {
-  const { body, signal } = call.context.request;
-  call.context.place.stepAside(signal);
+  call.context.place.stepAside(call.context.request.signal);
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let rest = "";
   for (let isLast = false; !isLast;) {
-    const silence = call.services.world.setTimer(limits.bodyMsMax, () => body?.cancel());
-    const chunk = await body
-      ?.read()
-      .finally(() => silence.cancel())
-      .catch(() => broken());
+    const chunk = await readPiece(call.services, call.context);
     isLast = !chunk;
     try {
       rest += chunk ? decoder.decode(chunk, { stream: true }) : `${decoder.decode()}\n`;
@@ -140,8 +135,4 @@ async function* linesOf(call: RouteContext): AsyncGenerator<string[]> {
     if (rest.length > scriptCharsMax)
       throw new Fault("body_too_large", `A row may have ${scriptCharsMax} characters`);
   }
-}
-
-function broken(): never {
-  throw new Fault("invalid_request", "The body broke off");
 }

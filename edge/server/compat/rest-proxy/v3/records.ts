@@ -9,6 +9,7 @@ import { encodeUtf8 } from "../../../../../src/bytes/unicode.ts";
 import { Fault, granted, stoppingFault } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { members, objectOf, text } from "../../../../../src/registry/json-fields.ts";
+import { readPiece } from "../../../body.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import { isProxied, streamed } from "../../../streamed.ts";
 import { payDebt } from "../../../throttling.ts";
@@ -104,18 +105,8 @@ async function* objectsIn(
 }
 
 async function* piecesOf(http: RouteContext): AsyncGenerator<Uint8Array> {
-  const body = http.context.request.body!;
   for (;;) {
-    let isSilent = false;
-    const silence = http.services.world.setTimer(limits.bodyMsMax, () => {
-      isSilent = true;
-      body.cancel();
-    });
-    const piece = await body.read().catch(() => undefined);
-    silence.cancel();
-    if (isSilent)
-      throw new Fault("request_body_timeout", `Nothing came for ${limits.bodyMsMax} ms`);
-    if (piece === undefined) throw new Fault("invalid_request", "The body broke off");
+    const piece = await readPiece(http.services, http.context);
     if (piece === null) return;
     http.charge("producer_byte_rate", piece.length);
     yield piece;
