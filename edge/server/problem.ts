@@ -39,7 +39,6 @@ export function problemOf(refusal: Refusal, requestId: string): Problem {
 export function problemResponse(refusal: Refusal, context: RequestContext): HttpAnswer {
   const problem = problemOf(refusal, context.requestId);
   context.ownHeaders["cache-control"] = "no-store";
-  if (problem.status === 401) context.ownHeaders["www-authenticate"] ??= 'Bearer realm="rivulet"';
   if (refusal.retryAfterMs !== undefined) {
     const seconds = Math.max(1, Math.ceil(refusal.retryAfterMs / 1_000));
     context.ownHeaders["retry-after"] = String(seconds);

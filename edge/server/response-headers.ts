@@ -81,6 +81,8 @@ export function respond(
   }: { readonly status: number; readonly type: string | null; readonly isText?: boolean },
   body: HttpAnswer["body"],
 ): HttpAnswer {
+  // Not Basic: a browser would ask for a password, and send it unasked from then on.
+  if (status === 401) context.ownHeaders["www-authenticate"] ??= 'Bearer realm="rivulet"';
   const isEncodable = typeof body === "string" || (isText && body instanceof Uint8Array);
   // What answers HEAD is never read.
   if (isEncodable && context.request.method !== "HEAD") {

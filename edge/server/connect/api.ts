@@ -60,7 +60,6 @@ export async function answerConnect(
     if (!(thrown instanceof Fault)) throw thrown;
     // Connect says 409 where one change has met another, and its clients then try again.
     const status = thrown.code === "precondition_failed" ? 409 : codes[thrown.code].http;
-    if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
     return answer(context, { status, json: { error_code: status, message: thrown.message } });
   }
 }

@@ -31,7 +31,6 @@ export function errorOf({ code, detail }: Refusal): KsqlError {
 
 export function answerError(context: RequestContext, error: KsqlError): HttpAnswer {
   const status = Math.floor(error.error_code / 100);
-  if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
   return answerJson(context, status, error);
 }
 

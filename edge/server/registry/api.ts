@@ -125,8 +125,6 @@ function errorCodeOf({ code }: Fault): number {
 
 function answerError(context: RequestContext, errorCode: number, message: string): HttpAnswer {
   const status = Number(String(errorCode).slice(0, 3));
-  // Not Basic: a browser would ask for a password, and send it unasked from then on.
-  if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
   return respond(
     context,
     { status, type: mediaTypeFor(context) },

@@ -123,7 +123,6 @@ function failure(
   status: number,
   { code, message, members }: Pick<Rejection, "message" | "members"> & { readonly code: string },
 ): HttpAnswer {
-  if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
   const body = JSON.stringify({ error: { code, message, ...members } });
   return respond(context, { status, type: "application/json" }, body);
 }

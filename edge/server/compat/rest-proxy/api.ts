@@ -58,8 +58,6 @@ export async function answerRestProxy(
   } catch (thrown) {
     const version = v3Path.test(context.path) ? "v3" : "v2";
     const { status, ...error } = errorOf(thrown, version);
-    // Not Basic: a browser would ask for a password, and send it unasked from then on.
-    if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
     const type = version === "v3" ? "application/json" : controlType(context);
     return respond(context, { status, type }, JSON.stringify(error));
   }

@@ -35,7 +35,6 @@ export async function answerUpstash(
   } catch (thrown) {
     if (!(thrown instanceof Fault || thrown instanceof RegistryError)) throw thrown;
     const status = thrown instanceof Fault ? codes[thrown.code].http : 400;
-    if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
     const error = { result: "Error", error: thrown.message, status };
     return respond(context, { status, type: "application/json" }, JSON.stringify(error));
   }
