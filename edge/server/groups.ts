@@ -2,7 +2,7 @@
 //
 // One table of routes; what they do stands in group-poll.ts, group-membership.ts and group-offsets.ts.
 
-import type { GroupQuery } from "../../src/broker/groups.ts";
+import type { GroupQuery, ListedGroup } from "../../src/broker/groups.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import {
@@ -229,14 +229,20 @@ async function listGroups(call: RouteContext<typeof groupListFields>): Promise<H
 }
 
 /** The first groups by name that the caller may describe: query.limit of them at least, if there are as many. */
-async function shownGroups(call: RouteContext, query: GroupQuery) {
+export async function shownGroups(
+  call: RouteContext,
+  query: GroupQuery,
+  isWanted: (group: ListedGroup) => boolean = () => true,
+) {
   const shown = [];
   for (let asked = query; ;) {
     const groups = await call.services.broker.groups.list({ where: "anywhere", query: asked });
     if ("ok" in groups) return groups;
     const page = groups.toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1)).slice(0, asked.limit);
     shown.push(
-      ...page.filter(({ groupId: name }) => call.may("describe", { type: "group", name })),
+      ...page
+        .filter(isWanted)
+        .filter(({ groupId: name }) => call.may("describe", { type: "group", name })),
     );
     if (shown.length >= query.limit || page.length < asked.limit) return shown;
     asked = { ...query, after: page.at(-1)!.groupId, limit: limits.listPageMax };

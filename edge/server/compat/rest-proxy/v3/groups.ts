@@ -9,6 +9,7 @@ import {
 import { granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { askGroup } from "../../../group-requests.ts";
+import { shownGroups } from "../../../groups.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
 import { clusterPath, found, list, Resources } from "./resources.ts";
@@ -34,16 +35,7 @@ async function listGroups({ http, query }: RestCall) {
   const limit = limits.listPageMax;
   const every = { prefix: "", state: "", type: "", contains: "", topics: [] };
   const asked = { ...every, after: query.get("after") ?? "", limit: limit + 1 };
-  const { groups } = http.services.broker;
-  const shown = [];
-  for (let isWhole = false; !isWhole && shown.length <= limit;) {
-    const told = granted(await groups.list({ where: "anywhere", query: asked }));
-    const page = told.toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1)).slice(0, asked.limit);
-    const own = page.filter(({ type }) => type === "classic" || type === "consumer");
-    shown.push(...own.filter(({ groupId: name }) => http.may("describe", { type: "group", name })));
-    isWhole = page.length < asked.limit;
-    asked.after = page.at(-1)?.groupId ?? "";
-  }
+  const shown = granted(await shownGroups(http, asked, ({ type }) => type !== "share"));
   const page = shown.slice(0, limit).map(({ groupId }) => groupId);
   const described = await Promise.all(page.map((name) => groupJson(http.inGroup(name))));
   const data = described.filter((one) => one !== undefined);
