@@ -35,6 +35,10 @@ export function problemOf(refusal: Refusal, requestId: string): Problem {
   };
 }
 
+/** The problem as the last of server-sent events. */
+export const problemEvent = (refusal: Refusal, requestId: string): string =>
+  `event: problem\ndata: ${JSON.stringify(problemOf(refusal, requestId))}\n\n`;
+
 /** Answers the problem. */
 export function problemResponse(refusal: Refusal, context: RequestContext): HttpAnswer {
   const problem = problemOf(refusal, context.requestId);

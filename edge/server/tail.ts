@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { refuse } from "../../src/errors.ts";
 import type { HttpAnswer, LiveBody, LiveLine, LiveSource } from "../http/message.ts";
-import { problemOf } from "./problem.ts";
+import { problemEvent } from "./problem.ts";
 import { headerNames, mediaTypes, retryLine } from "../contract/names.ts";
 import { eventSourceFields, lastEventIdOf } from "./event-source.ts";
 import { withCommentsIfImpatient } from "./impatient-readers.ts";
@@ -165,5 +165,5 @@ function follow({ services, context }: TailCall, to: LiveLine, start: TailStart)
 function lastEvent({ over }: TailEnd, requestId: string): string {
   return over === "deleted"
     ? `event: end\ndata: {"reason":"topic_deleted"}\n\n`
-    : `event: problem\ndata: ${JSON.stringify(problemOf(over, requestId))}\n\n`;
+    : problemEvent(over, requestId);
 }

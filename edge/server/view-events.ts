@@ -9,7 +9,7 @@ import { pause } from "../../src/world.ts";
 import { retryLine, tailTimes } from "../contract/names.ts";
 import type { LiveBody } from "../http/message.ts";
 import { oneLine } from "./record-text.ts";
-import { problemOf } from "./problem.ts";
+import { problemEvent } from "./problem.ts";
 import type { RouteContext } from "./route-context.ts";
 
 type Follow = (signal: AbortSignal) => AsyncIterable<TailEvent | null>;
@@ -50,8 +50,7 @@ export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
     };
     const tell = async (thrown: unknown): Promise<void> => {
       if (signal.aborted) return;
-      const problem = problemOf(refusalOf(thrown), call.context.requestId);
-      await write(`event: problem\ndata: ${JSON.stringify(problem)}\n\n`);
+      await write(problemEvent(refusalOf(thrown), call.context.requestId));
     };
     closing.addEventListener("abort", drop);
     waiters.take(member);

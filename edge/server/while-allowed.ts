@@ -3,7 +3,7 @@
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
 import type { LiveBody } from "../http/message.ts";
-import { problemOf } from "./problem.ts";
+import { problemEvent } from "./problem.ts";
 import type { RouteContext } from "./route-context.ts";
 
 /** `also`: asks again for rights beside the route's own. */
@@ -15,8 +15,7 @@ export function whileAllowed(
   return (line) => {
     const stop = call.watch((why) => {
       source.left();
-      const problem = JSON.stringify(problemOf(why, call.context.requestId));
-      line.write(encodeUtf8(`event: problem\ndata: ${problem}\n\n`));
+      line.write(encodeUtf8(problemEvent(why, call.context.requestId)));
       line.end();
     }, also);
     const source = body({

@@ -6,6 +6,7 @@ import { showsSource } from "../../../src/sql/server/rights.ts";
 import { StoredCatalogue } from "../../../src/sql/server/stored-catalogue.ts";
 import type { HttpAnswer } from "../../http/message.ts";
 import { registryPath } from "../registry/path.ts";
+import { originOf } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
 import { refusalOfSql, ScriptCall } from "./script-call.ts";
@@ -15,7 +16,6 @@ export async function answerExport(call: RouteContext): Promise<HttpAnswer> {
     to?: "flink" | "risingwave";
     source?: string;
   };
-  const { request, headers } = call.context;
   try {
     const { broker, jobs, rights, owner, signal } = await new ScriptCall(call).parts();
     const { catalogue } = await StoredCatalogue.read(jobs);
@@ -30,7 +30,7 @@ export async function answerExport(call: RouteContext): Promise<HttpAnswer> {
       .nodes()
       .flatMap((node) => node.kafka ?? [])
       .join();
-    const registry = `${request.secured === undefined ? "http" : "https"}://${headers["host"]}${registryPath}`;
+    const registry = originOf(call.context) + registryPath;
     const question: ExportQuestion = { sources, to, kafka, registry };
     const texts = await Array.fromAsync(
       jobs.transient<string>({ ...owner, kind: "sql" }, question, signal),
