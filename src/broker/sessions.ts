@@ -11,6 +11,7 @@
 import type { Controller } from "../cluster/controller.ts";
 import { metadataBarrier } from "../cluster/refresh-metadata.ts";
 import { refuse, type Done, type Refusal } from "../errors.ts";
+import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
 import type { ReadConsistency, SeenOffset } from "./broker.ts";
 import type { PartitionLog } from "./partition-log.ts";
@@ -43,9 +44,9 @@ export class Sessions {
   readonly #topics: Topics;
   readonly #controller: Controller;
   readonly #regions: Regions;
-  /** Questions for the metadata: the last one that was asked, and the next one. */
-  #underWay: Promise<unknown> = Promise.resolve();
-  #following: Promise<Done> | null = null;
+  readonly #askController = sharedRun(() =>
+    this.#regions.withController(() => metadataBarrier(this.#controller, waitMs), "none"),
+  );
 
   constructor({ world, topics, controller, regions }: SessionsParts) {
     this.#regions = regions;
@@ -57,17 +58,7 @@ export class Sessions {
   /** Once it resolves with ok, all of the metadata that was committed before the call is known here. However many ask,
    *  one question is under way, and one follows for all who came meanwhile. */
   catchUp(): Promise<Done> {
-    if (this.#controller.alone) return Promise.resolve({ ok: true });
-    this.#following ??= this.#underWay.then(() => {
-      this.#following = null;
-      const asked = this.#regions.withController(
-        () => metadataBarrier(this.#controller, waitMs),
-        "none",
-      );
-      this.#underWay = asked;
-      return asked;
-    });
-    return this.#following;
+    return this.#controller.alone ? Promise.resolve({ ok: true }) : this.#askController();
   }
 
   /** As a replica's age (regions/marks.ts). */
