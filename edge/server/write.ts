@@ -21,7 +21,7 @@ import type {
 } from "../../src/broker/broker.ts";
 import { freeBytes } from "../../src/bytes/free.ts";
 import { decodeUtf8 } from "../../src/bytes/unicode.ts";
-import { doubted, refuse, type Refusal } from "../../src/errors.ts";
+import { doubted, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
 import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { fenceSchema, offsetSchema, timestampSchema } from "../contract/schemas.ts";
@@ -233,8 +233,8 @@ async function writeBody(
   const found = topicForWrite(call, input.records);
   const view = found instanceof Promise ? await found : found;
   if ("ok" in view) return refused(view);
-  const misfit =
-    usesSchemas(view, input.records) && (await encodeRecords(call, view, input.records));
+  const encoding = usesSchemas(view, input.records) && encodeRecords(call, view, input.records);
+  const misfit = encoding && (await (isInDoubt ? encoding.catch(refusalOf) : encoding));
   if (misfit) return refused(misfit);
   carryTrace(call, input.records);
   const first = placementOfFirstAttempt(call, view, input.records);

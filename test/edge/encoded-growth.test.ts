@@ -1,6 +1,8 @@
 // A schema's defaults make much of little: on every way in, that counts among what is under way.
 
 import { afterAll, expect, spyOn, test } from "bun:test";
+import { Producing } from "../../src/broker/produce.ts";
+import { unknownTopic } from "../../src/broker/unknown-names.ts";
 import { UnderWay } from "../../src/sockets/under-way.ts";
 import { startBroker } from "../../src/testing/index.ts";
 
@@ -70,4 +72,15 @@ test("a fenced commit without room is not told to try again under its spent key"
   hasRoom.mockImplementation((_asker, bytes) => bytes < 90_000);
   const told = await commit("fenced", { fence, records: [{ topic: "t", valueJson: {} }] });
   expect(told).toMatchObject({ code: "overloaded", sideEffects: "none", retryable: false });
+});
+
+test("a write whose second try finds no room keeps the doubt of its first", async () => {
+  using hasRoom = spyOn(UnderWay.prototype, "hasRoom");
+  using produce = spyOn(Producing.prototype, "produce");
+  produce.mockImplementationOnce(() => {
+    hasRoom.mockImplementation((_asker, bytes) => bytes < 90_000);
+    return Promise.resolve([{ ...unknownTopic("t"), sideEffects: "unknown", partition: 0 }]);
+  });
+  const told = await post("/v1/topics/t/records", "json", { records: [{ valueJson: {} }] });
+  expect(JSON.parse(told)).toMatchObject({ code: "overloaded", sideEffects: "unknown" });
 });
