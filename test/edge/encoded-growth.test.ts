@@ -55,9 +55,10 @@ async function commit(key: string, body: unknown): Promise<unknown> {
   return JSON.parse(await post("/v1/transactions", "json", body, { "idempotency-key": key }));
 }
 
+const register = (text: string) =>
+  post("/compat/registry/subjects/v-value/versions", "json", { schema: text });
+
 test("a repeat that a new default has made too large hears that its first try may count", async () => {
-  const register = (text: string) =>
-    post("/compat/registry/subjects/v-value/versions", "json", { schema: text });
   await broker.createTopic("v", { configs: { "value.schema.subject": "v-value" } });
   await register(JSON.stringify({ type: "record", name: "R", fields: [] }));
   const body = { records: Array.from({ length: 500 }, () => ({ topic: "v", valueJson: {} })) };
