@@ -203,6 +203,7 @@ export class Fault extends Error {
   readonly code: Code;
   readonly retryable: boolean;
   readonly sideEffects: SideEffects;
+  readonly retryAfterMs: number | undefined;
   readonly members: Readonly<Record<string, unknown>>;
 
   constructor(
@@ -211,6 +212,7 @@ export class Fault extends Error {
     more: {
       cause?: unknown;
       sideEffects?: SideEffects;
+      retryAfterMs?: number | undefined;
       members?: Readonly<Record<string, unknown>>;
     } = {},
   ) {
@@ -218,6 +220,7 @@ export class Fault extends Error {
     this.code = code;
     this.retryable = codes[code].retryable;
     this.sideEffects = more.sideEffects ?? "none";
+    this.retryAfterMs = more.retryAfterMs;
     this.members = more.members ?? {};
   }
 }
@@ -237,8 +240,9 @@ export const isUnexpectedReported = (): boolean => report !== null;
 /** The refusal that tells a caller of a fault; a thrown value that is no Fault is `unknown_server_error`. */
 export function refusalOf(thrown: unknown): Refusal {
   if (thrown instanceof Fault) {
-    const { code, message, sideEffects, members } = thrown;
-    return { ok: false, code, detail: message, sideEffects, members };
+    const { code, message, sideEffects, retryAfterMs, members } = thrown;
+    const wait = retryAfterMs !== undefined && { retryAfterMs };
+    return { ok: false, code, detail: message, sideEffects, members, ...wait };
   }
   report?.(thrown);
   const detail = "An unexpected error was logged by the node";
@@ -251,6 +255,6 @@ export function granted<T extends object>(outcome: T): Exclude<T, Refusal> {
   return outcome as Exclude<T, Refusal>;
 }
 
-export function faultOf({ code, detail, sideEffects }: Refusal): Fault {
-  return new Fault(code, detail, { sideEffects });
+export function faultOf({ code, detail, sideEffects, retryAfterMs }: Refusal): Fault {
+  return new Fault(code, detail, { sideEffects, retryAfterMs });
 }

@@ -43,12 +43,13 @@ export const problemEvent = (refusal: Refusal, requestId: string): string =>
 export function problemResponse(refusal: Refusal, context: RequestContext): HttpAnswer {
   const problem = problemOf(refusal, context.requestId);
   context.ownHeaders["cache-control"] = "no-store";
-  if (refusal.retryAfterMs !== undefined) {
-    const seconds = Math.max(1, Math.ceil(refusal.retryAfterMs / 1_000));
-    context.ownHeaders["retry-after"] = String(seconds);
-  }
+  if (refusal.retryAfterMs !== undefined) setRetryAfter(context, refusal.retryAfterMs);
   const head = { status: problem.status, type: mediaTypes.problem };
   return respond(context, head, `${JSON.stringify(problem)}\n`);
+}
+
+export function setRetryAfter(context: RequestContext, ms: number): void {
+  context.ownHeaders["retry-after"] = String(Math.max(1, Math.ceil(ms / 1_000)));
 }
 
 /** One for all: if anything may have been written, it says so. */

@@ -7,6 +7,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
 import { sleep } from "../../src/world.ts";
 import type { HttpAnswer } from "../http/message.ts";
+import { setRetryAfter } from "./problem.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Route } from "./route.ts";
 
@@ -43,6 +44,8 @@ function delayOf(call: RouteContext, rates: readonly RateName[]): number | Refus
   const debts = rates.map((rate) => ({ rate, ms: call.charge(rate, 0) }));
   const [{ rate, ms }] = debts.sort((a, b) => b.ms - a.ms);
   if (ms <= delayMsMax) return ms;
+  // Other systems' APIs make their own answers of the refusal.
+  setRetryAfter(call.context, ms);
   const detail = `The quota ${rate} of ${call.caller.principal} is used up for ${ms} ms`;
   return refuse("throttling_quota_exceeded", detail, { retryAfterMs: ms });
 }

@@ -26,7 +26,10 @@ test.each([
     const key = await node.keyOf(user);
     const first = await node.send(key, line, body);
     await first.text();
-    expect([first.status, (await node.send(key, line, body)).status]).toEqual([200, 429]);
+    const second = await node.send(key, line, body);
+    expect([first.status, second.status]).toEqual([200, 429]);
+    expect(Number(second.headers.get("retry-after"))).toBeGreaterThan(1);
+    if (line.includes("/v1/")) expect(await second.json()).toHaveProperty("retryAfterMs");
   },
   60_000,
 );

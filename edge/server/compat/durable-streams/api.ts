@@ -83,7 +83,7 @@ export async function answerDurableStreams(
   } catch (thrown) {
     if (thrown instanceof Rejection) return failure(context, statuses[thrown.code], thrown);
     if (!(thrown instanceof Fault)) throw thrown;
-    if (thrown.retryable) context.ownHeaders["retry-after"] = "1";
+    if (thrown.retryable) context.ownHeaders["retry-after"] ??= "1";
     const members = { side_effects: thrown.sideEffects };
     const error = { code: thrown.code.toUpperCase(), message: thrown.message, members };
     return failure(context, codes[thrown.code].http, error);
