@@ -24,6 +24,7 @@ const proofs: readonly Proof[] = [
   { name: "beside-debezium", command: ["capture/beside-debezium.ts"], isQuick: false },
   { name: "pipeline", command: ["pipeline.ts"], isQuick: false },
   { name: "sql", command: ["sql/servers.real.ts"], isQuick: true },
+  { name: "server-settings", command: ["server-settings.real.ts"], isQuick: false },
   { name: "s3", command: ["sinks/s3.real.ts"], isQuick: false },
   { name: "search", command: ["sinks/search.real.ts"], isQuick: false },
   { name: "transforms", command: ["transforms/judge.ts"], isQuick: false },

@@ -178,8 +178,8 @@ export class Changes {
     const truncated = truncation.exec(sql);
     if (truncated !== null)
       await this.#truncate(entry, {
-        database: unquote(truncated[1] ?? entry.database),
-        name: unquote(truncated[2]),
+        database: this.#options.server.storedName(unquote(truncated[1] ?? entry.database)),
+        name: this.#options.server.storedName(unquote(truncated[2])),
       });
     if (!open.isStandalone) return;
     this.#layouts.clear();

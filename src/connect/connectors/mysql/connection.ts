@@ -7,6 +7,7 @@ import type { Connection as DriverConnection, ConnectionOptions } from "mysql2";
 import { driver } from "../../plugin.ts";
 import { Inbox } from "../capture/inbox.ts";
 import { weightOf, type Row } from "../capture/table-events.ts";
+import { session } from "./session.ts";
 import type { MysqlContext, TableName } from "./settings.ts";
 import { socketTo } from "./socket.ts";
 
@@ -47,7 +48,9 @@ export class Connection {
       const connection = new Connection(context, createConnection(options), options);
       try {
         await connection.#ask(
-          `SET time_zone = '+00:00', sql_mode = '', sql_select_limit = 18446744073709551615, wait_timeout = 2147483, ${patience}`,
+          `SET ${session}, sql_mode = '', sql_big_selects = 1,
+           max_sort_length = CAST(GREATEST(@@max_sort_length, 1024) AS UNSIGNED),
+           wait_timeout = 2147483, ${patience}`,
         );
         return connection;
       } catch (error) {

@@ -30,6 +30,14 @@ export class MysqlDatabase implements Database {
     const connection = await this.#open();
     const server = await Server.of(connection);
     server.checkSettings();
+    const catalog = new Catalog(this.#context.config, connection, server.flavor);
+    const unlogged = (await server.unlogged(await catalog.tables())).slice(0, 10).join(", ");
+    this.#context.warn(
+      "unlogged",
+      unlogged === ""
+        ? null
+        : `No changes come from ${unlogged}: see to the server's binlog-do-db and binlog-ignore-db`,
+    );
     this.#joined = { connection, server };
     if (from === null) return await server.end();
     await server.checkOffset(offsetOf(from));

@@ -29,11 +29,22 @@ export class Server {
   }
 
   static async of(connection: Connection): Promise<Server> {
-    const names = ["version", "server_id", "gtid_mode", ...needs.map(([name]) => name)];
+    const names = [
+      "version",
+      "server_id",
+      "gtid_mode",
+      "lower_case_table_names",
+      ...needs.map(([name]) => name),
+    ];
     const rows = await connection.query(
       `SHOW GLOBAL VARIABLES WHERE variable_name IN ('${names.join("', '")}')`,
     );
     return new Server(connection, new Map(rows.map((row) => [row.Variable_name, row.Value])));
+  }
+
+  /** The name of a database or table in a statement, as the server keeps it. */
+  storedName(name: string): string {
+    return this.#variables.get("lower_case_table_names") === "1" ? name.toLowerCase() : name;
   }
 
   /** Throws unless its log holds what change events need. */
@@ -109,6 +120,18 @@ export class Server {
 
   /** Of its log, now. */
   async end(): Promise<Offset> {
+    return await this.#offsetAt(await this.#status());
+  }
+
+  /** The databases of these tables whose changes it does not log. */
+  async unlogged(tables: readonly TableName[]): Promise<string[]> {
+    const { Binlog_Do_DB: only, Binlog_Ignore_DB: ignored } = await this.#status();
+    return [...new Set(tables.map(({ database }) => database))].filter((name) =>
+      only ? !only.split(",").includes(name) : ignored.split(",").includes(name),
+    );
+  }
+
+  async #status(): Promise<Record<string, string>> {
     const [status] = await this.#connection
       .query("SHOW BINARY LOG STATUS")
       .catch((error: { code: string }) =>
@@ -117,7 +140,7 @@ export class Server {
           ? this.#connection.query("SHOW MASTER STATUS")
           : Promise.reject(error),
       );
-    return await this.#offsetAt(status);
+    return status;
   }
 
   async #offsetAt(status: Readonly<Record<string, string>>): Promise<Offset> {

@@ -43,6 +43,8 @@ interface TypeRow {
   readonly labels: string[] | null;
 }
 
+const moneyOid = 790;
+
 export class Catalog {
   readonly #config: PostgresConfig;
   readonly #connection: Connection;
@@ -139,7 +141,8 @@ export class Catalog {
     return this.#json(`
       WITH RECURSIVE used(oid) AS (SELECT unnest('{${oids.join(",")}}'::oid[])
         UNION SELECT unnest(ARRAY[t.typbasetype, t.typelem]) FROM pg_type t JOIN used USING (oid))
-      SELECT t.oid::int8, t.typname AS name, t.typbasetype::int8 AS base, t.typtypmod AS modifier,
+      SELECT t.oid::int8, t.typname AS name, t.typbasetype::int8 AS base,
+        CASE t.oid WHEN ${moneyOid} THEN current_setting('rivulet.money_scale')::int ELSE t.typtypmod END AS modifier,
         CASE WHEN t.typinput = 'array_in'::regproc AND t.typdelim = ',' THEN t.typelem::int8 ELSE 0 END AS element,
         (SELECT json_agg(e.enumlabel ORDER BY e.enumsortorder) FROM pg_enum e WHERE e.enumtypid = t.oid) AS labels
       FROM pg_type t JOIN used USING (oid)`);
@@ -160,7 +163,12 @@ function typeOf(
   if (row === undefined) return { name: "text", modifier, labels: null, element: null };
   if (row.base !== 0) return typeOf(rows, { typeOid: row.base, modifier: row.modifier });
   const element = row.element === 0 ? null : typeOf(rows, { typeOid: row.element, modifier });
-  return { name: row.name, modifier, labels: row.labels, element };
+  return {
+    name: row.name,
+    modifier: typeOid === moneyOid ? row.modifier : modifier,
+    labels: row.labels,
+    element,
+  };
 }
 
 function primaryKeyOf({ identity, columns }: Relation, attributes: readonly Attribute[]): string[] {

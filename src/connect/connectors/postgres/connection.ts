@@ -8,8 +8,10 @@ import { Inbox } from "../capture/inbox.ts";
 import { weightOf, type Row } from "../capture/table-events.ts";
 import type { PostgresContext, TableName } from "./settings.ts";
 
-/** The forms that types.ts reads; no time limit on a snapshot; an error in place of rows that a policy would hide. */
+/** The forms that types.ts reads; no time limit on a snapshot; an error in place of rows that a policy would hide.
+ *  Money is stored as a count of the smallest coins, and only the server's own lc_monetary tells where the point is. */
 const session = `SET DateStyle = ISO; SET TimeZone = UTC; SET IntervalStyle = postgres; SET bytea_output = hex;
+  SELECT set_config('rivulet.money_scale', scale(0::money::numeric)::text, false);
   SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET row_security = off;
   SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0`;
 

@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { quotedEnd } from "../../../bytes/quoted.ts";
 import { infiniteDays } from "../../change-event.ts";
 import { DataError, float32Of, int64, optional, structSchema, type Schema } from "../../data.ts";
-import { decimalToBytes } from "../../decimal.ts";
+import { decimalText, decimalToBytes } from "../../decimal.ts";
 import {
   bigintType,
   binaryType,
@@ -49,8 +49,7 @@ const makers = new Map<string, Maker>(
     float4: () => ({ schema: { type: "float32" }, convert: float32Of, zero: 0 }),
     float8: () => numberType({ type: "float64" }),
     numeric: numericType,
-    money: (config) =>
-      from(decimalType(config, { scale: 2 }), (text) => text.replaceAll(/[$,]/g, "")),
+    money: (config, modifier) => moneyType(config, modifier < 0 ? 2 : modifier),
     bytea: (config) => from(binaryType(config), (text) => Buffer.from(text.slice(2), "hex")),
     bit: bitsType,
     varbit: bitsType,
@@ -100,6 +99,15 @@ export function placeholderOf(config: PostgresConfig, schema: Schema): unknown {
   if (/^(int|float)/.test(schema.items.type)) return [...Buffer.from(text)];
   const item = placeholderOf(config, schema.items);
   return item === undefined ? undefined : [item];
+}
+
+/** `digits`: of the currency, behind the point. Debezium's scale is 2, also for yen. */
+function moneyType(config: PostgresConfig, digits: number): ColumnType {
+  const scale = Math.max(digits, 2);
+  const coin = 10n ** BigInt(scale - digits);
+  return from(decimalType(config, { scale }), (text) =>
+    decimalText(BigInt(text.replaceAll(/[$,.]/g, "")) * coin, scale),
+  );
 }
 
 const booleanType: ColumnType = {

@@ -87,6 +87,7 @@ export async function openDatabase(
     user:
       config["connection.user"] ?? url.searchParams.get("user") ?? decodeURIComponent(url.username),
     password: config["connection.password"] ?? "",
+    access,
     tls: tlsOf(place.tls, context),
     timeoutMs: config["query.timeout.ms"],
     world: context.world,

@@ -13,6 +13,8 @@ export interface Column {
   readonly schema: Schema | undefined;
   /** Of PostgreSQL's intervals, which take a bare number for seconds. */
   readonly isInterval?: boolean;
+  /** Behind the placeholder of plain numbers, which PostgreSQL's money would read by lc_monetary: 1.50 as 150 in German. */
+  readonly numberCast?: string | undefined;
   /** Of BIT(n): the database takes so many digits, or bytes; the highest first. */
   readonly bits?: number | "bytes" | undefined;
 }
@@ -84,6 +86,7 @@ export interface Server {
   readonly schema: string | null;
   readonly user: string;
   readonly password: string;
+  readonly access: "read" | "write";
   readonly tls: ConnectionOptions | null;
   readonly timeoutMs: number;
   readonly world: World;

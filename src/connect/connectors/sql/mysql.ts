@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import type { Connection, FieldPacket, ResultSetHeader, SslOptions, TypeCast } from "mysql2";
 import { DataError } from "../../data.ts";
 import { driver } from "../../plugin.ts";
+import { session } from "../mysql/session.ts";
 import { socketTo } from "../mysql/socket.ts";
 import {
   inTime,
@@ -109,9 +110,10 @@ export async function connect(server: Server): Promise<Database> {
   const database = databaseOf(connection, server);
   try {
     // Else it cuts values off in silence.
-    await database.run(
-      "SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO', sql_select_limit = 18446744073709551615",
-    );
+    await database.run(`SET ${session}, sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO'`);
+    // Not for a writer, which a log of statements would then refuse.
+    if (server.access === "read")
+      await database.run("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
     // With utf8mb4_bin, which is all that old servers have, "a" and "a " are one key.
     const { rows } = await select(
       database,

@@ -64,6 +64,10 @@ const types: Readonly<Record<number, Reading>> = {
 const [bitOid, numericOid] = [1560, 1700];
 /** interval and interval[] */
 const intervalOids = new Set([1186, 1187]);
+const numberCasts: Readonly<Record<number, string>> = {
+  790: "::numeric::money",
+  791: "::numeric[]::money[]",
+};
 
 export async function connect(server: Server): Promise<Database> {
   const pg = await driver("pg", () => import("pg"));
@@ -85,6 +89,7 @@ export async function connect(server: Server): Promise<Database> {
   try {
     await inTime(client.connect(), server, () => database.close());
     await database.run(`SET TimeZone = UTC; SET DateStyle = ISO; SET bytea_output = hex; SET extra_float_digits = 3;
+      SET IntervalStyle = postgres; SET array_nulls = on;
       SET idle_in_transaction_session_timeout = ${server.timeoutMs}; SET statement_timeout = ${2 * server.timeoutMs}`);
     if (server.schema !== null)
       await database.run("SELECT set_config('search_path', $1, false)", [server.schema]);
@@ -118,6 +123,7 @@ function databaseOf(client: Client, server: Server): Database {
           fields.map((field) => ({
             name: field.name,
             isInterval: intervalOids.has(field.dataTypeID),
+            numberCast: numberCasts[field.dataTypeID],
             bits: field.dataTypeID === bitOid ? field.dataTypeModifier : undefined,
             ...readingOf(field),
           })),

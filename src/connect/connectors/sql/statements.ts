@@ -29,6 +29,9 @@ interface Run extends Pick<Change, "faultIfMissing"> {
 const cellsMax = 30_000;
 const bytesMax = 1_048_576;
 
+/** One, or an array as cells.ts writes it. */
+const plainNumbers = /^(-?\d+(\.\d+)?|\{(("-?\d+(\.\d+)?"|NULL)[,}])+)$/;
+
 /** Throws DataError. */
 export function statementsOf(
   changes: Iterable<readonly [Table, Change]>,
@@ -172,12 +175,15 @@ function statementOf(run: Run, dialect: Dialect): Statement {
   const columns = names.map((name) => quoted(dialect, name));
   const [keys, others] = [columns.slice(0, keyCount), columns.slice(keyCount)];
   let count = 0;
-  const next = () => dialect.placeholder(++count);
-  const equal = (some: readonly string[]) => some.map((name) => `${name} = ${next()}`);
+  const casts = names.map((name) => columnOf(table, name)!.numberCast);
+  const next = (cell: Cell, at: number) =>
+    dialect.placeholder(++count) + (casts[at] && plainNumbers.test(String(cell)) ? casts[at] : "");
+  const equal = (some: readonly string[], first = 0) =>
+    some.map((name, at) => `${name} = ${next(rows[0][first + at], first + at)}`);
   if (kind === "truncate") return { sql: `DELETE FROM ${table.name}`, cells: [] };
   if (kind === "update") {
     // With nothing to set, it still tells whether the row is there.
-    const set = equal(others).join(", ") || `${keys[0]} = ${keys[0]}`;
+    const set = equal(others, keyCount).join(", ") || `${keys[0]} = ${keys[0]}`;
     const sql = `UPDATE ${table.name} SET ${set} WHERE ${equal(keys).join(" AND ")}`;
     return {
       sql,

@@ -1,0 +1,243 @@
+// What a server's own settings must not change of what is read and written.
+
+import { afterAll, afterEach, describe, expect, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { $ } from "bun";
+import { postgres } from "../../src/connect/connectors/postgres/postgres.ts";
+import { decimalSchema, structSchema } from "../../src/connect/data.ts";
+import { postgresPrograms, startPostgres, type PostgresServer } from "./servers/postgres.ts";
+import { mysql } from "../../src/connect/connectors/mysql/mysql.ts";
+import { sqlSink } from "../../src/connect/connectors/sql/sink.ts";
+import { sqlSource } from "../../src/connect/connectors/sql/source.ts";
+import { readSource, writeSink } from "../../src/connect/harness.ts";
+import { Reading } from "./capture/reading.ts";
+import { mysqlConfig, postgresConfig } from "./capture/sites.ts";
+import { items, story } from "./capture/table-suite.ts";
+import {
+  mariadbPrograms,
+  mysqlPrograms,
+  startMariadb,
+  startMysql,
+  type MysqlServer,
+} from "./servers/mysql.ts";
+import { isFound } from "./servers/packages.ts";
+import { failureOf } from "./sinks/open-sink.ts";
+
+for (const [name, programs, start] of [
+  ["MySQL", await mysqlPrograms(), startMysql],
+  ["MariaDB", await mariadbPrograms(), startMariadb],
+] as const) {
+  if (!isFound(name, programs)) continue;
+  const server = await start(programs, [
+    "--binlog-row-metadata=FULL",
+    "--binlog-ignore-db=unlogged",
+  ]);
+  // init_connect spares root.
+  await server.query(`CREATE USER IF NOT EXISTS plain@localhost; GRANT ALL ON shop.* TO plain@localhost;
+    GRANT SELECT, RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO plain@localhost`);
+  describe(name, () => {
+    afterAll(() => server.stop());
+    afterEach(() => server.query("SET GLOBAL init_connect = ''"));
+    sqlTests(server);
+    captureTests(server);
+  });
+}
+
+const mariadb = await mariadbPrograms();
+if (isFound("MariaDB", mariadb))
+  test("with lower_case_table_names and a compressed log, a truncate is in its table's topic", async () => {
+    await using server = await startMariadb(mariadb, [
+      "--binlog-row-metadata=FULL",
+      "--lower-case-table-names=1",
+      "--log-bin-compress",
+      "--log-bin-compress-min-len=10",
+    ]);
+    await server.query(`CREATE DATABASE shop; USE shop; ${items}`);
+    await using reading = await new Reading(mysql, {
+      ...mysqlConfig(server, "shop"),
+      "skipped.operations": "none",
+    }).start();
+    await server.query("UPDATE Shop.Items SET version = 1; TRUNCATE Shop.Items");
+    await reading.until(() => story(reading).length === 3);
+    expect([...new Set(reading.records.map(({ topic }) => topic))]).toEqual(["shop.shop.items"]);
+  });
+
+const programs = await postgresPrograms();
+if (isFound("PostgreSQL", programs)) {
+  // Below the server's data.
+  process.env.LOCPATH = ".";
+  const server = await startPostgres(programs, {
+    array_nulls: "off",
+    IntervalStyle: "sql_standard",
+  });
+  describe("PostgreSQL", () => {
+    afterAll(() => server.stop());
+    postgresTests(server);
+  });
+}
+
+function postgresTests(server: PostgresServer): void {
+  const connection = { "connection.url": server.url() };
+  test("with array_nulls off, a null in an array is not written as a text", async () => {
+    const valueSchema = structSchema(undefined, [
+      ["v", { type: "array", items: { type: "string", optional: true } }],
+    ]);
+    await server.query("CREATE TABLE lists (v text[])");
+    await writeSink(sqlSink, connection, [{ topic: "lists", value: { v: [null] }, valueSchema }]);
+    expect(await server.query("SELECT v[1] FROM lists")).toEqual([{ v: null }]);
+  });
+
+  test("an interval is polled as a text that every server reads alike", async () => {
+    const query = "SELECT interval 'P-1DT-2H' AS v";
+    const settings = { ...connection, mode: "bulk", "topic.prefix": "t", query };
+    const { records } = await readSource(sqlSource, settings, { count: 1 });
+    expect(records[0].value).toEqual({ v: "-1 days -02:00:00" });
+  });
+
+  test.skipIf(!existsSync("/usr/share/i18n/locales/de_DE")).each([
+    ["de_DE", "-1234.56"],
+    ["vi_VN", "1234.00"],
+    ["ar_KW", "0.012"],
+  ])("with lc_monetary = %s, %s is written, found and captured as that", async (locale, v) => {
+    await $`localedef -i ${locale} -f UTF-8 ${server.folder}/data/${locale}`;
+    const database = locale.toLowerCase();
+    const run = (sql: string) => server.query(sql, database);
+    await server.query(`CREATE DATABASE ${database}`);
+    await run(`ALTER DATABASE ${database} SET lc_monetary = '${locale}';
+        CREATE TABLE prices (v money PRIMARY KEY, many money[], told money)`);
+    const [{ told }] = await run(`SELECT (${v})::money AS told`);
+    const valueSchema = structSchema(undefined, [
+      ["many", { type: "array", items: decimalSchema(3) }],
+      ["told", { type: "string" }],
+    ]);
+    const record = { topic: "prices", key: { v }, value: { many: [v], told }, valueSchema };
+    const settings = {
+      "connection.url": server.url(database),
+      "pk.mode": "record_key",
+      "offsets.table": "",
+    };
+    await writeSink(sqlSink, settings, [record]);
+    await using reading = await new Reading(postgres, postgresConfig(server, database)).start();
+    expect(await run("SELECT v FROM prices")).toEqual([{ v: told }]);
+    await writeSink(sqlSink, { ...settings, "insert.mode": "update" }, [record]);
+    await reading.until(() => reading.events().length === 2);
+    for (const { after } of reading.events()) expect(after).toEqual({ v, many: [v], told: v });
+  });
+}
+
+/** A new database, and a user whose sessions begin with `SET setting`. */
+async function shopOf(server: MysqlServer, { setting, setup }: { setting: string; setup: string }) {
+  await server.query(`DROP DATABASE IF EXISTS shop; CREATE DATABASE shop; USE shop; ${setup};
+    SET GLOBAL init_connect = "SET ${setting}"`);
+  const connection = { "connection.url": server.url("shop"), "connection.user": "plain" };
+  const capture = {
+    ...mysqlConfig(server, "shop"),
+    "database.user": "plain",
+    "max.batch.size": "1",
+  };
+  return {
+    run: (sql: string) => server.query(sql, "shop"),
+    capture: () => new Reading(mysql, capture),
+    poll: { ...connection, mode: "bulk", "table.whitelist": "items", "poll.interval.ms": "10" },
+    write: (...values: object[]) =>
+      writeSink(
+        sqlSink,
+        connection,
+        values.map((value) => ({ topic: "items", value })),
+      ),
+  };
+}
+
+function sqlTests(server: MysqlServer): void {
+  test("with autocommit off, a poll sees new rows", async () => {
+    const shop = await shopOf(server, { setting: "autocommit = 0", setup: items });
+    const seen: unknown[] = [];
+    await new Reading(sqlSource, shop.poll).run({
+      batches: 2,
+      async take(records) {
+        seen.push(...records.map(({ value }) => value));
+        if (seen.length === 1) await shop.run("UPDATE items SET version = 1");
+      },
+    });
+    expect(seen).toMatchObject([{ version: 0 }, { version: 1 }]);
+  });
+
+  test("a poll sees nothing that is not committed", async () => {
+    const setting = "SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED";
+    const shop = await shopOf(server, { setting, setup: items });
+    const other = await server.connect("shop");
+    await other.query("BEGIN; INSERT INTO items VALUES (2, 0)");
+    const { records } = await readSource(sqlSource, shop.poll, { count: 1 }).finally(() =>
+      other.destroy(),
+    );
+    expect(records).toHaveLength(1);
+  });
+
+  test("with completion_type = RELEASE, a row that is refused is told as such", async () => {
+    const shop = await shopOf(server, { setting: "completion_type = 2", setup: items });
+    expect(await failureOf(shop.write({ id: 1 }))).toContain("refuses the row");
+  });
+
+  test.each(["NAMES latin1", "NAMES utf8", "character_set_results = latin1"])(
+    "with %s, texts are written, polled and captured whole",
+    async (setting) => {
+      const shop = await shopOf(server, { setting, setup: "CREATE TABLE items (v text)" });
+      const row = { v: "ä表😀" };
+      await shop.write(row);
+      const { records } = await readSource(sqlSource, shop.poll, { count: 1 });
+      await using reading = shop.capture();
+      await reading.run({ snapshotOnly: true });
+      const [written] = await shop.run("SELECT v FROM items");
+      expect([written, records[0].value, reading.events()[0].after]).toEqual([row, row, row]);
+    },
+  );
+}
+
+function captureTests(server: MysqlServer): void {
+  test.each([
+    [64, 50],
+    [1_024, 3_000],
+  ])(
+    "with max_sort_length = %d, a snapshot that is cut off has each long key once",
+    async (length, signs) => {
+      const rows = ["a", "B", "c", "D"].map((end) => `(CONCAT(REPEAT('€', ${signs}), '${end}'))`);
+      const shop = await shopOf(server, {
+        setting: `max_sort_length = ${length}`,
+        setup: `CREATE TABLE items (id varchar(${signs + 1}) CHARSET latin1 PRIMARY KEY); INSERT INTO items VALUES ${rows.join()}`,
+      });
+      await using reading = shop.capture();
+      await reading.run({ batches: 1 });
+      await reading.run({ snapshotOnly: true });
+      expect(
+        story(reading)
+          .map((id) => id.at(-1))
+          .join(""),
+      ).toBe("BDac");
+    },
+  );
+
+  test.each(["max_join_size = 10000", "NAMES latin1", "autocommit = 0"])(
+    "with %s, the log's texts are understood",
+    async (setting) => {
+      const shop = await shopOf(server, { setting, setup: items });
+      await using reading = await shop.capture().start();
+      await shop.run("INSERT INTO items VALUES (2, 0)");
+      await reading.until(() => story(reading).length === 2);
+      await shop.run(
+        "ALTER TABLE items ADD v char(1) CHARSET ujis NOT NULL; INSERT INTO items VALUES (3, 0, '表')",
+      );
+      await reading.until(() => story(reading).length === 3);
+      expect(reading.events()[2].after!.v).toBe("表");
+    },
+  );
+
+  test("a captured database that the log leaves out is warned of", async () => {
+    await server.query(
+      "CREATE DATABASE IF NOT EXISTS unlogged; CREATE TABLE IF NOT EXISTS unlogged.t (id int)",
+    );
+    for (const database of ["unlogged", "shop"]) {
+      await using reading = await new Reading(mysql, mysqlConfig(server, database)).start();
+      expect(reading.warnings.has("unlogged")).toBe(database === "unlogged");
+    }
+  });
+}
