@@ -103,6 +103,16 @@ export class ElectionTrigger {
     else this.#ifLeaderless(node);
   }
 
+  /** It is damaged and stays without a leader: a voter that has missed its promotion would never campaign. */
+  tellVoters(): void {
+    const { configurations, raftId, driver } = this.#parts;
+    if (driver.node !== null && !isLeaderless(driver.node)) return;
+    const { index, state } = configurations;
+    if (![...state.voters, ...state.votersOutgoing].includes(raftId)) return;
+    const others = this.#left().filter((id) => id !== raftId);
+    if (this.standIn.askFor(others, index)) this.use();
+  }
+
   onStarted(node: RawNode<unknown>): void {
     this.#overTerm = node.core.term;
     if (this.#wanted) this.#ifLeaderless(node);

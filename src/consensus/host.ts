@@ -469,8 +469,8 @@ export class Host implements ReplicaHost {
   }
 
   #lookForDamage(): void {
-    const { damage = 0, damaged_rows_met: met = 0 } = this.#journal.metrics();
-    if (damage > 0) for (const one of this.#replicas.values()) if (one.damaged) void one.mend();
+    const { damaged_rows_met: met = 0 } = this.#journal.metrics();
+    for (const one of this.#replicas.values()) if (one.damaged) void one.mend();
     if (met === this.#damageMet) return;
     this.#damageMet = met;
     for (const replica of this.#replicas.values()) replica.lookForDamage();

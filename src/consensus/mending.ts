@@ -6,7 +6,8 @@
 // Meanwhile the replica goes on, also as leader, as it did before anybody noticed: it never sends or serves what it cannot
 // read. A small log, and one whose replay needs the entries or went on without them, is replaced at once. But only a leader
 // replaces, and where every copy is damaged somewhere there is none: so a damaged replica that stays without a leader is mended
-// after all, unless its replay went on without entries: it would lead with a state that lacks them. That one stands in.
+// after all, unless its replay went on without entries: it would lead with a state that lacks them.
+// One that stays damaged sees to it that the others know of their votes (stand-in.ts).
 //
 // Promise: one attempt at a time for a log; after a failed one only that last resort. Left to others: which ranges can be
 // mended, and whether the blocks are this log's (journal/log-copies.ts).
@@ -98,7 +99,7 @@ export class Mending {
   async lastResort(
     { number: replica, role }: Pick<Replica, "number" | "role">,
     log: OpenLog,
-    elections: { readonly standIn: StandIn; use(): void },
+    elections: { readonly standIn: StandIn; tellVoters(): void },
   ): Promise<boolean> {
     const { world } = this.#parts;
     const { standIn } = elections;
@@ -109,16 +110,9 @@ export class Mending {
     if (!this.#leaderlessAt.has(log)) this.#leaderlessAt.set(log, world.monotonic());
     if (world.monotonic() - this.#leaderlessAt.get(log)! < leaderlessMsMax) return false;
     this.#leaderlessAt.delete(log);
-    if (log.feed.hasPassedOver) {
-      // It was the only voter: the others may not have heard that they are voters now, and then never ask.
-      standIn.ask();
-      elections.use();
-      return false;
-    }
-    const found = damageOf(this.#parts, replica);
-    // What was damaged has been overwritten or deleted since.
-    if (found === null) return this.#noted.delete(log);
-    return found.votes && this.#isMendable(replica) && (await this.mend(replica, log));
+    if (await this.#becomesWhole(replica, log)) return true;
+    elections.tellVoters();
+    return false;
   }
 
   /** A page of the first peer that has the log's own entries there; nothing is stored. Empty: each has answered without them.
@@ -174,6 +168,14 @@ export class Mending {
     const isMended = !this.#attempts.has(log);
     onEnd(replica);
     return isMended;
+  }
+
+  async #becomesWhole(replica: LocalReplicaId, log: OpenLog): Promise<boolean> {
+    if (log.feed.hasPassedOver) return false;
+    const found = damageOf(this.#parts, replica);
+    // What was damaged has been overwritten or deleted since.
+    if (found === null) return this.#noted.delete(log);
+    return found.votes && this.#isMendable(replica) && (await this.mend(replica, log));
   }
 
   /** One that may have lost its vote too is rather replaced: that ends the mark. */

@@ -9,7 +9,10 @@
 // different places loses nothing. An entry that all have lost stops them: they try ever more seldom, and a person decides
 // (`rivulet cluster recover`).
 //
-// Promise: nothing happens while nobody asks in vain, nor mending.ts for one that cannot.
+// A voter that has missed its promotion does not ask. So one that cannot be mended also stands in unasked, until each voter whose
+// node lives has had the last change of members from it.
+//
+// Promise: nothing else happens while nobody asks in vain.
 // It is as safe as the vote of a damaged replica: to Raft this is a leader
 // like any other, which knows its terms, its vote and where its log ends, and entries that it cannot read are never sent; it
 // takes no records from callers. Left to others: that nobody outside of the group takes it for a leader (hosted-replica.ts).
@@ -34,6 +37,9 @@ export class StandIn {
   #ledLast = false;
   /** While it leads: entries that the members have, all counted, and since when no more, ms. */
   #given = { entries: -1, at: 0 };
+  /** Index of the change of members that it last set out to tell; and by Raft id, of the one that a member has been told. */
+  #change = 0;
+  readonly #told = new Map<number, number>();
 
   constructor(world: World) {
     this.#world = world;
@@ -55,12 +61,16 @@ export class StandIn {
     const { index, logTerm: term } = message;
     if (core.lead !== 0) this.#ledLast = core.lead === core.id;
     if (core.lead !== 0) this.#askedAt = null;
-    else if (asksForVote(message) && !core.log.isUpToDate({ index, term })) this.ask();
+    else if (asksForVote(message) && !core.log.isUpToDate({ index, term }))
+      this.#askedAt ??= this.#world.monotonic();
   }
 
-  /** A replica that is behind wants to lead, or would if it knew of its vote. */
-  ask(): void {
+  /** In the name of voters that may have missed the committed change at that index. False: none has. */
+  askFor(voters: readonly number[], change: number): boolean {
+    if (voters.every((id) => (this.#told.get(id) ?? 0) >= change)) return false;
+    this.#change = change;
     this.#askedAt ??= this.#world.monotonic();
+    return true;
   }
 
   /** It leads, to be asked with each tick. False: it has nothing more to give; it should step down, and others come first next
@@ -74,6 +84,9 @@ export class StandIn {
     if (entries !== this.#given.entries || sendsState) this.#given = { entries, at: now };
     const lacks = members.some(({ match }) => match < last);
     if (lacks && now - this.#given.at < idleMsMax) return true;
+    // The commit index came with its own entry.
+    for (const [id, { match }] of core.tracker.members)
+      if (match === last) this.#told.set(id, this.#change);
     this.#askedAt = null;
     this.#given.entries = -1;
     this.#patienceMs = Math.min(this.#patienceMs * 2, patienceMs.max);

@@ -1,7 +1,8 @@
 // Replicas that have stepped aside for damage, and have no leader to replace them: which of them may lead again.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 
+import { stateCopyPrefix } from "../../src/journal/disk.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { record, TestCluster } from "./cluster.ts";
 
@@ -25,8 +26,8 @@ async function deleteAll(cluster: TestCluster): Promise<void> {
   await cluster.world.run(1_000);
 }
 
-/** Node 1 has replayed without "a" while its learner was down. That one has "a". */
-async function passedOverAlone(): Promise<TestCluster> {
+/** Node 1 is the only voter; node 2 has "a" to "c" too. */
+async function withLearner(): Promise<TestCluster> {
   const cluster = await TestCluster.of(2);
   const [one, two] = cluster.nodes;
   cluster.group("g", [one]);
@@ -37,6 +38,13 @@ async function passedOverAlone(): Promise<TestCluster> {
     cluster.on(1).replica.changeMembers({ voters: [one.id], learners: [two.id] }),
   );
   await cluster.heard(["a", "b", "c"]);
+  return cluster;
+}
+
+/** Node 1 has replayed without "a" while its learner was down. That one has "a". */
+async function passedOverAlone(): Promise<TestCluster> {
+  const cluster = await withLearner();
+  const [one, two] = cluster.nodes;
   for (const node of cluster.nodes) node.crash();
   expect(one.store.flip(one.store.entries()[1])).toBe(true);
   await one.start();
@@ -97,7 +105,7 @@ test("one whose state alone is damaged stays aside", async () => {
   const ofOtherLog = node.store.entries().at(-1)!;
   await deleteAll(cluster);
   for (const one of pair) one.crash();
-  // Only a node with some damaged entry, and a living peer, looks for a last resort.
+  // Only a node with a living peer looks for a last resort.
   expect([node.store.flip(ofOtherLog), node.store.flipStates()]).toEqual([true, true]);
   await node.start();
   for (const logId of ["g", "h"]) cluster.wake(logId);
@@ -141,7 +149,11 @@ test.each([
     await one.start();
     await cluster.world.run(5_000);
     await peer.start();
+    // Else whichever is mended first leads, and the other waits to be replaced.
+    const mendable = spyOn(peer.journal.copies, "isMendable").mockReturnValue(false);
     cluster.wake();
+    await cluster.world.run(60_000);
+    mendable.mockRestore();
     await cluster.heard(["a", "b", "c"], [await cluster.leader("g", 60_000)]);
     expect(cluster.on(1).replica.damaged).toBe(damaged);
   },
@@ -172,3 +184,41 @@ test.each([
     await cluster.heard(["a", "b", "c"], [two]);
   },
 );
+
+test.each(["its state", "an entry that cannot be mended", "an entry that no peer gives"])(
+  "one that has lost %s tells a peer that it has a vote",
+  async (lost) => {
+    const cluster = await withLearner();
+    const [one, two] = cluster.nodes;
+    if (lost === "its state") await deleteAll(cluster);
+    two.crash();
+    await promote(cluster);
+    await cluster.world.run(500);
+    one.crash();
+    const { store } = one;
+    for (const name of store.disk.files.keys())
+      if (name.startsWith(stateCopyPrefix)) store.disk.files.delete(name);
+    expect(lost === "its state" ? store.flipStates() : store.flip(store.entries()[1])).toBe(true);
+    await one.start();
+    cluster.wake();
+    await cluster.eventually("the damage", () => cluster.on(1).replica.damaged);
+    await two.start();
+    if (lost.endsWith("mended")) spyOn(one.journal.copies, "isMendable").mockReturnValue(false);
+    if (lost.endsWith("gives")) spyOn(two.journal.copies, "readRange").mockResolvedValue([]);
+    expect((await cluster.leader("g", 60_000)).nodeId).toBe(2);
+    await cluster.heard(["a", "b", "c"], [two]);
+  },
+);
+
+test("where none can be mended, the elections end when all know of their votes", async () => {
+  const cluster = await passedOver();
+  const peer = cluster.node(2);
+  peer.crash();
+  expect(peer.store.flip(peer.store.entries()[1])).toBe(true);
+  await peer.start();
+  cluster.wake();
+  await cluster.world.run(90_000);
+  const { term } = cluster.on(1).replica.role;
+  await cluster.world.run(90_000);
+  expect(cluster.on(1).replica.role).toEqual({ leader: false, leaderId: 0, term });
+});
