@@ -1,7 +1,7 @@
 // The rows of the read model, written through drizzle-orm.
 //
-// Promise: after fill() the file says exactly what the state says; after change() it follows; each is one transaction,
-// so that who queries the file sees one moment. Runs in a Worker (read-model-worker.ts), never on the main thread.
+// Promise: each write() is one transaction, so that who queries the file sees one moment.
+// Runs in a Worker (read-model-worker.ts), never on the main thread.
 // Left to others: the tables (drizzle/state), when to write (read-model.ts).
 
 import { rmSync } from "node:fs";
@@ -13,7 +13,8 @@ import { drizzle } from "drizzle-orm/libsql/sqlite3";
 import { configs, nodes, partitions, topics } from "../../drizzle/state/schema.ts";
 import { migrate } from "../journal/schema.ts";
 import { openSqlite } from "../journal/sqlite.ts";
-import type { Change, ClusterData, NodeState, TopicState } from "./cluster-state.ts";
+import type { NodeState, TopicState } from "./cluster-state.ts";
+import type { ModelUpdate } from "./read-model.ts";
 import { isInternalTopic } from "./topic-names.ts";
 
 /** Rows of one INSERT: well below SQLite's bound of 32,766 values. */
@@ -41,19 +42,13 @@ export class ReadModelStore {
     return new ReadModelStore(createClient({ url: pathToFileURL(path).href }));
   }
 
-  /** Replaces everything by the state. */
-  async fill(data: ClusterData): Promise<void> {
+  async write(update: ModelUpdate): Promise<void> {
     await this.#db.transaction(async (tx) => {
-      for (const table of [topics, partitions, configs, nodes]) await tx.delete(table);
-      for (const rows of chunks(data.nodes.nodes.map(nodeRow))) await tx.insert(nodes).values(rows);
-      await insertTopics(tx, data.topics);
-    });
-  }
-
-  /** Follows committed changes, in order. */
-  async change(changes: readonly Change[]): Promise<void> {
-    await this.#db.transaction(async (tx) => {
-      for (const change of changes) await applyChange(tx, change);
+      const emptied = update.topicIds === null ? [nodes, topics, partitions, configs] : [nodes];
+      for (const table of emptied) await tx.delete(table);
+      for (const topicId of update.topicIds ?? []) await deleteTopic(tx, topicId);
+      for (const rows of chunks(update.nodes.map(nodeRow))) await tx.insert(nodes).values(rows);
+      await insertTopics(tx, update.topics);
     });
   }
 
@@ -69,28 +64,6 @@ function prepare(path: string): void {
     migrate(connection, "state");
   } finally {
     connection.close();
-  }
-}
-
-async function applyChange(tx: Transaction, change: Change): Promise<void> {
-  switch (change.kind) {
-    case "topicCreated":
-      return insertTopics(tx, [change.topic]);
-    case "topicChanged":
-      await deleteTopic(tx, change.topic.topicId);
-      return insertTopics(tx, [change.topic]);
-    case "topicDeleted":
-      return deleteTopic(tx, change.topic.topicId);
-    case "nodeChanged":
-      await tx.delete(nodes).where(eq(nodes.nodeId, change.node.nodeId));
-      await tx.insert(nodes).values(nodeRow(change.node));
-      return;
-    case "controllerVoters":
-    case "producerIds":
-    case "level":
-    case "security":
-    case "none":
-      return;
   }
 }
 

@@ -16,11 +16,9 @@ let store: ReadModelStore | null = null;
 
 async function handle(message: ReadModelMessage): Promise<void> {
   switch (message.kind) {
-    case "fill":
+    case "write":
       store ??= ReadModelStore.open(message.path);
-      return store.fill(message.data);
-    case "change":
-      return store?.change(message.changes);
+      return store.write(message);
     case "close":
       store?.close();
       store = null;

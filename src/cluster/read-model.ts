@@ -1,25 +1,31 @@
 // The read model: nodes, topics, partitions and configs as rows of state.db, for whoever wants to query them with SQL.
 //
-//   controller --changes--> queue --(one message at a time)--> Worker --drizzle--> state.db
+//   controller --changes--> ids of topics --(one message at a time)--> Worker --drizzle--> state.db
 //
 // Promise: nothing waits for it and nothing is decided by it; the file may be deleted at any time, the next start fills
 // it anew; when it fails, it falls silent and says so in a counter, and the node goes on. Left to others: truth.
 
-import type { Change, ClusterData, ClusterState } from "./cluster-state.ts";
+import type { Change, ClusterState, NodeState, TopicState } from "./cluster-state.ts";
+import { idsOf } from "./layout.ts";
 import type { Timer, World } from "../world.ts";
 import { lacksDescriptors, shortagePauseMs } from "../late-load.ts";
 import { workerUrl } from "../program-files.ts";
 
+export interface ModelUpdate {
+  /** All of them, the removed ones too. */
+  readonly nodes: readonly NodeState[];
+  /** The topics whose rows go; null: all. */
+  readonly topicIds: readonly string[] | null;
+  /** What takes their place, without the moves. */
+  readonly topics: readonly TopicState[];
+}
+
 export type ReadModelMessage =
-  | { readonly kind: "fill"; readonly path: string; readonly data: ClusterData }
-  | { readonly kind: "change"; readonly changes: readonly Change[] }
-  | { readonly kind: "close" };
+  ({ readonly kind: "write"; readonly path: string } & ModelUpdate) | { readonly kind: "close" };
 
 export type ReadModelAnswer =
   { readonly ok: true } | { readonly ok: false; readonly detail: string };
 
-/** Changes that may wait; beyond it the model is filled anew instead. */
-const queueMax = 10_000;
 /** A Worker that rests this long is ended: its memory is worth more than the next fill. */
 const restMsMax = 5_000;
 
@@ -29,7 +35,7 @@ const startDelayMs = 1_000;
 export interface ReadModelOptions {
   readonly world: World;
   readonly path: string;
-  /** Read when the turn of a fill comes. */
+  /** Read when a message is sent. */
   readonly state: () => ClusterState;
 }
 
@@ -41,8 +47,8 @@ export class ReadModel {
   #open = false;
   /** Something has changed since the last message. */
   #dirty = true;
-  /** The changes since the last message; empty while a fill comes next, which holds them. */
-  #queue: Change[] = [];
+  /** Of the topics that have changed since then. A move changes a topic several times for each of its partitions. */
+  readonly #topicIds = new Set<string>();
   #busy = false;
   #closing = false;
   #failure: string | null = null;
@@ -60,13 +66,11 @@ export class ReadModel {
     return this.#failure;
   }
 
-  /** A committed change. Cost: a push. */
+  /** A committed change. */
   changed(change: Change): void {
     if (this.#failure !== null || this.#closing || !concerns(change)) return;
     this.#dirty = true;
-    if (this.#queue.length === queueMax) this.#open = false;
-    if (this.#open) this.#queue.push(change);
-    else this.#queue = [];
+    if (this.#open && "topic" in change) this.#topicIds.add(change.topic.topicId);
     this.#send();
   }
 
@@ -75,10 +79,10 @@ export class ReadModel {
     while (this.#busy) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
   }
 
-  /** Ends the Worker when what is being written is written. Idempotent. */
+  /** Ends the Worker when the changes up to now are written. Idempotent. */
   async close(): Promise<void> {
-    await this.idle();
     this.#closing = true;
+    await this.idle();
     await this.#end();
   }
 
@@ -98,7 +102,7 @@ export class ReadModel {
   }
 
   #send(): void {
-    if (this.#busy || this.#failure !== null || this.#closing) return;
+    if (this.#busy || this.#failure !== null || (this.#closing && !this.#dirty)) return;
     this.#rest?.cancel();
     if (!this.#dirty) {
       this.#rest = this.#options.world.setTimer(restMsMax, () => void this.#end());
@@ -108,17 +112,18 @@ export class ReadModel {
       this.#rest = this.#options.world.setTimer(shortagePauseMs, () => this.#send());
       return;
     }
+    this.#post({ kind: "write", path: this.#options.path, ...this.#update() });
+    this.#topicIds.clear();
     this.#dirty = false;
-    const changes = this.#queue;
-    this.#queue = [];
-    if (this.#open) this.#post({ kind: "change", changes });
-    else this.#fill();
+    this.#open = true;
   }
 
-  #fill(): void {
-    const { path, state } = this.#options;
-    this.#open = true;
-    this.#post({ kind: "fill", path, data: state().data() });
+  #update(): ModelUpdate {
+    const state = this.#options.state();
+    const topicIds = this.#open ? [...this.#topicIds] : null;
+    const topics = topicIds?.flatMap((id) => state.topicById(id) ?? []) ?? state.data().topics;
+    const nodes = [...state.nodes.values(), ...state.removedNodes.values()];
+    return { nodes, topicIds, topics: topics.map((topic) => ({ ...topic, moves: new Map() })) };
   }
 
   #post(message: ReadModelMessage): void {
@@ -154,7 +159,13 @@ export class ReadModel {
   }
 }
 
-/** The tables hold nodes and topics alone. */
-function concerns({ kind }: Change): boolean {
-  return kind === "nodeChanged" || kind.startsWith("topic");
+/** The tables hold nodes and topics alone: no incarnations, and not how far a move has come. */
+function concerns(change: Change): boolean {
+  if (change.kind !== "topicChanged") return change.kind === "nodeChanged" || "topic" in change;
+  const { topic, before } = change;
+  if (topic.configs !== before.configs) return true;
+  return topic.assignments.some((now, partition) => {
+    const former = before.assignments[partition] ?? [];
+    return now !== former && idsOf(now).join() !== idsOf(former).join();
+  });
 }

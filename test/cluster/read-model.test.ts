@@ -1,4 +1,4 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -183,4 +183,44 @@ test.each(["C#", "why?", "100% ü"])("state.db is filled at a path with %s", asy
   await model.close();
   expect(model.failure).toBeNull();
   expect(rows(path, "SELECT name FROM topics")).toEqual([["a"]]);
+});
+
+const configure = (ms: number): Command => ({
+  kind: "alterConfigs",
+  topicId: "id-of-a",
+  changes: { "retention.ms": String(ms) },
+});
+
+test("a topic that changes often while the Worker is busy is sent to it once", async () => {
+  const [path, state] = [join(folder, "often.db"), new ClusterState()];
+  apply(state, create("a"), null);
+  const model = modelOf(path, state);
+  using posted = spyOn(Worker.prototype, "postMessage");
+  for (let ms = 1; ms <= 50; ms += 1) apply(state, configure(ms), model);
+  await model.close();
+  expect(JSON.stringify(posted.mock.calls).match(/"assignments"/g)).toHaveLength(1);
+  expect(rows(path, configsSql)).toEqual([["id-of-a", "retention.ms", "50"]]);
+});
+
+test("close() waits for no change that comes after it", async () => {
+  const [path, state] = [join(folder, "closing.db"), new ClusterState()];
+  const model = modelOf(path, state);
+  const closed = model.close();
+  apply(state, create("a"), model);
+  await closed;
+  expect(rows(path, topicsSql)).toEqual([]);
+});
+
+test("a replica that is replaced on its node writes nothing, one that moves does", async () => {
+  const [path, state, topicId] = [join(folder, "moves.db"), clusterOf([null, null]), "id-of-a"];
+  apply(state, create("a"), null);
+  const model = modelOf(path, state);
+  await model.idle();
+  using posted = spyOn(Worker.prototype, "postMessage");
+  apply(state, { kind: "replaceReplica", topicId, partition: 0, replica: here[0] }, model);
+  expect(posted).not.toHaveBeenCalled();
+  const changes = [{ partition: 0, nodes: [2, 1], expected: [1] }];
+  apply(state, { kind: "assignReplicas", topicId, changes }, model);
+  await model.close();
+  expect(rows(path, partitionsSql)).toEqual([["a", 0, 2, "[2,1]"]]);
 });
