@@ -273,7 +273,7 @@ export class Controller implements StateMachine {
 
   /** Submits the command, wherever the controller is led; settles when it is applied here, or with a refusal
    *  (sideEffects unknown when it may still commit; not_leader_or_follower or request_timed_out when no majority can be
-   *  reached). Never rejects. */
+   *  reached). Of a topic it may tell no change: the state has that. Never rejects. */
   async submit(command: Command): Promise<Applied> {
     const { kind } = command;
     const doubt = kind === "createTopic" || kind === "joinNode" ? this.#access?.doubt : undefined;
@@ -512,11 +512,10 @@ export class Controller implements StateMachine {
     }
   }
 
-  async #appliedHere(told: CommandResult, timeoutMs: number, world: World): Promise<Applied> {
-    const { index } = told;
+  async #appliedHere(result: CommandResult, timeoutMs: number, world: World): Promise<Applied> {
+    const { index, ...told } = result;
     const here = (): boolean => this.#coming === null && this.#appliedIndex >= index;
-    if (await this.#conditions.until(here, world, timeoutMs))
-      return this.#recent.outcomes.get(index) ?? told;
+    if (await this.#conditions.until(here, world, timeoutMs)) return told;
     const detail = "What came of the change is committed, but has not come to this node yet";
     return refuse("request_timed_out", detail, { sideEffects: told.ok ? "unknown" : "none" });
   }
@@ -550,7 +549,6 @@ export class Controller implements StateMachine {
         this.#tell(change);
       }
     }
-    if (this.#route !== null) this.#recent.noteOutcome(entry.index, applied);
     this.#proposer.applied(entry)?.meant({ applied, index: entry.index });
   }
 

@@ -244,3 +244,23 @@ test("a node that comes back alone, on a slow disk, knows who its cluster is", a
   await cluster.world.until(node.start(), 120_000);
   expect([...node.state.nodes.keys()]).toEqual([1, 2, 3]);
 });
+
+test("no node keeps the former states of a topic", async () => {
+  const cluster = await MemoryCluster.of(2);
+  await cluster.members("1 | 2");
+  const node = cluster.node(2);
+  await cluster.submit(node, create("t", 1));
+  const former: WeakRef<object>[] = [];
+  for (let ms = 1; ms <= 100; ms += 1) {
+    former.push(...cluster.living.map(({ state }) => new WeakRef(state.topic("t")!)));
+    const changes = { "retention.ms": String(ms) };
+    await cluster.submit(node, { kind: "alterConfigs", topicId: id(1), changes });
+  }
+  // Virtual timers stay until they are due, also when cancelled.
+  await cluster.world.run(11_000);
+  // A WeakRef holds its target to the end of the turn, and the collector spares a few.
+  await new Promise(setImmediate);
+  Bun.gc(true);
+  expect(former.filter((one) => one.deref() !== undefined).length).toBeLessThan(50);
+  await cluster.agreed();
+});
