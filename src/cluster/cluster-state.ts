@@ -458,14 +458,15 @@ export class ClusterState {
       fresh: () => this.#nextIncarnation++,
       retains: this.#level.level >= commandRows.releaseReplicas.since,
     });
-    return changed.ok ? this.#replace(before, changed.topic) : changed;
+    const partitions = new Set(command.changes.map(({ partition }) => partition));
+    return changed.ok ? this.#replace(before, changed.topic, [...partitions]) : changed;
   }
 
   #replaceReplica(command: Command & { kind: "replaceReplica" }): Applied {
     const before = this.#byId.get(command.topicId);
     if (before === undefined) return unknownTopic(command.topicId);
     const topic = replace(before, command, () => this.#nextIncarnation++);
-    return topic === null ? unchanged : this.#replace(before, topic);
+    return topic === null ? unchanged : this.#replace(before, topic, [command.partition]);
   }
 
   #advanceMove(command: Command & { kind: "releaseReplicas" | "confirmReplicas" }): Applied {
@@ -474,7 +475,7 @@ export class ClusterState {
     const topic =
       command.kind === "releaseReplicas" ? release(before, command) : confirm(before, command);
     if (topic === null) return unchanged;
-    return "ok" in topic ? topic : this.#replace(before, topic);
+    return "ok" in topic ? topic : this.#replace(before, topic, [command.partition]);
   }
 
   #alterConfigs(command: Command & { kind: "alterConfigs" }): Applied {
@@ -501,23 +502,25 @@ export class ClusterState {
     this.#weigh(topic, 1);
   }
 
-  #replace(before: TopicState, topic: TopicState): Applied {
-    this.#weigh(before, -1);
-    this.#weigh(topic, 1);
+  /** `partitions`: all that may differ, each once; left out: any. A new disk costs a command for each of a topic's thousands. */
+  #replace(before: TopicState, topic: TopicState, partitions?: readonly number[]): Applied {
+    this.#weigh(before, -1, partitions);
+    this.#weigh(topic, 1, partitions);
     this.#byName.set(topic.name, topic);
     this.#byId.set(topic.topicId, topic);
     return { ok: true, change: { kind: "topicChanged", topic, before } };
   }
 
-  #weigh(topic: TopicState, sign: 1 | -1): void {
-    for (const { settled } of topic.moves.values()) if (!settled) this.#unsettled += sign;
-    for (const partition of topic.assignments.keys())
+  #weigh(topic: TopicState, sign: 1 | -1, partitions?: readonly number[]): void {
+    for (const partition of partitions ?? topic.assignments.keys()) {
+      if (topic.moves.get(partition)?.settled === false) this.#unsettled += sign;
       replicasOf(topic, partition).forEach(({ nodeId }, place) => {
         const { replicas, leads } = this.load(nodeId);
         const load = { replicas: replicas + sign, leads: leads + (place === 0 ? sign : 0) };
         if (load.replicas === 0) this.#loads.delete(nodeId);
         else this.#loads.set(nodeId, load);
       });
+    }
   }
 }
 

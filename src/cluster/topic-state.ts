@@ -237,10 +237,8 @@ export function confirm(
   const sole = voters.length === 1 && !settled ? voters : [];
   const isKnown = settled === move.settled && grown === move.grown && sameSet(sole, move.sole);
   if (isKnown && removing.length === move.removing.length) return null;
-  const moves = new Map(topic.moves);
   const retained = move.retained.filter((replica) => includes(removing, replica));
-  moves.set(partition, { ...move, removing, retained, settled, grown, sole });
-  return { ...topic, moves: inOrder(moves) };
+  return withMove(topic, partition, { ...move, removing, retained, settled, grown, sole });
 }
 
 /** A recovery has made a replica the only voter that was given up before: it has all the records that are left. */
@@ -317,5 +315,10 @@ function reassignFault(topic: TopicState, change: ReassignedPartition): Refusal 
 
 /** By ascending partition, so that equal states have equal bytes. */
 function inOrder(moves: Map<number, Reassignment>): ReadonlyMap<number, Reassignment> {
-  return new Map([...moves].sort(([a], [b]) => a - b));
+  let last = -1;
+  for (const partition of moves.keys()) {
+    if (partition < last) return new Map([...moves].sort(([a], [b]) => a - b));
+    last = partition;
+  }
+  return moves;
 }

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { initialMembersOf, isGone } from "../../src/cluster/initial-members.ts";
 import { ClusterState } from "../../src/cluster/cluster-state.ts";
 import type { Assignment, Command } from "../../src/cluster/commands.ts";
@@ -160,4 +160,16 @@ test("a first voter whose node has been given a successor is still created, for 
   const state = moved();
   do_(state, assign([1, 2], [1, 3]));
   expect(initialMembersOf(state, logId, 2)).toEqual({ incarnation: 1, voters: two });
+});
+
+test("a change of one partition counts the load of no other again", () => {
+  const state = clusterOf([null, null]);
+  const [topicId, replica] = [id(1), { nodeId: 1, incarnation: 1 }];
+  const assignments = Array.from({ length: 1_000 }, () => [replica]);
+  do_(state, { kind: "createTopic", name: "wide", topicId, assignments, configs: {} });
+  using counted = spyOn(state, "load");
+  const changes = [{ partition: 7, nodes: [2], expected: [1] }];
+  do_(state, { kind: "assignReplicas", topicId, changes });
+  expect(counted).toHaveBeenCalledTimes(2);
+  expect([state.load(1).replicas, state.load(2).replicas, state.unsettled]).toEqual([999, 1, 1]);
 });
