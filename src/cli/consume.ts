@@ -194,18 +194,23 @@ async function printSetAside(call: Invocation, path: string): Promise<number> {
   const { setAsideRecords } = await import("../node/set-aside-records.ts");
   // The last flush() rejects for a write that has failed.
   const printer = new Printer(call, () => undefined);
+  let code = 0;
   for await (const record of setAsideRecords(path, {
     topic: call.positionals[0],
     partition,
     offset: start.offset ?? 0,
     since: start.timestamp ?? -Infinity,
     acceptLoss: call.options.acceptLoss,
+    onDamage(of, { offset, endOffset }) {
+      call.terminal.say(`Partition ${of}, offsets ${offset} to ${endOffset - 1}: damaged`);
+      code = 1;
+    },
   })) {
     await printer.print(record);
     if (printer.done) break;
   }
   await printer.flush();
-  return 0;
+  return code;
 }
 
 async function readToEnd(client: Client, { call, printer, told }: Reading): Promise<void> {

@@ -11,21 +11,21 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { RecordJson } from "../../edge/client/read-record.ts";
 import { recordText } from "../../edge/server/record-text.ts";
 import { createSlabPool } from "../bytes/slab-pool.ts";
+import { holesIn, lostOffsets, type OffsetRange } from "../cluster/holes.ts";
 import { placeOf } from "../cluster/initial-members.ts";
+import { pageAt } from "../consensus/keep-records.ts";
 import { Fault } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
+import { damageAt } from "../journal/lost-entries.ts";
 import { openJournal } from "../journal/open-journal.ts";
 import { closeStore } from "../journal/store.ts";
 import { limits } from "../limits.ts";
 import { hasJournal } from "./former-data.ts";
 import { openStorage } from "./storage.ts";
 import { topicNames } from "./topic-names.ts";
-import { logIndex } from "../quantities.ts";
 import { eachBatch } from "../records/batch-layout.ts";
 import { openInspected } from "../records/record-iterator.ts";
 import { systemWorld as world } from "../world.ts";
-
-const pageBytes = 1024 * 1024;
 
 export interface Wanted {
   /** Its name or its id. A .log file has one topic, which is not checked. */
@@ -37,9 +37,11 @@ export interface Wanted {
   readonly since: number;
   /** A folder that has lost its newest flat file is rewritten from what is left. */
   readonly acceptLoss?: boolean;
+  /** Hears of a journal's records that were passed over: it is often set aside for its damage. */
+  readonly onDamage: (partition: number, lost: OffsetRange) => void;
 }
 
-/** Partition after partition. Throws Fault: invalid_request, and where what is stored is damaged. */
+/** Partition after partition. Throws Fault: invalid_request, and where a .log file is damaged or a journal does not open. */
 export async function* setAsideRecords(given: string, wanted: Wanted): AsyncGenerator<RecordJson> {
   const path = resolve(given);
   const files = logFilesAt(path);
@@ -102,23 +104,21 @@ function logsOf(
     .map(({ log }) => log);
 }
 
-async function* recordsOf(
-  journal: Journal,
-  { replica, logId, logStart, lastIndex }: ReplicaState,
-  wanted: Wanted,
-) {
-  const { partition } = placeOf(logId)!;
-  const bounds = { endIndex: logIndex(lastIndex + 1), maxBytes: pageBytes, dataOnly: false };
-  for (let index = logStart.index; index <= lastIndex;) {
-    const page = await journal.read({ replica, from: { index }, ...bounds });
+async function* recordsOf(journal: Journal, log: ReplicaState, wanted: Wanted) {
+  const { partition } = placeOf(log.logId)!;
+  const endIndex = log.lastIndex + 1;
+  for (let index: number = log.logStart.index; index < endIndex; index += 1) {
+    const page = await pageAt(journal, log, { index, endIndex });
     try {
-      for (const { batch } of page.entries)
+      for (const { batch } of page?.entries ?? [])
         if (batch !== null) yield* recordsIn(batch.bytes, partition, wanted);
-      index = logIndex((page.entries.at(-1)?.index ?? lastIndex) + 1);
+      index = page?.entries.at(-1)?.index ?? damageAt(log, index)?.lastIndex ?? index;
     } finally {
-      page.release();
+      page?.release();
     }
   }
+  for (const lost of lostOffsets(holesIn(log)))
+    if (lost.endOffset > wanted.offset) wanted.onDamage(partition, lost);
 }
 
 function* recordsIn(

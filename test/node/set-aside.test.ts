@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 
@@ -9,6 +9,7 @@ import { setAsideIn } from "../../src/node/set-aside.ts";
 import { UnconfirmedRecords } from "../../src/node/unconfirmed-records.ts";
 import { batchOf } from "../broker/batches.ts";
 import { runLine } from "../cli/memory-terminal.ts";
+import { FolderJournal } from "../journal/folder-journal.ts";
 
 test("records that this node alone has are kept as Kafka's files, one a page, named by their first offset", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
@@ -141,6 +142,32 @@ test("copies of one offset in one millisecond each get a file", async () => {
     const keep = (byte: number) => records.keep({ logId: "t/3", offset: 7 }, [Uint8Array.of(byte)]);
     const files = [await keep(1), ...(await Promise.all([keep(2), keep(3)]))];
     expect(files.map((file) => readFileSync(file)[0])).toEqual([1, 2, 3]);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
+
+test.each(["flat", "sealed"])("consume --file goes on behind damage in a %s file", async (kind) => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  try {
+    const kept = join(dir, "set-aside", "old");
+    mkdirSync(join(kept, "journal"), { recursive: true });
+    const settings = kind === "sealed" ? { fileRowsMax: 3 } : {};
+    const folder = new FolderJournal(settings, join(kept, "journal"));
+    await folder.open();
+    for (const replica of ["t/0", "t/1"].map((logId) => folder.create(logId)))
+      for (let n = 0; n < 3; n += 1) await folder.append(replica, { count: 1 });
+    if (kind === "sealed") await folder.sealed();
+    await folder.damage("t/0", 2);
+    await folder.journal.close();
+    const consume = async (more: string) => {
+      const { out, ...end } = await runLine(`consume t --file ${kept} --json${more}`);
+      return { ...end, offsets: out.match(/(?<="offset":)\d+/g)?.join() };
+    };
+    expect(await consume(" --from 2")).toMatchObject({ code: 0, offsets: "2,2" });
+    const all = await consume("");
+    expect(all).toMatchObject({ code: 1, offsets: "0,2,0,1,2" });
+    expect(all.err).toContain("Partition 0, offsets 1 to 1: damaged");
   } finally {
     rmSync(dir, { recursive: true });
   }
