@@ -11,6 +11,7 @@
 // Promise: pure. Left to others: which replicas are in doubt, and who must have answered (quarantine.ts).
 
 import type { KnownConfiguration } from "../consensus/configuration.ts";
+import { isMajority } from "../consensus/liveness/quiescence.ts";
 import { compareEnds } from "../consensus/vote-floor.ts";
 import type { LogEnd } from "../journal/journal.ts";
 
@@ -166,7 +167,5 @@ export function isQuorum(
   { voters, votersOutgoing }: ConfState,
   counts: (id: number) => boolean,
 ): boolean {
-  return [voters, votersOutgoing].every(
-    (half) => half.length === 0 || half.filter(counts).length * 2 > half.length,
-  );
+  return isMajority(voters, counts) && isMajority(votersOutgoing, counts);
 }

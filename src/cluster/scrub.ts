@@ -90,7 +90,7 @@ export class Scrub {
     const { world, host } = this.#parts;
     const secure = async (): Promise<void> => {
       await saveState(replica);
-      const log = host.stored(replica.logId) ?? null;
+      const log = host.stored(replica.logId);
       if (log !== null) await this.#begin(log, log.snapshotIndex + 1).goOn(Infinity);
     };
     await within(world, metadataMsMax, secure());

@@ -32,6 +32,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { settingsOrFault } from "../cluster/broker-settings.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { Host } from "../consensus/host.ts";
+import { metadataIn } from "../cluster/older-metadata.ts";
 import { isOutdated, obeyOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { createSuccessor } from "../consensus/successor-replica.ts";
@@ -534,7 +535,7 @@ function seatOf(
 
 /** A member that has been one before and holds nothing would vote anew where it has voted, or form a second cluster. */
 async function refuseEmpty(journal: Journal, { unborn, nodeId }: Identity): Promise<void> {
-  if (unborn === true || hasMetadata(journal)) return;
+  if (unborn === true || metadataIn(journal) !== undefined) return;
   await journal.close();
   const detail =
     `Cannot start node ${nodeId}: its journal is gone. If it was the only node, restore the folder from a copy, or move it aside and ` +
@@ -545,13 +546,10 @@ async function refuseEmpty(journal: Journal, { unborn, nodeId }: Identity): Prom
 /** A join that broke off looks like a copy that was made during it, whose replica has voted since. Peers can tell them apart,
  *  but their warning concerns only what the host finds on the disk (consensus/recollection.ts). */
 async function resumeJoin(journal: Journal, { identity, joined }: Membership): Promise<void> {
-  if (joined || isFounder(identity) || hasMetadata(journal)) return;
+  if (joined || isFounder(identity) || metadataIn(journal) !== undefined) return;
   const incarnation = identity.controllerIncarnation;
   await createSuccessor(journal, { logId: "controller", incarnation });
 }
-
-const hasMetadata = (journal: Journal): boolean =>
-  [...journal.replicas()].some(({ logId }) => logId === "controller");
 
 const clusterIdOf = (broker: LocalBroker): string => broker.status().clusterId;
 
