@@ -10,7 +10,7 @@
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers } from "../consensus/replica.ts";
 import type { ClusterState } from "./cluster-state.ts";
-import { includes, replicasOf, type TopicState } from "./topic-state.ts";
+import { includes, replicasOf, withLeaving, type TopicState } from "./topic-state.ts";
 
 export interface LogPlace {
   readonly topicId: string;
@@ -49,7 +49,7 @@ export function initialMembersOf(
   if (known === null) return null;
   const { topic, partition } = known;
   const move = topic.moves.get(partition);
-  const here = [...replicasOf(topic, partition), ...(move?.removing ?? [])]
+  const here = withLeaving(topic, partition)
     .filter((replica) => replica.nodeId === nodeId)
     .sort((a, b) => b.incarnation - a.incarnation);
   if (here.length === 0) return null;

@@ -26,7 +26,7 @@ import { soleHoldings } from "./placement.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
 import { regionOf } from "./regions.ts";
 import { isInternalTopic } from "./topic-names.ts";
-import { includes, replicasOf } from "./topic-state.ts";
+import { includes, withLeaving } from "./topic-state.ts";
 import type { Journal } from "../journal/journal.ts";
 import { cutDamagedMetadata } from "./damaged-metadata.ts";
 
@@ -344,8 +344,7 @@ function namesOf(places: readonly Holding[]): string {
 function soleReplicas(state: ClusterState, nodeId: number): readonly SoleReplica[] {
   return soleHoldings(state, nodeId).flatMap(({ topic: name, partition }) => {
     const topic = state.topic(name)!;
-    const all = [...replicasOf(topic, partition), ...(topic.moves.get(partition)?.removing ?? [])];
-    const left = all.filter((one) => state.nodes.has(one.nodeId));
+    const left = withLeaving(topic, partition).filter((one) => state.nodes.has(one.nodeId));
     if (left.some((one) => one.nodeId !== nodeId)) return [];
     const logId = logIdOf({ topicId: topic.topicId, partition });
     const isEmptied = isInternalTopic(name) || state.level.level < 4;
@@ -362,7 +361,7 @@ export function replacements(
 ): readonly (Command & { readonly kind: "replaceReplica" })[] {
   return placesIn(state).flatMap(({ topicId, partition }) => {
     const topic = state.topicById(topicId)!;
-    return [...replicasOf(topic, partition), ...(topic.moves.get(partition)?.removing ?? [])]
+    return withLeaving(topic, partition)
       .filter((replica) => replica.nodeId === nodeId)
       .map((replica) => ({ kind: "replaceReplica", topicId, partition, replica, lost: true }));
   });

@@ -38,6 +38,7 @@ import {
   isSame,
   mayStay,
   replicasOf,
+  withLeaving,
   type Reassignment,
   type TopicState,
 } from "./topic-state.ts";
@@ -458,7 +459,7 @@ export class Reconciler {
       return;
     }
     const { topic, partition, move } = moving;
-    const replicas = [...replicasOf(topic, partition), ...move.removing];
+    const replicas = withLeaving(topic, partition);
     const rank = replicas.findIndex((replica) => replica.nodeId === nodeId);
     const elder =
       logs.incarnationOf(logId) !== null || move.initial.some((one) => one.nodeId === nodeId);

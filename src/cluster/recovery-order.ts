@@ -17,7 +17,7 @@ import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { logIdOf, placesIn, type LogPlace } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { metadataIn } from "./older-metadata.ts";
-import { isSame, replicasOf } from "./topic-state.ts";
+import { isSame, withLeaving } from "./topic-state.ts";
 
 /** Their commands share flushes. */
 const partitionsAtOnce = 100;
@@ -165,8 +165,7 @@ export async function replaceBeside(
 ): Promise<void> {
   const topic = () => controller.state.topicById(place.topicId);
   const move = () => topic()?.moves.get(place.partition);
-  const known = [...replicasOf(topic(), place.partition), ...(move()?.removing ?? [])];
-  for (const replica of known)
+  for (const replica of withLeaving(topic(), place.partition))
     if (kept === undefined || !isSame(kept, replica))
       granted(await controller.submit({ kind: "replaceReplica", ...place, replica, lost: true }));
   const revision = move()?.revision;

@@ -85,6 +85,11 @@ export function replicasOf(topic: TopicState | null, partition: number): Assignm
     : [...(topic.assignments[partition] ?? []), ...readersOf(topic, partition)];
 }
 
+/** replicasOf(), then those that may still be in the log's configuration. */
+export function withLeaving(topic: TopicState | null, partition: number): Assignment {
+  return [...replicasOf(topic, partition), ...(topic?.moves.get(partition)?.removing ?? [])];
+}
+
 /** The replicas that are wanted, or may be again: whoever finds one of them damaged must tell the controller. */
 export function mayStay(topic: TopicState | null, partition: number): Assignment {
   return [...replicasOf(topic, partition), ...(topic?.moves.get(partition)?.retained ?? [])];
@@ -164,7 +169,7 @@ function replaceLeaving(
   const move = topic.moves.get(partition);
   if (move === undefined || !includes(move.removing, replica)) return null;
   const marked = harmed(move, replica.nodeId);
-  if ([...replicasOf(topic, partition), ...move.removing].some((one) => succeeds(one, replica)))
+  if (withLeaving(topic, partition).some((one) => succeeds(one, replica)))
     return sameSet(marked.unharmed, move.unharmed) ? null : withMove(topic, partition, marked);
   const removing = [...move.removing, { nodeId: replica.nodeId, incarnation: fresh() }];
   return withMove(topic, partition, { ...marked, removing });
@@ -215,7 +220,7 @@ export function confirm(
   const fault = revisionFault(topic, command);
   if (fault !== null) return fault;
   const [voter] = voters;
-  if (voters.length === 1 && !includes([...replicasOf(topic, partition), ...move.removing], voter))
+  if (voters.length === 1 && !includes(withLeaving(topic, partition), voter))
     return withMove(topic, partition, takenBack(move, voter));
   if (hasStayed(voters, topic.assignments[partition], move)) {
     const removing = move.removing.filter((replica) => !includes(voters, replica));
