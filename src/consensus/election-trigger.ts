@@ -110,7 +110,9 @@ export class ElectionTrigger {
     const { index, state } = configurations;
     if (![...state.voters, ...state.votersOutgoing].includes(raftId)) return;
     const others = this.#left().filter((id) => id !== raftId);
-    if (this.standIn.askFor(others, index)) this.use();
+    if (index === 0 || others.length === 0) return;
+    driver.start();
+    driver.inTurn((node) => this.standIn.inquire(node, others, index));
   }
 
   onStarted(node: RawNode<unknown>): void {

@@ -9,8 +9,9 @@
 // different places loses nothing. An entry that all have lost stops them: they try ever more seldom, and a person decides
 // (`rivulet cluster recover`).
 //
-// A voter that has missed its promotion does not ask. So one that cannot be mended also stands in unasked, until each voter whose
-// node lives has had the last change of members from it.
+// A voter that has missed its promotion does not ask. So one that cannot be mended asks what the voters know to be committed, and
+// stands in for one that lacks the last change of members. Never on a guess: its no-op makes the damaged copies longer than a whole
+// one that is away or takes no part, and a recovery keeps the longest.
 //
 // Promise: nothing else happens while nobody asks in vain.
 // It is as safe as the vote of a damaged replica: to Raft this is a leader
@@ -27,6 +28,8 @@ import { asksForVote } from "./pending-vote-requests.ts";
 const patienceMs = { first: 5_000, max: 60_000 } as const;
 /** A page from a slow disk over a slow line takes less. */
 const idleMsMax = 3_000;
+/** MsgPreVote.context: the sender wants the answer's commit index, and not to lead. The core gives it no meaning. */
+const inquiryContext = 2;
 
 export class StandIn {
   readonly #world: World;
@@ -37,9 +40,8 @@ export class StandIn {
   #ledLast = false;
   /** While it leads: entries that the members have, all counted, and since when no more, ms. */
   #given = { entries: -1, at: 0 };
-  /** Index of the change of members that it last set out to tell; and by Raft id, of the one that a member has been told. */
+  /** Index of the change of members that it last inquired about. */
   #change = 0;
-  readonly #told = new Map<number, number>();
 
   constructor(world: World) {
     this.#world = world;
@@ -58,19 +60,30 @@ export class StandIn {
 
   /** The core of a damaged replica has heard the message. */
   heard({ core }: RawNode<Payload>, message: Message<Payload>): void {
-    const { index, logTerm: term } = message;
+    const { type, index, logTerm: term, context, reject, known } = message;
+    const wantsToLead = asksForVote(message) && context !== inquiryContext;
+    // One that refuses for its longer log has learned the commit index from the question.
+    const hasMissedChange = type === "MsgPreVoteResp" && !reject && known < this.#change;
     if (core.lead !== 0) this.#ledLast = core.lead === core.id;
     if (core.lead !== 0) this.#askedAt = null;
-    else if (asksForVote(message) && !core.log.isUpToDate({ index, term }))
+    else if (hasMissedChange || (wantsToLead && !core.log.isUpToDate({ index, term })))
       this.#askedAt ??= this.#world.monotonic();
   }
 
-  /** In the name of voters that may have missed the committed change at that index. False: none has. */
-  askFor(voters: readonly number[], change: number): boolean {
-    if (voters.every((id) => (this.#told.get(id) ?? 0) >= change)) return false;
+  /** Whether these voters know of the committed change at that index. By a pre-vote, which changes no term and no vote. */
+  inquire({ core }: RawNode<Payload>, voters: readonly number[], change: number): void {
+    const { log } = core;
     this.#change = change;
-    this.#askedAt ??= this.#world.monotonic();
-    return true;
+    for (const id of voters)
+      core.sendAsIs({
+        ...core.draft("MsgPreVote", id),
+        term: core.term + 1,
+        index: log.lastIndex(),
+        logTerm: log.lastTerm(),
+        known: log.committed,
+        knownTerm: log.term(log.committed) ?? 0,
+        context: inquiryContext,
+      });
   }
 
   /** It leads, to be asked with each tick. False: it has nothing more to give; it should step down, and others come first next
@@ -84,9 +97,6 @@ export class StandIn {
     if (entries !== this.#given.entries || sendsState) this.#given = { entries, at: now };
     const lacks = members.some(({ match }) => match < last);
     if (lacks && now - this.#given.at < idleMsMax) return true;
-    // The commit index came with its own entry.
-    for (const [id, { match }] of core.tracker.members)
-      if (match === last) this.#told.set(id, this.#change);
     this.#askedAt = null;
     this.#given.entries = -1;
     this.#patienceMs = Math.min(this.#patienceMs * 2, patienceMs.max);

@@ -222,3 +222,31 @@ test("where none can be mended, the elections end when all know of their votes",
   await cluster.world.run(90_000);
   expect(cluster.on(1).replica.role).toEqual({ leader: false, leaderId: 0, term });
 });
+
+// A recovery takes the longest copy, and the whole one only among equals.
+test.each(["is down", "has lost its vote"])(
+  "damaged voters that know of their votes do not outgrow a whole copy that %s",
+  async (fate) => {
+    const cluster = await withLearner();
+    await cluster.add();
+    const [one, two, whole] = cluster.nodes;
+    const { number } = whole.create("g", { incarnation: 1, voters: [] });
+    const members = { voters: [one.id], learners: [two.id, whole.id] };
+    await cluster.until(cluster.on(1).replica.changeMembers(members));
+    await cluster.heard(["a", "b", "c"]);
+    await promote(cluster);
+    await deleteAll(cluster);
+    const { lastIndex } = cluster.on(3).replica;
+    if (fate !== "is down") await cluster.until(whole.journal.noteLoss(number, "a lost flush"));
+    for (const node of cluster.nodes) node.crash();
+    for (const node of [one, two]) {
+      expect(node.store.flipStates()).toBe(true);
+      await node.start();
+    }
+    if (fate !== "is down") await whole.start();
+    cluster.wake();
+    await cluster.world.run(90_000);
+    const ends = [one, two].map(({ host }) => host.stored("g")!.lastIndex);
+    expect(ends).toEqual([lastIndex, lastIndex]);
+  },
+);
