@@ -31,6 +31,7 @@ for (const [name, programs, start] of [
   const server = await start(programs, [
     "--binlog-row-metadata=FULL",
     "--binlog-ignore-db=unlogged",
+    "--log-slave-updates=OFF",
   ]);
   // init_connect spares root.
   await server.query(`CREATE USER IF NOT EXISTS plain@localhost; GRANT ALL ON shop.* TO plain@localhost;
@@ -40,6 +41,7 @@ for (const [name, programs, start] of [
     afterEach(() => server.query("SET GLOBAL init_connect = ''"));
     sqlTests(server);
     captureTests(server);
+    replicaTest(server, name);
   });
 }
 
@@ -73,6 +75,7 @@ if (isFound("PostgreSQL", programs)) {
   describe("PostgreSQL", () => {
     afterAll(() => server.stop());
     postgresTests(server);
+    publicationTests(server);
   });
 }
 
@@ -87,6 +90,19 @@ function postgresTests(server: PostgresServer): void {
     expect(await server.query("SELECT v[1] FROM lists")).toEqual([{ v: null }]);
   });
 
+  test("the node's PGOPTIONS do not lead to another table or role", async () => {
+    await server.query(
+      `CREATE SCHEMA other; CREATE TABLE other.t (id int); CREATE TABLE t (id int)`,
+    );
+    {
+      using _ = variable("PGOPTIONS", "-c search_path=other");
+      await writeSink(sqlSink, connection, [{ topic: "t", value: { id: 1 } }]);
+    }
+    expect(await server.query("SELECT * FROM t")).toEqual([{ id: 1 }]);
+    using _ = variable("PGOPTIONS", "-c role=nobody");
+    await new Reading(postgres, postgresConfig(server, "postgres")).run({ preview: true });
+  });
+
   test("an interval is polled as a text that every server reads alike", async () => {
     const query = "SELECT interval 'P-1DT-2H' AS v";
     const settings = { ...connection, mode: "bulk", "topic.prefix": "t", query };
@@ -95,15 +111,17 @@ function postgresTests(server: PostgresServer): void {
   });
 
   test.skipIf(!existsSync("/usr/share/i18n/locales/de_DE")).each([
+    ["en_US", "-92233720368547758.08"],
     ["de_DE", "-1234.56"],
+    ["ja_JP", "1234.00"],
     ["vi_VN", "1234.00"],
     ["ar_KW", "0.012"],
   ])("with lc_monetary = %s, %s is written, found and captured as that", async (locale, v) => {
-    await $`localedef -i ${locale} -f UTF-8 ${server.folder}/data/${locale}`;
+    await $`localedef -i ${locale} -f UTF-8 ${server.folder}/data/${locale}.UTF-8`;
     const database = locale.toLowerCase();
     const run = (sql: string) => server.query(sql, database);
     await server.query(`CREATE DATABASE ${database}`);
-    await run(`ALTER DATABASE ${database} SET lc_monetary = '${locale}';
+    await run(`ALTER DATABASE ${database} SET lc_monetary = '${locale}.UTF-8';
         CREATE TABLE prices (v money PRIMARY KEY, many money[], told money)`);
     const [{ told }] = await run(`SELECT (${v})::money AS told`);
     const valueSchema = structSchema(undefined, [
@@ -123,6 +141,104 @@ function postgresTests(server: PostgresServer): void {
     await reading.until(() => reading.events().length === 2);
     for (const { after } of reading.events()) expect(after).toEqual({ v, many: [v], told: v });
   });
+}
+
+function publicationTests(server: PostgresServer): void {
+  const captureOf = async (database: string, setup: string, more = {}) => {
+    await server.query(`CREATE DATABASE ${database}`);
+    await server.query(`${items}; ${setup}`, database);
+    return new Reading(postgres, { ...postgresConfig(server, database), ...more });
+  };
+
+  test.each([
+    ["t", "update, delete"],
+    ["none", "update, delete, truncate"],
+    ["u,d,t", undefined],
+  ])("with %s skipped, a publication of inserts is said to lack %s", async (skipped, lacking) => {
+    await using reading = await captureOf(
+      `skips_${skipped[0]}`,
+      "CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish = 'insert')",
+      { "skipped.operations": skipped },
+    );
+    await reading.start();
+    expect(reading.warnings.get("operations")?.split(/[:.] /)[1]).toBe(lacking);
+  });
+
+  test.each(["all_tables", "filtered"])("with %s, unlogged tables are warned of", async (mode) => {
+    await using reading = await captureOf(
+      mode,
+      `CREATE UNLOGGED TABLE fast (id int); CREATE UNLOGGED TABLE bystander (id int);
+       CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE UNLOGGED TABLE part PARTITION OF parts DEFAULT`,
+      {
+        "publication.autocreate.mode": mode,
+        "publish.via.partition.root": "true",
+        "table.include.list": "public.(items|fast|parts)",
+      },
+    );
+    await reading.start();
+    expect([...reading.warnings.keys()]).toEqual(["unlogged"]);
+    expect(reading.warnings.get("unlogged")).toContain(": public.fast, public.parts.");
+  });
+
+  test("row security stops a snapshot, and the cure is told", async () => {
+    await using reading = await captureOf(
+      "secured",
+      `CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT ON items TO reader;
+       ALTER TABLE items ENABLE ROW LEVEL SECURITY; CREATE PUBLICATION dbz_publication FOR TABLE items`,
+      { "database.user": "reader" },
+    );
+    expect(await failureOf(reading.run({ snapshotOnly: true }))).toContain("BYPASSRLS");
+    await server.query("ALTER ROLE reader BYPASSRLS");
+    await reading.run({ snapshotOnly: true });
+    expect(story(reading)).toEqual(["r1"]);
+  });
+
+  test("changes of a time without the publication are not passed over in silence", async () => {
+    await using reading = await captureOf(
+      "dropped",
+      "ALTER DATABASE dropped SET client_min_messages = error",
+    );
+    await reading.start();
+    await server.query(
+      "DROP PUBLICATION dbz_publication; INSERT INTO items VALUES (2, 0)",
+      "dropped",
+    );
+    await server.query(
+      "CREATE PUBLICATION dbz_publication FOR ALL TABLES; INSERT INTO items VALUES (3, 0)",
+      "dropped",
+    );
+    // Before PostgreSQL 18 the server fails.
+    const told = await reading
+      .until(() => story(reading).includes("c3"))
+      .then(() => reading.warnings.get("skipped"), String);
+    expect(told).toContain("dbz_publication");
+  });
+}
+
+function replicaTest(server: MysqlServer, name: string): void {
+  test("a replica that does not log what it replicates is warned of", async () => {
+    const shop = await shopOf(server, { setting: "autocommit = 1", setup: items });
+    const isWarned = async () => {
+      await using reading = await shop.capture().start();
+      return reading.warnings.has("replica");
+    };
+    if (name === "MariaDB") {
+      expect(await isWarned()).toBe(false);
+      await server.query(
+        "CHANGE MASTER TO master_host = '127.0.0.1', master_port = 1; START SLAVE SQL_THREAD",
+      );
+      expect(await isWarned()).toBe(true);
+      await server.query("STOP SLAVE; SET GLOBAL gtid_slave_pos = '7-2-1'");
+    }
+    expect(await isWarned()).toBe(true);
+  });
+}
+
+/** Of this process, for a while. */
+function variable(name: string, value: string): Disposable {
+  const former = process.env[name] ?? "";
+  process.env[name] = value;
+  return { [Symbol.dispose]: () => void (process.env[name] = former) };
 }
 
 /** A new database, and a user whose sessions begin with `SET setting`. */
@@ -160,6 +276,24 @@ function sqlTests(server: MysqlServer): void {
       },
     });
     expect(seen).toMatchObject([{ version: 0 }, { version: 1 }]);
+  });
+
+  test("a time that lacks its offset is not taken to be in the node's zone", async () => {
+    const shop = await shopOf(server, {
+      setting: "autocommit = 1",
+      setup: "CREATE TABLE items (v datetime)",
+    });
+    const valueSchema = structSchema(undefined, [
+      ["v", { type: "string", name: "io.debezium.time.ZonedTimestamp" }],
+    ]);
+    const records = ["T12:00:00", " 12:00:00.1", "T12:00Z", "T14:00:00+02:00"].map((time) => ({
+      topic: "items",
+      value: { v: `2026-01-01${time}` },
+      valueSchema,
+    }));
+    using _ = variable("TZ", "Asia/Tokyo");
+    await writeSink(sqlSink, { "connection.url": server.url("shop") }, records);
+    expect(await shop.run("SELECT DISTINCT HOUR(v) AS hour FROM items")).toEqual([{ hour: 12 }]);
   });
 
   test("a poll sees nothing that is not committed", async () => {

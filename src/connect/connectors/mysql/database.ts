@@ -38,6 +38,12 @@ export class MysqlDatabase implements Database {
         ? null
         : `No changes come from ${unlogged}: see to the server's binlog-do-db and binlog-ignore-db`,
     );
+    this.#context.warn(
+      "replica",
+      (await server.hidesReplicated())
+        ? "Changes that this server replicates from another make no events: start it with --log-slave-updates"
+        : null,
+    );
     this.#joined = { connection, server };
     if (from === null) return await server.end();
     await server.checkOffset(offsetOf(from));

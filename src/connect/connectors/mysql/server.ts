@@ -33,6 +33,9 @@ export class Server {
       "version",
       "server_id",
       "gtid_mode",
+      "gtid_slave_pos",
+      "log_replica_updates",
+      "log_slave_updates",
       "lower_case_table_names",
       ...needs.map(([name]) => name),
     ];
@@ -129,6 +132,17 @@ export class Server {
     return [...new Set(tables.map(({ database }) => database))].filter((name) =>
       only ? !only.split(",").includes(name) : ignored.split(",").includes(name),
     );
+  }
+
+  /** It may be a replica, and does not log what it replicates. */
+  async hidesReplicated(): Promise<boolean> {
+    const variables = this.#variables;
+    if ((variables.get("log_replica_updates") ?? variables.get("log_slave_updates")) !== "OFF")
+      return false;
+    // Only in MariaDB is that the default, and there SHOW SLAVE STATUS takes one more privilege.
+    if (this.flavor === "mysql" || variables.get("gtid_slave_pos")) return true;
+    const rows = await this.#connection.query("SHOW GLOBAL STATUS LIKE 'Slaves_running'");
+    return rows.some((row) => row.Value !== "0");
   }
 
   async #status(): Promise<Record<string, string>> {

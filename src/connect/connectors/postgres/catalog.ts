@@ -71,6 +71,16 @@ export class Catalog {
       WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname NOT IN ('pg_catalog', 'information_schema')`);
   }
 
+  /** The captured tables that are unlogged, or have a partition that is. */
+  async unlogged(): Promise<TableName[]> {
+    const tables = await this.#json<TableName>(`
+      SELECT DISTINCT n.nspname AS schema, c.relname AS name
+      FROM pg_class u, unnest(ARRAY[u.oid, pg_partition_root(u.oid)::oid]) AS concerned(oid)
+      JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = c.relnamespace
+      WHERE u.relkind = 'r' AND u.relpersistence = 'u' ORDER BY 1, 2`);
+    return tables.filter((table) => isCaptured(this.#config, table));
+  }
+
   /** With the columns that its changes will have. */
   async ofTable(table: CatalogTable): Promise<Table> {
     const attributes = await this.#attributes(table.oid);

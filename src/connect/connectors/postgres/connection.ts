@@ -6,6 +6,7 @@ import type { Client } from "pg";
 import { driver } from "../../plugin.ts";
 import { Inbox } from "../capture/inbox.ts";
 import { weightOf, type Row } from "../capture/table-events.ts";
+import { clientOf } from "./client.ts";
 import type { PostgresContext, TableName } from "./settings.ts";
 
 /** The forms that types.ts reads; no time limit on a snapshot; an error in place of rows that a policy would hide.
@@ -13,7 +14,7 @@ import type { PostgresContext, TableName } from "./settings.ts";
 const session = `SET DateStyle = ISO; SET TimeZone = UTC; SET IntervalStyle = postgres; SET bytea_output = hex;
   SELECT set_config('rivulet.money_scale', scale(0::money::numeric)::text, false);
   SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET row_security = off;
-  SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0`;
+  SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET client_min_messages = warning`;
 
 const connectMsMax = 30_000;
 
@@ -23,7 +24,7 @@ const cures: Readonly<Record<string, string>> = {
   "28000": "See to database.user, database.sslmode and the server's pg_hba.conf",
   "3D000": "See to database.dbname",
   "42501":
-    "The role needs REPLICATION and SELECT on the tables; a publication that it may not make can be made by an administrator beforehand",
+    "The role needs REPLICATION and SELECT on the tables, and BYPASSRLS if they have row security; a publication that it may not make can be made by an administrator beforehand",
   "53400":
     "Drop a replication slot that nobody uses, or raise max_replication_slots: a snapshot needs a second slot for a moment",
   "53300": "Raise max_connections or max_wal_senders",
@@ -56,22 +57,17 @@ export class Connection {
     const pg = await driver("pg", () => import("pg"));
     const { config } = context;
     const attempt = async (ssl: ConnectionOptions | false): Promise<Connection> => {
-      const client = new pg.Client({
+      const client = clientOf(pg, {
         host: config["database.hostname"],
         port: config["database.port"],
         user: config["database.user"],
-        // A function, or the driver would send the node's own PGPASSWORD to a server that a stranger names.
-        password: () => config["database.password"] ?? "",
+        password: config["database.password"] ?? "",
         database: config["database.dbname"],
         application_name: applicationName(context),
         ssl,
-        keepAlive: true,
         connectionTimeoutMillis: connectMsMax,
-        types: { getTypeParser: () => (text: string) => text },
         ...(kind === "replication" ? { replication: "database" } : {}),
       });
-      // The next query fails with the reason.
-      client.on("error", () => {});
       const connection = new Connection(context, pg, client);
       try {
         await client.connect();

@@ -2,7 +2,10 @@
 
 import type { Catalog, CatalogTable } from "./catalog.ts";
 import { quoteName, quoteTable, quoteText, type Connection } from "./connection.ts";
-import { isCaptured, type PostgresContext } from "./settings.ts";
+import { isCaptured, type PostgresContext, type TableName } from "./settings.ts";
+
+/** By their letters in skipped.operations. */
+const operations = { c: "insert", u: "update", d: "delete", t: "truncate" };
 
 /** Makes it as publication.autocreate.mode asks, and warns of tables that will not behave as the user expects. */
 export async function preparePublication(
@@ -41,6 +44,18 @@ export async function preparePublication(
   warnOfTables(
     context,
     (await catalog.allTables()).filter((table) => isSent(table, { viaRoot })),
+    await catalog.unlogged(),
+  );
+  const lacking = Object.entries(operations)
+    .filter(
+      ([op, word]) => found?.[`pub${word}`] === "f" && !config["skipped.operations"].includes(op),
+    )
+    .map(([, word]) => word);
+  context.warn(
+    "operations",
+    lacking.length === 0
+      ? null
+      : `The publication leaves out: ${lacking.join(", ")}. Run ALTER PUBLICATION ${quoteName(name)} SET (publish = …), or name them in skipped.operations`,
   );
 }
 
@@ -50,11 +65,15 @@ export function isSent(table: CatalogTable, { viaRoot }: { readonly viaRoot: boo
 }
 
 /** Of all tables: a publication also hurts those that are not captured. */
-function warnOfTables(context: PostgresContext, tables: readonly CatalogTable[]): void {
+function warnOfTables(
+  context: PostgresContext,
+  tables: readonly CatalogTable[],
+  unlogged: readonly TableName[],
+): void {
   const publication = quoteName(context.config["publication.name"]);
   const warn = (
     name: string,
-    concerned: readonly CatalogTable[],
+    concerned: readonly TableName[],
     sentence: (names: string) => string,
   ): void => {
     const names = concerned
@@ -68,6 +87,12 @@ function warnOfTables(context: PostgresContext, tables: readonly CatalogTable[])
     tables.filter((table) => table.published === null && isCaptured(context.config, table)),
     (names) =>
       `Not captured, for the publication lacks them: ${names}. Run ALTER PUBLICATION ${publication} ADD TABLE …`,
+  );
+  warn(
+    "unlogged",
+    unlogged,
+    (names) =>
+      `No changes come from unlogged tables or partitions: ${names}. Run ALTER TABLE … SET LOGGED`,
   );
   warn(
     "unidentified",

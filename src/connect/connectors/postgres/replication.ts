@@ -46,6 +46,11 @@ export class Replication {
     if (version >= 140_000) options.push("messages 'true'");
     const start = `START_REPLICATION SLOT ${quoteName(config["slot.name"])} LOGICAL ${lsnText(lsn)} (${options.join(", ")})`;
     connection.client.connection.once("replicationStart", () => this.#keepAlive());
+    // From PostgreSQL 18 on, a missing publication is no error.
+    connection.client.on("notice", ({ code, message }) => {
+      if (code === "55000")
+        context.warn("skipped", `Changes may be lost, for PostgreSQL says: ${message}`);
+    });
     connection.client.query(this.#command(start));
   }
 

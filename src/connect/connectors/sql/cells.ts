@@ -84,7 +84,8 @@ function timestampText(units: bigint, digits: number): string {
 
 function inUtc(text: string): string {
   const [fraction = ""] = /\.\d+/.exec(text) ?? [];
-  const date = new Date(text.replace(fraction, ""));
+  // Without an offset, Date would take the node's zone.
+  const date = new Date(text.replace(fraction, "").replace(/[T ]\d+:[\d:]+$/, "$&Z"));
   if (Number.isNaN(+date)) throw new DataError("A timestamp is not one that the database can hold");
   return date.toISOString().slice(0, -5).replace("T", " ") + fraction;
 }

@@ -3,6 +3,7 @@
 import type { Client, FieldDef } from "pg";
 import { DataError } from "../../data.ts";
 import { driver } from "../../plugin.ts";
+import { clientOf } from "../postgres/client.ts";
 import {
   inTime,
   onConflictOfPostgres,
@@ -71,25 +72,21 @@ const numberCasts: Readonly<Record<number, string>> = {
 
 export async function connect(server: Server): Promise<Database> {
   const pg = await driver("pg", () => import("pg"));
-  const client = new pg.Client({
+  const client = clientOf(pg, {
     host: server.host,
     port: server.port,
     database: server.database,
     user: server.user,
-    // A function, or the driver would send the node's own PGPASSWORD to a server that a stranger names.
-    password: () => server.password,
+    password: server.password,
     ssl: server.tls ?? false,
     application_name: "rivulet",
-    keepAlive: true,
-    types: { getTypeParser: () => (text: string) => text },
   });
-  // The next statement fails with the reason.
-  client.on("error", () => {});
   const database = databaseOf(client, server);
   try {
     await inTime(client.connect(), server, () => database.close());
+    // CockroachDB has no array_nulls to SET.
     await database.run(`SET TimeZone = UTC; SET DateStyle = ISO; SET bytea_output = hex; SET extra_float_digits = 3;
-      SET IntervalStyle = postgres; SET array_nulls = on;
+      SET IntervalStyle = postgres; SELECT set_config(name, 'on', false) FROM pg_settings WHERE name = 'array_nulls';
       SET idle_in_transaction_session_timeout = ${server.timeoutMs}; SET statement_timeout = ${2 * server.timeoutMs}`);
     if (server.schema !== null)
       await database.run("SELECT set_config('search_path', $1, false)", [server.schema]);
