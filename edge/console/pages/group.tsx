@@ -103,7 +103,7 @@ function Heading({ group }: { readonly group: Group }) {
 }
 
 function LagOverTime({
-  group: { lag, lagMs },
+  group: { lag, lagMs, type },
   history,
 }: {
   readonly group: Group;
@@ -121,17 +121,23 @@ function LagOverTime({
           {count(lag)}
           <small> {plural(lag, "record")}</small>
         </Figure>
-        <Figure title="Trend">
-          <p>{trendOf(lagMs, history)}</p>
-        </Figure>
+        {type !== "share" && (
+          <Figure title="Trend">
+            <p>{trendOf(lagMs, history)}</p>
+          </Figure>
+        )}
       </dl>
-      <Plot
-        label="Time behind"
-        times={samples.map(({ at }) => at)}
-        series={[{ name: "behind", hue, values: samples.map((sample) => sample.lagMs!) }]}
-        format={duration}
-        steps={durationSteps}
-      />
+      {type === "share" ? (
+        <p class="plot waiting">A work queue's past lag is not kept.</p>
+      ) : (
+        <Plot
+          label="Time behind"
+          times={samples.map(({ at }) => at)}
+          series={[{ name: "behind", hue, values: samples.map((sample) => sample.lagMs!) }]}
+          format={duration}
+          steps={durationSteps}
+        />
+      )}
     </section>
   );
 }

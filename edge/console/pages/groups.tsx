@@ -1,7 +1,7 @@
 // Consumer groups, of the cluster or of one topic: the one that is furthest behind first.
 
 import { href, param, withParams } from "../address.ts";
-import { furthestBehind } from "../diagnosis.ts";
+import { behindMs, furthestBehind } from "../diagnosis.ts";
 import { count, counted } from "../format.ts";
 import { Find, Lag, Pager, pageRows, Pending, Table, type Column } from "../parts/layout.tsx";
 import { useAnswer, useDebounced } from "../polling.ts";
@@ -100,9 +100,12 @@ const columns: readonly Column<GroupRow>[] = [
     title: "Members",
     class: "number",
     rank: ({ members = 0 }) => members,
-    // A work queue's workers need be no members.
-    cell: ({ members, type }) =>
-      members !== 0 ? members : type === "share" ? <i>queue</i> : <span class="warn">none</span>,
+    // A work queue's workers need be no members, nor are queries and apps.
+    cell: ({ members, type, lagMs }) => {
+      if (members !== 0) return members;
+      if (type === "share") return <i>queue</i>;
+      return (lagMs ?? Infinity) < behindMs ? <i>none</i> : <span class="warn">none</span>;
+    },
   },
   { title: "State", class: "wide", cell: ({ state }) => <i>{state}</i> },
   {

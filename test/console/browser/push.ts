@@ -1,9 +1,9 @@
 // The pages of subscriptions.
 
-import { test } from "bun:test";
+import { expect, test } from "bun:test";
 import { startBroker } from "../../../src/testing/index.ts";
 import { allowLoopback, startReceiver, status } from "../../push/receiver.ts";
-import { visit } from "./visit.ts";
+import { ask, visit } from "./visit.ts";
 
 test("a subscription is refused, made, fails, recovers, is paused and deleted", async () => {
   await using broker = await startBroker(allowLoopback);
@@ -34,4 +34,15 @@ test("a subscription is refused, made, fails, recovers, is paused and deleted", 
   await tab.enter({ "Type billing to confirm": "billing" });
   await tab.click("Delete subscription");
   await tab.sees(".empty", "No subscription yet");
+});
+
+test("a work queue's page promises no plot and no trend", async () => {
+  await using broker = await startBroker();
+  await broker.send("mails", { value: "welcome" });
+  await ask(broker, "POST /v1/groups/mailer/lease", { topics: ["mails"], waitMs: 20_000 });
+  await using tab = await visit(broker, "groups/mailer");
+  await tab.sees(".facts", "work queue");
+  expect(await tab.texts(".flow dt")).toEqual(["Behind", "Waiting"]);
+  await tab.sees(".plot", "not kept");
+  await tab.isAccessible("queue");
 });

@@ -22,4 +22,7 @@ test("statements are run, a refusal is shown, and the rows of a push query chang
   await tab.sees(".result td", ["<b>ann</b>", "12"]);
   await tab.isAccessible("sql");
   await tab.click("Stop");
+  // A query's group has no members, and that is no warning while it keeps up.
+  await tab.click("Groups");
+  await tab.sees("td.number i", ["none"]);
 });
