@@ -9,7 +9,7 @@ import {
   type Settings,
 } from "../actions/connector.tsx";
 import { href, param } from "../address.ts";
-import { count } from "../format.ts";
+import { count, timeWithin } from "../format.ts";
 import { actionHref } from "../parts/action-dialog.tsx";
 import { Breadcrumb, Missing, Pending, Table, type Column } from "../parts/layout.tsx";
 import { Icon } from "../parts/marks.tsx";
@@ -163,10 +163,7 @@ function Log({ name }: { readonly name: string }) {
   const answer = useAnswer<{ items: Line[] }>(v1(["connectors", name, "logs"]));
   const lines = answer.value?.items
     .slice(-200)
-    .map(
-      ({ time, task, message }) =>
-        `${new Date(time).toLocaleTimeString()}  task ${task}  ${message}`,
-    );
+    .map(({ time, task, message }) => `${timeWithin(time, 0)}  task ${task}  ${message}`);
   return (
     <>
       <h2>Log, newest first</h2>
