@@ -193,7 +193,7 @@ function publicationTests(server: PostgresServer): void {
     expect(story(reading)).toEqual(["r1"]);
   });
 
-  test("changes of a time without the publication are not passed over in silence", async () => {
+  test("changes of a time without the publication are a gap", async () => {
     await using reading = await captureOf(
       "dropped",
       "ALTER DATABASE dropped SET client_min_messages = error",
@@ -207,11 +207,15 @@ function publicationTests(server: PostgresServer): void {
       "CREATE PUBLICATION dbz_publication FOR ALL TABLES; INSERT INTO items VALUES (3, 0)",
       "dropped",
     );
-    // Before PostgreSQL 18 the server fails.
-    const told = await reading
-      .until(() => story(reading).includes("c3"))
-      .then(() => reading.warnings.get("skipped"), String);
-    expect(told).toContain("dbz_publication");
+    const gap = /dbz_publication.*when_needed/;
+    expect(await failureOf(reading.until(() => story(reading).includes("c3")))).toMatch(gap);
+    expect(await failureOf(reading.run())).toMatch(gap);
+    reading.raw = { ...reading.raw, "snapshot.mode": "when_needed" };
+    await reading.start();
+    await reading.until(() => story(reading).includes("r3"));
+    await server.query("INSERT INTO items VALUES (4, 0)", "dropped");
+    await reading.until(() => story(reading).includes("c4"));
+    expect(story(reading)).toEqual(["r1", "r1", "r2", "r3", "c4"]);
   });
 }
 

@@ -5,6 +5,7 @@
 import { Buffer } from "node:buffer";
 import type { Submittable } from "pg";
 import type { Timer } from "../../../world.ts";
+import { GapError } from "../capture/capture.ts";
 import type { Inbox } from "../capture/inbox.ts";
 import { explained, quoteName, quoteText, type Connection } from "./connection.ts";
 import { lsnText, parseMessage, type Message } from "./pgoutput.ts";
@@ -12,6 +13,11 @@ import type { PostgresContext } from "./settings.ts";
 
 /** Each status asks for an answer, and there are at least two in this time. */
 const silenceMsMax = 60_000;
+
+/** An error or a notice. `routine`: the server's function that sent it; its text may be in any language. */
+interface Told {
+  readonly routine?: string | undefined;
+}
 
 export interface ReplicationStart {
   /** Transactions whose commit lies before it do not come. */
@@ -46,11 +52,7 @@ export class Replication {
     if (version >= 140_000) options.push("messages 'true'");
     const start = `START_REPLICATION SLOT ${quoteName(config["slot.name"])} LOGICAL ${lsnText(lsn)} (${options.join(", ")})`;
     connection.client.connection.once("replicationStart", () => this.#keepAlive());
-    // From PostgreSQL 18 on, a missing publication is no error.
-    connection.client.on("notice", ({ code, message }) => {
-      if (code === "55000")
-        context.warn("skipped", `Changes may be lost, for PostgreSQL says: ${message}`);
-    });
+    connection.client.on("notice", (notice: Told) => this.#endIfUnpublished(notice));
     connection.client.query(this.#command(start));
   }
 
@@ -87,11 +89,21 @@ export class Replication {
           fail(cause);
         }
       },
-      handleError: fail,
+      handleError: (error: Told) => {
+        this.#endIfUnpublished(error);
+        fail(error);
+      },
       handleCommandComplete: ended,
       handleReadyForQuery: ended,
     };
     return command;
+  }
+
+  /** The server has met a change from a time without the publication. From 18 on it only warns, and passes over it. */
+  #endIfUnpublished({ routine }: Told): void {
+    if (routine !== "get_publication_oid" && routine !== "LoadPublications") return;
+    const name = this.#context.config["publication.name"];
+    this.messages.end(new GapError(`Changes were made while there was no publication ${name}`));
   }
 
   /** By a timer, so that the server keeps the stream also while the log takes nothing. */
