@@ -149,8 +149,10 @@ const select = {
 const findBlock = {
   index: "block_by_index WHERE span = ? AND last_idx >= ? ORDER BY last_idx LIMIT 1",
   offset: "block_by_offset WHERE span = ? AND next_offset > ? ORDER BY next_offset, id LIMIT 1",
-  timestamp:
-    "block_by_offset WHERE span = ? AND max_timestamp >= ? AND last_idx >= ? ORDER BY next_offset, id LIMIT 1",
+  // Either copy of last_idx will do: one may have a flipped bit.
+  timestamp: `block_by_offset WHERE span = ?1 AND max_timestamp >= ?2 AND (last_idx >= ?3 OR id >=
+    (SELECT id FROM block INDEXED BY block_by_index WHERE span = ?1 AND last_idx >= ?3 ORDER BY last_idx LIMIT 1))
+    ORDER BY next_offset, id LIMIT 1`,
 } as const;
 
 /** Synced at such steps while it is written: a larger heap of dirty pages makes the commits beside it wait (p99 of 146 ms

@@ -144,10 +144,17 @@ class RunReader {
   /** The block that holds the place. */
   first(place: BlockPlace): FoundBlock | Problem {
     const indexed = this.#find(place, "indexed");
-    const isRight = !("problem" in indexed) && this.#holds(indexed, place);
-    const found = isRight ? indexed : this.#find(place, "scanned");
-    // No damage: the run's records of that time may all lie before the place.
-    if (found.id === null && "timestamp" in place) return this.first({ index: place.index });
+    if (!("problem" in indexed) && this.#holds(indexed, place)) return indexed;
+    // It need be no damage: the run's records of that time may all lie before the place.
+    if ("timestamp" in place) return this.first({ index: place.index });
+    let found = this.#find(place, "scanned");
+    // A scan passes over a row whose numbers are damaged.
+    while (!("problem" in found) && found.firstIndex > this.#run.firstIndex) {
+      if (this.#holds(found, place)) break;
+      const before = this.#block(found.id - 1);
+      if (!("problem" in before) && endsBefore(before, place)) break;
+      found = before;
+    }
     return found;
   }
 

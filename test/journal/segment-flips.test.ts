@@ -78,6 +78,25 @@ test("a flipped bit in the index of times does not mislead a search by time", ()
   }
 });
 
+test("no read or search passes over a block whose numbers have a flipped bit", () => {
+  const { whole, flipped } = sealed(join(dir, "numbers"), outOfOrder());
+  const bounds = { ...name, endIndex: 301, maxBytes: 1, dataOnly: false };
+  const [block] = flipped(99, 0).read({ ...bounds, from: { index: 50 } }).blocks;
+  const { firstIndex, firstOffset } = block;
+  // The row's numbers, and their types, stand before its entries.
+  const end = whole.indexOf(block.entries);
+  expect(end).toBeGreaterThan(0);
+  for (let at = end - 30; at < end; at++) {
+    const reading = flipped(at, 7);
+    for (const from of [{ index: firstIndex }, { offset: firstOffset }]) {
+      const { blocks, damage } = reading.read({ ...bounds, from });
+      expect([at, (blocks.at(0) ?? damage!).firstIndex <= firstIndex]).toEqual([at, true]);
+    }
+    const found = reading.find(name, { timestamp: 10_000, ...whole300 });
+    expect([at, found!.index <= 50]).toEqual([at, true]);
+  }
+});
+
 /** Entries 50 and 250 are young among old ones. */
 const outOfOrder = (): LogEntry[] =>
   entriesFrom(1, 300, 1_500).map((entry) =>

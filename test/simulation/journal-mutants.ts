@@ -509,8 +509,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "a run whose young records were deleted counts as damaged",
     file: "src/journal/stored-blocks.ts",
-    find: 'found.id === null && "timestamp" in place',
-    replace: "false",
+    find: 'if ("timestamp" in place) return this.first',
+    replace: "if (false) return this.first",
     test: "test/journal/catalogue-flips.test.ts",
   },
   {
