@@ -107,18 +107,23 @@ function logsOf(
 async function* recordsOf(journal: Journal, log: ReplicaState, wanted: Wanted) {
   const { partition } = placeOf(log.logId)!;
   const endIndex = log.lastIndex + 1;
-  for (let index: number = log.logStart.index; index < endIndex; index += 1) {
-    const page = await pageAt(journal, log, { index, endIndex });
-    try {
-      for (const { batch } of page?.entries ?? [])
-        if (batch !== null) yield* recordsIn(batch.bytes, partition, wanted);
-      index = page?.entries.at(-1)?.index ?? damageAt(log, index)?.lastIndex ?? index;
-    } finally {
-      page?.release();
+  let index: number = log.logStart.index;
+  try {
+    for (; index < endIndex; index += 1) {
+      const page = await pageAt(journal, log, { index, endIndex });
+      try {
+        for (const { batch } of page?.entries ?? [])
+          if (batch !== null) yield* recordsIn(batch.bytes, partition, wanted);
+        index = page?.entries.at(-1)?.index ?? damageAt(log, index)?.lastIndex ?? index;
+      } finally {
+        page?.release();
+      }
     }
+  } finally {
+    // Also for a reader that has enough before the end.
+    for (const lost of lostOffsets(holesIn(log).filter((hole) => hole.index <= index)))
+      if (lost.endOffset > wanted.offset) wanted.onDamage(partition, lost);
   }
-  for (const lost of lostOffsets(holesIn(log)))
-    if (lost.endOffset > wanted.offset) wanted.onDamage(partition, lost);
 }
 
 function* recordsIn(

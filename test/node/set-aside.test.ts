@@ -165,6 +165,8 @@ test.each(["flat", "sealed"])("consume --file goes on behind damage in a %s file
       return { ...end, offsets: out.match(/(?<="offset":)\d+/g)?.join() };
     };
     expect(await consume(" --from 2")).toMatchObject({ code: 0, offsets: "2,2" });
+    expect(await consume(" --max 2")).toMatchObject({ code: 1, offsets: "0,2" });
+    expect(await consume(" --max 1")).toMatchObject({ code: 0, offsets: "0" });
     const all = await consume("");
     expect(all).toMatchObject({ code: 1, offsets: "0,2,0,1,2" });
     expect(all.err).toContain("Partition 0, offsets 1 to 1: damaged");
