@@ -12,7 +12,7 @@ import { logIdOf, placeOf } from "../cluster/initial-members.ts";
 import { preferLeader } from "../cluster/leaderships.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { isCaughtUp } from "../cluster/reconfiguration-step.ts";
-import type { TopicState } from "../cluster/topic-state.ts";
+import type { TopicChange } from "../cluster/cluster-state.ts";
 import { nearMs, type TripTimes } from "../consensus/liveness/round-trips.ts";
 import { majorityOf } from "../majority.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -60,7 +60,7 @@ export class WriterFollowing {
     this.#parts = parts;
     this.#timer = parts.world.setTimer(minuteMs, () => this.#round());
     this.#stopHearing = parts.controller.onChange((change) => {
-      if (change.kind === "topicChanged") this.#noteMoves(change.topic, change.before);
+      if (change.kind === "topicChanged") this.#noteMoves(change);
     });
   }
 
@@ -120,12 +120,13 @@ export class WriterFollowing {
     return nowMs - waitMs(best) >= Math.max(savingMin * nowMs, nearMs) ? best : null;
   }
 
-  #noteMoves({ topicId, assignments: now }: TopicState, before: TopicState): void {
+  #noteMoves({ topic: { topicId, assignments: now }, before, partitions }: TopicChange): void {
     const { world, assignments } = this.#parts;
-    for (const [partition, former] of before.assignments.entries()) {
-      if (former === now[partition]) continue;
+    for (const partition of partitions) {
+      const former = before.assignments[partition];
+      if (former === undefined || former === now[partition]) continue;
       const [from, to] = [former, now[partition]].map((one) =>
-        assignments.regionOf(one?.[0]?.nodeId ?? 0),
+        assignments.regionOf(one[0]?.nodeId ?? 0),
       );
       if (from === to) continue;
       const logId = logIdOf({ topicId, partition });

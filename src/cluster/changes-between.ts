@@ -41,7 +41,12 @@ function* topicChanges(before: ClusterState, after: ClusterState): Generator<Cha
     const known = before.topicById(topic.topicId);
     if (known === null) yield { kind: "topicCreated", topic };
     else if (!isEqual(topicRow(known), topicRow(topic)))
-      yield { kind: "topicChanged", topic, before: known };
+      yield {
+        kind: "topicChanged",
+        topic,
+        before: known,
+        partitions: [...topic.assignments.keys()],
+      };
   }
 }
 

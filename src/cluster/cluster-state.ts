@@ -36,11 +36,19 @@ export interface NodeLoad {
   readonly leads: number;
 }
 
+export interface TopicChange {
+  readonly kind: "topicChanged";
+  readonly topic: TopicState;
+  readonly before: TopicState;
+  /** All of `topic` that may differ or are new, ascending. A new disk costs commands for each of a topic's thousands. */
+  readonly partitions: readonly number[];
+}
+
 /** What an applied command changed. */
 export type Change =
   | { readonly kind: "none" }
   | { readonly kind: "topicCreated"; readonly topic: TopicState }
-  | { readonly kind: "topicChanged"; readonly topic: TopicState; readonly before: TopicState }
+  | TopicChange
   | { readonly kind: "topicDeleted"; readonly topic: TopicState }
   | { readonly kind: "producerIds"; readonly first: number; readonly count: number }
   /** A node is new (before: null), has told anew of itself, drains, or was removed. */
@@ -459,7 +467,7 @@ export class ClusterState {
       retains: this.#level.level >= commandRows.releaseReplicas.since,
     });
     const partitions = new Set(command.changes.map(({ partition }) => partition));
-    return changed.ok ? this.#replace(before, changed.topic, [...partitions]) : changed;
+    return changed.ok ? this.#replace(before, changed.topic, partitions) : changed;
   }
 
   #replaceReplica(command: Command & { kind: "replaceReplica" }): Applied {
@@ -502,13 +510,14 @@ export class ClusterState {
     this.#weigh(topic, 1);
   }
 
-  /** `partitions`: all that may differ, each once; left out: any. A new disk costs a command for each of a topic's thousands. */
-  #replace(before: TopicState, topic: TopicState, partitions?: readonly number[]): Applied {
+  /** `touched`: all partitions that may differ, each once; left out: any. */
+  #replace(before: TopicState, topic: TopicState, touched?: Iterable<number>): Applied {
+    const partitions = [...(touched ?? topic.assignments.keys())].sort((a, b) => a - b);
     this.#weigh(before, -1, partitions);
     this.#weigh(topic, 1, partitions);
     this.#byName.set(topic.name, topic);
     this.#byId.set(topic.topicId, topic);
-    return { ok: true, change: { kind: "topicChanged", topic, before } };
+    return { ok: true, change: { kind: "topicChanged", topic, before, partitions } };
   }
 
   #weigh(topic: TopicState, sign: 1 | -1, partitions?: readonly number[]): void {

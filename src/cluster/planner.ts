@@ -16,7 +16,7 @@ import type { Change, ClusterState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import { sameNumbers } from "./node-registry.ts";
-import { CopiesUnderWay } from "./copies-under-way.ts";
+import { CopiesUnderWay, movesMax } from "./copies-under-way.ts";
 import { reassignments, type NodesView, type PlacementView } from "./placement.ts";
 import type { ReadSurvey } from "./read-survey.ts";
 import type { Rebalancer } from "./rebalancer.ts";
@@ -56,7 +56,11 @@ export class Planner {
     const { controller } = parts;
     this.#ends.push(
       controller.onChange((change) => {
-        if (concernsPlans(change)) this.plan();
+        if (!concernsPlans(change)) return;
+        // A plan looks at every move, and a new disk begins thousands at once: their steps wait for the next look.
+        if (change.kind === "topicChanged" && controller.state.unsettled > movesMax)
+          this.#again = true;
+        else this.plan();
       }),
       controller.onLeader(() => this.plan()),
     );
@@ -173,7 +177,7 @@ export class Planner {
     }
     const known = [...this.#silentSince.keys()];
     this.#listen();
-    if (!sameNumbers(known, [...this.#silentSince.keys()])) this.plan();
+    if (this.#again || !sameNumbers(known, [...this.#silentSince.keys()])) this.plan();
   }
 
   /** Every node has a replica of the controller's log, so that its leader hears of every node. Cost: the nodes. */

@@ -162,10 +162,10 @@ export class ReadModel {
 /** The tables hold nodes and topics alone: no incarnations, and not how far a move has come. */
 function concerns(change: Change): boolean {
   if (change.kind !== "topicChanged") return change.kind === "nodeChanged" || "topic" in change;
-  const { topic, before } = change;
+  const { topic, before, partitions } = change;
   if (topic.configs !== before.configs) return true;
-  return topic.assignments.some((now, partition) => {
-    const former = before.assignments[partition] ?? [];
+  return partitions.some((partition) => {
+    const [now, former] = [topic.assignments[partition], before.assignments[partition] ?? []];
     return now !== former && idsOf(now).join() !== idsOf(former).join();
   });
 }

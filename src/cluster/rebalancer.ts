@@ -13,7 +13,7 @@ import {
   type BalanceMove,
 } from "./balance.ts";
 import type { BrokerSettings } from "./broker-settings.ts";
-import type { TopicState } from "./cluster-state.ts";
+import type { TopicChange } from "./cluster-state.ts";
 import { logIdOf, placeOf } from "./initial-members.ts";
 import { JsonCall } from "./json-call.ts";
 import { idsOf } from "./layout.ts";
@@ -67,7 +67,7 @@ export class Rebalancer {
       this.#describe(),
     );
     this.#stopHearing = parts.controller.onChange((change) => {
-      if (change.kind === "topicChanged") this.#noteMoves(change.topic, change.before);
+      if (change.kind === "topicChanged") this.#noteMoves(change);
     });
     this.#timer = parts.world.setTimer(surveyMs, () => void this.#survey());
   }
@@ -87,9 +87,10 @@ export class Rebalancer {
   }
 
   /** A partition that only gains replicas has not moved. */
-  #noteMoves({ topicId, assignments }: TopicState, before: TopicState): void {
-    for (const [partition, former] of before.assignments.entries()) {
-      if (former === assignments[partition]) continue;
+  #noteMoves({ topic: { topicId, assignments }, before, partitions }: TopicChange): void {
+    for (const partition of partitions) {
+      const former = before.assignments[partition];
+      if (former === undefined || former === assignments[partition]) continue;
       const [from, to] = [former, assignments[partition]].map(idsOf);
       const kind = from.every((nodeId) => to.includes(nodeId)) ? "leader" : "replica";
       if (kind === "leader" && (from[0] === to[0] || from.length < to.length)) continue;

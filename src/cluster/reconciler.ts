@@ -19,7 +19,7 @@ import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import { sleep, type World, type Timer } from "../world.ts";
 import { isGone, logIdOf, placeOf } from "./initial-members.ts";
-import type { Change } from "./cluster-state.ts";
+import type { Change, TopicChange } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { Leaderships } from "./leaderships.ts";
@@ -201,7 +201,7 @@ export class Reconciler {
       case "controllerVoters":
         return this.#look(controllerLogId);
       case "topicChanged":
-        return this.#lookAtMoves(change.topic, change.before);
+        return this.#lookAtMoves(change);
       case "topicCreated":
       case "topicDeleted":
       case "producerIds":
@@ -216,10 +216,10 @@ export class Reconciler {
       this.#removalNotices.set(node.nodeId, this.#parts.world.monotonic());
   }
 
-  #lookAtMoves({ topicId, moves }: TopicState, before: TopicState): void {
-    if (moves === before.moves) return;
-    for (const [partition, move] of moves)
-      if (move !== before.moves.get(partition)) this.#look(logIdOf({ topicId, partition }));
+  #lookAtMoves({ topic: { topicId, moves }, before, partitions }: TopicChange): void {
+    for (const partition of partitions)
+      if (moves.get(partition) !== before.moves.get(partition))
+        this.#look(logIdOf({ topicId, partition }));
   }
 
   #look(logId: string): void {

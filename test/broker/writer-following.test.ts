@@ -45,7 +45,7 @@ async function movesOf(
       const before = state.topic("t")!;
       state.apply(command, 0);
       moves.push(Math.round(world.monotonic() / 60_000));
-      listeners[0]({ kind: "topicChanged", topic: state.topic("t")!, before });
+      listeners[0]({ kind: "topicChanged", topic: state.topic("t")!, before, partitions: [0] });
     },
   };
   const following = new WriterFollowing({

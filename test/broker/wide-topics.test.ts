@@ -1,0 +1,62 @@
+// A new disk costs several commands for each partition, so one command must not cost a look at all of them.
+
+import { expect, spyOn, test } from "bun:test";
+import { encodeState } from "../../src/cluster/cluster-snapshot.ts";
+import { CopiesUnderWay, movesMax } from "../../src/cluster/copies-under-way.ts";
+import { replacements } from "../../src/cluster/member-service.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+test("those who hear that one partition has moved look at no other", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { topics, controller } = cluster.node(2).broker;
+  const replicas = Array.from({ length: 20 }, () => [1, 2, 3]);
+  must(await cluster.until(topics.create({ name: "t", replicas })));
+  const { topicId } = controller.state.topic("t")!;
+  const reorder = (partitions: readonly number[]) => {
+    const changes = partitions.map((partition) => ({
+      partition,
+      nodes: [2, 1, 3],
+      expected: [1, 2, 3],
+    }));
+    return cluster.until(controller.submit({ kind: "assignReplicas", topicId, changes }));
+  };
+  must(await reorder([...replicas.keys()].slice(1)));
+  await cluster.world.run(100);
+  using looked = spyOn(controller.state.topic("t")!.moves, "get");
+  must(await reorder([0]));
+  expect(new Set(looked.mock.calls.flat())).toEqual(new Set([0]));
+});
+
+test("beside more moves than it would begin, the planner does not count them at each step", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { topics, controller } = cluster.node(1).broker;
+  must(await cluster.until(topics.create({ name: "t", partitions: movesMax + 20 })));
+  cluster.node(3).crash();
+  await cluster.world.run(3_000);
+  const commands = replacements(controller.state, 3);
+  await cluster.until(
+    Promise.all(commands.splice(0, movesMax).map((one) => controller.submit(one))),
+  );
+  using counted = spyOn(CopiesUnderWay.prototype, "movesLeft");
+  for (const command of commands) must(await cluster.until(controller.submit(command)));
+  await cluster.world.run(250);
+  expect(counted.mock.calls.length).toBeWithin(1, 5);
+});
+
+test("a node takes metadata in which a topic has fewer partitions, as after a recovery", async () => {
+  const cluster = await BrokerCluster.of(2);
+  const { topics, controller } = cluster.node(2).broker;
+  must(await cluster.until(topics.create({ name: "t", partitions: 1 })));
+  const older = encodeState(controller.state);
+  const { topicId, assignments } = controller.state.topic("t")!;
+  must(
+    await cluster.until(
+      controller.submit({ kind: "addPartitions", topicId, first: 1, assignments }),
+    ),
+  );
+  const sink = controller.restore(controller.replica.commitIndex);
+  sink.take(older);
+  sink.end();
+  expect(controller.state.partitions).toBe(1);
+});
