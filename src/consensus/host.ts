@@ -46,6 +46,7 @@ import type { HasLeft, InitialMembers, DamagedReplica, LostRecords, Replica } fr
 import type { AwaitedLearner, ReplicaHost, StateMachine } from "./replica.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { NodeLiveness } from "./liveness/node-liveness.ts";
+import { tickScope } from "./liveness/quiescence.ts";
 import { decodeInitialConfiguration } from "./wire/initial-configuration.ts";
 import { isInitialConfiguration } from "./wire/initial-configuration.ts";
 import { LearnerWaits } from "./learner-entries.ts";
@@ -123,6 +124,7 @@ export class Host implements ReplicaHost {
   /** Replicas for which time passes. */
   readonly #ticking = new Set<Scheduled>();
   #ticks = false;
+  #tickCount = 0;
   /** Damaged rows that reads had met when it was looked last. */
   #damageMet = 0;
   #looks = false;
@@ -510,7 +512,8 @@ export class Host implements ReplicaHost {
   /** After a stall once, not as often as was missed: what has arrived meanwhile is stepped first. */
   #tick(): void {
     if (this.#closing !== null) return;
-    for (const replica of this.#ticking) if (!replica.tick()) this.#ticking.delete(replica);
+    const scope = tickScope(this.#tickCount++, this.#ticking.size);
+    for (const replica of this.#ticking) if (!replica.tick(scope)) this.#ticking.delete(replica);
     const [some] = this.#ticking;
     if (some !== undefined) this.#tickLater(some);
   }

@@ -18,7 +18,8 @@ import type { LogStart } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, term } from "../quantities.ts";
 import type { LocalReplicaId, LogIndex, Offset, Term } from "../quantities.ts";
-import { enterLeadership, heartbeatOf, needsTicks, tickCore } from "./liveness/quiescence.ts";
+import { enterLeadership, heartbeatOf } from "./liveness/quiescence.ts";
+import { needsTicks, onlyProbes, tickCore } from "./liveness/quiescence.ts";
 import { ElectionTrigger, takeOver } from "./election-trigger.ts";
 import { initialConfiguration, soleVoter } from "./configuration.ts";
 import { RaftDriver } from "./raft-driver.ts";
@@ -287,7 +288,7 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   /** 100 ms passed. False: time does not concern this replica, until something happens to it. */
-  tick(): boolean {
+  tick(scope: "all" | "urgent"): boolean {
     const { node } = this.#driver;
     const { liveness } = this.#context;
     if (node === null || this.#alone || liveness === null) return false;
@@ -298,9 +299,10 @@ export class HostedReplica implements Replica, LivenessListener {
     const isBusy = this.#standsIn || this.#elections.watchReads(node, this.#log.feed);
     const rests = !isBusy && !needsTicks(node, liveness);
     if (rests && !this.#membership.commitUntold(node)) return false;
+    if (this.#role.leader) this.#membership.tick(node, this.lastIndex);
+    if (scope === "urgent" && !rests && !isBusy && onlyProbes(node, liveness)) return true;
     if (this.#elections.ticks(node)) this.#driver.guarded(() => tickCore(node, liveness));
     if (rests) this.#membership.commitTold(node);
-    if (this.#role.leader) this.#membership.tick(node, this.lastIndex);
     this.#context.changed(this);
     return true;
   }

@@ -21,8 +21,8 @@ import type { Relays } from "./relays.ts";
 export interface Scheduled {
   /** True: once more in the next turn. */
   turn(): boolean;
-  /** 100 ms passed. False: time does not concern the replica any more. */
-  tick(): boolean;
+  /** 100 ms passed. False: time does not concern the replica any more. `scope`: see tickScope(). */
+  tick(scope: "all" | "urgent"): boolean;
 }
 
 export interface ReplicaContext {

@@ -34,7 +34,7 @@ test("beside more moves than it would begin, the planner does not count them at 
   must(await cluster.until(topics.create({ name: "t", partitions: movesMax + 20 })));
   cluster.node(3).crash();
   await cluster.world.run(3_000);
-  const commands = replacements(controller.state, 3);
+  const commands = [...replacements(controller.state, 3)];
   await cluster.until(
     Promise.all(commands.splice(0, movesMax).map((one) => controller.submit(one))),
   );
@@ -42,6 +42,22 @@ test("beside more moves than it would begin, the planner does not count them at 
   for (const command of commands) must(await cluster.until(controller.submit(command)));
   await cluster.world.run(250);
   expect(counted.mock.calls.length).toBeWithin(1, 5);
+});
+
+test("a mute voter of many logs is asked once a second in each, and filled when it answers", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const replicas = Array.from({ length: 110 }, () => [1, 2, 3]);
+  const deaf = spyOn(cluster.node(3).broker, "wanted").mockReturnValue();
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })));
+  await cluster.world.run(2_000);
+  const { host } = cluster.node(1);
+  const before = host.metrics().consensus_messages_sent_total;
+  await cluster.world.run(1_000);
+  expect(host.metrics().consensus_messages_sent_total - before).toBeWithin(110, 330);
+  deaf.mockRestore();
+  await cluster.world.run(2_500);
+  const whole = [...host.led()].filter((one) => one.progress().every(({ follows }) => follows));
+  expect(whole).toHaveLength(111);
 });
 
 test("a node takes metadata in which a topic has fewer partitions, as after a recovery", async () => {

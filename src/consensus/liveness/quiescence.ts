@@ -34,6 +34,24 @@ export function needsTicks(node: RawNode<unknown>, nodes: NodeTable): boolean {
   return hasQuorum(node, (nodeId) => nodes.live(nodeId));
 }
 
+/** A leader whose ticks would only ask mute voters again: a quorum has everything, and nothing waits for time. */
+export function onlyProbes({ core }: RawNode<unknown>, nodes: NodeTable): boolean {
+  if (core.role !== "leader" || core.leadTransferee !== 0 || core.reads.round() !== 0) return false;
+  const last = core.log.lastIndex();
+  const { members, configuration } = core.tracker;
+  for (const one of members.values())
+    if (lacks(one, last) && (one.recentActive || one.isLearner)) return false;
+  const hasAll = (id: NodeId): boolean =>
+    id === core.id || (!lacks(members.get(id)!, last) && nodes.active(nodeOf(id)));
+  const { incoming, outgoing } = configuration.voters;
+  return outgoing.length === 0 && isMajority(incoming, hasAll);
+}
+
+/** Whose turn it is at the host's n-th tick; "urgent" leaves out who onlyProbes(). Beside a new disk thousands of logs wait
+ *  with a voter that will never answer: ten heartbeats a second in each left little time to replace it. */
+export const tickScope = (n: number, ticking: number): "all" | "urgent" =>
+  ticking > 100 && n % 10 !== 0 ? "urgent" : "all";
+
 /** Enough voters' nodes fulfil the condition to decide anything; this node counts as one that does. A log that knows
  *  no voters has none. */
 export function hasQuorum(

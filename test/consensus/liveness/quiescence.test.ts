@@ -6,6 +6,7 @@ import type { Message } from "../../../raft/types.ts";
 import {
   hasQuorum,
   needsTicks,
+  onlyProbes,
   type NodeTable,
 } from "../../../src/consensus/liveness/quiescence.ts";
 
@@ -81,6 +82,27 @@ function led(): Trio {
   expect(trio.at(1).core.role).toBe("leader");
   return trio;
 }
+
+test("a leader only probes while the one that lacks entries is mute, and a quorum has them and hears it", () => {
+  const trio = led();
+  const probes = () => onlyProbes(trio.at(1), trio.table(1));
+  trio.cut.add(3);
+  trio.at(1).propose("a", 1);
+  trio.settle();
+  expect(probes()).toBe(false);
+  trio.tick(1, 10);
+  expect(probes()).toBe(true);
+  trio.cut.add(2);
+  expect(probes()).toBe(false);
+  trio.at(1).propose("b", 1);
+  trio.settle();
+  trio.cut.delete(2);
+  expect(probes()).toBe(false);
+  trio.tick(1, 1);
+  expect(probes()).toBe(true);
+  trio.at(1).transferLeader(3);
+  expect(probes()).toBe(false);
+});
 
 describe("a replica needs ticks", () => {
   test("as long as nobody leads", () => {
