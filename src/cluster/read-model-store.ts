@@ -5,14 +5,13 @@
 // Left to others: the tables (drizzle/state), when to write (read-model.ts).
 
 import { rmSync } from "node:fs";
-import { pathToFileURL } from "node:url";
 import { createClient, type Client } from "@libsql/client/sqlite3";
 import { eq } from "drizzle-orm";
 import type { LibSQLDatabase } from "drizzle-orm/libsql";
 import { drizzle } from "drizzle-orm/libsql/sqlite3";
 import { configs, nodes, partitions, topics } from "../../drizzle/state/schema.ts";
 import { migrate } from "../journal/schema.ts";
-import { openSqlite } from "../journal/sqlite.ts";
+import { openSqlite, sqliteUri } from "../journal/sqlite.ts";
 import type { NodeState, TopicState } from "./cluster-state.ts";
 import type { ModelUpdate } from "./read-model.ts";
 import { isInternalTopic } from "./topic-names.ts";
@@ -39,7 +38,9 @@ export class ReadModelStore {
       for (const suffix of ["", "-wal", "-shm", "-journal"]) rmSync(path + suffix, { force: true });
       prepare(path);
     }
-    return new ReadModelStore(createClient({ url: pathToFileURL(path).href }));
+    // The client refuses SQLite's parameters, but passes its URL's path on as it is.
+    const url = `file:${encodeURIComponent(sqliteUri(path, "rw"))}`;
+    return new ReadModelStore(createClient({ url }));
   }
 
   async write(update: ModelUpdate): Promise<void> {

@@ -78,7 +78,7 @@ export function openCatalogue(path: string): Catalogue {
 /** Opens it for a thread that reads. One that was deleted counts as damaged, unless its folder is out of sight too. */
 export function readCatalogue(path: string): Catalogue {
   if (!isThere(path) && isThere(dirname(path))) throw damagedCatalogue("it was deleted");
-  return new Catalogue(openSqlite(path, "ro"));
+  return new Catalogue(guarded(() => openSqlite(path, "ro")));
 }
 
 const isWhole = (db: Queries): boolean =>

@@ -19,6 +19,7 @@
 // While a file is open here, nothing of this process may open it, its -wal or its -shm by other means: that close()
 // would drop every POSIX lock of the process on it.
 
+import process from "node:process";
 import Database from "libsql";
 import { assert } from "../assert.ts";
 import { Fault, type Code } from "../errors.ts";
@@ -56,7 +57,7 @@ export class Connection {
   constructor(path: string, mode: OpenMode) {
     this.path = path;
     this.schema = mode === "immutable" ? "attached" : "main";
-    const file = target(path, mode);
+    const file = sqliteUri(path, mode);
     this.#db = guarded(
       `open ${path}`,
       () => new Database(mode === "immutable" ? ":memory:" : file),
@@ -146,7 +147,7 @@ export class Connection {
       return method === "run" ? statement.run(values) : statement.raw()[method](values);
     } catch (error) {
       const fault = faultOf(error, `${method === "run" ? "write to" : "read"} ${this.path}`);
-      // libsql 0.5.29 reports an EIO as corruption and keeps the bad page in its cache, and the statement that failed answers
+      // libsql 0.5.29 keeps a bad page in its cache, and the statement that failed answers
       // its next get() for the old values. So both are let go.
       this.#statements.delete(sql);
       if (fault.code === "storage_damaged") this.exec("PRAGMA shrink_memory");
@@ -169,10 +170,14 @@ function assertValues(values: readonly SqlValue[]): void {
   }
 }
 
-function target(path: string, mode: OpenMode): string {
-  if (mode === "rw") return path;
-  const escaped = path.replace(/[%?#']/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
-  return `file:${escaped}?${mode === "ro" ? "mode=ro" : "mode=ro&immutable=1"}`;
+const uriModes = { rw: "mode=rwc", ro: "mode=ro", immutable: "mode=ro&immutable=1" } as const;
+
+/** How libSQL is told of a file. The default VFS of 0.5.29 is a layer for ciphers that drops the error of a read, so that the page
+ *  is what its memory held before: a query would answer with rows of another file, and a checkpoint would write them. */
+export function sqliteUri(path: string, mode: OpenMode): string {
+  const vfs = process.platform === "win32" ? "win32" : "unix";
+  const escaped = path.replace(/[%?#']|^\/(?=\/)/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
+  return `file:${escaped}?vfs=${vfs}&${uriModes[mode]}`;
 }
 
 export function guarded<T>(action: string, call: () => T): T {
@@ -192,7 +197,7 @@ const faultCodes: Readonly<Record<number, Code>> = {
   26: "storage_damaged", // SQLITE_NOTADB
 };
 
-/** A Fault of libSQL's error: by its number, never by its text. */
+/** A Fault of libSQL's error, by its number. */
 function faultOf(error: unknown, action: string): Fault {
   const number = resultCode(error);
   const code = (number === null ? undefined : faultCodes[number]) ?? "storage_failed";
@@ -204,5 +209,8 @@ function faultOf(error: unknown, action: string): Fault {
 function resultCode(error: unknown): number | null {
   if (!(error instanceof Error)) return null;
   const code = "rawCode" in error ? error.rawCode : "errcode" in error ? error.errcode : null;
+  // Within a statement SQLite calls a read's EIO (SQLITE_IOERR_CORRUPTFS) corruption. It must be so at an open too, where libSQL has
+  // the number in its text alone: else a file that is made anew when damaged would keep its bad sector for ever.
+  if (code === 8458 || /^ConnectionFailed\(.*: 10"\)$/.test(error.message)) return 11;
   return typeof code === "number" ? code & 0xff : null;
 }

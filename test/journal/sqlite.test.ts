@@ -156,6 +156,12 @@ test("an immutable file that is no database keeps no memory, however often it is
   expect(process.memoryUsage.rss() - before).toBeLessThan(60e6);
 });
 
+test("a path may begin with two slashes", () => {
+  const path = `/${root}/slashes.db`;
+  openSqlite(path, "rw").exec("CREATE TABLE t AS SELECT 7 AS n");
+  expect(openSqlite(path, "immutable").scalar("SELECT n FROM t")).toBe(7);
+});
+
 test("an immutable file may have any name", () => {
   const path = join(root, "it's 100% göod; why?#.db");
   const writer = openSqlite(path, "rw");

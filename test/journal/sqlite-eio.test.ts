@@ -1,0 +1,65 @@
+// libSQL's own reads fail, at the system call: no spy reaches them.
+
+import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { spawnSync } from "node:child_process";
+import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { openSqlite } from "../../src/journal/sqlite.ts";
+
+setDefaultTimeout(60_000);
+
+const canTrace = spawnSync("strace", ["true"]).status === 0;
+if (!canTrace) console.log("failed reads of libSQL: skipped, strace does not run here");
+
+const root = mkdtempSync(join(tmpdir(), "rivulet-sqlite-eio-"));
+afterAll(() => rmSync(root, { recursive: true }));
+
+/** A database whose table is in the file, and whose one row is in the WAL. */
+function crashed(name: string): string {
+  const path = join(root, name);
+  const db = openSqlite(`${path}.first`, "rw");
+  db.exec("CREATE TABLE t (a); PRAGMA journal_mode=WAL; INSERT INTO t VALUES (7)");
+  for (const suffix of ["", "-wal"]) copyFileSync(`${path}.first${suffix}`, path + suffix);
+  db.close();
+  return path;
+}
+
+/** The value of the expression or the code of its fault, in a process whose `nth` read of the file fails. */
+function outcome(expression: string, { file, nth }: { file: string; nth: number }): string {
+  const script = `
+    import { openSqlite } from "./sqlite.ts";
+    import { readCatalogue } from "./catalogue.ts";
+    try {
+      console.log(String(${expression}));
+    } catch ({ code, members }) {
+      console.log(members.catalogue ? "made again" : code);
+    }`;
+  const inject = ["-P", file, "-e", `inject=pread64:error=EIO:when=${nth}`];
+  const { stdout, stderr } = spawnSync("strace", [...inject, process.execPath, "-e", script], {
+    cwd: join(import.meta.dir, "../../src/journal"),
+    encoding: "utf8",
+  });
+  expect(stderr).toContain("INJECTED");
+  return stdout.trim();
+}
+
+describe.skipIf(!canTrace)("one read that fails", () => {
+  test.each([
+    ["the file's header", "", 1],
+    ["the WAL's header", "-wal", 1],
+    ["a commit in the WAL", "-wal", 2],
+    ["a page for the checkpoint", "-wal", 3],
+  ])("of %s is told, and costs no row", (_, suffix, nth) => {
+    const path = crashed(`${nth}${suffix}.db`);
+    const checkpoint = `openSqlite("${path}", "rw").exec("PRAGMA wal_checkpoint(TRUNCATE)")`;
+    const told = outcome(checkpoint, { file: path + suffix, nth });
+    expect(openSqlite(path, "rw").all("SELECT a FROM t")).toEqual([[7]]);
+    expect(told).toBe("storage_damaged");
+  });
+
+  test("of the catalogue's header is not taken for damage to records", () => {
+    const file = crashed("catalogue.db");
+    expect(outcome(`readCatalogue("${file}")`, { file, nth: 1 })).toBe("made again");
+  });
+});
