@@ -45,8 +45,8 @@ export interface Disk {
   create(name: string): Promise<void>;
   /** Rejects with Fault storage_full (also when less was written than given) or storage_failed, sideEffects unknown. */
   append(append: Append): Promise<void>;
-  /** `length` bytes from `position` on, fewer where the file ends, none of a file that is gone. Owned by the caller.
-   *  Rejects with storage_failed where the device cannot read them. */
+  /** `length` bytes from `position` on, fewer where the file ends or before a failing sector, none of a file that is gone.
+   *  Owned by the caller. Rejects with storage_failed where the device cannot read them. */
   read(file: string, position: number, length: number): Promise<Uint8Array<ArrayBuffer>>;
   /** Deletes files; unknown names are ignored. Reads that are under way end as if they were there. Rejects with
    *  storage_failed where the device refuses. */

@@ -18,7 +18,8 @@ import { logIndex, type LocalReplicaId, type LogIndex } from "../quantities.ts";
 import { isIoError } from "./bad-sectors.ts";
 import { numbersSum, seedOf } from "./block.ts";
 import { stateCopyPrefix, type Disk } from "./disk.ts";
-import type { FlatFile } from "./flat-file.ts";
+import { readFlat, type FlatFile } from "./flat-file.ts";
+import { FrameReader, readLater, type ByteRange, type FileReading } from "./frame-reader.ts";
 import { firstWholeIndex, type StateCopies, type StatePart } from "./journal.ts";
 import type { LogTable } from "./log-table.ts";
 import type { ReplicaLog } from "./replica-log.ts";
@@ -37,13 +38,9 @@ export function copyOfName(name: string): { replica: number; index: LogIndex } |
 
 /** For a thread that may wait for the disk: whether the log would take the file as its copy. */
 export function isWholeCopy(file: FlatFile, log: ReplicaLog, index: LogIndex): boolean {
-  const read = (position: number, length: number): Buffer => {
-    const into = Buffer.alloc(length);
-    return into.subarray(0, file.read(into, position));
-  };
   for (let number = 0, at = 0; ; number += 1) {
-    const head = read(at, headBytes);
-    const bytes = read(at + headBytes, lengthIn(head));
+    const head = Buffer.from(readFlat(file, bytesAt(at, headBytes)));
+    const bytes = readFlat(file, bytesAt(at + headBytes, lengthIn(head)));
     const part = checkedPart(log, head, { index, number, bytes });
     if (part === null || part.last) return part !== null;
     at += headBytes + bytes.length;
@@ -127,9 +124,10 @@ export class StateFiles {
     replica: number = log.replica,
   ): AsyncGenerator<StatePart> {
     const name = copyName(replica, index);
+    const read = ({ position, length }: ByteRange) => this.#disk.read(name, position, length);
     for (let number = 0, at = 0, last = false; !last; number += 1) {
-      const head = Buffer.from(await this.#disk.read(name, at, headBytes));
-      const bytes = await this.#disk.read(name, at + headBytes, lengthIn(head));
+      const head = Buffer.from(await readLater(bytesAt(at, headBytes), read));
+      const bytes = await readLater(bytesAt(at + headBytes, lengthIn(head)), read);
       const part = checkedPart(log, head, { index, number, bytes });
       if (part === null) throw new Fault("storage_damaged", `Cannot read ${name}: it is damaged`);
       yield part;
@@ -322,6 +320,10 @@ export function isOfUse(log: ReplicaLog, index: number): boolean {
   const isReached = index <= Math.max(log.lastIndex, log.hardState.commit);
   return index >= indexMin && (isReached || log.snapshotIndex < indexMin);
 }
+
+/** Fewer only where the file ends. */
+const bytesAt = (position: number, length: number): FileReading<Uint8Array> =>
+  new FrameReader(position + length).at(position, length);
 
 /** Of the part behind the head; 0 where that is cut off or cannot be right. */
 function lengthIn(head: Buffer): number {

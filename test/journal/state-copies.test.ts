@@ -61,3 +61,17 @@ test.each([
   if (lost !== null) log.noteDamage({ ...lost, detail: "lost" });
   expect(await files.find(log)).toEqual(serves ? { index, isGivenUp: false } : null);
 });
+
+test("an accepted loss keeps a copy whose read came back short, as before a failing sector", async () => {
+  const disk = new MemoryDisk();
+  const files = new StateFiles({ disk, table: {} as LogTable });
+  const [log, index] = [logOf([]), logIndex(5)];
+  log.reset({ index: logIndex(6), prevTerm: term(1), offset: offset(9) });
+  await files.write(log, index, [{ index, number: 0, last: true, bytes: new Uint8Array(9_000) }]);
+  const read = disk.read.bind(disk);
+  spyOn(disk, "read").mockImplementation((name, position, length) =>
+    read(name, position, position < 4096 ? Math.min(length, 4096 - position) : length),
+  );
+  await files.giveUp([log]);
+  expect(await files.find(log)).toEqual({ index, isGivenUp: false });
+});
