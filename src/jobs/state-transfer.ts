@@ -55,11 +55,13 @@ export async function copyFolder(
     await mkdir(copy, { recursive: true });
     for (const [file, { name, bytes }] of files.entries()) {
       await using target = await open(join(copy, basename(name)), "a");
-      for (let offset = 0; offset < bytes; offset += pieceBytes) {
+      for (let offset = 0; offset < bytes;) {
         const piece = await ask({ file, offset });
-        if (JSON.stringify(piece.files) !== JSON.stringify(files))
+        if (piece.base64 === "" || JSON.stringify(piece.files) !== JSON.stringify(files))
           throw new Error("It was changed while it was copied");
-        await target.appendFile(Buffer.from(piece.base64, "base64"));
+        const read = Buffer.from(piece.base64, "base64");
+        await target.appendFile(read);
+        offset += read.length;
       }
       await target.sync();
     }

@@ -98,12 +98,13 @@ export class PageReader {
     return true;
   }
 
-  /** Borrowed until another page of that depth is read; zeros behind the file's end. */
+  /** Borrowed until another page of that depth is read. Zeros where the read is short: at the file's end, or before a failing sector. */
   #page({ number, depth }: { readonly number: number; readonly depth: number }): Uint8Array {
     const page = (this.#path[depth] ??= { number: -1, bytes: new Uint8Array(pageBytes) });
     if (page.number === number) return page.bytes;
     page.number = -1;
-    page.bytes.fill(0, readSync(this.#fd, page.bytes, 0, pageBytes, (number - 1) * pageBytes));
+    const got = readSync(this.#fd, page.bytes, 0, pageBytes, (number - 1) * pageBytes);
+    if (got < pageBytes) return page.bytes.fill(0);
     page.number = number;
     return page.bytes;
   }

@@ -26,6 +26,22 @@ test("a folder arrives whole or not at all, and never over one that has files", 
   await copyFolder(to, () => Promise.reject(new Error("Nothing is to be asked")));
 });
 
+test("a read that comes back short leaves no gap in the copy, and an empty one fails it", async () => {
+  using scratch = scratchFolder();
+  const [from, to] = ["from", "to"].map((name) => join(scratch.path, name));
+  const bytes = Buffer.alloc(600_000, "abcdefg");
+  mkdirSync(from);
+  writeFileSync(join(from, "a.db"), bytes);
+  const copyIn = (charsMax: number) =>
+    copyFolder(to, async (wanted) => {
+      const { files, base64 } = await readPiece(from, wanted);
+      return { files, base64: base64.slice(0, charsMax) };
+    });
+  expect(await copyIn(0).then(() => "copied", String)).toContain("changed");
+  await copyIn(65_536);
+  expect(readFileSync(join(to, "a.db")).equals(bytes)).toBe(true);
+});
+
 test("a query that leaves a node goes on from that node's file, without reading its changelog", async () => {
   await using cluster = await startCluster();
   const sql = sqlAt(cluster.node(1).url);

@@ -17,6 +17,7 @@ import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 const name = { log: 3, logId: "orders/0" };
 const segment = "0000000001-0";
 const { readSync } = fs;
+type ReadArguments = [number, Uint8Array, number, number, number];
 
 /** Nine entries of 100 KB. So many sectors fail, from the middle of the file on, so many times. */
 function failingSegment(fault: { sectors: number; times: number }) {
@@ -29,7 +30,7 @@ function failingSegment(fault: { sectors: number; times: number }) {
   const logs = [{ ...name, firstIndex: 1, lastIndex: 9, states: [] }];
   Array.from(keeper.write({ files: [{ name: "wal", endNumber: 2 }], logs }));
   const [from, end] = [140 * 4096, (140 + fault.sectors) * 4096];
-  const failing = (...args: [number, Uint8Array, number, number, number]): number => {
+  const failing = (...args: ReadArguments): number => {
     const [, , , length, position] = args;
     if (position >= end || position + length <= from || fault.times-- <= 0)
       return readSync(...args);
@@ -117,4 +118,17 @@ test("a head is read again when libSQL has answered a failed read with the wrong
   using one = failingSegment({ sectors: 0, times: 0 });
   using _ = spyOn(Connection.prototype, "all").mockReturnValueOnce([]);
   expect(wholeHead(one.files, segment)?.spans).toHaveLength(1);
+});
+
+test.each([1, 2, 3])("a leaf of which a read brings %d sectors of four is no damage", (sectors) => {
+  using one = failingSegment({ sectors: 0, times: 0 });
+  const leaf = 13;
+  const short = (...[fd, into, at, length, position]: ReadArguments): number => {
+    const got = readSync(fd, into, at, length, position);
+    if (length !== 4 * 4096 || into[0] !== leaf) return got;
+    into.fill(0, sectors * 4096);
+    return sectors * 4096;
+  };
+  spyOn(fs, "readSync").mockImplementation(short as typeof readSync);
+  expect(one.damage()).toBeNull();
 });
