@@ -70,6 +70,7 @@ export class WorkerPort<V> implements Port<V> {
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
   #nextId = 1;
   #isClosing = false;
+  #closing: Promise<void> | null = null;
   #dead: Fault | null = null;
 
   /** `setup`: what the Worker makes its verbs from (serveVerbs). */
@@ -106,7 +107,12 @@ export class WorkerPort<V> implements Port<V> {
     return this.#send(verb, args) as Promise<Answer<V[K]>>;
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    // Two at once would each wait for the other's last call, for ever.
+    return (this.#closing ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
     if (this.#worker === null) return this.terminate();
     this.#isClosing = true;
     used.delete(this.#worker);

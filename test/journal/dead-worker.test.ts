@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { WorkerPort } from "../../src/journal/worker-port.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { systemWorld } from "../../src/world.ts";
 import { entriesFrom, flatFile, rowsOf } from "./flat-file.ts";
@@ -113,4 +114,10 @@ test("a flat file that cannot be deleted does not end the process, and sealing g
   await bench.append(bench.create("b/0"), { count: 20 });
   await until(() => journal.metrics()["files_sealed"] === 1);
   expect(journal.healthState).toBe("ok");
+});
+
+test("a thread that is closed twice at once ends, as at a stop while the catalogue is made again", async () => {
+  const port = new WorkerPort("segment-reader-worker");
+  await Promise.all([port.close(), port.close()]);
+  expect(port.dead).toBe(true);
 });
