@@ -74,8 +74,12 @@ function* wholeParts(
     const { file, log, span, index } = state;
     const newer = catalogue.stateFiles(log, index).filter((other) => other.file > file);
     // All first: to open other files may close this one.
-    const numbers = Array.from(files.open(file)?.parts(span, index) ?? [], ({ part }) => part);
-    for (const number of numbers) {
+    const sizes = new Map<number, number>();
+    for (const { part, bytes } of files.open(file)?.parts(span, index) ?? [])
+      sizes.set(part, bytes.length);
+    if (sizes.values().reduce((sum, bytes) => sum + bytes, 0) < state.bytes)
+      throw damagedSegment(file, "a part of a state is missing");
+    for (const number of sizes.keys()) {
       const key = `${index}/${number}`;
       if (taken.has(key)) continue;
       taken.add(key);

@@ -146,14 +146,17 @@ const select = {
   head: `SELECT ${asNumbers("merges, spans, blocks, parts, sum")} FROM head`,
 } as const;
 
+const idAtIndex =
+  "(SELECT id FROM block INDEXED BY block_by_index WHERE span = ?1 AND last_idx >= ?3 ORDER BY last_idx LIMIT 1)";
 const findBlock = {
   index: "block_by_index WHERE span = ? AND last_idx >= ? ORDER BY last_idx LIMIT 1",
   offset: "block_by_offset WHERE span = ? AND next_offset > ? ORDER BY next_offset, id LIMIT 1",
   // Either copy of last_idx will do: one may have a flipped bit.
-  timestamp: `block_by_offset WHERE span = ?1 AND max_timestamp >= ?2 AND (last_idx >= ?3 OR id >=
-    (SELECT id FROM block INDEXED BY block_by_index WHERE span = ?1 AND last_idx >= ?3 ORDER BY last_idx LIMIT 1))
+  timestamp: `block_by_offset WHERE span = ?1 AND max_timestamp >= ?2 AND (last_idx >= ?3 OR id >= ${idAtIndex})
     ORDER BY next_offset, id LIMIT 1`,
 } as const;
+/** An index has no sums, so the table is asked about the blocks that a search by time has passed over on its way to ?4. */
+const passedOver = `NOT INDEXED WHERE id >= ${idAtIndex} AND id < ?4 AND max_timestamp >= ?2 ORDER BY id LIMIT 1`;
 
 /** Synced at such steps while it is written: a larger heap of dirty pages makes the commits beside it wait (p99 of 146 ms
  *  instead of 56). */
@@ -219,7 +222,9 @@ export function sqlReader(db: Queries, name: string): SegmentReader {
     find(span, place, way) {
       const [by, ...values] = lookUp(place);
       const from = way === "indexed" ? `INDEXED BY ${by}` : by.replace(/^\w+/, "NOT INDEXED");
-      return firstId(from, [span, ...values]);
+      const id = firstId(from, [span, ...values]);
+      if (id === null || !("timestamp" in place)) return id;
+      return firstId(passedOver, [span, ...values, id]) ?? id;
     },
     next: (id) => firstId("WHERE id > ? ORDER BY id LIMIT 1", [id]),
     block(id) {

@@ -73,8 +73,12 @@ function* blocksOfSpan(
   let found = reader.first(place);
   for (;;) {
     if ("problem" in found) {
-      const behind = reader.behind(found.id);
-      yield damageBetween(run, [before ?? reader.before(found.id), behind], found.problem);
+      const next = before === null ? place : { index: before.lastIndex + 1 };
+      before ??= reader.before(found.id, place);
+      const behind = reader.behind(found.id, next);
+      const damage = damageBetween(run, [before, behind], found.problem);
+      // Nothing is missing where only a block's id has changed.
+      if (behind === null || !endsBefore(damage, next)) yield damage;
       if (behind === null) return;
       found = behind;
     }
@@ -149,10 +153,14 @@ class RunReader {
     if ("timestamp" in place) return this.first({ index: place.index });
     let found = this.#find(place, "scanned");
     // A scan passes over a row whose numbers are damaged.
-    while (!("problem" in found) && found.firstIndex > this.#run.firstIndex) {
-      if (this.#holds(found, place)) break;
-      const before = this.#block(found.id - 1);
-      if (!("problem" in before) && endsBefore(before, place)) break;
+    while (!("problem" in found) && !this.#holds(found, place)) {
+      const { id, firstIndex } = found;
+      const misplaced = { id, problem: `block ${id} begins with entry ${firstIndex}` };
+      if (endsBefore(found, place)) return misplaced;
+      if (firstIndex <= this.#run.firstIndex) break;
+      const before = this.#block(id - 1);
+      if (!("problem" in before) && endsBefore(before, place))
+        return before.lastIndex + 1 === firstIndex ? found : misplaced;
       found = before;
     }
     return found;
@@ -162,9 +170,11 @@ class RunReader {
     if ("offset" in place)
       return block.firstOffset <= place.offset && place.offset < block.nextOffset;
     if (block.firstIndex <= place.index) return place.index <= block.lastIndex;
-    if (!("timestamp" in place)) return false;
-    // The index has no sums, and a reader would miss what this look-up passes over.
-    return (this.before(block.id)?.maxTimestamp ?? -1) < place.timestamp;
+    // By its id alone it may be a later block.
+    return (
+      "timestamp" in place &&
+      this.before(block.id, { index: block.firstIndex })?.lastIndex === block.firstIndex - 1
+    );
   }
 
   following({ id, lastIndex }: StoredBlock): FoundBlock | Problem {
@@ -173,19 +183,21 @@ class RunReader {
     return { id: id + 1, problem: `block ${id + 1} begins with entry ${found.firstIndex}` };
   }
 
-  before(id: number | null): FoundBlock | null {
+  /** No sum covers an id, so a block is no neighbour by that alone: it must lie on its side of the place. */
+  before(id: number | null, place: BlockPlace): FoundBlock | null {
     const found = id === null ? null : this.#block(id - 1);
-    return found === null || "problem" in found ? null : found;
+    return found === null || "problem" in found || !endsBefore(found, place) ? null : found;
   }
 
   /** The next block of the run that can be read. */
-  behind(id: number | null): FoundBlock | null {
-    let next = id;
-    while (next !== null) {
-      const from = next;
-      next = attempt(() => this.#file?.next(from));
-      const found = next === null ? null : this.#block(next);
-      if (found !== null && !("problem" in found)) return found;
+  behind(id: number | null, place: BlockPlace): FoundBlock | null {
+    for (let at = id === null ? null : id + 1; at !== null;) {
+      const from = at;
+      const found = this.#block(from);
+      if (!("problem" in found) && !endsBefore(found, place)) return found;
+      at = attempt(() => this.#file?.next(from));
+      // A damaged page may lead back.
+      if (at !== null && at <= from) break;
     }
     return null;
   }
@@ -199,8 +211,9 @@ class RunReader {
     const found = attempt(() => this.#file?.block(id));
     if (found === null) return { id, problem: `block ${id} cannot be read` };
     const whole = found.sum === blockSum(this.#seed, found);
-    const canSalvage = !whole && hasWholeHeads(found) && !isCleanedBlock(found);
-    if (found.span === this.#run.id && (whole || canSalvage)) return { ...found, whole };
+    // The block's sum does not tell where the heads end and the batches begin: only theirs does.
+    const isUsable = hasWholeHeads(found) && (whole || !isCleanedBlock(found));
+    if (found.span === this.#run.id && isUsable) return { ...found, whole };
     return { id, problem: `block ${id} fails its sum` };
   }
 }

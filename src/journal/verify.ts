@@ -239,8 +239,10 @@ class Verification {
     try {
       const { spans, states } = files.open(name)!.head();
       for (const span of spans) this.#verifySpan(files, name, span);
-      for (const { span, index } of states)
-        this.#verifyState(files, name, { span: spans.find(({ id }) => id === span)!, index });
+      for (const state of states) {
+        const span = spans.find(({ id }) => id === state.span);
+        if (span !== undefined) this.#verifyState(files, name, { span, index: state.index });
+      }
       this.#spans.push(...spans);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;

@@ -105,14 +105,16 @@ const outOfOrder = (): LogEntry[] =>
       : entry,
   );
 
-test("a flipped bit in a block's time, or in its index, lets retention pass no young record", () => {
+test("a flipped bit in a block's time, or in its index, lets neither retention nor a search pass a young record", () => {
   const { whole, flipped } = sealed(join(dir, "unordered"), outOfOrder());
   const times = [...whole.keys()].filter((at) => whole[at] === 0x4a && whole[at + 1] === 0x4b);
   expect(times.length).toBeGreaterThanOrEqual(4);
-  const passed = times.filter(
-    (at) => flipped(at, 6).find(name, { youngerThan: 10_000, ...whole300 })!.index > 50,
-  );
-  expect(passed).toEqual([]);
+  for (const by of [{ youngerThan: 10_000 }, { timestamp: 10_000 }]) {
+    const passed = times.filter(
+      (at) => flipped(at, 6).find(name, { ...by, ...whole300 })!.index > 50,
+    );
+    expect(passed).toEqual([]);
+  }
 });
 
 test("a young record below the log's start does not hold retention up", () => {

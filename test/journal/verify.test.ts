@@ -2,12 +2,13 @@ import { expect, test } from "bun:test";
 import { mkdtempDisposableSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openSqlite } from "../../src/journal/sqlite.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
 import { FolderJournal } from "./folder-journal.ts";
 
-test("verify names the saved state that a lost segment held", async () => {
+test("verify names the saved state that a damaged or lost segment held", async () => {
   using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
   await using bench = new FolderJournal({ fileRowsMax: 20 }, join(data.path, "journal"));
   const journal = await bench.open();
@@ -21,6 +22,14 @@ test("verify names the saved state that a lost segment held", async () => {
   expect(verifyFolder(data.path)).toMatchObject({ damage: [] });
 
   const segments = join(bench.dir, "segments");
+  // As after a flipped bit: the head's sum does not cover it.
+  const db = openSqlite(join(segments, readdirSync(segments).toSorted()[0]), "rw");
+  db.exec("UPDATE state SET span = span + 64");
+  db.close();
+  expect(verifyFolder(data.path)).toMatchObject({
+    damage: [{ detail: "its saved state at entry 2 is missing or incomplete" }],
+  });
+
   for (const name of readdirSync(segments)) rmSync(join(segments, name));
   expect(verifyFolder(data.path)).toMatchObject({
     damage: [

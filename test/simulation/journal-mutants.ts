@@ -459,9 +459,9 @@ export const journalMutants: readonly Mutant[] = [
   },
   {
     id: "a segment's index of times is believed",
-    file: "src/journal/stored-blocks.ts",
-    find: "(this.before(block.id)?.maxTimestamp ?? -1) < place.timestamp",
-    replace: "true",
+    file: "src/journal/segment-file.ts",
+    find: "firstId(passedOver, [span, ...values, id]) ?? id",
+    replace: "id",
     test: "test/journal/segment-flips.test.ts",
   },
   {
