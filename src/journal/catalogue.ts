@@ -52,7 +52,7 @@ const secondCopy = `CREATE INDEX IF NOT EXISTS segment_checked ON segment (${che
   CREATE INDEX IF NOT EXISTS state_checked ON state (span)`;
 /** The run is what its second copy says: a bit may also flip after the start. */
 const isChecked = `EXISTS (SELECT 1 FROM segment AS copy INDEXED BY segment_checked
-  WHERE ${`${checkedColumns}, last_idx`.replace(/\w+/g, "copy.$& = segment.$&").replaceAll(",", " AND")})`;
+  WHERE ${`${checkedColumns}, log, last_idx`.replace(/\w+/g, "copy.$& = segment.$&").replaceAll(",", " AND")})`;
 const checkedFrom = `log = ? AND last_idx >= ? AND ${isChecked} ORDER BY last_idx`;
 
 /** Bytes of the rest of a divided span, until enter() has measured it. */
@@ -100,6 +100,8 @@ export function catalogueOf(db: Connection): Catalogue {
   db.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL");
   migrate(db, "catalogue");
   db.exec(secondCopy);
+  // Fails where a flipped bit in the header forbids writing, which the integrity check does not see.
+  db.exec("DELETE FROM log WHERE 0");
   return new Catalogue(db);
 }
 
@@ -116,8 +118,10 @@ export class Catalogue {
   }
 
   /** The same for one run, at the cost of a look-up. With a flipped bit it may name a file whose blocks are whole, and others. */
-  checkSpan({ log, lastIndex }: PlacedSpan): void {
-    if (this.checkedSpanAt(log, lastIndex)?.lastIndex !== lastIndex) this.check();
+  checkSpan({ log, lastIndex, file, id }: PlacedSpan): void {
+    const checked = this.checkedSpanAt(log, lastIndex);
+    if (checked?.lastIndex !== lastIndex || checked.file !== file || checked.id !== id)
+      this.check();
   }
 
   /** Changes with every commit of another connection. */
@@ -324,6 +328,9 @@ export class Catalogue {
       values,
     );
     if (files.length === 0) return;
+    // A row that is dead by an index alone would go together with the sign of the flipped bit.
+    const alive = `SELECT 1 FROM ${table} NOT INDEXED WHERE rowid IN (SELECT rowid FROM ${table} WHERE ${where}) AND NOT (${where})`;
+    if (this.#db.get(alive, [...values, ...values]) !== undefined) this.check();
     for (const [file] of files) touched.add(textOf(file));
     this.#db.run(`DELETE FROM ${table} WHERE ${where}`, values);
   }
@@ -388,11 +395,16 @@ function withOwnFaults(db: Connection): Queries {
   };
 }
 
+/** SQLITE_CONSTRAINT: no key is entered twice, unless an index is wrong. */
+const constraintFailed = 19;
+
 function guarded<T>(query: () => T): T {
   try {
     return query();
   } catch (error) {
-    const isDamage = error instanceof Fault && error.code === "storage_damaged";
+    const isDamage =
+      error instanceof Fault &&
+      (error.code === "storage_damaged" || error.members["sqlite"] === constraintFailed);
     throw isDamage ? damagedCatalogue(error.message) : error;
   }
 }
