@@ -298,11 +298,11 @@ export class HostedReplica implements Replica, LivenessListener {
     }
     const isBusy = this.#standsIn || this.#elections.watchReads(node, this.#log.feed);
     const rests = !isBusy && !needsTicks(node, liveness);
-    if (rests && !this.#membership.commitUntold(node)) return false;
-    if (this.#role.leader) this.#membership.tick(node, this.lastIndex);
-    if (scope === "urgent" && !rests && !isBusy && onlyProbes(node, liveness)) return true;
+    const idles = rests || (scope === "urgent" && !isBusy && onlyProbes(node, liveness));
+    if (idles && !this.#membership.commitUntold(node)) return !rests;
     if (this.#elections.ticks(node)) this.#driver.guarded(() => tickCore(node, liveness));
-    if (rests) this.#membership.commitTold(node);
+    if (idles) this.#membership.commitTold(node);
+    if (this.#role.leader) this.#membership.tick(node, this.lastIndex);
     this.#context.changed(this);
     return true;
   }

@@ -93,7 +93,7 @@ export class Membership {
     return core.role === "leader" && (term !== core.term || commit < core.log.committed);
   }
 
-  /** Heartbeats went out while no living member lacked anything. */
+  /** Heartbeats went out while no member that answers lacked anything. */
   commitTold({ core }: RawNode<unknown>): void {
     this.#told = { term: core.term, commit: core.log.committed };
   }

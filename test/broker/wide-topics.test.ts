@@ -4,6 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 import { encodeState } from "../../src/cluster/cluster-snapshot.ts";
 import { CopiesUnderWay, movesMax } from "../../src/cluster/copies-under-way.ts";
 import { replacements } from "../../src/cluster/member-service.ts";
+import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -58,6 +59,26 @@ test("a mute voter of many logs is asked once a second in each, and filled when 
   await cluster.world.run(2_500);
   const whole = [...host.led()].filter((one) => one.progress().every(({ follows }) => follows));
   expect(whole).toHaveLength(111);
+});
+
+test("beside a mute voter of many logs, a follower that missed a commit hears of it at the next tick", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const replicas = Array.from({ length: 110 }, () => [1, 2, 3]);
+  spyOn(cluster.node(3).broker, "wanted").mockReturnValue();
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })));
+  await cluster.world.run(2_000);
+  const { topicId } = cluster.broker(1).topics.named("t")!;
+  const follower = cluster.node(2).host.replica(`${topicId}/0`) as HostedReplica;
+  const receive = follower.receive.bind(follower);
+  // As when a lane breaks, and an older answer ends the probe that follows.
+  spyOn(follower, "receive").mockImplementation((message) => {
+    if (message.type !== "MsgApp" || message.entries.length > 0) receive(message);
+  });
+  for (const count of [1, 2, 3]) {
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    await cluster.world.run(120);
+    expect<number>(follower.highWatermark).toBe(count);
+  }
 });
 
 test("a node takes metadata in which a topic has fewer partitions, as after a recovery", async () => {
