@@ -14,7 +14,7 @@ import { isThere } from "../file-presence.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
 import type { Run } from "./block.ts";
-import { asBytes, asNumbers, insertInto, textOf } from "./segment-file.ts";
+import { asBytes, asNumbers, faultOfNewFile, insertInto, textOf } from "./segment-file.ts";
 import { spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
 import type { SegmentHead, Span, StoredState } from "./segment-file.ts";
 import type { Dead, LivingLog, LogBytes, LogName, SegmentDamage } from "./segments.ts";
@@ -72,7 +72,11 @@ export function openCatalogue(path: string): Catalogue {
     if (!(error instanceof Fault) || error.code === "storage_full") throw error;
   }
   for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
-  return catalogueOf(openSqlite(path, "rw"));
+  try {
+    return catalogueOf(openSqlite(path, "rw"));
+  } catch (error) {
+    throw faultOfNewFile(error);
+  }
 }
 
 /** Opens it for a thread that reads. One that was deleted counts as damaged, unless its folder is out of sight too. */

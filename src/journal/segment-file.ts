@@ -272,6 +272,12 @@ function readHead(db: Queries, name: string): SegmentHead {
 export const damagedSegment = (file: string, what: string): Fault =>
   new Fault("storage_damaged", `Cannot read segment ${file}: ${what}`, { members: { file } });
 
+/** libSQL calls a failed read corruption. Of a file that is only being made, that must not be taken for the loss of records. */
+export const faultOfNewFile = (cause: unknown): unknown =>
+  cause instanceof Fault && cause.code === "storage_damaged" && "sqlite" in cause.members
+    ? new Fault("storage_failed", cause.message, { cause })
+    : cause;
+
 /** `row`: the columns of the table `block` behind the id. */
 export function storedBlock(id: number, row: SqlRow): StoredBlock {
   const [span, run, sum] = [Number(row[0]), runOfColumns(row.slice(1)), Number(row[6])];

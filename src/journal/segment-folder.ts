@@ -14,7 +14,7 @@ import { openFlatFile, readFile } from "./flat-file.ts";
 import { PageReader } from "./page-reader.ts";
 import { damagedSegment, sqlReader, sqlWriter, storedBlock, Unreadable } from "./segment-file.ts";
 import type { Queries, SegmentFiles, SegmentReader, SegmentWriter } from "./segment-file.ts";
-import { openSqlite } from "./sqlite.ts";
+import { openSqlite, type Connection } from "./sqlite.ts";
 
 const suffix = ".db";
 /** Handles that one thread keeps open; the least recently used one goes. */
@@ -47,10 +47,10 @@ export class LibsqlFiles implements SegmentFiles {
   create(name: string): SegmentWriter {
     const path = this.#path(name);
     discard(path);
-    const db = openSqlite(path, "rw");
+    let db: Connection | undefined;
     let fd: number | undefined;
     const close = (): void => {
-      db.close();
+      db?.close();
       // Last: its close would drop the lock of a transaction.
       if (fd !== undefined) fs.closeSync(fd);
     };
@@ -59,6 +59,7 @@ export class LibsqlFiles implements SegmentFiles {
       discard(path);
     };
     try {
+      db = openSqlite(path, "rw");
       fd = fs.openSync(path, "r+");
       return sqlWriter(db, { sync: () => syncFile(fd!), keep: close, discard: abandon });
     } catch (error) {

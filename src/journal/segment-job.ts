@@ -9,8 +9,8 @@
 // checking what comes in (the sources), entering what was written (segment-keeper.ts), when to go on (its caller, a step at a time).
 
 import { blockSum, entriesOf, seedOf, type Block } from "./block.ts";
-import { partSum, type Part, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
-import type { SegmentWriter, Span, StoredState } from "./segment-file.ts";
+import { faultOfNewFile, partSum, type Part, type SegmentFiles } from "./segment-file.ts";
+import type { SegmentHead, SegmentWriter, Span, StoredState } from "./segment-file.ts";
 import type { LogName } from "./segments.ts";
 
 /** What a job takes of one log. Blocks and parts are borrowed until the next one. */
@@ -53,7 +53,7 @@ export function* writeSegments(
     files.sync();
   } catch (error) {
     files.remove(written.map(({ name }) => name));
-    throw error;
+    throw faultOfNewFile(error);
   }
   return written;
 }

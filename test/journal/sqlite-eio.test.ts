@@ -2,7 +2,7 @@
 
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { spawnSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openSqlite } from "../../src/journal/sqlite.ts";
@@ -26,10 +26,15 @@ function crashed(name: string): string {
 }
 
 /** The value of the expression or the code of its fault, in a process whose `nth` read of the file fails. */
-function outcome(expression: string, { file, nth }: { file: string; nth: number }): string {
+function outcome(
+  expression: string,
+  { file, nth }: { file: string; nth: number | string },
+): string {
   const script = `
     import { openSqlite } from "./sqlite.ts";
-    import { readCatalogue } from "./catalogue.ts";
+    import { openCatalogue, readCatalogue } from "./catalogue.ts";
+    import { LibsqlFiles } from "./segment-folder.ts";
+    import { writeSegments } from "./segment-job.ts";
     try {
       console.log(String(${expression}));
     } catch ({ code, members }) {
@@ -61,5 +66,20 @@ describe.skipIf(!canTrace)("one read that fails", () => {
   test("of the catalogue's header is not taken for damage to records", () => {
     const file = crashed("catalogue.db");
     expect(outcome(`readCatalogue("${file}")`, { file, nth: 1 })).toBe("made again");
+  });
+});
+
+describe.skipIf(!canTrace)("a failed read of a file that is being made is no damage", () => {
+  test("the catalogue", () => {
+    const file = crashed("anew.db");
+    expect(outcome(`openCatalogue("${file}")`, { file, nth: "1..2" })).toBe("storage_failed");
+  });
+
+  test.each([1, 2])("a segment, read %d", (nth) => {
+    const log = `{ log: 1, logId: "a", bytes: 0, blocks: () => [], parts: () => [] }`;
+    const job = `writeSegments(new LibsqlFiles("${root}"), { number: 1, merges: 0, logs: [${log}] })`;
+    const file = join(root, "0000000001-0.db");
+    expect(outcome(`${job}.next()`, { file, nth })).toBe("storage_failed");
+    expect(existsSync(file)).toBe(false);
   });
 });
