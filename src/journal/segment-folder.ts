@@ -184,7 +184,7 @@ function openSegment(
       } catch (error) {
         if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
       }
-      // After an EIO libSQL may go on with what the page's memory held before, and keep that: only the head's sum tells.
+      // A head costs the whole file, and a long one meets failures too rare for the probe: so it gets a second round of tries.
       return judged(() => {
         db.exec("PRAGMA shrink_memory");
         return sqlReader(db, name).head();

@@ -132,3 +132,13 @@ test.each([1, 2, 3])("a leaf of which a read brings %d sectors of four is no dam
   spyOn(fs, "readSync").mockImplementation(short as typeof readSync);
   expect(one.damage()).toBeNull();
 });
+
+test("a head outlasts three failed queries on a device in which the probe finds no fault", () => {
+  using one = failingSegment({ sectors: 0, times: 0 });
+  using all = spyOn(Connection.prototype, "all");
+  for (let i = 0; i < 3; i++)
+    all.mockImplementationOnce(() => {
+      throw new Fault("storage_damaged", "database disk image is malformed");
+    });
+  expect(wholeHead(one.files, segment)?.spans).toHaveLength(1);
+});
