@@ -155,9 +155,9 @@ const findBlock = {
   timestamp: `block_by_offset WHERE span = ?1 AND max_timestamp >= ?2 AND (last_idx >= ?3 OR id >= ${idAtIndex})
     ORDER BY next_offset, id LIMIT 1`,
 } as const;
-/** An index has no sums, so the table is asked about the blocks that a search by time has passed over on its way to ?4.
- *  Cost: their leaves, up to a quarter of their bytes (8 ms for 128 MB in the page cache). */
-const passedOver = `NOT INDEXED WHERE id >= ${idAtIndex} AND id < ?4 AND max_timestamp >= ?2 ORDER BY id LIMIT 1`;
+/** An index has no sums, so the table is asked about the last blocks that a search by time has passed over on its way to ?4.
+ *  Not about all: their leaves are up to a quarter of the file. */
+const passedOver = `NOT INDEXED WHERE id >= max(${idAtIndex}, ?4 - 16) AND id < ?4 AND max_timestamp >= ?2 ORDER BY id LIMIT 1`;
 
 /** Synced at such steps while it is written: a larger heap of dirty pages makes the commits beside it wait (p99 of 146 ms
  *  instead of 56). */
