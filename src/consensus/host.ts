@@ -186,7 +186,8 @@ export class Host implements ReplicaHost {
     this.#tails = new UnconfirmedTails(options);
     for (const state of newestReplicas(journal)) {
       this.#numbers.set(state.logId, state.replica);
-      if (state.lastIndex > state.snapshotIndex) this.#context.schedule.recovered(state.replica);
+      const unsaved = state.lastIndex - state.snapshotIndex;
+      if (unsaved > 0) this.#context.schedule.recovered(state.replica, unsaved);
     }
   }
 

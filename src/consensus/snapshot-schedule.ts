@@ -3,8 +3,8 @@
 //   node's log   ....|r7......|r2...|r7..|r2.........|now
 //                     ^ r7's replay begins here: saved when it reaches back further than the bound
 //
-// Promise: a replica is due when its own replay exceeds 8 MiB, or when its first unsaved entry lies further back in the
-// node's log than the bound (replay never reaches beyond two files); a large state, in either case,
+// Promise: a replica is due when its own replay exceeds 8 MiB, or 32 KiB and a minute, or when its first unsaved entry lies
+// further back in the node's log than the bound (replay never reaches beyond two files); a large state, in each case,
 // only when four times its last state was written, so that states never take more of the disk's time than the log. Left
 // to others: saving.
 
@@ -15,6 +15,9 @@ import type { LocalReplicaId } from "../quantities.ts";
 /** Cost of an entry beside its batch, in bytes of equal replay time. */
 const entryCostBytes = 512;
 const replayBytesMax = 8 * 1024 * 1024;
+/** A tighter bound for a replay that spans `ms`. Else a light load piles up 200,000 small entries, and a process that has just
+ *  started needs seconds for them. */
+const oldReplay = { ms: 60_000, bytesMax: 32 * 1024 };
 /** Half a file less than two files: saving takes a while itself. */
 const nodeReplayBytesMax = 1.5 * limits.fileBytesMax;
 const snapshotRatio = 4;
@@ -22,6 +25,8 @@ const snapshotRatio = 4;
 interface Unsaved {
   /** The node's position when its first unsaved entry was written. */
   readonly since: number;
+  /** Of the first one that this process wrote. */
+  time: number | null;
   bytes: number;
 }
 
@@ -34,9 +39,9 @@ export class SnapshotSchedule {
   readonly #lost = new Set<LocalReplicaId>();
   #position = 0;
 
-  /** Found at start with entries behind its snapshot. */
-  recovered(replica: LocalReplicaId): void {
-    this.#unsaved.set(replica, { since: 0, bytes: 0 });
+  /** Found at start with so many entries behind its snapshot. */
+  recovered(replica: LocalReplicaId, entries: number): void {
+    this.#unsaved.set(replica, { since: 0, time: null, bytes: entries * entryCostBytes });
   }
 
   /** Its saved state could not be read, and something else took its place: a second fault may find nothing. */
@@ -50,12 +55,15 @@ export class SnapshotSchedule {
     for (const entry of entries) bytes += entryCostBytes + (entry.batch?.bytes.length ?? 0);
     let unsaved = this.#unsaved.get(replica);
     if (unsaved === undefined) {
-      unsaved = { since: this.#position, bytes: 0 };
+      unsaved = { since: this.#position, time: null, bytes: 0 };
       this.#unsaved.set(replica, unsaved);
     }
     unsaved.bytes += bytes;
     this.#position += bytes;
-    const isLarge = unsaved.bytes > Math.max(replayBytesMax, this.#worthOf(replica));
+    const { time } = entries[0];
+    unsaved.time ??= time;
+    const bytesMax = time - unsaved.time < oldReplay.ms ? replayBytesMax : oldReplay.bytesMax;
+    const isLarge = unsaved.bytes > Math.max(bytesMax, this.#worthOf(replica));
     if (isLarge || this.#lost.has(replica)) this.#large.add(replica);
   }
 

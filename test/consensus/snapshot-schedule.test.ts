@@ -40,3 +40,32 @@ test("a large state is written once for four times its bytes of log, and holds u
   expect(saved.filter((replica) => replica === large).length).toBe(1);
   expect(saved.indexOf(small)).toBeLessThan(saved.indexOf(large));
 });
+
+/** Writes small entries at a steady pace for an hour; the seconds at which the state was due. */
+function trickle(of: { readonly pauseMs: number; readonly stateBytes: number }): number[] {
+  const schedule = new SnapshotSchedule();
+  const seconds: number[] = [];
+  for (let time = 0; time < 3_600_000; time += of.pauseMs) {
+    schedule.wrote(small, [{ ...entry, batch: null, time }]);
+    if (schedule.due() === null) continue;
+    seconds.push(time / 1_000);
+    schedule.saving(small);
+    schedule.saved(small, of.stateBytes);
+  }
+  return seconds;
+}
+
+test("a trickle is saved each minute, unless its entries are few or its state is large", () => {
+  expect(trickle({ pauseMs: 100, stateBytes: 1_000 })).toHaveLength(59);
+  expect(trickle({ pauseMs: 60_000, stateBytes: 1_000 })).toEqual([]);
+  expect(trickle({ pauseMs: 100, stateBytes: 100 * MiB })).toEqual([60]);
+});
+
+test("what a crash left unsaved counts, so that replays do not grow from crash to crash", () => {
+  const schedule = new SnapshotSchedule();
+  schedule.recovered(small, 10);
+  schedule.recovered(busy, 16_000);
+  expect(schedule.due()).toBeNull();
+  expect(write(schedule, small, 1)).toEqual([]);
+  expect(write(schedule, busy, 1)).toEqual([busy]);
+});
