@@ -1,6 +1,6 @@
 // Whether a node has room for one more producer: each partition has a few of its own, and all share the rest.
 //
-// Why: a batch of 68 bytes with a fresh producer id keeps 230 bytes of heap, five of them 570, for a day (the problem of KIP-936).
+// Why: a batch of 68 bytes with a fresh producer id keeps 280 bytes of heap, five of them 620, for a day (the problem of KIP-936).
 //
 // A full node has a spare: as many again, spread over a day. Else one minute's flood would keep new producers out for that day.
 // A caller leaves as much of it as it has taken within the hour (Choudhury and Hahne's dynamic threshold), so a flood leaves half.

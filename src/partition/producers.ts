@@ -15,6 +15,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
+import { RecencyMap } from "../recency-map.ts";
 import type { EndedAtLoss } from "../records/loss-batch.ts";
 
 /** Sequences are int32 and wrap from 2^31 - 1 to 0. */
@@ -196,7 +197,7 @@ function nextTransaction(
 /** The state: producers in order of their last write, so that the oldest falls out first. Never one with an open
  *  transaction: the last stable offset would pass records that may still be aborted. */
 export class ProducerTable {
-  readonly #states = new Map<number, ProducerState<never>>();
+  readonly #states = new RecencyMap<number, ProducerState<never>>();
   readonly #open = new Map<number, number>();
 
   /** Where the oldest open transaction begins; undefined: none is open. */
@@ -236,8 +237,7 @@ export class ProducerTable {
       ...at,
       pending: null,
     });
-    this.#states.delete(producerId);
-    this.#states.set(producerId, state);
+    this.#states.renew(producerId, state);
     if (at.marker !== undefined) this.#open.delete(producerId);
     else if (hasOpen(state)) this.#open.set(producerId, state.transaction!.firstOffset);
     if (this.#states.size > limits.producersPerPartitionMax) this.#dropOldest();

@@ -3,6 +3,7 @@
 // Promise: what was done is charged, even into debt; the debt is the time that the client has to wait. Without quotas a request
 // costs one look at `isEmpty`. Left to others: which quotas there are (quota-table.ts), how a door lets a client wait.
 
+import { RecencyMap } from "../recency-map.ts";
 import type { World } from "../world.ts";
 import {
   entityKey,
@@ -39,7 +40,7 @@ interface Bucket {
 export class Quotas {
   readonly #world: Pick<World, "monotonic">;
   readonly #rows: () => ReadonlyMap<string, Quota>;
-  readonly #buckets = new Map<string, Bucket>();
+  readonly #buckets = new RecencyMap<string, Bucket>();
   /** All the debt that clients have run into, as time to wait. */
   throttledSeconds = 0;
 
@@ -109,10 +110,7 @@ export class Quotas {
   }
 
   #keep(key: string, bucket: Bucket): void {
-    this.#buckets.delete(key);
-    this.#buckets.set(key, bucket);
-    if (this.#buckets.size <= bucketsMax) return;
-    const [oldest] = this.#buckets.keys();
-    this.#buckets.delete(oldest);
+    this.#buckets.renew(key, bucket);
+    this.#buckets.keepNewest(bucketsMax);
   }
 }
