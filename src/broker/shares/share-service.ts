@@ -104,11 +104,15 @@ export class ShareService implements ShareVerbs {
       this.#refusal() ??
       outside("The number of leases", settlements.length, [0, leaseLimits.settlementsMax]);
     if (refusal !== null) return refusal;
+    const reads = settlements.map(readSettlement);
+    // Another node may have leased from a topic or partition of which this one has not heard yet.
+    const isAnyUnknown = reads.some((read) => !("ok" in read) && this.#topicOf(read) === null);
+    const caughtUp = isAnyUnknown ? await this.#parts.sessions.catchUp() : null;
+    const ofUnknown = caughtUp?.ok === false ? caughtUp : leaseIsOver;
     const outcomes: (Refusal | null)[] = settlements.map(() => null);
     const byPlace = new Map<string, Place & { acks: Acknowledgement[]; positions: number[] }>();
-    for (const [at, settlement] of settlements.entries()) {
-      const read = readSettlement(settlement);
-      outcomes[at] = "ok" in read ? read : this.#refusePlace(read, allows);
+    for (const [at, read] of reads.entries()) {
+      outcomes[at] = "ok" in read ? read : this.#refusePlace(read, allows, ofUnknown);
       if ("ok" in read || outcomes[at] !== null) continue;
       const { topicId, partition, ack } = read;
       const name = `${topicId}/${partition}`;
@@ -205,9 +209,14 @@ export class ShareService implements ShareVerbs {
     return shutdown.isOver ? stopping() : host.levels.refusal("share groups", 3);
   }
 
-  #refusePlace({ topicId, partition }: Place, allows: SettleRequest["allows"]): Refusal | null {
+  #topicOf({ topicId, partition }: Place): Topic | null {
     const topic = this.#parts.topics.byId(topicId);
-    if (topic === null || !topic.has(partition)) return leaseIsOver;
+    return topic?.has(partition) === true ? topic : null;
+  }
+
+  #refusePlace(place: Place, allows: SettleRequest["allows"], ofUnknown: Refusal): Refusal | null {
+    const topic = this.#topicOf(place);
+    if (topic === null) return ofUnknown;
     if (allows?.(topic.name) !== false) return null;
     return refuse("topic_authorization_failed", "Cannot settle a lease of that topic");
   }
