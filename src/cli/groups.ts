@@ -136,7 +136,8 @@ export async function resetGroup({ options, positionals, terminal }: Invocation)
     String(one.new),
   ]);
   await terminal.out(`${tableLines([["partition", "old", "new"], ...rows]).join("\n")}\n`);
-  terminal.say(dryRun ? "Nothing was changed" : `${name} resumes at the new offsets`);
+  const done = `Consumers of ${name} resume at the new offsets; an app or SQL query keeps its own`;
+  terminal.say(dryRun ? "Nothing was changed" : done);
   return 0;
 }
 
