@@ -34,13 +34,13 @@ const addresses = new UserAddresses();
 
 test.each(
   Object.entries({
-    producer(producerId: number) {
+    producer(producerId: number): void {
       const batch = { producerId, producerEpoch: 0, baseSequence: 0, recordCount: 1 };
       producers.apply(batch, { baseOffset: 0, maxTimestamp: 0, time: 0 });
     },
-    "client with a quota": (id: number) =>
+    "client with a quota": (id: number): void =>
       void quotas.charge({ principal: "User:ann", clientId: `${id}` }, "producer_byte_rate", 1),
-    address: (id: number) => addresses.add(`10.0.0.${id}`),
+    address: (id: number): void => addresses.add(`10.0.0.${id}`),
   }),
 )("the %s that comes again leaves no deleted entry for its next request to walk", (_, use) => {
   using ofMaps = spyOn(Map.prototype, "delete");
