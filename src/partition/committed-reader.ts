@@ -15,6 +15,7 @@ import type { Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
+import type { MarkerType } from "../records/control-batch.ts";
 import { endedAtLoss, holds, isLossAt } from "../records/loss-batch.ts";
 import { AbortedTransactions, endAtLoss, refuseDoubt } from "./aborted-transactions.ts";
 import type { AbortedAtLoss, AbortedTransaction } from "./aborted-transactions.ts";
@@ -39,11 +40,16 @@ interface Run {
   readonly isBeginning: boolean;
 }
 
+/** A transaction, from the first batch that a scan met to its marker. */
+type Ended = AbortedTransaction & { readonly type: MarkerType };
+
 /** A new replica has its leader's state before the entries, and compaction may overtake a scan. */
 const notAtHand = refuse("not_leader_or_follower", "Cannot read yet: a marker is not at hand");
 
 /** Aborted transactions of one read: their list must fit into the head of a call between nodes. */
 const listedMax = 5_000;
+/** Markers that scans have met behind their pages, and that are remembered for the next ones. */
+const seenAheadMax = 256;
 
 /** First offset of the oldest open transaction, else the high watermark. While the state is not loaded, a lower bound. */
 export function lastStableOffset(replica: Replica, state: PartitionState): number {
@@ -68,6 +74,8 @@ export function isLoaded({ appliedIndex, commitIndex }: Replica): boolean {
 
 export class CommittedReader {
   readonly #parts: CommittedReaderParts;
+  /** Else each page of a long transaction reads all the rest of it. */
+  #ahead: { readonly era: string; readonly seen: Ended[] } | null = null;
 
   constructor(parts: CommittedReaderParts) {
     this.#parts = parts;
@@ -85,7 +93,7 @@ export class CommittedReader {
     const known = state.doubts.all.find((one) => holds(one, producerId, offset));
     const end = Math.min(state.aborted.completeFrom, lastStableOffset(replica, state));
     if (known !== undefined || offset >= end) return known ?? null;
-    const found = await this.#scan(offset, offset + 1);
+    const found = await this.#scan(offset, offset + 1, []);
     if ("ok" in found) return found;
     const doubt = found.find((one) => one.isInDoubt === true && one.producerId === producerId);
     return doubt === undefined ? null : await this.#fromItsBeginning(doubt);
@@ -190,7 +198,7 @@ export class CommittedReader {
   async #withForgotten(first: FetchedBatches, from: LogFetch): Promise<Read> {
     const end = nextOffsetAt(first.batches.at(-1)!, 0);
     first.release();
-    const found = await this.#scan(from.offset, end);
+    const found = await this.#scan(from.offset, end, this.#seenAhead());
     if ("ok" in found) return found;
     // A state that was sent ahead of a loss batch has not met its doubts.
     const doubts = new AbortedTransactions(found.filter(({ isInDoubt }) => isInDoubt));
@@ -198,10 +206,26 @@ export class CommittedReader {
     return read.ok ? listing(read, new AbortedTransactions(found)) : read;
   }
 
-  /** Reads on until every transaction with a batch before `end` has met its marker. */
-  async #scan(from: number, end: number): Promise<readonly AbortedAtLoss[] | Refusal> {
+  /** A recovery may use offsets again, and a settlement may overrule a marker that was lost since. */
+  #seenAhead(): Ended[] {
+    const { replica, state } = this.#parts;
+    const era = `${replica.role.term}/${state.settledDoubts.length}`;
+    if (this.#ahead?.era !== era) this.#ahead = { era, seen: [] };
+    return this.#ahead.seen;
+  }
+
+  /** Reads on until every transaction with a batch before `end` has met its marker, or is among `seen`, to which it adds. */
+  async #scan(
+    from: number,
+    end: number,
+    seen: Ended[],
+  ): Promise<readonly AbortedAtLoss[] | Refusal> {
     const found: AbortedAtLoss[] = [];
     const open = new Map<number, number>();
+    const close = ({ type, ...transaction }: Ended): void => {
+      open.delete(transaction.producerId);
+      if (type === "abort") found.push(transaction);
+    };
     const take = (batch: Uint8Array): void => {
       const [producerId, at] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
       const firstOffset = open.get(producerId);
@@ -210,12 +234,20 @@ export class CommittedReader {
       } else if (firstOffset === undefined) {
         if (at < end && isTransactionData(batch)) open.set(producerId, at);
       } else if (isControlAt(batch, 0)) {
-        open.delete(producerId);
-        if (markerAt(batch, 0).type === "abort")
-          found.push({ producerId, firstOffset, markerOffset: at });
+        const ended = { producerId, firstOffset, markerOffset: at, type: markerAt(batch, 0).type };
+        close(ended);
+        if (at >= end && seen.push(ended) > seenAheadMax) seen.shift();
       }
     };
-    const stop = await this.#walk(from, (offset) => offset < end || open.size > 0, take);
+    const isWanted = (offset: number): boolean => {
+      if (offset < end) return true;
+      for (const ended of seen) {
+        const firstOffset = open.get(ended.producerId) ?? -1;
+        if (holds(ended, ended.producerId, firstOffset)) close({ ...ended, firstOffset });
+      }
+      return open.size > 0;
+    };
+    const stop = await this.#walk(from, isWanted, take);
     if (stop === null) return found;
     const isBehind = stop.refusal.code === "storage_damaged" && stop.offset >= end;
     const aborted = isBehind ? this.#settledAborts(open) : null;

@@ -90,7 +90,7 @@ async function committedRead(
     release() {},
   });
   const parts = {
-    replica,
+    replica: { ...replica, role: { term: 1 } },
     state,
     reader: { fetch },
   } as unknown as CommittedReaderParts;

@@ -1,6 +1,6 @@
 // What one partition takes of transactions, and what its committed readers get.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { BatchOrder } from "../../src/broker/batch-order.ts";
 import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
@@ -8,6 +8,7 @@ import { refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { decodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { ProducerTable } from "../../src/partition/producers.ts";
+import { Reader } from "../../src/partition/reader.ts";
 import { noSerial, type TransactionMarker } from "../../src/partition/transaction-rules.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { must } from "../broker/harness.ts";
@@ -174,6 +175,28 @@ test("aborts that memory has no room for are read from the log", async () => {
     await log.committed(11, 1),
   ]).toEqual([[], [], ["11:5"]]);
 });
+
+test("behind forgotten aborts, a long transaction's marker is sought once, not for each page", async () => {
+  const log = await ledLog();
+  const [length, value] = [20, "x".repeat(limits.entryBytesMax / 2)];
+  const types = ["commit", "abort", "commit"] as const;
+  for (const [serial, type] of types.entries()) {
+    for (let n = 0; n < length; n += 1)
+      await log.codes(log.write(value, serial * length + n, serial));
+    await log.codes(log.end(type, serial));
+  }
+  const eight = { producerId: 8 };
+  const abort = (_: unknown, n: number) => [log.write("", n, n, eight), log.end("abort", n, eight)];
+  await log.codes(...Array.from({ length: 10_001 }, abort).flat());
+  using reads = spyOn(Reader.prototype, "fetch");
+  // Three readers take turns, one in each transaction.
+  for (let n = 0; n < length; n += 1)
+    for (const [serial, type] of types.entries()) {
+      const records = await log.committed(serial * (length + 1) + n, 1);
+      expect(records.length).toBe(type === "commit" ? 1 : 0);
+    }
+  expect(reads.mock.calls.length).toBeLessThan(5 * length * types.length);
+}, 60_000);
 
 test("a reused sequence is refused for good, though the door once refused an earlier batch", async () => {
   const log = await ledLog();
