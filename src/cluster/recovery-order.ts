@@ -19,7 +19,7 @@ import { controllerLogId, type Controller } from "./controller.ts";
 import { metadataIn } from "./older-metadata.ts";
 import { isSame, withLeaving } from "./topic-state.ts";
 
-/** Their commands share flushes. */
+/** Their writes share flushes. */
 const partitionsAtOnce = 100;
 
 /** What a survivor does at its next start. */
@@ -86,17 +86,20 @@ export async function obeyOrder(
   // and would take their entries for its own.
   const later = [...node.journal.replicas()].filter(({ incarnation }) => incarnation > newest);
   for (const { logId, replica } of later) if (!chosen.has(logId)) await node.journal.drop(replica);
-  for (const { logId, replica } of node.journal.replicas())
+  await inPages([...node.journal.replicas()], async ({ logId, replica }) => {
     if (!chosen.has(logId) && othersStay !== true) await standAside(node.journal, replica);
+  });
   for (const { logId, replica } of node.journal.stateCopies.lost)
     if (chosen.has(logId)) await node.journal.stateCopies.giveUp(replica);
-  for (const [logId, incarnation] of alone) {
+  // One by one: each may load a state.
+  for (const logId of chosen)
+    await fillUpToState(node.journal, logId, logId === controllerLogId ? null : savedStateOf);
+  await inPages(alone, async ([logId, incarnation]) => {
     const replica = { nodeId: node.nodeId, incarnation };
     const records = logId !== controllerLogId;
-    await fillUpToState(node.journal, logId, records ? savedStateOf : null);
     await makeSoleVoter(node.journal, { logId, replica, records });
     if (records && othersStay !== true) await appendCommand(node.journal, logId, metadataLost);
-  }
+  });
 }
 
 /** Resolves when the metadata here tells what became of every replica. Rejects with Fault where the controller refuses. */
@@ -108,10 +111,8 @@ export async function endOrder(order: RecoveryOrder, controller: Controller): Pr
     return await replaceOthersMetadata(controller, used);
   }
   if (stay === null) return await replaced(controller, aside);
-  const places = placesIn(controller.state);
   const replace = (place: LogPlace) => replaceBeside(controller, place, stay[logIdOf(place)]);
-  for (let at = 0; at < places.length; at += partitionsAtOnce)
-    await Promise.all(places.slice(at, at + partitionsAtOnce).map(replace));
+  await inPages(placesIn(controller.state), replace);
   await replaceOthersMetadata(controller, used, order.survivors);
 }
 
@@ -176,4 +177,9 @@ export async function replaceBeside(
     learners: move()!.removing.filter((one) => !isSame(one, kept)),
   };
   granted(await controller.submit({ kind: "confirmReplicas", ...place, revision, ...members }));
+}
+
+async function inPages<T>(logs: readonly T[], work: (log: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < logs.length; at += partitionsAtOnce)
+    await Promise.all(logs.slice(at, at + partitionsAtOnce).map(work));
 }

@@ -2,11 +2,14 @@
 
 import { expect, test } from "bun:test";
 
+import { savedStateOf } from "../../src/broker/saved-state.ts";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { obeyOrder } from "../../src/cluster/recovery-order.ts";
 import { makeSoleVoter, offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { createSuccessor } from "../../src/consensus/successor-replica.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
+import { SimulatedStore } from "../journal/simulated-store.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
 const openInMemory = () =>
@@ -31,5 +34,22 @@ test("leader epochs go on far behind those that the lost copies may have reached
   await makeSoleVoter(journal, { logId: "g", replica, records: true });
   const [{ lastTerm, hardState }] = journal.replicas();
   expect([Number(lastTerm), Number(hardState.term)]).toEqual([100_001, 100_001]);
+  await journal.close();
+});
+
+test("the logs of a recovery share their flushes", async () => {
+  const store = new SimulatedStore({ random: () => 0 });
+  const journal = await openJournal({ world: new StillWorld(1), store, slabs: createSlabPool() });
+  const logIds = Array.from({ length: 300 }, (_, n) => `t/${n}`);
+  for (const logId of logIds) journal.createReplica({ logId, incarnation: 1 });
+  const alone = logIds.slice(150).map((logId) => [logId, 1] as const);
+  await obeyOrder(
+    { recovery: 1, alone, stay: null },
+    { journal, nodeId: 1 },
+    { metadataLost: Uint8Array.of(1), savedStateOf },
+  );
+  const ends = [...journal.replicas()].map((log) => log.configuration && Number(log.lastIndex));
+  expect(ends).toEqual(logIds.map((_, n) => (n < 150 ? 0 : 2)));
+  expect(store.flushes().length).toBeLessThan(20);
   await journal.close();
 });
