@@ -23,6 +23,8 @@ export interface Candidate extends LogEnd {
   readonly floor?: LogEnd;
   /** Its log is cut, and its saved state was found damaged (scrub.ts). */
   readonly hasLostState?: true;
+  /** Where it ends without the last terms that hold only their leaders' no-ops. Left out: it has none, or does not tell. */
+  readonly beforeNoops?: LogEnd;
 }
 
 /** What a silent node may have. */
@@ -37,6 +39,16 @@ export function bestOf<C extends Candidate>(copies: readonly C[]): C | null {
     (best, copy) => (best === null || isBetter(copy, best) ? copy : best),
     null,
   );
+}
+
+/** The copy that a partition goes on with: bestOf(), unless that is damaged and only no-ops make it the longest, as those of
+ *  consensus/stand-in.ts. */
+export function keptCopyOf<C extends Candidate>(copies: readonly C[]): C | null {
+  const best = bestOf(copies);
+  if (best === null || rankOf(best) > 0) return best;
+  return copies
+    .filter((copy) => compareEnds(copy.beforeNoops ?? copy, best.beforeNoops ?? best) === 0)
+    .reduce((kept, copy) => (rankOf(copy) > rankOf(kept) ? copy : kept), best);
 }
 
 /** `silent`: members that nobody reaches now. */

@@ -6,7 +6,7 @@ import { controllerLogId, type ReplicaIdentity } from "../consensus/identity.ts"
 import type { ClusterState } from "./cluster-state.ts";
 import type { HoledCopy } from "./holes.ts";
 import { initialMembersOf, logIdOf, placeOf, placesIn } from "./initial-members.ts";
-import { bestOf, isIntact, isLost } from "./lost-majority.ts";
+import { isIntact, isLost, keptCopyOf } from "./lost-majority.ts";
 import type { RecoveryOrder } from "./recovery-order.ts";
 import type { ScrubbedCopy } from "./scrub.ts";
 
@@ -102,7 +102,7 @@ export function unheardOf(
       logId,
       topic,
       partition: place.partition,
-      best: bestOf(copies),
+      best: keptCopyOf(copies),
       isIntact: isIntact(copies),
     };
   });

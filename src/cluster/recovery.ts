@@ -28,7 +28,7 @@ import { sleep, type World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { Holes, holesIn, type HolesParts } from "./holes.ts";
-import { bestOf, isIntact } from "./lost-majority.ts";
+import { bestOf, isIntact, keptCopyOf } from "./lost-majority.ts";
 import { lastNodeIdOf, lateSurvivorRefusal } from "./late-survivor.ts";
 import { latestState } from "./latest-state.ts";
 import { sameNumbers } from "./node-registry.ts";
@@ -47,7 +47,7 @@ import {
 import type { Copies, Copy, Kept, RecoveryPlan, RecoveryRow, Told } from "./recovery-plan.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
 import { Scrub, unreadOf } from "./scrub.ts";
-import { standingOf } from "./standing.ts";
+import { noopsOf, standingOf } from "./standing.ts";
 import type { Reassignment } from "./topic-state.ts";
 
 const askMs = 5_000;
@@ -312,7 +312,7 @@ export class Recovery {
             topic: name,
             partition,
             // Of equal copies all commands choose the same: without a halt, they may not know of each other.
-            best: bestOf(isLed ? copies.toSorted(byNodeId) : copies),
+            best: keptCopyOf(isLed ? copies.toSorted(byNodeId) : copies),
             isIntact: isIntact(copies),
           });
       }
@@ -400,7 +400,14 @@ export class Recovery {
       const standing = standingOf({ journal, nodeId }, log);
       const part = this.#partOf(log, standing.part);
       const end = { lastTerm, lastIndex, nextOffset, lastTime, ...this.#scrub.of(log) };
-      copies.set(logId, { replica, ...end, ...standing, part, holes: holesIn(log) });
+      copies.set(logId, {
+        replica,
+        ...end,
+        ...noopsOf(log),
+        ...standing,
+        part,
+        holes: holesIn(log),
+      });
     }
     return copies;
   }

@@ -11,7 +11,7 @@
 //
 // A voter that has missed its promotion does not ask. So one that cannot be mended asks what the voters know to be committed, and
 // stands in for one that lacks the last change of members. Never on a guess: its no-op makes the damaged copies longer than a whole
-// one that is away or takes no part, and a recovery keeps the longest.
+// one that is away, which then needs a stand-in too.
 //
 // Promise: nothing else happens while nobody asks in vain.
 // It is as safe as the vote of a damaged replica: to Raft this is a leader

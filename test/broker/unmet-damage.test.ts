@@ -126,6 +126,30 @@ test("a partition goes on whose voters have all stepped aside for their saved st
   expect(await append()).toMatchObject({ ok: true, logStartOffset: 1 });
 }, 30_000);
 
+test("a whole copy goes on that lacks only the no-ops of a stand-in", async () => {
+  const { cluster, start } = await written([5, 4, 3]);
+  const [damaged, whole, behind] = [5, 4, 3].map((nodeId) => cluster.node(nodeId));
+  const { records, cluster: admin } = cluster.broker(1);
+  const write = () => cluster.until(records.produce(produce("t", sequenced("b", 0))));
+  behind.crash();
+  must((await write())[0]);
+  must(await cluster.until(records.deleteRecords("t", 0, 2)));
+  await cluster.world.run(3_000);
+  const { lastIndex } = logOn(whole);
+  expect(damaged.store.flipStates()).toBe(true);
+  for (const node of [damaged, whole]) node.crash();
+  await start(damaged, behind);
+  expect(await write()).toMatchObject([{ ok: false }]);
+  await cluster.eventually("stand-ins", () => logOn(damaged).lastIndex > lastIndex + 2, 120_000);
+  behind.crash();
+  await cluster.world.run(4_000);
+  must(await cluster.until(admin.removeNode(3, { force: true })));
+  await cluster.until(whole.start());
+  await cluster.world.run(1_000);
+  await recover(cluster);
+  expect(await write()).toMatchObject([{ ok: true, duplicate: true }]);
+}, 30_000);
+
 test("a long read takes several commands, and halts nobody", async () => {
   const { cluster, ask, readAll } = await withFlips({ 1: [18], 4: [2] });
   const reads = [1, 4].map((nodeId) => slowDown(cluster, nodeId, { ms: 2_000 }));

@@ -1,6 +1,8 @@
 import { describe, expect, test } from "bun:test";
 
-import { bestOf, isLost, type Candidate } from "../../src/cluster/lost-majority.ts";
+import { bestOf, isLost, keptCopyOf, type Candidate } from "../../src/cluster/lost-majority.ts";
+import { noopsOf } from "../../src/cluster/standing.ts";
+import type { ReplicaState } from "../../src/journal/journal.ts";
 
 const replica = (nodeId: number) => ({ nodeId, incarnation: 1 });
 const voters = [[1, 2, 3].map(replica)];
@@ -40,4 +42,29 @@ describe("a partition of nodes 1, 2 and 3", () => {
     expect(bestOf(copies("1:5! 2:5~ 3:5"))).toEqual(copy("3:5"));
     expect(bestOf([])).toBeNull();
   });
+});
+
+/** A digit is an entry of that term; with "r" it has a record. */
+function ended(text: string, part: Candidate["part"]): Candidate {
+  const epochs: { term: number; index: number; offset: number }[] = [];
+  const end = { lastTerm: 0, lastIndex: 0, nextOffset: 0 };
+  for (const entry of text.split(" ")) {
+    const [term, index] = [Number(entry[0]), ++end.lastIndex];
+    if (term > end.lastTerm) epochs.push({ term, index, offset: end.nextOffset });
+    end.lastTerm = term;
+    end.nextOffset += Number(entry.endsWith("r"));
+  }
+  const log = { ...end, epochs, logStart: { prevTerm: 0 }, damage: [] } as unknown as ReplicaState;
+  return { ...copy("1:0"), ...end, ...noopsOf(log), part };
+}
+
+test.each([
+  ["no-ops", "1 1r 2 3", "1 1r", "leads"],
+  ["other no-ops", "1 1r 3 4", "1 1r 2", "leads"],
+  ["a record", "1 1r 1r 2", "1 1r", "votes"],
+  ["a command", "1 1r 2 2 3", "1 1r 2", "votes"],
+  ["a jump", "1 1r 2r 3", "1 1r", "votes"],
+  ["a record that a later no-op has committed", "1 1r 3", "1 2 2r", "votes"],
+] as const)("beside a whole copy that lacks %s (%s, %s), one that %s is kept", (_, a, b, part) => {
+  expect(keptCopyOf([ended(a, "votes"), ended(b, "leads")])?.part).toBe(part);
 });

@@ -223,7 +223,6 @@ test("where none can be mended, the elections end when all know of their votes",
   expect(cluster.on(1).replica.role).toEqual({ leader: false, leaderId: 0, term });
 });
 
-// A recovery takes the longest copy, and the whole one only among equals.
 test.each(["is down", "has lost its vote"])(
   "damaged voters that know of their votes do not outgrow a whole copy that %s",
   async (fate) => {
