@@ -114,28 +114,35 @@ function campaign<P>(core: Core<P>, kind: Campaign): void {
   if (kind === "preElection") becomePreCandidate(core);
   else becomeCandidate(core);
   const pre = kind === "preElection";
-  const term = pre ? core.term + 1 : core.term;
-  const index = core.log.lastIndex();
-  const logTerm = core.log.lastTerm();
   for (const id of voterIds(core.tracker.configuration.voters)) {
     if (id === core.id) {
       // Its own vote counts once it is durable, like any other.
       const own = core.draft(pre ? "MsgPreVoteResp" : "MsgVoteResp", id);
-      own.term = term;
+      own.term = pre ? core.term + 1 : core.term;
       core.sendAsIs(own);
       continue;
     }
-    const message = core.draft(pre ? "MsgPreVote" : "MsgVote", id);
-    message.term = term;
-    message.index = index;
-    message.logTerm = logTerm;
-    message.priority = core.settings.priority;
-    tellCommitted(core, message);
+    const message = voteRequest(core, pre ? "MsgPreVote" : "MsgVote", id);
     if (kind === "transfer") message.context = transferContext;
     // A vote for entries that a crash takes, with the term, would count in the next campaign for that term too.
     if (!pre && core.log.unstable.entries.length > 0) core.messagesAfterAppend.push(message);
     else core.sendAsIs(message);
   }
+}
+
+/** Drafts it, and changes nothing. */
+export function voteRequest<P>(
+  core: Core<P>,
+  type: "MsgPreVote" | "MsgVote",
+  to: NodeId,
+): Draft<P> {
+  const message = core.draft(type, to);
+  message.term = type === "MsgPreVote" ? core.term + 1 : core.term;
+  message.index = core.log.lastIndex();
+  message.logTerm = core.log.lastTerm();
+  message.priority = core.settings.priority;
+  tellCommitted(core, message);
+  return message;
 }
 
 /** Candidates of both kinds: an answer to the question they asked. */

@@ -104,7 +104,7 @@ export class ElectionTrigger {
   }
 
   /** It is damaged and stays without a leader: a voter that has missed its promotion would never campaign. */
-  tellVoters(): void {
+  askVoters(): void {
     const { configurations, raftId, driver } = this.#parts;
     if (driver.node !== null && !isLeaderless(driver.node)) return;
     const { index, state } = configurations;

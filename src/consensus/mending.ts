@@ -99,7 +99,7 @@ export class Mending {
   async lastResort(
     { number: replica, role }: Pick<Replica, "number" | "role">,
     log: OpenLog,
-    elections: { readonly standIn: StandIn; tellVoters(): void },
+    elections: { readonly standIn: StandIn; askVoters(): void },
   ): Promise<boolean> {
     const { world } = this.#parts;
     const { standIn } = elections;
@@ -111,7 +111,7 @@ export class Mending {
     if (world.monotonic() - this.#leaderlessAt.get(log)! < leaderlessMsMax) return false;
     this.#leaderlessAt.delete(log);
     if (await this.#becomesWhole(replica, log)) return true;
-    elections.tellVoters();
+    elections.askVoters();
     return false;
   }
 

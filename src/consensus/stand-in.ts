@@ -18,7 +18,7 @@
 // like any other, which knows its terms, its vote and where its log ends, and entries that it cannot read are never sent; it
 // takes no records from callers. Left to others: that nobody outside of the group takes it for a leader (hosted-replica.ts).
 
-import type { RawNode } from "../../raft/index.ts";
+import { voteRequest, type RawNode } from "../../raft/index.ts";
 import type { Message } from "../../raft/types.ts";
 import type { World } from "../world.ts";
 import type { Payload } from "./payload.ts";
@@ -72,18 +72,9 @@ export class StandIn {
 
   /** Whether these voters know of the committed change at that index. By a pre-vote, which changes no term and no vote. */
   inquire({ core }: RawNode<Payload>, voters: readonly number[], change: number): void {
-    const { log } = core;
     this.#change = change;
     for (const id of voters)
-      core.sendAsIs({
-        ...core.draft("MsgPreVote", id),
-        term: core.term + 1,
-        index: log.lastIndex(),
-        logTerm: log.lastTerm(),
-        known: log.committed,
-        knownTerm: log.term(log.committed) ?? 0,
-        context: inquiryContext,
-      });
+      core.sendAsIs({ ...voteRequest(core, "MsgPreVote", id), context: inquiryContext });
   }
 
   /** It leads, to be asked with each tick. False: it has nothing more to give; it should step down, and others come first next

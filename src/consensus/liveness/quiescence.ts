@@ -19,6 +19,11 @@ import { nodeOf } from "../identity.ts";
 import type { Payload } from "../payload.ts";
 import type { Leadership, LeaderTable } from "./leader-table.ts";
 
+/** Up to so many replicas that need ticks, each gets every one. */
+const fewTickingMax = 100;
+/** Among more, a mute voter is asked once a second. */
+const ticksPerProbe = 10;
+
 /** What is known of the other nodes. */
 export interface NodeTable {
   /** Heard lately. */
@@ -50,7 +55,7 @@ export function onlyProbes({ core }: RawNode<unknown>, nodes: NodeTable): boolea
 /** Whose turn it is at the host's n-th tick; "urgent" leaves out who onlyProbes(). Beside a new disk thousands of logs wait
  *  with a voter that will never answer: ten heartbeats a second in each left little time to replace it. */
 export const tickScope = (n: number, ticking: number): "all" | "urgent" =>
-  ticking > 100 && n % 10 !== 0 ? "urgent" : "all";
+  ticking > fewTickingMax && n % ticksPerProbe !== 0 ? "urgent" : "all";
 
 /** Enough voters' nodes fulfil the condition to decide anything; this node counts as one that does. A log that knows
  *  no voters has none. */
