@@ -191,3 +191,9 @@ export function nodeIdOf(text: string): number {
 /** The command that adds a node. With certificates of one's own, `cluster invite` names the other. */
 export const addingCommand = (url: string): string =>
   `rivulet cluster ${url.startsWith("https:") ? "invite" : "add"}`;
+
+/** A node that joins takes no option from the others. */
+export const nextNodeAdvice =
+  "Give it the --config and the other options that the members have, such as --auth, --cluster-secret-file,\n" +
+  "--peer-tls-*, --region, --tier, --secrets, --plugins and --push-allow. If Kafka's clients come from other\n" +
+  "machines, add --kafka 0.0.0.0:9092: else they cannot reach the partitions that it leads.";

@@ -4,6 +4,7 @@ import { isLoopback } from "../address.ts";
 import { fingerprintOf } from "../tls/certificate.ts";
 import { parseInvitation } from "../tls/invitation.ts";
 import { Client, describeProblem } from "./client.ts";
+import { nextNodeAdvice } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 
@@ -14,7 +15,7 @@ export async function clusterInvite({ options, terminal }: Invocation): Promise<
   if (options.json) return 0;
   terminal.say("Keep this line secret: for an hour, whoever has it can join. On the new node:");
   terminal.say(`  RIVULET_INVITE='THE LINE' ${nextNodeCommand(invitation)}`);
-  terminal.say("Add --region and --tier if the other nodes have them.");
+  terminal.say(nextNodeAdvice);
   return 0;
 }
 

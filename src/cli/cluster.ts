@@ -9,6 +9,7 @@ import {
   addingCommand,
   ClusterClient,
   internalLast,
+  nextNodeAdvice,
   nodeIdOf,
   partitionName,
   type ClusterAnswer,
@@ -199,7 +200,7 @@ export async function clusterAdd({ options, terminal }: Invocation): Promise<num
   if (options.url.startsWith("https:"))
     throw new Failure(
       "With --secure a node joins by invitation: rivulet cluster invite\n" +
-        `Otherwise start it with the --auth, TLS and secret options of the others, and --join ${options.url}`,
+        `Otherwise start it with the --auth, --kafka, TLS and secret options of the others, and --join ${options.url}`,
     );
   const region = nodes.find((node) => node.nodeId === nodeId)?.region ?? null;
   const command = startCommand(nodes, options.url) + (region === null ? "" : ` --region ${region}`);
@@ -208,9 +209,7 @@ export async function clusterAdd({ options, terminal }: Invocation): Promise<num
     terminal.say("Start the new node with this, on its machine; it joins by itself:");
     await terminal.out(`${command}\n`);
     if (region !== null) terminal.say(`Change --region unless it stands beside node ${nodeId}.`);
-    terminal.say(
-      "Give it the --config, --cluster-secret-file, --peer-tls-* and --tier that the others have.",
-    );
+    terminal.say(nextNodeAdvice);
   }
   return 0;
 }

@@ -73,7 +73,19 @@ function checkMembers(nodes: readonly VisitedNode[]): readonly CheckResult[] {
       { check: "versions", found: versions.join(", ") },
       versions.length > 1 ? ["warn", "Finish the upgrade: rivulet cluster upgrade --plan"] : null,
     ),
+    ...checkLoopback(nodes),
   ];
+}
+
+/** Trying such a port tells nothing: on a member's machine, that member answers. */
+function checkLoopback(nodes: readonly VisitedNode[]): readonly CheckResult[] {
+  const brokers = nodes.filter(({ kafka }) => kafka !== null);
+  const local = brokers.filter(({ kafka }) => parseAddress(kafka ?? "")?.loopback === true);
+  if (local.length === 0 || local.length === brokers.length) return [];
+  const found = `on loopback at node ${local.map(({ nodeId }) => nodeId).join(", ")}`;
+  const advice =
+    "Clients on other machines cannot reach what it leads: give it --kafka 0.0.0.0:9092";
+  return [resultOf({ check: "Kafka ports", found }, ["warn", advice])];
 }
 
 async function checkAlerts(target: Target): Promise<readonly CheckResult[]> {

@@ -78,5 +78,8 @@ function nextNode(call: Invocation, node: RunningNode): readonly string[] {
     return ["For a next node, start this one with --peer ITS_ADDRESS:7490, then:", command];
   if (!isOnScreen(call) || !broker.controller.alone) return ["For the next node:", command];
   const line = `  RIVULET_INVITE='${made.invitation}' ${nextNodeCommand(made.invitation)}`;
-  return ["For the next node (secret, valid for an hour):", line];
+  return [
+    "For the next node (secret, valid for an hour), with this one's other options, such as --kafka:",
+    line,
+  ];
 }

@@ -53,6 +53,8 @@ function openDoor(told: {
           },
         });
       if (pathname === "/v1/cluster/partitions") return Response.json(pageOf(items, searchParams));
+      if (pathname === "/v1/cluster/invitations") return Response.json({ invitation: "line" });
+      if (pathname === "/v1/alerts") return Response.json({ items: [] });
       if (pathname === "/readyz")
         return Response.json(
           { warnings: told.warnings, storageFull: told.storageFull },
@@ -190,6 +192,27 @@ describe("cluster add", () => {
     );
     expect(err).toContain("Give it the --config");
     expect(code).toBe(0);
+  });
+
+  test.each(["add", "invite"])(
+    "%s names the options that a node does not inherit",
+    async (verb) => {
+      const { err } = await runLine(`cluster ${verb} --url ${openDoor({}).url}`);
+      for (const flag of ["--kafka", "--auth", "--secrets", "--plugins"])
+        expect(err).toContain(flag);
+    },
+  );
+
+  test.each([
+    ["0.0.0.0:1", true],
+    ["127.0.0.1:1", false],
+  ])("beside Kafka at %s the doctor warns of a node on loopback: %p", async (kafka, warns) => {
+    const nodes = [kafka, "127.0.0.1:2"].map((kafka, at) =>
+      node(at + 1, { kafka, http: null, peer: null }),
+    );
+    const { out } = await runLine(`doctor --url ${openDoor({ nodes }).url}`);
+    expect(out).toContain("2, none down");
+    expect(/WARN .* on loopback at node 2\n/.test(out)).toBe(warns);
   });
 
   test("joins through a node that is up, in a folder that no member has", async () => {
