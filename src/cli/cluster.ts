@@ -283,7 +283,8 @@ async function obstacleText(node: number, client: ClusterClient): Promise<string
       "Those without a majority cannot move: bring their nodes back.",
       `Only if that majority is lost for good: rivulet cluster remove ${node} --force, then rivulet cluster recover`,
     );
-  return lines.join("\n") || `The replicas of node ${node} are being moved ...`;
+  const left = "replicas" in status ? `, ${status.replicas} left` : "";
+  return lines.join("\n") || `The replicas of node ${node} are being moved${left} ...`;
 }
 
 async function isDraining(client: Client, path: string): Promise<boolean> {

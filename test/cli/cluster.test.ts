@@ -25,6 +25,7 @@ function openDoor(told: {
   storageFull?: true;
   /** Left out: the node fails to tell of its maintenance. */
   obstacles?: object[];
+  replicas?: number;
 }) {
   const asked: Asked[] = [];
   const members = [
@@ -62,7 +63,11 @@ function openDoor(told: {
         );
       if (pathname.endsWith("/maintenance"))
         return Response.json(
-          { nodeId: Number(pathname.split("/").at(-2)), obstacles: told.obstacles },
+          {
+            nodeId: Number(pathname.split("/").at(-2)),
+            obstacles: told.obstacles,
+            replicas: told.replicas,
+          },
           { status: told.obstacles ? 200 : 503 },
         );
       const text = await request.text();
@@ -266,6 +271,12 @@ describe("cluster remove", () => {
       "DELETE /v1/cluster/nodes/1",
       "DELETE /v1/cluster/nodes/1?force=true",
     ]);
+  });
+
+  test("counts the replicas that are left", async () => {
+    const { url } = openDoor({ obstacles: [], replicas: 7 });
+    drains = 1;
+    expect((await runLine(`cluster remove 2 --yes --url ${url}`)).err).toContain(", 7 left ...");
   });
 
   test("says, like the status, that a deletion waits for the node", async () => {
