@@ -12,7 +12,7 @@ import { dirname } from "node:path";
 import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
 import { migrate } from "./schema.ts";
-import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
+import { openSqlite, readTries, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
 import type { Run } from "./block.ts";
 import { asBytes, asNumbers, faultOfNewFile, insertInto, textOf } from "./segment-file.ts";
 import { spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
@@ -62,14 +62,18 @@ const unmeasured = -1;
 const living = (value: string): string =>
   `(SELECT ${value} FROM segment WHERE file = ?1) + (SELECT ${value} FROM state WHERE file = ?1)`;
 
-/** Opens the catalogue for the one thread that writes it; one that is not whole is made anew, empty. Cost: 4 us a run. */
+/** Opens the catalogue for the one thread that writes it; one that is not whole is made anew, empty. Not at the first
+ *  failure: it alone knows what a segment with a damaged head holds. Cost: 4 us a run. */
 export function openCatalogue(path: string): Catalogue {
-  try {
-    const db = openSqlite(path, "rw");
-    if (hasKnownSchema(db) && isWhole(db)) return catalogueOf(db);
-    db.close();
-  } catch (error) {
-    if (!(error instanceof Fault) || error.code === "storage_full") throw error;
+  for (let tries = 0; tries < readTries; tries++) {
+    let db: Connection | undefined;
+    try {
+      db = openSqlite(path, "rw");
+      if (hasKnownSchema(db) && isWhole(db)) return catalogueOf(db);
+    } catch (error) {
+      if (!(error instanceof Fault) || error.code === "storage_full") throw error;
+    }
+    db?.close();
   }
   for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
   try {

@@ -14,12 +14,11 @@ import { openFlatFile, readFile } from "./flat-file.ts";
 import { PageReader } from "./page-reader.ts";
 import { damagedSegment, sqlReader, sqlWriter, storedBlock, Unreadable } from "./segment-file.ts";
 import type { Queries, SegmentFiles, SegmentReader, SegmentWriter } from "./segment-file.ts";
-import { openSqlite, type Connection } from "./sqlite.ts";
+import { openSqlite, readTries, type Connection } from "./sqlite.ts";
 
 const suffix = ".db";
 /** Handles that one thread keeps open; the least recently used one goes. */
 const handlesMax = 64;
-const readTries = 3;
 /** A probe reads the whole file, so it counts for so long. */
 const probeCountsMs = 5_000;
 

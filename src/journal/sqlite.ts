@@ -46,6 +46,9 @@ export const decodeRow = (row: SqlRow, decoder: typeof strictUtf8): SqlRow =>
  *  ended with "database is locked". */
 export const busyMs = 5_000;
 
+/** libSQL does not tell an EIO from corruption, so a read is tried so often before a file is doubted. */
+export const readTries = 3;
+
 export class Connection {
   readonly path: string;
   /** The file's name in SQL. Only PRAGMAs and sqlite_schema need it. */

@@ -5,6 +5,7 @@ import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openCatalogue } from "../../src/journal/catalogue.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 
 setDefaultTimeout(60_000);
@@ -67,12 +68,20 @@ describe.skipIf(!canTrace)("one read that fails", () => {
     const file = crashed("catalogue.db");
     expect(outcome(`readCatalogue("${file}")`, { file, nth: 1 })).toBe("made again");
   });
+
+  test.each([1, 2, 3, 8])("does not cost the catalogue what it knows: read %d", (nth) => {
+    const file = join(root, `known-${nth}.db`);
+    openCatalogue(`${file}.first`).enter([{ name: "a", merges: 0, spans: [], states: [] }]);
+    openSqlite(`${file}.first`, "rw").exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    copyFileSync(`${file}.first`, file);
+    expect(outcome(`openCatalogue("${file}").files().length`, { file, nth })).toBe("1");
+  });
 });
 
 describe.skipIf(!canTrace)("a failed read of a file that is being made is no damage", () => {
   test("the catalogue", () => {
     const file = crashed("anew.db");
-    expect(outcome(`openCatalogue("${file}")`, { file, nth: "1..2" })).toBe("storage_failed");
+    expect(outcome(`openCatalogue("${file}")`, { file, nth: "1+" })).toBe("storage_failed");
   });
 
   test.each([1, 2])("a segment, read %d", (nth) => {
