@@ -27,6 +27,16 @@ function localBytes(rowBytes: number): number {
   return wanted <= most ? wanted : least;
 }
 
+/** What a leaf tells of a row. */
+interface LeafRow {
+  readonly length: number;
+  /** Its beginning; borrowed until another leaf is read. */
+  readonly local: Uint8Array;
+  /** The overflow pages with its rest; equal where there is none. */
+  readonly firstPage: number;
+  readonly endPage: number;
+}
+
 export class PageReader {
   readonly #fd: number;
   /** First page of the table. */
@@ -41,15 +51,37 @@ export class PageReader {
 
   /** The columns of the block with this number, behind its id; null where it is not found as it should lie. */
   block(id: number): SqlRow | null {
-    const row = this.#row(id);
-    return row === null ? null : columnsOf(row);
+    const found = this.#row(id);
+    if (found === null) return null;
+    // Not zeroed first: all of it is written, or it is dropped.
+    const row = Buffer.allocUnsafeSlow(found.length);
+    row.set(found.local);
+    return this.#overflow(row, found.local.length, found.firstPage) ? columnsOf(row) : null;
+  }
+
+  /** Whether the block's overflow pages follow one another, behind those of the rows before it and ahead of the later ones'. */
+  hasOwnPages(id: number): boolean {
+    const own = this.#row(id);
+    if (own === null || this.block(id) === null) return false;
+    if (own.firstPage === own.endPage) return true;
+    const [before, behind] = [this.#nextLongRow(id, -1), this.#nextLongRow(id, 1)];
+    return (
+      (before?.endPage ?? 0) <= own.firstPage && own.endPage <= (behind?.firstPage ?? Infinity)
+    );
   }
 
   close(): void {
     closeSync(this.#fd);
   }
 
-  #row(id: number): Uint8Array<ArrayBuffer> | null {
+  #nextLongRow(id: number, step: 1 | -1): LeafRow | null {
+    for (let at = id + step; ; at += step) {
+      const row = this.#row(at);
+      if (row === null || row.firstPage < row.endPage) return row;
+    }
+  }
+
+  #row(id: number): LeafRow | null {
     let number = this.#root;
     for (let depth = 0; depth < 8; depth++) {
       const page = this.#page({ number, depth });
@@ -62,7 +94,7 @@ export class PageReader {
     return null;
   }
 
-  #rowIn(page: Uint8Array, id: number): Uint8Array<ArrayBuffer> | null {
+  #rowIn(page: Uint8Array, id: number): LeafRow | null {
     const found = search(page, id, (at) => {
       const cell = new Cell(page, at);
       cell.varint();
@@ -74,12 +106,9 @@ export class PageReader {
     cell.varint();
     const local = localBytes(length);
     if (cell.at + local > page.length || length > 2 ** 30) return null;
-    // Not zeroed first: all of it is written, or it is dropped.
-    const row = Buffer.allocUnsafeSlow(length);
-    row.set(page.subarray(cell.at, cell.at + local));
-    return local === length || this.#overflow(row, local, uint32At(page, cell.at + local))
-      ? row
-      : null;
+    const firstPage = local === length ? 0 : uint32At(page, cell.at + local);
+    const endPage = firstPage + Math.ceil((length - local) / (pageBytes - linkBytes));
+    return { length, local: page.subarray(cell.at, cell.at + local), firstPage, endPage };
   }
 
   /** Fills the row from `at` on; false when its pages do not follow one another. */
@@ -92,7 +121,7 @@ export class PageReader {
         const part = Math.min(room, row.length - at);
         row.set(chain.subarray(page + linkBytes, page + linkBytes + part), at);
         at += part;
-        if (uint32At(chain, page) !== (at === row.length ? 0 : ++number)) return false;
+        if (at < row.length && uint32At(chain, page) !== ++number) return false;
       }
     }
     return true;

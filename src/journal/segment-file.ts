@@ -84,6 +84,8 @@ export interface SegmentReader {
   /** Number of the block behind this one. */
   next(id: number): number | null;
   block(id: number): StoredBlock | null;
+  /** Of a block that was just read. False: a damaged link may have led into another one. Left out where no pages are read. */
+  hasOwnPages?(id: number): boolean;
   part(span: number, index: number, part: number): StoredPart | null;
   /** All parts that the file has of the state, read one by one. */
   parts(span: number, index: number): Iterable<StoredPart>;

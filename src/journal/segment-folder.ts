@@ -200,6 +200,7 @@ function openSegment(
       // Where the pages are not as they should be, SQL may still find it.
       return row === null ? bySql.block(id) : storedBlock(id, row);
     },
+    hasOwnPages: (id) => judged(() => pages!.hasOwnPages(id)),
     close() {
       pages?.close();
       db.close();

@@ -212,9 +212,15 @@ class RunReader {
     if (found === null) return { id, problem: `block ${id} cannot be read` };
     const whole = found.sum === blockSum(this.#seed, found);
     // The block's sum does not tell where the heads end and the batches begin: only theirs does.
-    const isUsable = hasWholeHeads(found) && (whole || !isCleanedBlock(found));
-    if (found.span === this.#run.id && isUsable) return { ...found, whole };
+    const hasOwnHeads = found.span === this.#run.id && hasWholeHeads(found);
+    if (hasOwnHeads && (whole || this.#isSalvageable(found))) return { ...found, whole };
     return { id, problem: `block ${id} fails its sum` };
+  }
+
+  /** A batch's own sum does not name its log: that of another log would pass, if it has the same size, offset and term. */
+  #isSalvageable(block: StoredBlock): boolean {
+    if (isCleanedBlock(block)) return false;
+    return attempt(() => this.#file?.hasOwnPages?.(block.id) ?? true) === true;
   }
 }
 

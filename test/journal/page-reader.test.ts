@@ -38,6 +38,7 @@ test("a block from the pages equals the row of SQL", () => {
   for (let id = 1; id <= sizes.length; id++) {
     const wanted = db.get(`SELECT ${columns} FROM block WHERE id = ?`, [id])!;
     const found = storedBlock(id, pages.block(id)!);
+    expect(pages.hasOwnPages(id)).toBe(true);
     const { span, firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, sum } = found;
     const fields = [span, firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, sum];
     expect(fields).toEqual(wanted.slice(0, 7).map(Number));

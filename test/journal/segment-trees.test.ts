@@ -1,0 +1,80 @@
+// Damage to what ties a segment's pages together. Two logs share the file, with batches of the same sizes, offsets and terms.
+
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { privateSlice } from "../../src/bytes/slab-pool.ts";
+import { blocksOfEntries } from "../../src/journal/block.ts";
+import { pageBytes } from "../../src/journal/page-reader.ts";
+import type { BlockPlace } from "../../src/journal/segment-file.ts";
+import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
+import { writeSegments } from "../../src/journal/segment-job.ts";
+import { blocksOf, isDamage } from "../../src/journal/stored-blocks.ts";
+import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
+import { stampBatch } from "../../src/records/batch-layout.ts";
+import { entriesFrom } from "./flat-file.ts";
+
+setDefaultTimeout(60_000);
+const dir = mkdtempSync(join(tmpdir(), "rivulet-trees-"));
+afterAll(() => rmSync(dir, { recursive: true }));
+
+const logIds = ["orders/0", "wages/0"];
+const blocks = logIds.map((logId) =>
+  blocksOfEntries(
+    entriesFrom(1, 200).map((entry) => {
+      const value = Buffer.alloc(10_930, `${logId} ${entry.index};`);
+      const records = [{ key: null, value, headers: [], timestamp: entry.maxTimestamp }];
+      const bytes = new Uint8Array(batchBytes(records));
+      buildBatch(bytes, records);
+      stampBatch(bytes, 0, { baseOffset: entry.baseOffset, leaderEpoch: entry.term });
+      return { ...entry, batch: privateSlice(bytes) };
+    }),
+  ),
+);
+const [files, file] = [new LibsqlFiles(dir), "0000000001-0"];
+const logs = logIds.map((logId, log) => {
+  return { log, logId, bytes: 0, blocks: () => blocks[log], parts: () => [] };
+});
+Array.from(writeSegments(files, { number: 1, merges: 0, logs }));
+const { spans } = files.open(file)!.head();
+const whole = readFileSync(join(dir, `${file}.db`));
+
+function harm(change: (bytes: Buffer) => void): void {
+  const bytes = Buffer.from(whole);
+  change(bytes);
+  files.forget([file]);
+  writeFileSync(join(dir, `${file}.db`), bytes);
+}
+
+const read = (log: number, place: BlockPlace) => [
+  ...blocksOf(files, { ...spans[log], file }, place),
+];
+
+/** Where the leaf names the first overflow page of the log's eleventh block, and where that page names the second. */
+function linksOf(log: number): number[] {
+  const { batches } = blocks[log][10];
+  const start = whole.indexOf(batches.subarray(0, 100));
+  const first = start + batches.findIndex((byte, i) => whole[start + i] !== byte);
+  return [first, (whole.readUInt32BE(first) - 1) * pageBytes];
+}
+
+test.each([
+  ["a leaf", "later", 0, 0],
+  ["a leaf", "earlier", 0, 1],
+  ["an overflow page", "later", 1, 0],
+])("a link from %s into the %s log brings none of its records", (_, __, link, log) => {
+  harm((bytes) =>
+    bytes.writeUInt32BE(whole.readUInt32BE(linksOf(1 - log)[link]), linksOf(log)[link]),
+  );
+  const items = read(log, { index: 1 });
+  const served = Buffer.concat(items.flatMap((item) => (isDamage(item) ? [] : [item.batches])));
+  expect(served.includes(logIds[1 - log])).toBe(false);
+  const { firstIndex, lastIndex } = blocks[log][10];
+  expect(items.filter(isDamage)).toMatchObject([{ firstIndex, lastIndex }]);
+});
+
+test("a flipped bit in an overflow page's records costs one entry", () => {
+  harm((bytes) => (bytes[bytes.indexOf("wages/0 54;")] ^= 1));
+  expect(read(1, { index: 1 }).filter(isDamage)).toMatchObject([{ firstIndex: 54, lastIndex: 54 }]);
+});
