@@ -134,6 +134,9 @@ interface Problem {
 /** `whole`: its sum holds; else only that of its heads does. */
 type FoundBlock = StoredBlock & { readonly whole: boolean };
 
+/** SQL does not get past a damaged leaf, so as many ids are tried one by one: a leaf begins at most 8 long rows, with short ones between. */
+const leafBlocks = 20;
+
 class RunReader {
   readonly #file: SegmentReader | null;
   readonly #run: NamedRun;
@@ -152,6 +155,8 @@ class RunReader {
     // It need be no damage: the run's records of that time may all lie before the place.
     if ("timestamp" in place) return this.first({ index: place.index });
     let found = this.#find(place, "scanned");
+    // A scan ends at a damaged leaf. Without an id, all of the run would count as damaged.
+    if (found.id === null && "problem" in indexed) return indexed;
     // A scan passes over a row whose numbers are damaged.
     while (!("problem" in found) && !this.#holds(found, place)) {
       const { id, firstIndex } = found;
@@ -185,17 +190,22 @@ class RunReader {
 
   /** No sum covers an id, so a block is no neighbour by that alone: it must lie on its side of the place. */
   before(id: number | null, place: BlockPlace): FoundBlock | null {
-    const found = id === null ? null : this.#block(id - 1);
-    return found === null || "problem" in found || !endsBefore(found, place) ? null : found;
+    if (id === null) return null;
+    for (let at = id - 1; at > 0 && at >= id - leafBlocks; at--) {
+      const found = this.#block(at);
+      if (!("problem" in found) && endsBefore(found, place)) return found;
+    }
+    return null;
   }
 
   /** The next block of the run that can be read. */
   behind(id: number | null, place: BlockPlace): FoundBlock | null {
-    for (let at = id === null ? null : id + 1; at !== null;) {
-      const from = at;
+    if (id === null) return null;
+    for (let at: number | null = id + 1; at !== null;) {
+      const from: number = at;
       const found = this.#block(from);
       if (!("problem" in found) && !endsBefore(found, place)) return found;
-      at = attempt(() => this.#file?.next(from));
+      at = from < id + leafBlocks ? from + 1 : attempt(() => this.#file?.next(from));
       // A damaged page may lead back.
       if (at !== null && at <= from) break;
     }

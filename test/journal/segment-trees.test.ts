@@ -78,3 +78,18 @@ test("a flipped bit in an overflow page's records costs one entry", () => {
   harm((bytes) => (bytes[bytes.indexOf("wages/0 54;")] ^= 1));
   expect(read(1, { index: 1 }).filter(isDamage)).toMatchObject([{ firstIndex: 54, lastIndex: 54 }]);
 });
+
+const leaves = blocks[0].map(({ entries }) => Math.floor(whole.indexOf(entries) / pageBytes));
+
+test.each([0, 15, blocks[0].length - 1])(
+  "the leaf of block %d costs only its own blocks, wherever a read begins",
+  (nth) => {
+    harm((bytes) => (bytes[leaves[nth] * pageBytes] ^= 1));
+    const lost = blocks[0].filter((_, i) => leaves[i] === leaves[nth]);
+    const range = { firstIndex: lost[0].firstIndex, lastIndex: lost.at(-1)!.lastIndex };
+    expect(lost.length).toBeGreaterThan(1);
+    for (const { firstIndex: index, firstOffset: offset } of [blocks[0][0], ...lost])
+      for (const place of [{ index }, { offset }])
+        expect(read(0, place).filter(isDamage)).toMatchObject([range]);
+  },
+);
