@@ -79,7 +79,7 @@ export interface SegmentWriter {
 export interface SegmentReader {
   /** Throws Fault storage_damaged. */
   head(): SegmentHead;
-  /** Number of the block; "scanned": by the table alone, for an index may be damaged. */
+  /** Number of the block; "scanned": by the table alone, for an index may be damaged. Null also where it is seen to be. */
   find(span: number, place: BlockPlace, way: "indexed" | "scanned"): number | null;
   /** Number of the block behind this one. */
   next(id: number): number | null;
@@ -157,9 +157,12 @@ const findBlock = {
   timestamp: `block_by_offset WHERE span = ?1 AND max_timestamp >= ?2 AND (last_idx >= ?3 OR id >= ${idAtIndex})
     ORDER BY next_offset, id LIMIT 1`,
 } as const;
+/** Not all: their leaves are up to a quarter of the file. */
+const recheckedBlocksMax = 16;
 /** An index has no sums, so the table is asked about the last blocks that a search by time has passed over on its way to ?4.
- *  Not about all: their leaves are up to a quarter of the file. */
-const passedOver = `NOT INDEXED WHERE id >= max(${idAtIndex}, ?4 - 16) AND id < ?4 AND max_timestamp >= ?2 ORDER BY id LIMIT 1`;
+ *  If one of them would have done, so may any before it. */
+const passedOver = `NOT INDEXED WHERE id >= ?4 - ${recheckedBlocksMax} AND id < ?4
+  AND span = ?1 AND max_timestamp >= ?2 AND last_idx >= ?3 LIMIT 1`;
 
 /** Synced at such steps while it is written: a larger heap of dirty pages makes the commits beside it wait (p99 of 146 ms
  *  instead of 56). */
@@ -227,7 +230,7 @@ export function sqlReader(db: Queries, name: string): SegmentReader {
       const from = way === "indexed" ? `INDEXED BY ${by}` : by.replace(/^\w+/, "NOT INDEXED");
       const id = firstId(from, [span, ...values]);
       if (id === null || !("timestamp" in place)) return id;
-      return firstId(passedOver, [span, ...values, id]) ?? id;
+      return firstId(passedOver, [span, ...values, id]) === null ? id : null;
     },
     next: (id) => firstId("WHERE id > ? ORDER BY id LIMIT 1", [id]),
     block(id) {

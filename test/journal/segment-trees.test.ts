@@ -93,3 +93,14 @@ test.each([0, 15, blocks[0].length - 1])(
         expect(read(0, place).filter(isDamage)).toMatchObject([range]);
   },
 );
+
+test("a search by time is not late where the index passes over many blocks", () => {
+  const indexPage = 3 * pageBytes;
+  harm((bytes) => {
+    // Its first 30 cells go, as a wrong child of an interior page would have it.
+    bytes.writeUInt16BE(bytes.readUInt16BE(indexPage + 3) - 30, indexPage + 3);
+    bytes.copyWithin(indexPage + 8, indexPage + 8 + 2 * 30, indexPage + 1_000);
+  });
+  const { firstIndex, maxTimestamp: timestamp } = blocks[0][2];
+  expect(read(0, { index: 1, timestamp })[0].firstIndex).toBeLessThanOrEqual(firstIndex);
+});
