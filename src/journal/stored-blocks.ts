@@ -155,8 +155,8 @@ class RunReader {
     // It need be no damage: the run's records of that time may all lie before the place.
     if ("timestamp" in place) return this.first({ index: place.index });
     let found = this.#find(place, "scanned");
-    // A scan ends at a damaged leaf. Without an id, all of the run would count as damaged.
-    if (found.id === null && "problem" in indexed) return indexed;
+    // At a damaged leaf a scan gives no id, or a wrong one: all of the run would count as damaged.
+    if ("problem" in found && "problem" in indexed && indexed.id !== null) return indexed;
     // A scan passes over a row whose numbers are damaged.
     while (!("problem" in found) && !this.#holds(found, place)) {
       const { id, firstIndex } = found;

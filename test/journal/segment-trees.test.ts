@@ -79,7 +79,10 @@ test("a flipped bit in an overflow page's records costs one entry", () => {
   expect(read(1, { index: 1 }).filter(isDamage)).toMatchObject([{ firstIndex: 54, lastIndex: 54 }]);
 });
 
-const leaves = blocks[0].map(({ entries }) => Math.floor(whole.indexOf(entries) / pageBytes));
+// Not in the root, which keeps stale bytes of the first rows.
+const leaves = blocks[0].map(({ entries }) =>
+  Math.floor(whole.indexOf(entries, 2 * pageBytes) / pageBytes),
+);
 
 test.each([0, 15, blocks[0].length - 1])(
   "the leaf of block %d costs only its own blocks, wherever a read begins",
@@ -103,4 +106,12 @@ test("a search by time is not late where the index passes over many blocks", () 
   });
   const { firstIndex, maxTimestamp: timestamp } = blocks[0][2];
   expect(read(0, { index: 1, timestamp })[0].firstIndex).toBeLessThanOrEqual(firstIndex);
+});
+
+test("a wrong id of a run's first block costs only its leaf", () => {
+  const leaf = leaves[0] * pageBytes;
+  // Behind the three bytes of the row's length.
+  harm((bytes) => (bytes[leaf + bytes.readUInt16BE(leaf + 8) + 3] ^= 64));
+  const { lastIndex } = blocks[0][leaves.lastIndexOf(leaves[0])];
+  expect(read(0, { index: 1 }).filter(isDamage)).toMatchObject([{ firstIndex: 1, lastIndex }]);
 });
