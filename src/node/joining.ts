@@ -128,20 +128,21 @@ export async function askMembers(
   });
 }
 
-/** Again and again while its failure may pass, for joinPatienceMs at most. */
+/** Again and again while its failure may pass, for joinPatienceMs. At least twice: two silent hosts take all that time, and
+ *  a member that was asked before them may only have been restarting. */
 export async function withPatience<T>(
   { world, log, urls }: Joining,
   work: () => Promise<T>,
 ): Promise<T> {
   const began = world.monotonic();
   let toldAt = -Infinity;
-  for (;;) {
+  for (let tries = 1; ; tries += 1) {
     try {
       return await work();
     } catch (fault) {
       const now = world.monotonic();
       if (!(fault instanceof Fault) || isLasting(fault)) throw fault;
-      if (now - began > joinPatienceMs) throw gaveUp(fault);
+      if (tries > 1 && now - began > joinPatienceMs) throw gaveUp(fault);
       if (now - toldAt >= tellMs) {
         toldAt = now;
         log.write("info", "Waiting for the cluster", { join: urls, why: fault.message });

@@ -19,6 +19,7 @@ import {
 import { readPeers, writePeers } from "../../src/node/known-peers.ts";
 import type { Log } from "../../src/node/logs.ts";
 import { placesToJoin } from "../../src/node/membership.ts";
+import { sleep } from "../../src/world.ts";
 import { StillWorld, type VirtualWorld } from "../world/virtual-world.ts";
 
 let dir = "";
@@ -237,6 +238,16 @@ describe("askMembers()", () => {
       throw host === "a" ? silence : other;
     });
     expect(isUnanswered((await settle(world, outcome)) as Fault)).toBe(wanted);
+  });
+
+  test("asks a restarting member again, though silent hosts have used up the patience", async () => {
+    const { joining, world } = setting(nobody);
+    const outcome = askMembers(joining, [...places, { host: "c", port: 3 }], async ({ host }) => {
+      if (host !== "a") await sleep(world, 10_001);
+      else if (world.monotonic() > 1_000) return joined;
+      throw new Fault("node_unreachable", "Gone");
+    });
+    expect(await settle(world, outcome)).toEqual(joined);
   });
 
   test("waits for a majority, but not for ever", async () => {
