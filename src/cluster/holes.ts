@@ -72,6 +72,12 @@ export const holesIn = ({ damage }: ReplicaState): readonly Hole[] =>
       : { index, endIndex: lastIndex! + 1, offset, endOffset: offset + offsetCount },
   );
 
+/** Nothing is compacted, no term is guessed, and its holes are known to be committed. */
+export const canTrade = (log: ReplicaState): boolean =>
+  log.cleaned.index === 0 &&
+  !hasLostVote(log) &&
+  holesIn(log).every(({ endIndex }) => endIndex - 1 <= log.hardState.commit);
+
 /** The offsets of the records in these holes, in order; holes that touch or overlap make one range. */
 export function lostOffsets(holes: readonly Hole[]): readonly OffsetRange[] {
   const ranges: { offset: number; endOffset: number }[] = [];

@@ -11,7 +11,7 @@
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { compareEnds } from "../consensus/vote-floor.ts";
-import type { LogEnd } from "../journal/journal.ts";
+import type { IndexRange, LogEnd } from "../journal/journal.ts";
 import { includes, isSame } from "./topic-state.ts";
 
 export interface Candidate extends LogEnd {
@@ -25,6 +25,10 @@ export interface Candidate extends LogEnd {
   readonly hasLostState?: true;
   /** Where it ends without the last terms that hold only their leaders' no-ops. Left out: it has none, or does not tell. */
   readonly beforeNoops?: LogEnd;
+  /** Entries that it has lost (holes.ts). */
+  readonly holes?: readonly IndexRange[];
+  /** Of two such copies each can take from the other what it has lost. Left out by older programs. */
+  readonly canTrade?: boolean;
 }
 
 /** What a silent node may have. */
@@ -42,11 +46,15 @@ export function bestOf<C extends Candidate>(copies: readonly C[]): C | null {
 }
 
 /** The copy that a partition goes on with: bestOf(), unless that is damaged and only no-ops make it the longest, as those of
- *  consensus/stand-in.ts. */
+ *  consensus/stand-in.ts. Never a shorter one with holes that may stay. */
 export function keptCopyOf<C extends Candidate>(copies: readonly C[]): C | null {
   const best = bestOf(copies);
   if (best === null || rankOf(best) > 0) return best;
+  const becomesWhole = ({ holes, part, canTrade }: C): boolean =>
+    (holes === undefined ? part === "leads" : holes.length === 0) ||
+    (canTrade === true && best.canTrade === true);
   return copies
+    .filter(becomesWhole)
     .filter((copy) => compareEnds(copy.beforeNoops ?? copy, best.beforeNoops ?? best) === 0)
     .reduce((kept, copy) => (rankOf(copy) > rankOf(kept) ? copy : kept), best);
 }

@@ -14,7 +14,7 @@ import type { ScrubbedCopy } from "./scrub.ts";
 const numbersPerRound = 1_000;
 
 /** One replica's log, as far as it tells which is the best. */
-export interface Copy extends HoledCopy, ScrubbedCopy {
+export interface Copy extends HoledCopy, Pick<ScrubbedCopy, "isRead"> {
   readonly nextOffset: number;
   /** Time of its last entry, ms; 0: it has none. */
   readonly lastTime: number;

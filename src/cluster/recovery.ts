@@ -27,7 +27,7 @@ import type { ReplicaState } from "../journal/journal.ts";
 import { sleep, type World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
-import { Holes, holesIn, type HolesParts } from "./holes.ts";
+import { canTrade, Holes, holesIn, type HolesParts } from "./holes.ts";
 import { bestOf, isIntact, keptCopyOf } from "./lost-majority.ts";
 import { lastNodeIdOf, lateSurvivorRefusal } from "./late-survivor.ts";
 import { latestState } from "./latest-state.ts";
@@ -407,6 +407,7 @@ export class Recovery {
         ...standing,
         part,
         holes: holesIn(log),
+        canTrade: canTrade(log),
       });
     }
     return copies;

@@ -7,6 +7,7 @@ import { LogCleaner } from "../../src/journal/cleaning/log-cleaner.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
+import { recover } from "./restore-sweep.ts";
 
 const topic = "t";
 const whole = ["a1", "b1", "c1", "d1"];
@@ -187,3 +188,30 @@ test.each([
   },
   60_000,
 );
+
+test("a recovery keeps no shorter copy that has lost a block, though it lacks only no-ops", async () => {
+  const { cluster, broker, topicId, voter, log, early, late, flip, move } = await compacted();
+  await move([4, 3, 5]);
+  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+  await cluster.world.run(15_000);
+  late.crash();
+  await flip();
+  const { lastIndex } = voter.journal.state(log);
+  expect(early.store.flipStates()).toBe(true);
+  for (const node of [early, voter]) node.crash();
+  for (const node of [early, late]) await cluster.until(node.start());
+  const read = () => cluster.until(cluster.read(1, topic));
+  await read();
+  const isLonger = () => early.host.stored(`${topicId}/0`)!.lastIndex > lastIndex;
+  await cluster.eventually("a stand-in", isLonger, 120_000);
+  late.crash();
+  await cluster.world.run(4_000);
+  must(await cluster.until(broker.cluster.removeNode(5, { force: true })));
+  await cluster.until(voter.start());
+  await cluster.world.run(1_000);
+  expect((await recover(cluster)).partitions[0].best!.holes).toEqual([]);
+  // Only a sole voter gives its state up.
+  expect(await read()).toBe("storage_damaged");
+  await recover(cluster);
+  expect(await read()).toEqual(whole);
+}, 60_000);

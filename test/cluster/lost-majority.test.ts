@@ -68,3 +68,13 @@ test.each([
 ] as const)("beside a whole copy that lacks %s (%s, %s), one that %s is kept", (_, a, b, part) => {
   expect(keptCopyOf([ended(a, "votes"), ended(b, "leads")])?.part).toBe(part);
 });
+
+test.each([
+  [true, true, 2],
+  [true, false, 3],
+  [false, true, 3],
+])("a shorter copy with a hole is kept only if both can trade: %p, %p", (a, b, lastIndex) => {
+  const longer = { ...ended("1 1r 2", "votes"), hasLostState: true, canTrade: a } as const;
+  const shorter = { ...ended("1 1r", "votes"), holes: [{ index: 2, endIndex: 3 }], canTrade: b };
+  expect(keptCopyOf<Candidate>([longer, shorter])?.lastIndex).toBe(lastIndex);
+});
