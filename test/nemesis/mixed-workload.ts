@@ -12,7 +12,7 @@
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { Kafka, logLevel } from "kafkajs";
+import { Kafka, logLevel, type LogEntry } from "kafkajs";
 import { connect, RivuletError } from "../../edge/client/client.ts";
 import { pythonWith } from "../clients/python.ts";
 import {
@@ -51,6 +51,8 @@ const compacted = {
 };
 /** For writers to end, and again for readers to catch up: longer than a session and a transaction's timeout. */
 const settleMsMax = 120_000;
+/** Enough for a rebalance and what led to it. */
+const kafkajsLinesMax = 300;
 
 export class MixedWorkload implements Disposable {
   /** By client and outcome. */
@@ -64,6 +66,7 @@ export class MixedWorkload implements Disposable {
   readonly #reading = new AbortController();
   readonly #writers: Promise<void>[] = [];
   readonly #failures: string[] = [];
+  readonly #kafkajsLog: LogEntry["log"][] = [];
   #printStacks: (() => void) | undefined;
 
   /** `pauseMs`: between two writes of one client. */
@@ -93,7 +96,7 @@ export class MixedWorkload implements Disposable {
       const violations = await this.#check();
       if (violations.length === 0) return this.#failures;
       if (performance.now() > deadline) {
-        this.#printStacks?.();
+        await this.#printClients(onLine);
         return [...this.#failures, ...violations];
       }
       onLine(`waiting for ${violations.length} checks, first ${violations[0]}`);
@@ -104,6 +107,15 @@ export class MixedWorkload implements Disposable {
   [Symbol.dispose](): void {
     this.#writing.abort();
     this.#reading.abort();
+  }
+
+  async #printClients(onLine: (line: string) => void): Promise<void> {
+    this.#printStacks?.();
+    for (const line of this.#kafkajsLog) onLine(JSON.stringify(line).slice(0, 1_000));
+    for (const name of ["classic", "mixed"]) {
+      const group = await this.#sdk.admin.describeGroup(name).catch(String);
+      onLine(`group ${name} at ${new Date().toISOString()}: ${JSON.stringify(group)}`);
+    }
   }
 
   /** Resolves when its writers have ended. */
@@ -199,7 +211,10 @@ export class MixedWorkload implements Disposable {
   #startKafkajs(): void {
     const [client, { signal }] = ["kafkajs-member", this.#reading];
     const brokers = this.#nodes.map(({ kafka }) => kafka);
-    const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING });
+    const keep = ({ log }: LogEntry): void => {
+      if (this.#kafkajsLog.push(log) > kafkajsLinesMax) this.#kafkajsLog.shift();
+    };
+    const kafka = new Kafka({ brokers, logLevel: logLevel.DEBUG, logCreator: () => keep });
     const retry = { maxRetryTime: 1_000, restartOnFailure: () => Promise.resolve(false) };
     void this.#repeat(client, signal, async () => {
       const consumer = kafka.consumer({
