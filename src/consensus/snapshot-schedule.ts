@@ -35,6 +35,8 @@ export class SnapshotSchedule {
   readonly #unsaved = new Map<LocalReplicaId, Unsaved>();
   readonly #snapshotBytes = new Map<LocalReplicaId, number>();
   readonly #large = new Set<LocalReplicaId>();
+  /** Due behind all others: thousands of them may keep a slow disk busy for good. */
+  readonly #old = new Set<LocalReplicaId>();
   /** Due at each write, until a state is saved. */
   readonly #lost = new Set<LocalReplicaId>();
   #position = 0;
@@ -62,9 +64,10 @@ export class SnapshotSchedule {
     this.#position += bytes;
     const { time } = entries[0];
     unsaved.time ??= time;
-    const bytesMax = time - unsaved.time < oldReplay.ms ? replayBytesMax : oldReplay.bytesMax;
-    const isLarge = unsaved.bytes > Math.max(bytesMax, this.#worthOf(replica));
-    if (isLarge || this.#lost.has(replica)) this.#large.add(replica);
+    if (this.#lost.has(replica)) this.#large.add(replica);
+    if (unsaved.bytes <= Math.max(oldReplay.bytesMax, this.#worthOf(replica))) return;
+    if (unsaved.bytes > replayBytesMax) this.#large.add(replica);
+    else if (time - unsaved.time >= oldReplay.ms) this.#old.add(replica);
   }
 
   /** Bytes of log that are worth writing its state. */
@@ -76,6 +79,7 @@ export class SnapshotSchedule {
   saving(replica: LocalReplicaId): void {
     this.#unsaved.delete(replica);
     this.#large.delete(replica);
+    this.#old.delete(replica);
   }
 
   saved(replica: LocalReplicaId, bytes: number): void {
@@ -84,8 +88,7 @@ export class SnapshotSchedule {
   }
 
   forget(replica: LocalReplicaId): void {
-    this.#unsaved.delete(replica);
-    this.#large.delete(replica);
+    this.saving(replica);
     this.#snapshotBytes.delete(replica);
     this.#lost.delete(replica);
   }
@@ -96,9 +99,9 @@ export class SnapshotSchedule {
     if (large.done !== true) return large.value;
     for (const [replica, { since }] of this.#unsaved) {
       const behind = this.#position - since;
-      if (behind <= nodeReplayBytesMax) return null;
+      if (behind <= nodeReplayBytesMax) break;
       if (behind > this.#worthOf(replica)) return replica;
     }
-    return null;
+    return this.#old.values().next().value ?? null;
   }
 }

@@ -69,3 +69,11 @@ test("what a crash left unsaved counts, so that replays do not grow from crash t
   expect(write(schedule, small, 1)).toEqual([]);
   expect(write(schedule, busy, 1)).toEqual([busy]);
 });
+
+test("trickles wait for longer replays, for they may be more than a disk saves in a minute", () => {
+  const schedule = new SnapshotSchedule();
+  schedule.wrote(large, [entry]);
+  for (const time of [0, 60_000]) schedule.wrote(small, [{ ...entry, time }]);
+  for (let n = 0; n < 100; n += 1) schedule.wrote(busy, [entry]);
+  expect(write(schedule, busy, 1)).toEqual([busy, large, small]);
+});
