@@ -1,6 +1,9 @@
 // Leases are settled at any node, also at one that has not heard of their topic or partition yet.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { Sessions } from "../../src/broker/sessions.ts";
+import { refuse } from "../../src/errors.ts";
+import { sleep } from "../../src/world.ts";
 import { must } from "../broker/harness.ts";
 import { groupId, Queue, send, topic } from "./queue.ts";
 
@@ -24,4 +27,20 @@ test("an ack counts at a node that does not know the topic yet", async () => {
   must(await cluster.until(current.topics.delete(topic)));
   await queue.pass(5_000);
   expect(await queue.settle([{ lease }], { type: "ack" })).toEqual(["invalid_record_state"]);
+}, 60_000);
+
+test("a lease of an unknown topic hears that the controller is silent, and holds up no other", async () => {
+  const queue = await Queue.of();
+  const { cluster, broker } = queue;
+  await queue.send(["a"]);
+  const [old] = await queue.lease();
+  must(await cluster.until(broker.topics.delete(topic)));
+  must(await cluster.until(broker.topics.create({ name: topic, partitions: 1 })));
+  await queue.send(["b"]);
+  const [fresh] = await queue.lease({ leaseMs: 2_000 });
+  using _ = spyOn(Sessions.prototype, "catchUp").mockImplementation(async () => {
+    await sleep(cluster.world, 3_000);
+    return refuse("request_timed_out", "No controller answers");
+  });
+  expect(await queue.settle([old, fresh], { type: "ack" })).toEqual(["request_timed_out", "ok"]);
 }, 60_000);

@@ -45,6 +45,9 @@ type Waiting = Pick<LeaseRequest, "waitMs" | "signal" | "internal"> & {
   readonly hasGrown?: () => boolean;
 };
 
+/** `at`: its position in the request. */
+type NumberedAck = Place & { readonly ack: Acknowledgement; readonly at: number };
+
 export class ShareService implements ShareVerbs {
   readonly #parts: ShareParts & AcquiringParts & offsets.OffsetsParts;
   readonly #led: LedShares;
@@ -104,29 +107,32 @@ export class ShareService implements ShareVerbs {
       this.#refusal() ??
       outside("The number of leases", settlements.length, [0, leaseLimits.settlementsMax]);
     if (refusal !== null) return refusal;
-    const reads = settlements.map(readSettlement);
-    // Another node may have leased from a topic or partition of which this one has not heard yet.
-    const isAnyUnknown = reads.some((read) => !("ok" in read) && this.#topicOf(read) === null);
-    const caughtUp = isAnyUnknown ? await this.#parts.sessions.catchUp() : null;
-    const ofUnknown = caughtUp?.ok === false ? caughtUp : leaseIsOver;
     const outcomes: (Refusal | null)[] = settlements.map(() => null);
-    const byPlace = new Map<string, Place & { acks: Acknowledgement[]; positions: number[] }>();
-    for (const [at, read] of reads.entries()) {
-      outcomes[at] = "ok" in read ? read : this.#refusePlace(read, allows, ofUnknown);
-      if ("ok" in read || outcomes[at] !== null) continue;
-      const { topicId, partition, ack } = read;
-      const name = `${topicId}/${partition}`;
-      const own = byPlace.get(name) ?? { topicId, partition, acks: [], positions: [] };
-      byPlace.set(name, own);
-      own.acks.push(ack);
-      own.positions.push(at);
+    const [known, unknown]: NumberedAck[][] = [[], []];
+    for (const [at, read] of settlements.map(readSettlement).entries()) {
+      if ("ok" in read) outcomes[at] = read;
+      else (this.#topicOf(read) === null ? unknown : known).push({ ...read, at });
     }
-    const all = [...byPlace.values()];
-    const partitions = all.map(({ topicId, partition, acks }) => ({ topicId, partition, acks }));
-    const how = { groupId, where: "anywhere", isAtomic: false } as const;
-    for (const [index, told] of (await acknowledge(this.#parts, { ...how, partitions })).entries())
-      for (const [nth, at] of all[index].positions.entries())
-        outcomes[at] = told.ok ? (told.counted[nth] ? null : leaseIsOver) : told;
+    const bring = async (acks: readonly NumberedAck[], ofUnknown: Refusal): Promise<void> => {
+      for (const one of acks) outcomes[one.at] = this.#refusePlace(one, allows, ofUnknown);
+      const allowed = acks.filter(({ at }) => outcomes[at] === null);
+      const all = [...Map.groupBy(allowed, (one) => `${one.topicId}/${one.partition}`).values()];
+      const partitions = all.map((own) => {
+        const [{ topicId, partition }] = own;
+        return { topicId, partition, acks: own.map(({ ack }) => ack) };
+      });
+      const request = { groupId, where: "anywhere", isAtomic: false, partitions } as const;
+      for (const [index, told] of (await acknowledge(this.#parts, request)).entries())
+        for (const [nth, { at }] of all[index].entries())
+          outcomes[at] = told.ok ? (told.counted[nth] ? null : leaseIsOver) : told;
+    };
+    // Another node may have leased from a topic or partition of which this one has not heard yet. The other leases would run out
+    // if they waited for that too.
+    const catchingUp = unknown.length > 0 ? this.#parts.sessions.catchUp() : null;
+    await Promise.all([
+      bring(known, leaseIsOver),
+      catchingUp?.then((caughtUp) => bring(unknown, caughtUp.ok ? leaseIsOver : caughtUp)),
+    ]);
     return { ok: true, outcomes };
   }
 
