@@ -75,7 +75,7 @@ export function isLoaded({ appliedIndex, commitIndex }: Replica): boolean {
 export class CommittedReader {
   readonly #parts: CommittedReaderParts;
   /** Else each page of a long transaction reads all the rest of it. */
-  #ahead: { readonly era: string; readonly seen: Ended[] } | null = null;
+  #ahead: { readonly term: number; readonly settled: object; readonly seen: Ended[] } | null = null;
 
   constructor(parts: CommittedReaderParts) {
     this.#parts = parts;
@@ -209,8 +209,9 @@ export class CommittedReader {
   /** A recovery may use offsets again, and a settlement may overrule a marker that was lost since. */
   #seenAhead(): Ended[] {
     const { replica, state } = this.#parts;
-    const era = `${replica.role.term}/${state.settledDoubts.length}`;
-    if (this.#ahead?.era !== era) this.#ahead = { era, seen: [] };
+    const [{ term }, settled] = [replica.role, state.settledDoubts];
+    if (this.#ahead?.term !== term || this.#ahead.settled !== settled)
+      this.#ahead = { term, settled, seen: [] };
     return this.#ahead.seen;
   }
 

@@ -7,6 +7,7 @@ import type { CutTopic } from "../../src/backup/protocol.ts";
 import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
+import { logStartDraft } from "../../src/consensus/payload.ts";
 import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { entriesOf, type Block } from "../../src/journal/block.ts";
 import { cleanPass, type CleanJob, type SealedLog } from "../../src/journal/cleaning/clean-pass.ts";
@@ -309,3 +310,41 @@ test("a page ends before a producer's second abort if the first has no marker", 
     expect(aborted).toMatchObject([{ firstOffset: from }]);
   }
 });
+
+test.each(["a recovery", "a settlement", "a settlement behind an expired one"])(
+  "a reader forgets the markers that it has seen ahead at %s",
+  async (event) => {
+    let log = [dataAt(1, "a"), markerAt(2, "abort")];
+    const state = stateOf(log);
+    state.aborted.forgetBefore(Infinity);
+    const apply = (kind: LogEntry["kind"], meta: LogEntry["meta"]) =>
+      state.apply({ ...emptyAt(3), offsetCount: 0, kind, meta });
+    const settle = (firstOffset: number, markerOffset: number) => {
+      const doubts = [{ producerId: 7, firstOffset, markerOffset }];
+      apply(entryKinds.command, encodeCommand({ kind: "settle", type: "commit", doubts }));
+    };
+    const start = { index: logIndex(2), offset: offset(1), prevTerm: term(1) };
+    const role = { term: 1 };
+    const replica = { appliedIndex: 3, commitIndex: 3, highWatermark: 3, logStart: start, role };
+    const fetch = ({ offset: at }: { offset: number }) => ({
+      ok: true,
+      batches: batchesOf([log[at - 1]]),
+      release() {},
+    });
+    const parts = { replica, state, reader: { fetch } } as unknown as CommittedReaderParts;
+    const reader = new CommittedReader(parts);
+    const read = async () =>
+      valuesOf(visibleBatches(granted(await reader.fetch({ offset: 1, maxBytes: 1 }))));
+    settle(0, 0);
+    expect(await read()).toEqual([]);
+    if (event.includes("expired")) apply(entryKinds.logStart, logStartDraft(start, offset(3)).meta);
+    if (event === "a recovery") {
+      log = [log[0], markerAt(2, "commit")];
+      role.term += 1;
+    } else {
+      log = [log[0], emptyAt(2, new Map([[7, inDoubt]]))];
+      settle(1, 2);
+    }
+    expect(await read()).toEqual(["a"]);
+  },
+);
