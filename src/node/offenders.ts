@@ -4,6 +4,7 @@
 // Promise: an address that loses a caller now and then, as one large upload beside a crowd from a few addresses does, is none of them; a first offence
 // ends after a minute, whatever happens meanwhile. Memory for at most `addressesMax`.
 
+import { RecencyMap } from "../recency-map.ts";
 import type { CutOff } from "../sockets/crowd.ts";
 
 /** So many callers within `windowMs` are an offence. */
@@ -30,7 +31,7 @@ interface History {
 
 export class Offenders {
   /** The one that was cut off last stands last. */
-  readonly #byAddress = new Map<string, History>();
+  readonly #byAddress = new RecencyMap<string, History>();
   /** The last `spreadMin` of them, with the time. */
   readonly #latest = new Map<string, number>();
 
@@ -55,10 +56,8 @@ export class Offenders {
       history.offenceMs = isRepeated ? Math.min(2 * history.offenceMs, longestMs) : firstMs;
       history.offendsUntil = now + history.offenceMs;
     }
-    this.#byAddress.delete(address);
-    this.#byAddress.set(address, history);
-    if (this.#byAddress.size > addressesMax)
-      this.#byAddress.delete(this.#byAddress.keys().next().value!);
+    this.#byAddress.renew(address, history);
+    this.#byAddress.keepNewest(addressesMax);
   }
 
   has(address: string, now: number): boolean {

@@ -6,6 +6,7 @@
 import { murmur2 } from "../bytes/murmur2.ts";
 import { encodeUtf8 } from "../bytes/unicode.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { RecencyMap } from "../recency-map.ts";
 import type { World } from "../world.ts";
 import { networkOf } from "../hosts.ts";
 
@@ -21,7 +22,7 @@ const countersMax = 20_000;
 export class FailedLogins {
   readonly #world: World;
   /** By counter, the latest failure last: when all its failures are forgiven, monotonic ms. */
-  readonly #clearAt = new Map<string, number>();
+  readonly #clearAt = new RecencyMap<string, number>();
 
   constructor(world: World) {
     this.#world = world;
@@ -42,10 +43,8 @@ export class FailedLogins {
     const now = this.#world.monotonic();
     for (const [key, intervalMs] of countersOf(host, attempt)) {
       const clearAt = Math.max(this.#clearAt.get(key) ?? now, now) + intervalMs;
-      this.#clearAt.delete(key);
-      this.#clearAt.set(key, Math.min(clearAt, now + 2 * burstMs));
-      if (this.#clearAt.size > countersMax)
-        this.#clearAt.delete(this.#clearAt.keys().next().value!);
+      this.#clearAt.renew(key, Math.min(clearAt, now + 2 * burstMs));
+      this.#clearAt.keepNewest(countersMax);
     }
   }
 }
