@@ -381,6 +381,8 @@ export interface TopicVerbs {
   learnLeaders(name: string): Promise<void>;
   /** Begins elections for its partitions that lie here and that nobody has led since a restart; no wait. */
   wake(name: string): void;
+  /** This node saw it take the name of a deleted topic within the last ten minutes. */
+  isRecentlyMadeAnew(name: string): boolean;
   /** Names in code point order. */
   list(query: TopicListQuery): {
     readonly items: readonly TopicDescription[];

@@ -93,10 +93,15 @@ export class KnownLeaders {
     }
   }
 
+  isRecentlyMadeAnew(name: string): boolean {
+    const successor = this.#successors.get(name);
+    return this.#parts.world.monotonic() < (successor?.until ?? 0);
+  }
+
   /** True once for each connection, if the topic was recently made anew. */
   #introduce(name: string, connection: object): boolean {
     const successor = this.#successors.get(name);
-    if (!successor || this.#parts.world.monotonic() >= successor.until) return false;
+    if (!successor || !this.isRecentlyMadeAnew(name)) return false;
     const isFirst = !successor.told.has(connection);
     successor.told.add(connection);
     return isFirst;

@@ -36,6 +36,7 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
       return topic === null ? unknownTopic(name) : topics.describe(topic);
     },
     describePartitions: (name) => topics.byName(name)?.describePartitions() ?? unknownTopic(name),
+    isRecentlyMadeAnew: (name) => leaders.isRecentlyMadeAnew(name),
     wake(name) {
       const topic = topics.byName(name);
       if (topic !== null) leaders.wake(topic);

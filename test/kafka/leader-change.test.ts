@@ -159,3 +159,24 @@ test("a connection hears of a topic that was made anew once without an epoch, th
       }
   }
 }, 30_000);
+
+test("a consumer of a former topic is not sent to the end of the new one: its Fetch is out of range", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await using client = await WireClient.connect(cluster.kafka);
+  await cluster.createTopic("t");
+  granted(await cluster.node(1).running!.broker.topics.delete("t"));
+  await cluster.createTopic("t");
+  expect(await askEnd(client, 1)).toMatchObject({ errorCode: 0, endOffset: 0 });
+  await cluster.send("t", { value: "first" });
+  const endOffset = Number.MAX_SAFE_INTEGER;
+  expect(await askEnd(client, 1)).toMatchObject({ errorCode: 0, leaderEpoch: 1, endOffset });
+  for (const [fetchOffset, errorCode] of [
+    [9, 1],
+    [1, 0],
+  ]) {
+    const partitions = [{ partition: 0, fetchOffset, partitionMaxBytes: 99 }];
+    const body = { maxWaitMs: 0, minBytes: 1, topics: [{ topic: "t", partitions }] };
+    const answer = await client.ask({ name: "Fetch", version: 11, body });
+    expect(answer).toMatchObject({ responses: [{ partitions: [{ errorCode }] }] });
+  }
+}, 30_000);

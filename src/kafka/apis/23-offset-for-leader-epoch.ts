@@ -1,8 +1,12 @@
 // Where an epoch ends: a consumer asks after a change of leaders, to learn whether what it has read was cut off.
 //
-// Nothing that a consumer has read is ever cut off, for it is committed: so every epoch ends at the high watermark, also one of
-// a former topic of that name. A majority must confirm it: the successor of a deposed leader may have committed more of that
+// Nothing that a consumer has read is ever cut off, for it is committed: so every epoch ends at the high watermark.
+// A majority must confirm it: the successor of a deposed leader may have committed more of that
 // leader's epoch, and a consumer that hears of an end before its position goes back there.
+//
+// So one that comes from a former topic of that name would skip all that the new one holds. The request tells neither its position
+// nor the topic's id, and an unknown end (-1) would reset the new topic's readers too. Hence an end beyond every position: it moves
+// nobody, and the next Fetch tells who is out of range.
 
 import { errorCodes, offsetErrorCode } from "../errors.ts";
 import { api } from "../api.ts";
@@ -51,7 +55,9 @@ export const offsetForLeaderEpoch = api({
           const how = { where, consistency: "linearizable", isolation: "uncommitted" } as const;
           const [found] = await broker.records.listOffsets(wanted, { ...how, skipsOffline: true });
           if (!found.ok) return { partition, errorCode: offsetErrorCode(found) };
-          return { partition, errorCode: 0, leaderEpoch, endOffset: found.offset };
+          const maySkip = found.offset > 0 && broker.topics.isRecentlyMadeAnew(topic);
+          const endOffset = maySkip ? Number.MAX_SAFE_INTEGER : found.offset;
+          return { partition, errorCode: 0, leaderEpoch, endOffset };
         }),
       };
     }),
