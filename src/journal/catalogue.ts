@@ -55,6 +55,10 @@ const isChecked = `EXISTS (SELECT 1 FROM segment AS copy INDEXED BY segment_chec
   WHERE ${`${checkedColumns}, log, last_idx`.replace(/\w+/g, "copy.$& = segment.$&").replaceAll(",", " AND")})`;
 const checkedFrom = `log = ? AND last_idx >= ? AND ${isChecked} ORDER BY last_idx`;
 
+/** Files that may be deleted or merged: dead, shared or mostly dead ones. They are looked for after each saved state and each cut,
+ *  and a terabyte is up to 130,000 others. */
+const isCandidate = "(living_rows = 0 OR name GLOB '*-0' OR bytes > 2 * living_bytes)";
+
 /** Bytes of the rest of a divided span, until enter() has measured it. */
 const unmeasured = -1;
 
@@ -108,6 +112,7 @@ export function catalogueOf(db: Connection): Catalogue {
   db.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL");
   migrate(db, "catalogue");
   db.exec(secondCopy);
+  db.exec(`CREATE INDEX IF NOT EXISTS file_candidates ON file (name) WHERE ${isCandidate}`);
   // Fails where a flipped bit in the header forbids writing, which the integrity check does not see.
   db.exec("DELETE FROM log WHERE 0");
   return new Catalogue(db);
@@ -202,12 +207,15 @@ export class Catalogue {
     return this.#states("log = ? AND idx = ? ORDER BY file DESC", [log, index]);
   }
 
-  files(): FileState[] {
+  files(which: "all" | "candidates" = "all"): FileState[] {
     const columns = `${asBytes("name")}, ${asNumbers("merges, bytes, living_bytes")}`;
-    return this.#db.all(`SELECT ${columns} FROM file ORDER BY name`).map(([name, ...numbers]) => {
-      const [merges, bytes, livingBytes] = numbers.map(Number);
-      return { name: textOf(name), merges, bytes, livingBytes };
-    });
+    const from = which === "all" ? "file" : `file WHERE ${isCandidate}`;
+    return this.#db
+      .all(`SELECT ${columns} FROM ${from} ORDER BY name`)
+      .map(([name, ...numbers]) => {
+        const [merges, bytes, livingBytes] = numbers.map(Number);
+        return { name: textOf(name), merges, bytes, livingBytes };
+      });
   }
 
   contents(file: string): FileContents {
@@ -297,7 +305,7 @@ export class Catalogue {
 
   deadFiles(): string[] {
     return this.#db
-      .all(`SELECT ${asBytes("name")} FROM file WHERE living_rows = 0`)
+      .all(`SELECT ${asBytes("name")} FROM file WHERE living_rows = 0 ORDER BY name`)
       .map(([name]) => textOf(name));
   }
 

@@ -188,7 +188,7 @@ export class SegmentKeeper {
     const passed = new Set(this.#catalogue.deadFiles());
     for (const [name, { untilLook }] of this.#backoffs)
       if (this.#looks < untilLook) passed.add(name);
-    const files = this.#catalogue.files().filter(({ name }) => !passed.has(name));
+    const files = this.#catalogue.files("candidates").filter(({ name }) => !passed.has(name));
     const bytesMax = Math.min(roomBytes, mergeBytesMax);
     const due = dueFiles(files, { count: this.#filesPerMerge, bytesMax });
     if (due.length === 0) {
