@@ -3,7 +3,7 @@
 //   node's log   ....|r7......|r2...|r7..|r2.........|now
 //                     ^ r7's replay begins here: saved when it reaches back further than the bound
 //
-// Promise: a replica is due when its own replay exceeds 8 MiB, or 32 KiB and a minute, or when its first unsaved entry lies
+// Promise: a replica is due when its own replay exceeds 8 MiB, or 128 KiB and a minute, or when its first unsaved entry lies
 // further back in the node's log than the bound (replay never reaches beyond two files); a large state, in each case,
 // only when four times its last state was written, so that states never take more of the disk's time than the log. Left
 // to others: saving.
@@ -17,7 +17,7 @@ const entryCostBytes = 512;
 const replayBytesMax = 8 * 1024 * 1024;
 /** A tighter bound for a replay that spans `ms`. Else a light load piles up 200,000 small entries, and a process that has just
  *  started needs seconds for them. */
-const oldReplay = { ms: 60_000, bytesMax: 32 * 1024 };
+const oldReplay = { ms: 60_000, bytesMax: 128 * 1024 };
 /** Half a file less than two files: saving takes a while itself. */
 const nodeReplayBytesMax = 1.5 * limits.fileBytesMax;
 const snapshotRatio = 4;
