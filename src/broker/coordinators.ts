@@ -125,12 +125,32 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
       if (votersBeyondCut(parts, offsetsTopic, request.groupId).length > 0) endGrace();
       const log = await logOf(parts, offsetsTopic, request.groupId);
       if ("ok" in log) return log;
-      return await askInPortions(request, (portion) => ask(log, portion as GroupRequest, where));
+      const mayDiffer = where === "anywhere" && request.kind === "commitOffsets";
+      return await askInPortions(request, (portion) => {
+        const asking = ask(log, portion as GroupRequest, where);
+        return mayDiffer ? asking.then((told) => undisputed(parts, told as Committed)) : asking;
+      });
     },
     list: (how) => listAll(parts, how, ({ groups }) => groups),
     configured: (how) => listAll(parts, how, ({ configured }) => configured),
     coordinatorOf: (groupId) => coordinatorOf(parts, offsetsTopic, groupId),
   };
+}
+
+type Committed = AnswerOf<"commitOffsets">;
+
+/** Where the coordinator does not know a partition and this node does, one of the two lags: the caller is to try again. */
+function undisputed(parts: CoordinatorsParts, told: Committed): Committed {
+  if (!told.ok) return told;
+  const topics = told.topics.map((of) => ({
+    ...of,
+    partitions: of.partitions.map((one) =>
+      one.code === "unknown_topic_or_partition" && parts.topics.meant(of)?.has(one.partition)
+        ? { ...one, code: "coordinator_load_in_progress" as const }
+        : one,
+    ),
+  }));
+  return { ok: true, topics };
 }
 
 /** A node that is cut off guesses: after a refusal clients ask the same node again, for as long as the cut lasts. A wrong guess

@@ -165,6 +165,7 @@ const changes: ReadonlySet<GroupRequest["kind"]> = new Set([
 /** These tell offsets of one topic from those of another of its name. */
 const ofOffsets: ReadonlySet<GroupRequest["kind"]> = new Set([
   "commitOffsets",
+  "deleteOffsets",
   "fetchOffsets",
   "poll",
 ]);

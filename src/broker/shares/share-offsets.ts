@@ -5,14 +5,15 @@
 
 import { doubted, refusalOf, refuse, type Done, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
-import type { Place, StartOffset, StateRequest } from "../../shares/state-machine.ts";
+import type { Place, StartOffset, StateAnswer, StateRequest } from "../../shares/state-machine.ts";
 import { shareStateTopic } from "../coordinators.ts";
+import type { BrokerParts } from "../local-broker.ts";
 import type { ShareProgress, ShareVerbs } from "../shares.ts";
-import { unknownPartition } from "../unknown-names.ts";
+import { deletedTopic, unknownPartition } from "../unknown-names.ts";
 import { endAtFirstLease, type KnownGroups, type KnownParts } from "./known-groups.ts";
 import { askState, begunTopics } from "./saved-state.ts";
 
-export interface OffsetsParts extends KnownParts {
+export interface OffsetsParts extends KnownParts, Pick<BrokerParts, "controller" | "sessions"> {
   readonly known: KnownGroups;
   /** Every node that can be reached drops what it has of the group, or of these partitions of it. */
   readonly forget: (groupId: string, places?: readonly Place[]) => Promise<void>;
@@ -24,8 +25,7 @@ export async function progress(
 ): ReturnType<ShareVerbs["progress"]> {
   const members = await membersOf(parts, groupId);
   if (typeof members !== "number") return members;
-  if (parts.topics.byName(shareStateTopic) === null) return { ok: true, partitions: [] };
-  const saved = await askState(parts, { kind: "describe", groupId });
+  const saved = await savedStates(parts, groupId);
   if (!saved.ok) return saved;
   const partitions: ShareProgress[] = [];
   for (const [topicId, own] of Map.groupBy(saved.partitions, (one) => one.topicId)) {
@@ -45,6 +45,25 @@ export async function progress(
     }
   }
   return { ok: true, partitions: partitions.sort((a, b) => byName(a.topic, b.topic)) };
+}
+
+/** Other nodes may have begun topics or partitions of which this one has not heard: those still unknown afterwards were deleted. */
+async function savedStates(parts: OffsetsParts, groupId: string): Promise<StateAnswer<"describe">> {
+  const { topics, controller, sessions } = parts;
+  const isAny = await hasStateTopic(parts);
+  if (isAny !== true) return isAny || { ok: true, partitions: [] };
+  const saved = await askState(parts, { kind: "describe", groupId });
+  const isHeardOf = ({ topicId, partition }: Place): boolean =>
+    topics.byId(topicId)?.has(partition) ?? controller.isDeleted(topicId);
+  if (!saved.ok || saved.partitions.every(isHeardOf)) return saved;
+  const caughtUp = await sessions.catchUp();
+  return caughtUp.ok ? saved : caughtUp;
+}
+
+async function hasStateTopic({ topics, sessions }: OffsetsParts): Promise<boolean | Refusal> {
+  if (topics.byName(shareStateTopic) !== null) return true;
+  const caughtUp = await sessions.catchUp();
+  return caughtUp.ok ? topics.byName(shareStateTopic) !== null : caughtUp;
 }
 
 const byName = (a: string, b: string): number => Number(a > b) - Number(a < b);
@@ -114,17 +133,23 @@ export function deleteOffsets(
   groupId: string,
   topicIds: readonly string[],
 ): Promise<Done> {
-  return whileEmpty(parts, { groupId }, () =>
-    askState(parts, { kind: "delete", groupId, topicIds }),
-  );
+  return whileEmpty(parts, { groupId }, async () => {
+    const saved = await savedStates(parts, groupId);
+    if (!saved.ok) return saved;
+    // The caller has named a topic, and may have meant this one's successor.
+    const former = topicIds.find((topicId) => parts.topics.byId(topicId) === null);
+    if (former !== undefined) return deletedTopic(former);
+    return await askState(parts, { kind: "delete", groupId, topicIds });
+  });
 }
 
 /** Of a group that is deleted. */
 export async function deleteAllOffsets(parts: OffsetsParts, groupId: string): Promise<Done> {
-  const isAny = parts.topics.byName(shareStateTopic) !== null;
-  const gone = isAny ? await askState(parts, { kind: "delete", groupId, topicIds: null }) : null;
+  const isAny = await hasStateTopic(parts);
+  const request = { kind: "delete", groupId, topicIds: null } as const;
+  const gone = isAny === true ? await askState(parts, request) : isAny;
   await parts.forget(groupId);
-  return gone ?? { ok: true };
+  return gone || { ok: true };
 }
 
 async function whileEmpty(

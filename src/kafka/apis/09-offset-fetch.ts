@@ -110,6 +110,7 @@ async function offsetsOf(wanted: WantedGroup, call: Call) {
   });
   const answer = await call.services.groups.ask({
     kind: "fetchOffsets",
+    isPassedOn: call.services.where === "anywhere",
     groupId,
     memberId,
     memberEpoch,
