@@ -62,8 +62,9 @@ export class PageReader {
   /** Whether the block's overflow pages follow one another, behind those of the rows before it and ahead of the later ones'. */
   hasOwnPages(id: number): boolean {
     const own = this.#row(id);
-    if (own === null || this.block(id) === null) return false;
+    if (own === null) return false;
     if (own.firstPage === own.endPage) return true;
+    if (!this.#overflow(new Uint8Array(own.length), own.local.length, own.firstPage)) return false;
     const [before, behind] = [this.#nextLongRow(id, -1), this.#nextLongRow(id, 1)];
     return (
       (before?.endPage ?? 0) <= own.firstPage && own.endPage <= (behind?.firstPage ?? Infinity)

@@ -191,8 +191,9 @@ class RunReader {
   /** No sum covers an id, so a block is no neighbour by that alone: it must lie on its side of the place. */
   before(id: number | null, place: BlockPlace): FoundBlock | null {
     if (id === null) return null;
-    for (let at = id - 1; at > 0 && at >= id - leafBlocks; at--) {
-      const found = this.#block(at);
+    // Counted apart: a damaged id may be so large that id - 1 equals it.
+    for (let back = 1; back < id && back <= leafBlocks; back++) {
+      const found = this.#block(id - back);
       if (!("problem" in found) && endsBefore(found, place)) return found;
     }
     return null;

@@ -4,6 +4,7 @@ import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { assert } from "../../src/assert.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { blocksOfEntries } from "../../src/journal/block.ts";
 import { pageBytes } from "../../src/journal/page-reader.ts";
@@ -114,4 +115,21 @@ test("a wrong id of a run's first block costs only its leaf", () => {
   harm((bytes) => (bytes[leaf + bytes.readUInt16BE(leaf + 8) + 3] ^= 64));
   const { lastIndex } = blocks[0][leaves.lastIndexOf(leaves[0])];
   expect(read(0, { index: 1 }).filter(isDamage)).toMatchObject([{ firstIndex: 1, lastIndex }]);
+});
+
+test("a flipped bit in the type of a block's sum costs no entry", () => {
+  // Behind the type of the timestamp. The sum's four bytes become a blob of four.
+  const row = whole.indexOf(blocks[0][10].entries);
+  harm((bytes) => (bytes[bytes.lastIndexOf(Buffer.of(2, 4), row - 12) + 1] ^= 16));
+  expect(read(0, { index: 1 }).filter(isDamage)).toEqual([]);
+});
+
+test("a read ends where a damaged index gives an id too large to count from", () => {
+  let reads = 0;
+  harm(() => {});
+  Object.assign(files.open(file)!, {
+    find: () => 2 ** 56,
+    block: () => assert(++reads < 100, "The read must end"),
+  });
+  expect(read(0, { index: 1 }).map(isDamage)).toEqual([true]);
 });
