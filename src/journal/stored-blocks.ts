@@ -9,6 +9,7 @@
 // file (catalogue.ts).
 
 import { Bug } from "../assert.ts";
+import { maxTimestampAt, splitBatches } from "../records/batch-layout.ts";
 import {
   blocksOfEntries,
   blockSum,
@@ -95,10 +96,7 @@ function* salvaged(run: NamedRun, block: Block): Generator<BlockOrDamage, void, 
   const { log, logId, file } = run;
   const whole: LogEntry[] = [];
   for (const entry of entriesOf(block)) {
-    const { batch } = entry;
-    // -1: record batches, which have sums of their own.
-    const detail =
-      batch && batchFault(batch.bytes, { ...entry, batchBytes: batch.bytes.length, sum: -1 });
+    const detail = entry.batch && salvageFault(entry.batch.bytes, entry);
     if (detail === null) {
       whole.push(entry);
       continue;
@@ -107,6 +105,17 @@ function* salvaged(run: NamedRun, block: Block): Generator<BlockOrDamage, void, 
     yield { log, logId, file, ...damagedEntry(entry, detail) };
   }
   yield* blocksOfEntries(whole);
+}
+
+/** Null where the batches are whole and fit the head. Only their time tells them from what a misdirected write brings of another log. */
+function salvageFault(bytes: Uint8Array, head: LogEntry): string | null {
+  // -1: record batches, which have sums of their own.
+  const fault = batchFault(bytes, { ...head, batchBytes: bytes.length, sum: -1 });
+  if (fault !== null || head.maxTimestamp < 0) return fault;
+  const times = splitBatches(bytes).map((batch) => maxTimestampAt(batch, 0));
+  // For a batch without a timestamp the head has the leader's clock.
+  const fits = times.some((time) => time < 0 || time === head.maxTimestamp);
+  return fits ? null : `its headers are not those of timestamp ${head.maxTimestamp}`;
 }
 
 const endsBefore = (item: BlockOrDamage, place: BlockPlace): boolean =>

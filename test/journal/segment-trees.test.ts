@@ -13,7 +13,7 @@ import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { writeSegments } from "../../src/journal/segment-job.ts";
 import { blocksOf, isDamage } from "../../src/journal/stored-blocks.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
-import { stampBatch } from "../../src/records/batch-layout.ts";
+import { splitBatches, stampBatch, stampMaxTimestamp } from "../../src/records/batch-layout.ts";
 import { entriesFrom } from "./flat-file.ts";
 
 setDefaultTimeout(60_000);
@@ -132,4 +132,11 @@ test("a read ends where a damaged index gives an id too large to count from", ()
     block: () => assert(++reads < 100, "The read must end"),
   });
   expect(read(0, { index: 1 }).map(isDamage)).toEqual([true]);
+});
+
+test("another log's batch of another time is not salvaged where a write has gone astray", () => {
+  const [own, other] = blocks.map((log) => splitBatches(log[10].batches).at(-1)!.slice());
+  stampMaxTimestamp(other, 0, 7);
+  harm((bytes) => bytes.set(other, bytes.indexOf(own)));
+  expect(read(0, { index: 1 }).filter(isDamage)).toMatchObject([{ firstIndex: 55, lastIndex: 55 }]);
 });
