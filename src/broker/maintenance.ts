@@ -75,6 +75,9 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
     quorums: [idsOf(controller.replica.members.voters)],
   };
   const needed = [metadata, ...held].flatMap(({ topic, partition, quorums }) => {
+    // As after a recovery: the others are assigned, but a silent one gets no vote.
+    const sole = idsOf(topic?.moves.get(partition)?.sole ?? []);
+    if (silent.has(nodeId) && sole.length === 1 && !without.has(sole[0])) return [];
     const inSyncMin = (topic && topics.byName(topic.name)?.settings.minInsyncReplicas) ?? 1;
     const detail = quorums
       .filter((voters) => voters.includes(nodeId))

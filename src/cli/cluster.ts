@@ -1,6 +1,5 @@
 // rivulet cluster: what the cluster looks like, and what an operator may ask of it.
 
-import type { MaintenanceStatus } from "../cluster/membership.ts";
 import { missingRegions } from "../cluster/regions.ts";
 import { regionsOf } from "../../edge/client/region-view.ts";
 import { systemWorld } from "../world.ts";
@@ -277,9 +276,7 @@ async function obstacleText(node: number, client: ClusterClient): Promise<string
   const needing = row?.state === "down" ? obstacleLines(status, "needed") : [];
   const lines = row === undefined ? [] : [...deletionsText(row)];
   if (staying.length > 0) lines.push(`These replicas cannot leave node ${node} yet:`, ...staying);
-  if (needing.length > 0 && (await areNeedingLed(status, client)))
-    lines.push(...othersDownText(node, cluster?.nodes ?? []));
-  else if (needing.length > 0)
+  if (needing.length > 0)
     lines.push(
       `These partitions need node ${node}, which is down:`,
       ...needing,
@@ -288,33 +285,6 @@ async function obstacleText(node: number, client: ClusterClient): Promise<string
     );
   const left = "replicas" in status ? `, ${status.replicas} left` : "";
   return lines.join("\n") || `The replicas of node ${node} are being moved${left} ...`;
-}
-
-/** Obstacles go by the assigned replicas. After a recovery one of those votes alone, and needs no second recovery. */
-async function areNeedingLed(
-  { obstacles = [] }: Partial<MaintenanceStatus>,
-  client: ClusterClient,
-): Promise<boolean> {
-  const rows = await Array.fromAsync(client.allPartitions()).catch(() => []);
-  const led = new Set(rows.filter(({ leader }) => leader !== null).map(partitionName));
-  return obstacles
-    .filter(({ kind }) => kind === "needed")
-    .every(
-      ({ topic, partitions }) =>
-        topic !== null &&
-        partitions.every((partition) => led.has(partitionName({ topic, partition }))),
-    );
-}
-
-function othersDownText(node: number, nodes: readonly NodeRow[]): readonly string[] {
-  return nodes
-    .filter(
-      ({ nodeId, state, removing = false }) => nodeId !== node && state === "down" && !removing,
-    )
-    .map(
-      ({ nodeId }) =>
-        `Moves may wait for node ${nodeId}, which is down too. Start it; or, if it is lost for good, run meanwhile: rivulet cluster remove ${nodeId}`,
-    );
 }
 
 async function isDraining(client: Client, path: string): Promise<boolean> {

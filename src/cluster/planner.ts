@@ -23,7 +23,7 @@ import type { Rebalancer } from "./rebalancer.ts";
 import { votersPlan } from "./voters.ts";
 
 /** A voter that is silent so long gives its vote to a node that is up, where there is one to spare in a fitting region. */
-const downMs = 30_000;
+export const downMs = 30_000;
 const tickMs = 5_000;
 /** How often it is looked whether a node has come up or fallen silent. */
 const lookMs = 250;

@@ -23,6 +23,7 @@ import type { Change, TopicChange } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { Leaderships } from "./leaderships.ts";
+import { downMs } from "./planner.ts";
 import {
   caughtUpMsMax,
   nextStep,
@@ -116,6 +117,8 @@ export class Reconciler {
   readonly #informedIn = new WeakMap<Replica, number>();
   /** When a leader here first looked at a move as it is now, monotonic ms. */
   readonly #begunAt = new WeakMap<Reassignment, number>();
+  /** Monotonic ms. */
+  readonly #startedAt: number;
   readonly #ends: (() => void)[] = [];
   readonly #counters = { changes: 0, changesRefused: 0, replicasRemoved: 0 };
   #tick: Timer | null = null;
@@ -125,6 +128,7 @@ export class Reconciler {
 
   constructor(parts: ReconcilerParts) {
     this.#parts = parts;
+    this.#startedAt = parts.world.monotonic();
     this.#leaderships = new Leaderships(parts);
     this.#scrub = new LeaderScrub(parts);
     const { controller } = parts;
@@ -342,11 +346,23 @@ export class Reconciler {
     }
   }
 
-  #viewOf(move: Reassignment): Pick<ReconfigurationView, "retained" | "waitedMs" | "removedNodes"> {
+  #viewOf(
+    move: Reassignment,
+  ): Pick<ReconfigurationView, "retained" | "waitedMs" | "removedNodes" | "lostNodes"> {
     const now = this.#parts.world.monotonic();
     if (!this.#begunAt.has(move)) this.#begunAt.set(move, now);
     const { removedNodes } = this.#parts.controller.state;
-    return { retained: move.retained, removedNodes, waitedMs: now - this.#begunAt.get(move)! };
+    const lostNodes = { has: (nodeId: number) => this.#isLost(nodeId) };
+    const waitedMs = now - this.#begunAt.get(move)!;
+    return { retained: move.retained, removedNodes, lostNodes, waitedMs };
+  }
+
+  /** A restart, of that node or of this one, must not cost a copy. */
+  #isLost(nodeId: number): boolean {
+    const { controller, host, world, nodeId: here } = this.#parts;
+    if (nodeId === here || controller.state.nodes.get(nodeId)?.draining !== true) return false;
+    const { silentMs = Infinity } = host.peers().find((peer) => peer.nodeId === nodeId) ?? {};
+    return Math.min(silentMs, world.monotonic() - this.#startedAt) >= downMs;
   }
 
   /** false: the controller has not agreed, or cannot be asked. */

@@ -6,11 +6,12 @@
 //   learners on removed nodes          --> out at once: others may wait for their answer (consensus/learner-entries.ts)
 //   a copy waits at the only voter's   --> a learner that has caught up votes, so that it leads and gives the copy
 //   damage
+//   a wanted voter is silent           --> replicas on lost nodes out: their removal must not wait for another lost one
 //   all wanted voters caught up        --> one joint change: wanted voters in, all others out
 //   the leader itself is not wanted    --> hands over to one that stays, which goes on
 //
-// Promise: pure. Voters change only to the wanted ones, in one step (but for stand-ins, for that learner, and for a leader that has
-// nobody to hand over to: it stays for one step more, and not in the controller's log, where two or four voters would come about); a voter is
+// Promise: pure. Voters change only to the wanted ones, in one step (but for stand-ins, for that learner, for lost ones, and for a leader
+// that has nobody to hand over to: it stays for one step more, and not in the controller's log, where two or four voters would come about); a voter is
 // added only when it has all records that the leader had a moment ago, and leaves only when most of those that stay are
 // heard and have them; a step that was done is followed by another or by none: it ends. Safety does not depend on it: Raft's
 // joint consensus has that. Left to others: doing it (reconciler.ts).
@@ -41,6 +42,8 @@ export interface ReconfigurationView {
   readonly retained?: Replicas | undefined;
   /** Nodes that are no members of the cluster any more. */
   readonly removedNodes?: { has(nodeId: number): boolean };
+  /** Nodes that an operator is removing, and that have been silent for long. */
+  readonly lostNodes?: { has(nodeId: number): boolean };
   /** How long the leader has been at this target. */
   readonly waitedMs?: number;
 }
@@ -233,7 +236,18 @@ function catchUp(view: ReconfigurationView): ReconfigurationStep | null {
   const behind = coming.filter((replica) => !isCaughtUp(progressOf(progress, replica), floor));
   if (behind.length === 0) return null;
   const active = behind.every((replica) => progressOf(progress, replica)?.active === true);
-  return { kind: "wait", behind, active };
+  return (active ? null : dropLost(view)) ?? { kind: "wait", behind, active };
+}
+
+/** Not while a copy waits at the leader's damage: they may have the only whole one. */
+function dropLost(view: ReconfigurationView): ReconfigurationStep | null {
+  const { members, target, progress, lostNodes } = view;
+  if (progress.some(({ atDamage }) => atDamage)) return null;
+  const wanted = [...target.voters, ...target.learners];
+  const stays = (one: ReplicaIdentity): boolean =>
+    includes(wanted, one) || lostNodes?.has(one.nodeId) !== true;
+  const left = { voters: members.voters.filter(stays), learners: members.learners.filter(stays) };
+  return isEqual(members, left) ? null : { kind: "change", target: left };
 }
 
 /** Before a leader leaves: one that goes on voting leads on, so that nobody waits for an election. Where all wanted

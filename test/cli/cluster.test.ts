@@ -302,24 +302,6 @@ describe("cluster remove", () => {
     expect((await runLine(`cluster remove 2 --yes --url ${url}`)).err).toMatch(text);
   });
 
-  test.each([
-    [1, "Moves may wait for node 3", "--force"],
-    [null, "remove 2 --force", "Moves may wait"],
-  ])(
-    "beside a second lost node, where the leader is %p, says '%s'",
-    async (leader, said, unsaid) => {
-      const { url } = openDoor({
-        nodes: [node(1), node(2, { state: "down" }), node(3, { state: "down" })],
-        obstacles: [{ topic: "a", partitions: [0, 1], kind: "needed", detail: "why" }],
-        items: [1, leader].map((one, at) => ({ topic: "a", partition: at, leader: one })),
-      });
-      drains = 1;
-      const { err } = await runLine(`cluster remove 2 --url ${url}`);
-      expect(err).toContain(said);
-      expect(err).not.toContain(unsaid);
-    },
-  );
-
   test("of the only node is refused by the node", async () => {
     await using broker = await startBroker();
     const { err, code } = await runLine(`cluster remove 1 --yes --url ${broker.url}`);

@@ -1,0 +1,117 @@
+// Nodes that are lost for good are removed one after the other: none of the removals waits for the next.
+
+import { expect, test } from "bun:test";
+
+import { idsOf } from "../../src/cluster/layout.ts";
+import { formed, topicId } from "./controller/formed.ts";
+import { Site } from "./controller/site.ts";
+import { demand } from "./controller/upkeep.ts";
+
+/** Node 1 stays, and has written a record. */
+function written(site: Site, nodes: number, replicas: number[]) {
+  const cluster = formed(site, nodes, replicas);
+  site.await(cluster.write(1));
+  const broker = () => cluster.node(1).broker!;
+  return {
+    ...cluster,
+    broker,
+    holders: () => {
+      const status = site.await(broker().cluster.status({ topic: "t" }))!;
+      if ("code" in status) throw new Error(status.detail);
+      return idsOf(status.partitions[0].members);
+    },
+    recoverWithout: (lost: number[]) => {
+      cluster.lose(lost);
+      site.await(cluster.recover(1));
+      site.run(8_000);
+    },
+    /** Whether it has ended in time. */
+    remove: (nodeId: number, msMax = 45_000) => {
+      site.await(broker().cluster.removeNode(nodeId, { force: false }));
+      return site.waitFor(() => broker().controller.state.removedNodes.has(nodeId), msMax);
+    },
+  };
+}
+
+function removeInTurn(site: Site, cluster: ReturnType<typeof written>, lost: number[]): void {
+  for (const nodeId of lost) {
+    expect(cluster.remove(nodeId)).toBe(true);
+    expect(cluster.holders()).not.toContain(nodeId);
+    expect(site.await(cluster.write(1))).toHaveProperty("offset");
+  }
+  const gone = lost.map(cluster.node);
+  site.machines = site.machines.filter((machine) => !gone.includes(machine));
+  cluster.check();
+}
+
+test.each([
+  [3, [2, 3], 0],
+  [3, [3, 2], 1],
+  [3, [2, 3], 2],
+  [5, [2, 3, 4], 0],
+  [5, [2, 3, 4, 5], 0],
+])(
+  "after a recovery of %d nodes without %j, with %d new ones",
+  (nodes, lost, added) => {
+    using site = new Site(1);
+    const cluster = written(site, nodes, [1, 2, 3]);
+    cluster.recoverWithout(lost);
+    while (site.machines.length < nodes + added) {
+      const machine = site.add();
+      demand(site, "it joins", () => machine.broker !== null);
+    }
+    removeInTurn(site, cluster, lost);
+  },
+  60_000,
+);
+
+test.each([
+  [
+    [1, 2, 4],
+    [1, 2, 4],
+  ],
+  [
+    [1, 2, 4],
+    [1, 2, 5],
+  ],
+  [
+    [1, 2, 3, 4, 5],
+    [1, 2, 3, 4, 5],
+  ],
+])(
+  "two of five without a recovery, where %j vote and %j shall",
+  (voters, wanted) => {
+    using site = new Site(1);
+    const cluster = written(site, 5, voters);
+    cluster.lose([4, 5]);
+    // Not by move(), which refuses a target that is down already.
+    const changes = [{ partition: 0, nodes: wanted, expected: voters }];
+    const moved = cluster.broker().controller.submit({ kind: "assignReplicas", topicId, changes });
+    expect(site.await(moved)).toMatchObject({ ok: true });
+    removeInTurn(site, cluster, [4, 5]);
+  },
+  60_000,
+);
+
+test("a node that came back keeps its copy beside a lost one, also over restarts", () => {
+  using site = new Site(1);
+  const { node, broker, recoverWithout, remove, lose, holders } = written(site, 3, [1, 2, 3]);
+  recoverWithout([2, 3]);
+  node(2).start();
+  site.run(10_000);
+  expect(remove(2)).toBe(false);
+  lose([2]);
+  lose([1]);
+  node(1).start();
+  demand(site, "it runs", () => broker() !== null);
+  expect(remove(2, 5_000)).toBe(false);
+  expect(holders()).toContain(2);
+}, 60_000);
+
+test("a recovered partition needs its only voter, and no lost node", () => {
+  using site = new Site(1);
+  const { broker, recoverWithout } = written(site, 3, [1, 2, 3]);
+  recoverWithout([2, 3]);
+  const statuses = [1, 2].map((nodeId) => site.await(broker().cluster.maintenance(nodeId)));
+  expect(statuses).toMatchObject([{ neededBy: 2 }, { neededBy: 0, obstacles: [] }]);
+}, 60_000);
