@@ -4,6 +4,7 @@
 // typed or given, nor with other survivors than were shown. Left to others: which copies are the best,
 // and making them count (cluster/recovery.ts).
 
+import { isInternalTopic } from "../cluster/topic-names.ts";
 import { systemWorld } from "../world.ts";
 import { byteText, tableLines, timeText } from "./format.ts";
 import { Client, describeProblem, isObject } from "./client.ts";
@@ -137,13 +138,19 @@ function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly
     partitions.toSorted(internalLast),
     ({ intact }) => (intact === true ? "whole" : "damaged"),
   );
-  const rows = damaged.map((one) => rowOf(partitionName(one), one));
+  // There are well over a hundred, which would scroll the user's own away.
+  const { empty = [], listed = [] } = Object.groupBy(damaged, ({ topic, node, nextOffset }) =>
+    isInternalTopic(topic) && node !== null && nextOffset === 0 ? "empty" : "listed",
+  );
+  const rows = listed.map((one) => rowOf(partitionName(one), one));
+  const unlisted = `and ${empty.length} internal partitions whose best copies are empty (--json)`;
   const names = whole.slice(0, namesMax).map(partitionName).join(", ");
   const more = whole.length > namesMax ? ` and ${whole.length - namesMax} more (--json)` : "";
   return [
     `Cluster ${clusterId}, as far as it is left: node ${nodes.toSorted((a, b) => a - b).join(" and ")}`,
     "",
     ...tableLines([head, ...metadata, ...rows]),
+    ...(empty.length === 0 ? [] : [unlisted]),
     ...(whole.length === 0
       ? []
       : ["", `Intact, with their majority and every committed record: ${names}${more}`]),

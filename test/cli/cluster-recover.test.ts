@@ -139,6 +139,27 @@ test("the user's partitions are named before the node's own", async () => {
   expect(err).toMatch(/^Intact.*: t-0, __consumer_offsets-0$/m);
 });
 
+test("of many internal partitions those are listed that have records or no copy", async () => {
+  const partitions = ["__consumer_offsets", "t"].flatMap((topic) =>
+    Array.from({ length: 50 }, (_, partition) => ({
+      topic,
+      partition,
+      node: partition === 40 ? null : 1,
+      nextOffset: partition === 30 ? 7 : 0,
+      lastTimestamp: null,
+    })),
+  );
+  using door = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => Response.json({ clusterId: "c", nodes: [1], controller: null, partitions }),
+  });
+  const { err } = await runLine(`cluster recover --url ${door.url.origin}`);
+  expect(err.match(/^t-\d/gm)).toHaveLength(50);
+  expect(err.match(/^__\S+/gm)).toEqual(["__consumer_offsets-30", "__consumer_offsets-40"]);
+  expect(err).toContain("48 internal partitions");
+});
+
 test.each([
   [true, { node: null, nextOffset: 0, lastTimestamp: null }],
   [true, { node: 1, nextOffset: 100_000_000, lastTimestamp: null }],

@@ -178,10 +178,15 @@ function NodeCard({ node, rows, pointed, point }: NodeCardProps) {
           ))}
       </div>
       <dl class="pairs">
-        <dt>HTTP</dt>
-        <dd>{http ?? "none"}</dd>
-        <dt>Kafka</dt>
-        <dd>{kafka ?? "none"}</dd>
+        {/* A node without peers registers no addresses. */}
+        {http !== null && (
+          <>
+            <dt>HTTP</dt>
+            <dd>{http}</dd>
+            <dt>Kafka</dt>
+            <dd>{kafka ?? "none"}</dd>
+          </>
+        )}
         <dt>Version</dt>
         <dd>{version}</dd>
       </dl>
