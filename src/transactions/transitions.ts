@@ -136,7 +136,7 @@ export function addPartitions(
   const topics = united(before.topics, request.topics);
   if (isOngoing && countPartitions(topics) === countPartitions(before.topics))
     return { answer: { ok: true, serial: before.serial } };
-  if (request.verifyOnly && !(isOngoing && countByName(topics) === countByName(before.topics))) {
+  if (request.verifyOnly) {
     const detail = `Cannot write in a transaction of ${request.transactionalId}: the partition was not added to one`;
     return { answer: refuse("transaction_abortable", detail) };
   }
@@ -258,12 +258,6 @@ function isCurrent(state: TransactionState, { producerId, producerEpoch }: Produ
 function isPrevious(state: TransactionState, { producerId, producerEpoch }: Producer): boolean {
   const { previousProducerId, previousEpoch } = state;
   return previousEpoch >= 0 && previousProducerId === producerId && previousEpoch === producerEpoch;
-}
-
-/** Clients add partitions by name, and a node that lags may have taken the name for a former topic. */
-function countByName(topics: readonly TopicPartitions[]): number {
-  const byName = topics.map((one) => ({ ...one, topicId: one.topic }));
-  return countPartitions(united(byName, []));
 }
 
 function united(

@@ -124,7 +124,7 @@ test("the cluster's first share group takes its offsets along", async () => {
   expect(await queue.progress()).toEqual([]);
 });
 
-test("a transaction writes to a partition that was added under the former topic's id", async () => {
+test("a transaction that has added the former topic is refused, and the next one writes", async () => {
   const { cluster, world, current, lagging, lag, recreate } = await rig();
   let broker = current;
   const writer = new Writer((ask) => cluster.until(ask(broker)), {
@@ -138,8 +138,10 @@ test("a transaction writes to a partition that was added under the former topic'
   broker = lagging;
   must(await writer.add({ partitions: [{ topic, partition: 0 }] }));
   broker = current;
-  must(await writer.prepare("a")());
+  expect(await writer.prepare("a")()).toMatchObject({ code: "transaction_abortable" });
   end();
+  must(await writer.init());
+  must(await writer.send("a"));
   const who = { transactionalId: "x", version: 1, ...writer.producer } as const;
   must(await cluster.until(current.transactions.end({ ...who, outcome: "commit" })));
   await world.run(1_000);

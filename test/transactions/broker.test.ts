@@ -112,6 +112,19 @@ test("a deleted topic needs no marker, and its successor gets none", async () =>
   expect(await a.send("y")).toMatchObject({ ok: true, baseOffset: 0 });
 });
 
+test.each([
+  [1, "transaction_abortable"],
+  [2, "out_of_order_sequence_number"],
+] as const)("a topic made anew takes no second half in version %d", async (version, code) => {
+  const { cluster, call } = await started();
+  const writer = new Writer(call, { transactionalId: "a", version });
+  must(await writer.init());
+  must(await writer.send("debit"));
+  must(await call(({ topics }) => topics.delete(topic)));
+  must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+  expect(await writer.prepare("credit")()).toMatchObject({ code });
+});
+
 test("nothing of a transaction is written before the cluster's level has them", async () => {
   const { cluster, call } = await started();
   Object.assign(cluster.node(1).host.levels, {
