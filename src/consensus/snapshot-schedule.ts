@@ -16,7 +16,7 @@ import type { LocalReplicaId } from "../quantities.ts";
 const entryCostBytes = 512;
 const replayBytesMax = 8 * 1024 * 1024;
 /** A tighter bound for a replay that spans `ms`. Else a light load piles up 200,000 small entries, and a process that has just
- *  started needs seconds for them. */
+ *  started needs seconds for them. Not tighter still: each save may cost a flush. */
 const oldReplay = { ms: 60_000, bytesMax: 128 * 1024 };
 /** Half a file less than two files: saving takes a while itself. */
 const nodeReplayBytesMax = 1.5 * limits.fileBytesMax;

@@ -56,7 +56,7 @@ const isChecked = `EXISTS (SELECT 1 FROM segment AS copy INDEXED BY segment_chec
 const checkedFrom = `log = ? AND last_idx >= ? AND ${isChecked} ORDER BY last_idx`;
 
 /** Files that may be deleted or merged: dead, shared or mostly dead ones. They are looked for after each saved state and each cut,
- *  and a terabyte is up to 130,000 others. */
+ *  and a terabyte is up to 130,000 others. Must hold for all that dueFiles() of segment-keeper.ts may choose. */
 const isCandidate = "(living_rows = 0 OR name GLOB '*-0' OR bytes > 2 * living_bytes)";
 
 /** Bytes of the rest of a divided span, until enter() has measured it. */

@@ -50,8 +50,9 @@ export async function progress(
 /** Other nodes may have begun topics or partitions of which this one has not heard: those still unknown afterwards were deleted. */
 async function savedStates(parts: OffsetsParts, groupId: string): Promise<StateAnswer<"describe">> {
   const { topics, controller, sessions } = parts;
-  const isAny = await hasStateTopic(parts);
-  if (isAny !== true) return isAny || { ok: true, partitions: [] };
+  const heard = await hearOfStateTopic(parts);
+  if (!heard.ok) return heard;
+  if (topics.byName(shareStateTopic) === null) return { ok: true, partitions: [] };
   const saved = await askState(parts, { kind: "describe", groupId });
   const isHeardOf = ({ topicId, partition }: Place): boolean =>
     topics.byId(topicId)?.has(partition) ?? controller.isDeleted(topicId);
@@ -60,10 +61,9 @@ async function savedStates(parts: OffsetsParts, groupId: string): Promise<StateA
   return caughtUp.ok ? saved : caughtUp;
 }
 
-async function hasStateTopic({ topics, sessions }: OffsetsParts): Promise<boolean | Refusal> {
-  if (topics.byName(shareStateTopic) !== null) return true;
-  const caughtUp = await sessions.catchUp();
-  return caughtUp.ok ? topics.byName(shareStateTopic) !== null : caughtUp;
+/** If it is still unknown afterwards, no group has a state. */
+async function hearOfStateTopic({ topics, sessions }: OffsetsParts): Promise<Done> {
+  return topics.byName(shareStateTopic) === null ? await sessions.catchUp() : { ok: true };
 }
 
 const byName = (a: string, b: string): number => Number(a > b) - Number(a < b);
@@ -145,11 +145,11 @@ export function deleteOffsets(
 
 /** Of a group that is deleted. */
 export async function deleteAllOffsets(parts: OffsetsParts, groupId: string): Promise<Done> {
-  const isAny = await hasStateTopic(parts);
-  const request = { kind: "delete", groupId, topicIds: null } as const;
-  const gone = isAny === true ? await askState(parts, request) : isAny;
+  const heard = await hearOfStateTopic(parts);
+  const isAny = parts.topics.byName(shareStateTopic) !== null;
+  const gone = isAny ? await askState(parts, { kind: "delete", groupId, topicIds: null }) : heard;
   await parts.forget(groupId);
-  return gone || { ok: true };
+  return gone;
 }
 
 async function whileEmpty(
