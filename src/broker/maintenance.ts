@@ -5,6 +5,7 @@
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import type { Maintenance } from "../cluster/commands.ts";
 import { hindrances, holdingsOf } from "../cluster/holdings.ts";
+import { logIdOf } from "../cluster/initial-members.ts";
 import { hasMajority, idsOf } from "../cluster/layout.ts";
 import type { MaintenanceStatus } from "../cluster/membership.ts";
 import { unknownNode } from "../cluster/node-registry.ts";
@@ -14,7 +15,7 @@ import { doubted, type Refusal } from "../errors.ts";
 import type { BrokerParts } from "./local-broker.ts";
 
 export interface MaintenanceVerbs {
-  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and calls to that node and the controller's leader. */
+  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and calls to that node, the controller's leader and sole voters. */
   maintenance(nodeId: number): Promise<MaintenanceStatus | Refusal>;
   /** Answers once the mode is committed. It lasts over restarts. */
   setMaintenance(nodeId: number, mode: Maintenance): Promise<MaintenanceStatus | Refusal>;
@@ -56,6 +57,7 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   const node = controller.state.nodes.get(nodeId);
   const isEmptied = node?.maintenance === "drain" || node?.draining === true;
   const view = isEmptied ? await parts.plannerView.ask() : null;
+  const voting = await votersBeside(parts, nodeId);
   const { state } = controller;
   const mode = state.nodes.get(nodeId)?.maintenance;
   if (mode === undefined) return unknownNode(nodeId, "describe");
@@ -76,8 +78,8 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   };
   const needed = [metadata, ...held].flatMap(({ topic, partition, quorums }) => {
     // As after a recovery: the others are assigned, but a silent one gets no vote.
-    const sole = idsOf(topic?.moves.get(partition)?.sole ?? []);
-    if (silent.has(nodeId) && sole.length === 1 && !without.has(sole[0])) return [];
+    const sole = topic && voting.get(logIdOf({ topicId: topic.topicId, partition }));
+    if (sole?.length === 1 && !without.has(sole[0])) return [];
     const inSyncMin = (topic && topics.byName(topic.name)?.settings.minInsyncReplicas) ?? 1;
     const detail = quorums
       .filter((voters) => voters.includes(nodeId))
@@ -103,6 +105,22 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
       return { topic: topic?.name ?? null, partitions, kind, detail };
     }),
   };
+}
+
+/** By log id, the voters of a silent node's partitions that may have only one. Their leaders are asked: the metadata also
+ *  names one that was assigned alone and never came to vote alone. */
+async function votersBeside(
+  { controller, cluster, logs }: BrokerParts,
+  nodeId: number,
+): Promise<ReadonlyMap<string, readonly number[]>> {
+  if (cluster.reaches(nodeId)) return new Map();
+  const logIds = [...holdingsOf(controller.state, nodeId)]
+    .filter(({ topic, partition }) => topic.moves.get(partition)?.sole.length === 1)
+    .map(({ topic: { topicId }, partition }) => logIdOf({ topicId, partition }));
+  const reports = [...(await logs.reports(logIds))];
+  return new Map(
+    reports.map(([id, { members }]) => [id, idsOf(members.filter((one) => one.voter))]),
+  );
 }
 
 /** It is heard, but its disk is full, has failed or hangs, or its line loses appends. */

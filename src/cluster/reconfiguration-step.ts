@@ -68,7 +68,7 @@ export function nextStep(given: ReconfigurationView): ReconfigurationStep {
   if (members.joint) return { kind: "wait", behind: [], active: true };
   const step: ReconfigurationStep =
     makeRoom(view) ??
-    addLearners(members, target) ??
+    addLearners(view) ??
     dropRemoved(view) ??
     relieveSoleVoter(view) ??
     catchUp(view) ??
@@ -199,13 +199,17 @@ function withMajority(
   return able(voters) ? voters : able(staying) ? staying : null;
 }
 
-/** Whoever is wanted and not there begins as a learner. */
-function addLearners(members: Members, target: MembersTarget): ReconfigurationStep | null {
+/** Whoever is wanted and not there begins as a learner. A sole voter keeps retained ones that have caught up: its only other copies. */
+function addLearners(view: ReconfigurationView): ReconfigurationStep | null {
+  const { members, target, progress, retained = [] } = view;
   const wanted = [...target.voters, ...target.learners];
   const there = [...members.voters, ...members.learners];
   const missing = wanted.filter((replica) => !includes(there, replica));
   if (missing.length === 0) return null;
-  const kept = members.learners.filter((replica) => includes(wanted, replica));
+  const copies = retained.filter(
+    (one) => votesAlone(view) && isCaughtUp(progressOf(progress, one)),
+  );
+  const kept = members.learners.filter((replica) => includes([...wanted, ...copies], replica));
   return { kind: "change", target: { voters: members.voters, learners: [...kept, ...missing] } };
 }
 
@@ -236,17 +240,20 @@ function catchUp(view: ReconfigurationView): ReconfigurationStep | null {
   const behind = coming.filter((replica) => !isCaughtUp(progressOf(progress, replica), floor));
   if (behind.length === 0) return null;
   const active = behind.every((replica) => progressOf(progress, replica)?.active === true);
-  return (active ? null : dropLost(view)) ?? { kind: "wait", behind, active };
+  return (active ? null : dropLost(view, behind)) ?? { kind: "wait", behind, active };
 }
 
-/** Not while a copy waits at the leader's damage: they may have the only whole one. */
-function dropLost(view: ReconfigurationView): ReconfigurationStep | null {
+/** With them a sole voter's unwanted learners, once most wanted voters have the records. Not while a copy waits at the leader's
+ *  damage: they may have the only whole one. */
+function dropLost(view: ReconfigurationView, behind: Replicas): ReconfigurationStep | null {
   const { members, target, progress, lostNodes } = view;
   if (progress.some(({ atDamage }) => atDamage)) return null;
   const wanted = [...target.voters, ...target.learners];
   const stays = (one: ReplicaIdentity): boolean =>
     includes(wanted, one) || lostNodes?.has(one.nodeId) !== true;
-  const left = { voters: members.voters.filter(stays), learners: members.learners.filter(stays) };
+  const areReplaced = votesAlone(view) && behind.length * 2 < target.voters.length;
+  const learners = members.learners.filter(areReplaced ? (one) => includes(wanted, one) : stays);
+  const left = { voters: members.voters.filter(stays), learners };
   return isEqual(members, left) ? null : { kind: "change", target: left };
 }
 
@@ -285,6 +292,11 @@ export function progressOf(
   replica: ReplicaIdentity,
 ): MemberProgress | null {
   return progress.find(({ identity }) => isSame(identity, replica)) ?? null;
+}
+
+/** Of a partition. */
+function votesAlone({ members, oneANode }: ReconfigurationView): boolean {
+  return oneANode && members.voters.length === 1;
 }
 
 function isEqual(members: Members, target: MembersTarget): boolean {

@@ -115,3 +115,29 @@ test("a recovered partition needs its only voter, and no lost node", () => {
   const statuses = [1, 2].map((nodeId) => site.await(broker().cluster.maintenance(nodeId)));
   expect(statuses).toMatchObject([{ neededBy: 2 }, { neededBy: 0, obstacles: [] }]);
 }, 60_000);
+
+test("a partition that was assigned to one node, and never got there, needs its lost voter", () => {
+  using site = new Site(1);
+  const { broker, lose, remove } = written(site, 2, [1, 2]);
+  lose([2]);
+  expect(remove(2, 5_000)).toBe(false);
+  site.add();
+  const assigned = () => idsOf(broker().controller.state.topic("t")!.assignments[0]);
+  demand(site, "the new node is assigned", () => assigned().includes(3));
+  expect(site.await(broker().cluster.maintenance(2))).toMatchObject({ neededBy: 1 });
+}, 60_000);
+
+test("a sole voter's whole learner stays until its replacement has the records", () => {
+  using site = new Site(1);
+  const { node, recoverWithout, remove, holders } = written(site, 3, [1, 2, 3]);
+  recoverWithout([2, 3]);
+  node(2).start();
+  site.add();
+  site.run(15_000);
+  expect(site.await(node(4).broker!.cluster.maintenance(3))).toMatchObject({ neededBy: 0 });
+  node(4).leaveRoom(0);
+  expect(remove(2, 10_000)).toBe(false);
+  expect(holders()).toEqual([1, 2, 3, 4]);
+  node(4).leaveRoom(Infinity);
+  expect(remove(2)).toBe(true);
+}, 60_000);
