@@ -6,11 +6,11 @@
 //   learners on removed nodes          --> out at once: others may wait for their answer (consensus/learner-entries.ts)
 //   a copy waits at the only voter's   --> a learner that has caught up votes, so that it leads and gives the copy
 //   damage
-//   a wanted voter is silent           --> replicas on lost nodes out: their removal must not wait for another lost one
+//   a wanted voter is silent           --> empty learners on lost nodes out: their removal must not wait for another lost one
 //   all wanted voters caught up        --> one joint change: wanted voters in, all others out
 //   the leader itself is not wanted    --> hands over to one that stays, which goes on
 //
-// Promise: pure. Voters change only to the wanted ones, in one step (but for stand-ins, for that learner, for lost ones, and for a leader
+// Promise: pure. Voters change only to the wanted ones, in one step (but for stand-ins, for that learner, and for a leader
 // that has nobody to hand over to: it stays for one step more, and not in the controller's log, where two or four voters would come about); a voter is
 // added only when it has all records that the leader had a moment ago, and leaves only when most of those that stay are
 // heard and have them; a step that was done is followed by another or by none: it ends. Safety does not depend on it: Raft's
@@ -69,7 +69,7 @@ export function nextStep(given: ReconfigurationView): ReconfigurationStep {
   const step: ReconfigurationStep =
     makeRoom(view) ??
     addLearners(view) ??
-    dropRemoved(view) ??
+    dropUnwanted(view, ({ nodeId }) => view.removedNodes?.has(nodeId) === true) ??
     relieveSoleVoter(view) ??
     catchUp(view) ??
     handOver(view, [...given.target.voters, ...interim.voters]) ??
@@ -213,12 +213,13 @@ function addLearners(view: ReconfigurationView): ReconfigurationStep | null {
   return { kind: "change", target: { voters: members.voters, learners: [...kept, ...missing] } };
 }
 
-function dropRemoved(view: ReconfigurationView): ReconfigurationStep | null {
-  const { members, target, removedNodes } = view;
+/** Takes out the learners that are not wanted and may go. */
+function dropUnwanted(
+  { members, target }: ReconfigurationView,
+  mayGo: (learner: ReplicaIdentity) => boolean,
+): ReconfigurationStep | null {
   const wanted = [...target.voters, ...target.learners];
-  const learners = members.learners.filter(
-    (one) => includes(wanted, one) || removedNodes?.has(one.nodeId) !== true,
-  );
+  const learners = members.learners.filter((one) => includes(wanted, one) || !mayGo(one));
   if (learners.length === members.learners.length) return null;
   return { kind: "change", target: { voters: members.voters, learners } };
 }
@@ -240,21 +241,18 @@ function catchUp(view: ReconfigurationView): ReconfigurationStep | null {
   const behind = coming.filter((replica) => !isCaughtUp(progressOf(progress, replica), floor));
   if (behind.length === 0) return null;
   const active = behind.every((replica) => progressOf(progress, replica)?.active === true);
-  return (active ? null : dropLost(view, behind)) ?? { kind: "wait", behind, active };
+  return (active ? null : dropLearners(view, behind)) ?? { kind: "wait", behind, active };
 }
 
-/** With them a sole voter's unwanted learners, once most wanted voters have the records. Not while a copy waits at the leader's
- *  damage: they may have the only whole one. */
-function dropLost(view: ReconfigurationView, behind: Replicas): ReconfigurationStep | null {
-  const { members, target, progress, lostNodes } = view;
+/** Unwanted learners that need not wait for a silent newcomer: those on lost nodes that have acknowledged nothing, and a sole
+ *  voter's once most wanted voters have the records. Not while a copy waits at the leader's damage: they may have the only whole one. */
+function dropLearners(view: ReconfigurationView, behind: Replicas): ReconfigurationStep | null {
+  const { target, progress, lostNodes } = view;
   if (progress.some(({ atDamage }) => atDamage)) return null;
-  const wanted = [...target.voters, ...target.learners];
-  const stays = (one: ReplicaIdentity): boolean =>
-    includes(wanted, one) || lostNodes?.has(one.nodeId) !== true;
   const areReplaced = votesAlone(view) && behind.length * 2 < target.voters.length;
-  const learners = members.learners.filter(areReplaced ? (one) => includes(wanted, one) : stays);
-  const left = { voters: members.voters.filter(stays), learners };
-  return isEqual(members, left) ? null : { kind: "change", target: left };
+  const isLost = (one: ReplicaIdentity): boolean =>
+    lostNodes?.has(one.nodeId) === true && progressOf(progress, one)?.matchIndex === 0;
+  return dropUnwanted(view, (one) => areReplaced || isLost(one));
 }
 
 /** Before a leader leaves: one that goes on voting leads on, so that nobody waits for an election. Where all wanted

@@ -371,17 +371,21 @@ describe("a move that was turned around in its last step", () => {
 describe("a replica on a lost node that is being removed", () => {
   const lostNodes = new Set([3]);
   const move = { voters: "1 2 3", learners: "4", target: "1 2 4", silent: "3 4" };
-  const recovered = viewOf({ ...move, voters: "1", learners: "2 3 4" });
+  const recovered = { voters: "1", learners: "3 4", target: "1 4", silent: "3 4" };
 
   test("waits for no silent newcomer", () => {
-    expect(nextStep({ ...viewOf(move), lostNodes })).toEqual(change("1 2", "4"));
-    expect(nextStep({ ...recovered, lostNodes })).toEqual(change("1", "2 4"));
+    const view = viewOf({ ...recovered, empty: "3" });
+    expect(nextStep({ ...view, lostNodes })).toEqual(change("1", "4"));
   });
 
   test.each([
-    ["its successor is being filled", viewOf({ ...move, silent: "3", behind: "4" })],
-    ["the leader alone would have a record", viewOf({ ...move, empty: "2" })],
-    ["it is still wanted", viewOf({ ...move, target: "1 3 4" })],
+    [
+      "its successor is being filled",
+      viewOf({ ...recovered, empty: "3", silent: "3", behind: "4" }),
+    ],
+    ["it votes", viewOf({ ...move, empty: "3" })],
+    ["it has records: it may only be cut off", viewOf(recovered)],
+    ["it is still wanted", viewOf({ ...recovered, empty: "3", target: "1 3 4" })],
   ])("stays while %s", (_, view) => {
     expect(nextStep({ ...view, lostNodes }).kind).toBe("wait");
   });

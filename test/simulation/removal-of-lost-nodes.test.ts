@@ -1,4 +1,4 @@
-// Nodes that are lost for good are removed one after the other: none of the removals waits for the next.
+// Nodes that are lost for good are removed one after the other, and no removal gives up a copy too early.
 
 import { expect, test } from "bun:test";
 
@@ -65,33 +65,28 @@ test.each([
   60_000,
 );
 
-test.each([
-  [
-    [1, 2, 4],
-    [1, 2, 4],
-  ],
-  [
-    [1, 2, 4],
-    [1, 2, 5],
-  ],
-  [
-    [1, 2, 3, 4, 5],
-    [1, 2, 3, 4, 5],
-  ],
-])(
-  "two of five without a recovery, where %j vote and %j shall",
-  (voters, wanted) => {
+test.each([[[1, 2, 4]], [[1, 2, 3, 4, 5]]])(
+  "two of five without a recovery, where %j vote",
+  (voters) => {
     using site = new Site(1);
     const cluster = written(site, 5, voters);
     cluster.lose([4, 5]);
-    // Not by move(), which refuses a target that is down already.
-    const changes = [{ partition: 0, nodes: wanted, expected: voters }];
-    const moved = cluster.broker().controller.submit({ kind: "assignReplicas", topicId, changes });
-    expect(site.await(moved)).toMatchObject({ ok: true });
     removeInTurn(site, cluster, [4, 5]);
   },
   60_000,
 );
+
+test("a voter that is moving to another lost node stays until that is removed too", () => {
+  using site = new Site(1);
+  const cluster = written(site, 5, [1, 2, 4]);
+  cluster.lose([4, 5]);
+  // Not by move(), which refuses a target that is down already.
+  const changes = [{ partition: 0, nodes: [1, 2, 5], expected: [1, 2, 4] }];
+  const moved = cluster.broker().controller.submit({ kind: "assignReplicas", topicId, changes });
+  expect(site.await(moved)).toMatchObject({ ok: true });
+  expect(cluster.remove(4)).toBe(false);
+  removeInTurn(site, cluster, [5, 4]);
+}, 60_000);
 
 test("a node that came back keeps its copy beside a lost one, also over restarts", () => {
   using site = new Site(1);
