@@ -182,7 +182,7 @@ test("the name of a group cannot steer the terminal", async () => {
   const how = { env: { RIVULET_URL: broker.url }, screen: { columns: 80, rows: 24 } };
   const name = "a\x1b[2Jb";
   const reset = await runLine(`groups reset ${name} --topic orders --to earliest`, how);
-  expect(reset.err).toStartWith("a\\u001b[2Jb");
+  expect(reset.err).toStartWith("Consumers of a\\u001b[2Jb");
   for (const line of ["groups list", `groups describe ${name}`])
     expect((await runLine(line, how)).out).toStartWith("a\\u001b[2Jb");
 });
