@@ -8,6 +8,7 @@
 // minute at most (its producer may have given it up). Left to others: what is in order (producers.ts).
 
 import { codes, refuse, type Refusal } from "../errors.ts";
+import { RecencyMap } from "../recency-map.ts";
 import { noRoomForProducer, ownProducers } from "./producer-room.ts";
 import { precedes, type ProducerBatch } from "./producers.ts";
 
@@ -36,7 +37,7 @@ interface RefusedBatch {
 
 export class RefusedBatches {
   /** By producer id, the longest ago first; of one epoch each. */
-  readonly #refused = new Map<number, readonly RefusedBatch[]>();
+  readonly #refused = new RecencyMap<number, readonly RefusedBatch[]>();
 
   /** A batch was refused at `now`, ms, perhaps for the sake of an earlier one, whose minute it shares: else a producer
    *  that never sends again would be refused for ever. Nothing is kept of one that nobody sends again. */
@@ -45,17 +46,16 @@ export class RefusedBatches {
     const { producerId, producerEpoch: epoch, baseSequence } = batch;
     const others = this.#of(batch).filter((one) => one.baseSequence !== baseSequence);
     const until = this.#earlier(batch, now)?.until ?? now + heldMs;
-    this.#refused.delete(producerId);
     const kept = [...others, { epoch, baseSequence, refusal, until }].slice(-inFlightMax);
-    this.#refused.set(producerId, kept);
+    this.#refused.renew(producerId, kept);
     // Else those without room would take as much here. Kafka's clients are kept in order all the same (broker/batch-order.ts).
     const sizeMax = refusal === noRoomForProducer ? ownProducers : producersMax;
-    if (this.#refused.size > sizeMax) this.#refused.delete(this.#refused.keys().next().value!);
+    if (this.#refused.size > sizeMax) this.#refused.keepNewest(this.#refused.size - 1);
   }
 
   /** A batch got in: it, and what should have come before it, is held against nobody any more. */
   appended(batch: Sequenced): void {
-    if (!this.#refused.has(batch.producerId) || this.#isOutdated(batch)) return;
+    if (this.#refused.get(batch.producerId) === undefined || this.#isOutdated(batch)) return;
     const kept = this.#of(batch).filter((one) => precedes(batch.baseSequence, one.baseSequence));
     if (kept.length === 0) this.#refused.delete(batch.producerId);
     else this.#refused.set(batch.producerId, kept);

@@ -3,7 +3,8 @@
 //
 // Promise: under load both run at once and are used in turns of a fraction of a second, so that what else the machine does meets both
 // alike; each figure is the median of its samples. CPU time is the kernel's count for all nodes of a side together (Linux).
-// Both checkouts must be installed. A round takes about a minute and a half.
+// Both checkouts must be installed. A round takes about a minute and a half. Ratios move by 0.05 from run to run: before you
+// believe such a difference, run it from the other checkout too.
 
 import { join, resolve } from "node:path";
 import { sparePort } from "../world/spare-port.ts";
