@@ -16,6 +16,7 @@ import type { Asked } from "../mirror/source.ts";
 import { mirrorTable } from "../mirror/tables.ts";
 import { SubscriptionTable, type Subscription } from "../push/subscription.ts";
 import { scriptOf, type PersistentQuery, type Source } from "../sql/catalogue.ts";
+import { parseStatements } from "../sql/parser.ts";
 import { printName } from "../sql/printer.ts";
 import { showsQuery, showsSource } from "../sql/server/rights.ts";
 import { aclNameOf } from "../sql/server/stored-catalogue.ts";
@@ -122,9 +123,21 @@ function ofSql({ security, caller }: Asked, specs: readonly JobSpec[]): SavedDef
     const maker = queries.find(
       ({ config }) => config.role !== "insert" && config.sink.name === name,
     );
+    if (maker) return ofQuery(maker);
     const source = spec.config as Source;
-    return maker ? ofQuery(maker) : told(source.text, { isShown: showsSource(rights, source) });
+    const made = told(source.text, { isShown: showsSource(rights, source) });
+    const remark = 'It would start its query again: see "SQL begins anew" in docs/backup.md.';
+    return wasMadeByQuery(source) ? { ...made, state: "ended", remark } : made;
   });
+}
+
+function wasMadeByQuery({ text }: Source): boolean {
+  try {
+    return parseStatements(text).some(({ statement }) => statement.kind === "createAs");
+  } catch {
+    // Such a text starts nothing, and must not fail the backup.
+    return false;
+  }
 }
 
 function remarkOn({ role, from, sink: { topic } }: PersistentQuery): string | null {

@@ -135,7 +135,7 @@ const savedDefinition = shape({
   settings: nullable(fieldsOf),
   /** Names of the settings that a person must give. */
   secrets: list(text),
-  /** For who makes it again. */
+  /** For who makes it again. SQL has one only if it begins anew. */
   remark: nullable(text),
 });
 

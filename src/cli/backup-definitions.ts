@@ -1,7 +1,7 @@
 // rivulet backup definitions: the connectors, SQL, apps, subscriptions and webhooks of a backup, as a shell script that makes them.
 //
 // Promise: whoever can write the location chooses every word of a definition, so none is ever read by the shell or can steer a
-// terminal. The script does nothing until every secret is given.
+// terminal. The script does nothing until every secret is given, and what SQL loses is agreed to.
 
 import type { SavedDefinition } from "../backup/manifest.ts";
 import { findBackup } from "../backup/upkeep.ts";
@@ -13,6 +13,8 @@ const head = `# Read it first: whoever can write the location could have put any
 # Export RIVULET_URL and the variables below; with --secure also RIVULET_TOKEN, RIVULET_CA, and ca.pem as CURL_CA_BUNDLE.
 set -e
 put() { curl -sS --fail-with-body -w '\\n' -X PUT "\${RIVULET_URL%%,*}$1" -H 'content-type: application/json' -d "$2" \${RIVULET_TOKEN:+--oauth2-bearer "$RIVULET_TOKEN"}; }`;
+
+const anewGuard = `: "\${SQL_BEGINS_ANEW:?queries would write their results again, and totals would lack expired input. Read SQL begins anew in docs/backup.md, then export SQL_BEGINS_ANEW=yes}"`;
 
 export async function printDefinitions(call: Invocation): Promise<number> {
   const { number, takenAt, definitions } = await findBackup(archiveOf(call), untilOf(call));
@@ -40,6 +42,7 @@ function scriptOf(definitions: readonly SavedDefinition[]): string[] {
     ];
     return {
       needs: runs ? [...variables.values()] : [],
+      beginsAnew: runs && one.kind === "sql" && one.remark !== null,
       lines: [
         "",
         ...remarks.map((remark) => `# ${printable(remark)}`),
@@ -51,6 +54,7 @@ function scriptOf(definitions: readonly SavedDefinition[]): string[] {
   return [
     head,
     ...needs.map((name) => `: "\${${name}:?export it first}"`),
+    ...(blocks.some((block) => block.beginsAnew) ? [anewGuard] : []),
     ...blocks.flatMap(({ lines }) => lines),
   ];
 }

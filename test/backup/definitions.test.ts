@@ -74,7 +74,9 @@ test("what a restore does not start is named, and its script makes the same agai
 
   const without = callsOf(script, { ...secrets, RIVULET_URL: b.url, SUBSCRIPTION_BILLING_URL: "" });
   expect(without).toEqual({ calls: [], err: expect.stringContaining("SUBSCRIPTION_BILLING_URL") });
-  for (const [program, ...args] of callsOf(script, { ...secrets, RIVULET_URL: b.url }).calls) {
+  const env = { ...secrets, RIVULET_URL: b.url };
+  expect(callsOf(script, env)).toEqual({ calls: [], err: expect.stringContaining("begins anew") });
+  for (const [program, ...args] of callsOf(script, { ...env, SQL_BEGINS_ANEW: "yes" }).calls) {
     const after = (flag: string) => args[args.indexOf(flag) + 1];
     if (program === "rivulet") await ran(b, args);
     else await b.send(b.admin, `PUT ${after("PUT").slice(b.url.length)}`, JSON.parse(after("-d")));
@@ -164,4 +166,17 @@ test("the script says what a query loses by beginning anew", async () => {
   expect(copied.remark).toContain("its readers' positions");
   expect(total.remark).toContain("what its inputs still hold");
   expect(late.remark).toContain("Keep the restored topic LATE");
+});
+
+test("a query that was terminated does not start again", async () => {
+  using folder = newFolder();
+  await using site = await startSite({ jobs: {} });
+  const sql = `CREATE STREAM s (v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+    CREATE STREAM copied AS SELECT * FROM s; TERMINATE ALL;`;
+  await ran(site, ["sql", "-e", sql]);
+  await site.backUp(folder);
+  const script = await ran(site, ["backup", "definitions", folder.path]);
+  expect(callsOf(script, { RIVULET_URL: site.url }).calls).toEqual([
+    ["rivulet", "sql", expect.stringContaining("KAFKA_TOPIC")],
+  ]);
 });
