@@ -42,6 +42,20 @@ test("unevaluatedItems is refused only where it depends on contains", () => {
   expect(checking({ ...schema, items: true }, [1, 2])).not.toThrow();
 });
 
+const hasOne = { contains: { const: 1 } };
+const tuple = [true, true, { type: "string" }];
+
+test.each<[string, object, unknown, unknown]>([
+  ["contains", { prefixItems: tuple, ...hasOne }, [1], [2]],
+  ["uniqueItems", { $schema: undefined, items: tuple, uniqueItems: true }, [1, 2], [1, 1]],
+  ["contains under not", { not: { prefixItems: tuple, ...hasOne } }, [2], [1]],
+  ["contains after a list that has it", { items: hasOne }, [[1], [1]], [[1], []]],
+  ["minContains 0", { ...hasOne, minContains: 0, maxContains: 1 }, [], [1, 1]],
+])("a short list is checked for %s", (_, schema, valid, invalid) => {
+  expect(checking(schema, valid)).not.toThrow();
+  expect(checking(schema, invalid)).toThrow(Mismatch);
+});
+
 test("a pattern on which the engine gives up lets nothing pass", () => {
   const schema = { not: { pattern: "^(a+)+b|c$" } };
   expect(checking(schema, "aaa")).not.toThrow();

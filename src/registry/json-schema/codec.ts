@@ -19,7 +19,7 @@ import type { SchemaSource } from "../format.ts";
 import { isMultiple } from "./compare-values.ts";
 import { draftOf, subschemasOf, type Draft } from "./documents.ts";
 import { resolveDynamicReferences } from "./dynamic-references.ts";
-import { mendEvaluated } from "./evaluated.ts";
+import { mendEvaluated, mendShortLists } from "./evaluated.ts";
 
 /** Both bound memory. job-watch.ts is late on Deno, whose Workers run on for seconds after they were ended. */
 const errorsMax = 100_000;
@@ -87,6 +87,7 @@ function compile({ text, references }: SchemaSource): ValidateFunction {
   ajv.removeKeyword("multipleOf").addKeyword(multipleOf);
   // ajv refuses what later drafts only ignore.
   if (draft !== 4) ajv.removeKeyword("id");
+  mendShortLists(ajv);
   if (draft >= 2019 && [{ text }, ...references].some((one) => one.text.includes('"unevaluated')))
     mendEvaluated(ajv, draft);
   const base = root["$id"] ?? root["id"];

@@ -1,4 +1,4 @@
-// Mends ajv's account of what was evaluated, which `unevaluatedProperties` and `unevaluatedItems` go by (ajv 8.20).
+// Mends ajv's account of what was evaluated: of items that a list lacks, and for `unevaluatedProperties` and `unevaluatedItems` (ajv 8.20).
 
 import { _, Name, type Ajv, type CodeKeywordDefinition, type KeywordCxt } from "ajv";
 import { setEvaluated } from "ajv/dist/compile/util.js";
@@ -8,22 +8,39 @@ type Generate = (context: KeywordCxt) => void;
 
 /** Changes this instance alone. A schema whose `unevaluatedItems` depends on a `contains` then throws when it meets a list. */
 export function mendEvaluated(ajv: Ajv, draft: Draft): void {
-  const wrap = (keyword: string, around: (context: KeywordCxt, own: Generate) => void): void => {
-    const definition = ajv.getKeyword(keyword) as CodeKeywordDefinition;
-    const { code } = definition;
-    definition.code = (context) => around(context, code);
-  };
-  wrap("if", condition);
+  wrap(ajv, "if", condition);
   for (const keyword of ["$ref", "$dynamicRef", "$recursiveRef", "anyOf", "oneOf", "if", "allOf"])
-    wrap(keyword, withVariables);
+    wrap(ajv, keyword, withVariables);
   for (const keyword of ["dependencies", "dependentSchemas", "patternProperties"])
-    wrap(keyword, forObjects);
-  wrap("contains", (context, own) => {
+    wrap(ajv, keyword, forObjects);
+  wrap(ajv, "contains", (context, own) => {
     const { items } = context.it;
     own(context);
     context.it.items = draft === 2020 && items !== true ? scattered : items;
   });
-  wrap("unevaluatedItems", remainingItems);
+  wrap(ajv, "unevaluatedItems", remainingItems);
+}
+
+/** Changes this instance alone. Where a list lacks an item, ajv goes by a verdict that is unset, or that of the previous list. */
+export function mendShortLists(ajv: Ajv): void {
+  // The block ends the `if` on that verdict, within which all later keywords would stand.
+  for (const keyword of ["items", "prefixItems"])
+    wrap(ajv, keyword, (context, own) => context.gen.block(() => own(context)));
+  wrap(ajv, "contains", (context, own) => {
+    own(context);
+    if (context.params["min"] === 1) context.fail(_`${context.data}.length === 0`);
+  });
+}
+
+function wrap(
+  ajv: Ajv,
+  keyword: string,
+  around: (context: KeywordCxt, own: Generate) => void,
+): void {
+  const definition = ajv.getKeyword(keyword) as CodeKeywordDefinition | false;
+  if (definition === false) return;
+  const { code } = definition;
+  definition.code = (context) => around(context, code);
 }
 
 /** ajv counts items from the front, which cannot say those that `contains` has matched. The highest count wins a merge. */
