@@ -7,11 +7,10 @@ import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic, PartitionOffset } from "../../src/broker/groups.ts";
-import { shareStateTopic } from "../../src/broker/coordinators.ts";
-import { granted, refuse, type Refusal } from "../../src/errors.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, offsetFault } from "./group-member.ts";
-import { changeGroup, fetchOffsets, refusedPlace } from "./group-requests.ts";
+import { askGroup, byTopic, changeGroup, fetchOffsets, refusedPlace } from "./group-requests.ts";
 import { forCaller } from "./leaving.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -27,40 +26,35 @@ export async function handleReadOffsets(call: OffsetsCall): Promise<HttpAnswer> 
   const stored = await storedOffsets(call);
   if ("ok" in stored) return call.refuse(stored);
   const { topic: only } = call.query;
-  const items = stored
+  const items = stored.topics
     .filter(({ topic }) => only?.includes(topic) ?? true)
     .flatMap(({ topic, partitions }) => partitions.map((one) => ({ topic, ...one })));
   return call.json(200, { items, next: null });
 }
 
-async function storedOffsets(
-  call: RouteContext,
-): Promise<readonly OfTopic<PartitionOffset>[] | Refusal> {
-  const shared = await startOffsets(call);
-  if (shared !== null) return shared;
-  const told = await fetchOffsets(call, null);
-  return told.ok ? told.topics.filter(({ topic }) => call.shows(topic)) : told;
+interface Stored {
+  readonly isShared: boolean;
+  readonly topics: readonly OfTopic<PartitionOffset>[];
 }
 
-/** What a share group has in place of committed offsets; null: it is none. */
-async function startOffsets(
-  call: RouteContext,
-): Promise<readonly OfTopic<PartitionOffset>[] | null> {
-  const { broker } = call.services;
-  if (broker.topics.named(shareStateTopic) === null) return null;
-  const progress = await (await broker.shares()).progress(call.group);
-  if (!progress.ok && progress.code === "group_id_not_found") return null;
-  const shown = granted(progress).partitions.filter(({ topic }) => call.shows(topic));
-  return Array.from(
-    Map.groupBy(shown, ({ topic }) => topic),
-    ([topic, own]) => ({
-      topic,
-      topicId: own[0].topicId,
-      partitions: own.map(({ partition, startOffset: offset }) => {
-        return { partition, offset, leaderEpoch: -1, metadata: "" };
-      }),
-    }),
-  );
+/** Only the coordinator knows a group's type: this node may not have heard of any share group yet. */
+async function storedOffsets(call: RouteContext): Promise<Stored | Refusal> {
+  const told = await fetchOffsets(call, null);
+  if (!told.ok) return told;
+  const committed = {
+    isShared: false,
+    topics: told.topics.filter(({ topic }) => call.shows(topic)),
+  };
+  if (told.topics.length > 0) return committed;
+  const group = await askGroup(call, { kind: "describeGroup", groupId: call.group });
+  if (group.ok && group.type !== "share") return committed;
+  const found = group.ok ? await (await call.services.broker.shares()).progress(call.group) : group;
+  if (!found.ok) return found.code === "group_id_not_found" ? committed : found;
+  const shown = found.partitions.filter(({ topic }) => call.shows(topic));
+  const topics = byTopic(shown, ({ partition, startOffset: offset }) => {
+    return { partition, offset, leaderEpoch: -1, metadata: "" };
+  });
+  return { isShared: true, topics };
 }
 
 type Offset = BodyTypes["CommitOffsets"]["offsets"][number];
@@ -84,10 +78,7 @@ async function commit(
     const member = await GroupMember.of(call, { token });
     return "ok" in member ? member : await member.commit(topics);
   }
-  const isShared = (await startOffsets(call)) !== null;
-  const refusal = await forCaller(call, () =>
-    (isShared ? setStartOffsets : commitAsNobody)(call, topics),
-  );
+  const refusal = await forCaller(call, () => commitAsNobody(call, topics));
   if (refusal === null) auditMove(call, topics);
   return refusal;
 }
@@ -96,7 +87,9 @@ async function commitAsNobody(call: RouteContext, topics: readonly OfTopic<Parti
   const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
   const kind = "commitOffsets";
   const told = await changeGroup(call, { kind, groupId: call.group, ...nobody, topics });
-  return told.ok ? refusedPlace(told.topics) : told;
+  if (told.ok) return refusedPlace(told.topics);
+  // Who is no member hears that only of a share group.
+  return told.code === "group_id_not_found" ? await setStartOffsets(call, topics) : told;
 }
 
 async function setStartOffsets(call: RouteContext, topics: readonly OfTopic<PartitionOffset>[]) {
@@ -214,7 +207,7 @@ async function offsetsOf(
   if (forbidden !== null) return forbidden;
   const stored = await storedOffsets(call.inGroup(group));
   if ("ok" in stored) return stored;
-  const own = stored.find((one) => one.topic === topic)?.partitions ?? [];
+  const own = stored.topics.find((one) => one.topic === topic)?.partitions ?? [];
   return new Map(own.map(({ partition, offset }) => [partition, offset]));
 }
 
@@ -286,22 +279,18 @@ export async function handleDeleteOffsets(call: OffsetsCall): Promise<HttpAnswer
   const { topic: named = [] } = call.query;
   const forbidden = call.forbiddenTopics("read", named);
   if (forbidden !== null) return call.refuse(forbidden);
-  const shared = await startOffsets(call);
-  const stored = shared ?? (await storedOffsets(call));
+  const stored = await storedOffsets(call);
   if ("ok" in stored) return call.refuse(stored);
-  const topics = stored
+  const topics = stored.topics
     .filter(({ topic }) => named.includes(topic))
     .map(({ partitions, ...rest }) => {
       return { ...rest, partitions: partitions.map(({ partition }) => partition) };
     });
   const ids = topics.map(({ topicId }) => topicId);
-  const told =
-    shared === null
-      ? await changeGroup(call, { kind: "deleteOffsets", groupId: call.group, topics })
-      : {
-          topics: [],
-          ...(await (await call.services.broker.shares()).deleteOffsets(call.group, ids)),
-        };
+  const { broker } = call.services;
+  const told = stored.isShared
+    ? { topics: [], ...(await (await broker.shares()).deleteOffsets(call.group, ids)) }
+    : await changeGroup(call, { kind: "deleteOffsets", groupId: call.group, topics });
   const refusal = told.ok ? refusedPlace(told.topics) : told;
   if (refusal !== null) return call.refuse(refusal);
   const deleted = topics.reduce((sum, { partitions }) => sum + partitions.length, 0);

@@ -1,12 +1,13 @@
 // Offsets and transactions through a node whose metadata lags while its other logs go on, in virtual time.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { createDoor } from "../../edge/server/door.ts";
 import { offsetsTopic, partitionOfKey, shareStateTopic } from "../../src/broker/coordinators.ts";
 import type { RunningNode } from "../../src/node/node.ts";
 import { Security } from "../../src/security/security.ts";
 import { must } from "../broker/harness.ts";
 import { groupId, Queue, send, topic } from "../shares/queue.ts";
-import { KafkaDoor } from "../simulation/controller/doors.ts";
+import { askHttp, KafkaDoor } from "../simulation/controller/doors.ts";
 import { Writer } from "../transactions/writer.ts";
 
 setDefaultTimeout(120_000);
@@ -122,6 +123,26 @@ test("the cluster's first share group takes its offsets along", async () => {
   await world.run(1_000);
   must(await cluster.until((await current.shares()).configs(groupId)));
   expect(await queue.progress()).toEqual([]);
+});
+
+test.each([
+  ["GET", '"offset":0', [0]],
+  ["POST", '"committed":1', [1]],
+  ["DELETE", '"deleted":1', []],
+] as const)("%s of offsets knows the cluster's first share group", async (method, told, left) => {
+  const { queue, cluster, world, lagging, lag, lease } = await rig();
+  const door = createDoor({ broker: lagging, slabs: cluster.node(3).slabs, world });
+  const end = lag();
+  await lease();
+  world.setTimer(300, end);
+  const path = `/v1/groups/${groupId}/offsets`;
+  const body = JSON.stringify({ offsets: [{ topic, partition: 0, offset: 1 }] });
+  const asking =
+    method === "POST"
+      ? askHttp(door, path, { method, body })
+      : askHttp(door, `${path}?topic=${topic}`, { method });
+  expect((await cluster.until(asking)).text).toContain(told);
+  expect(await queue.progress()).toMatchObject(left.map((startOffset) => ({ startOffset })));
 });
 
 test("a transaction that has added the former topic is refused, and the next one writes", async () => {

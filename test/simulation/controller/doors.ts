@@ -13,7 +13,7 @@ import type { World } from "../../../src/world.ts";
 import { answerOf, requestBytes, type Asked } from "../../kafka/wire-client.ts";
 
 export interface HttpAsked {
-  readonly method: "GET" | "POST" | "PUT";
+  readonly method: "GET" | "POST" | "PUT" | "DELETE";
   readonly headers?: Record<string, string>;
   readonly body?: string;
 }
