@@ -125,11 +125,9 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
       if (votersBeyondCut(parts, offsetsTopic, request.groupId).length > 0) endGrace();
       const log = await logOf(parts, offsetsTopic, request.groupId);
       if ("ok" in log) return log;
+      const told = await askInPortions(request, (one) => ask(log, one as GroupRequest, where));
       const mayDiffer = where === "anywhere" && request.kind === "commitOffsets";
-      return await askInPortions(request, (portion) => {
-        const asking = ask(log, portion as GroupRequest, where);
-        return mayDiffer ? asking.then((told) => undisputed(parts, told as Committed)) : asking;
-      });
+      return mayDiffer ? undisputed(parts, told as Committed) : told;
     },
     list: (how) => listAll(parts, how, ({ groups }) => groups),
     configured: (how) => listAll(parts, how, ({ configured }) => configured),
@@ -141,7 +139,8 @@ type Committed = AnswerOf<"commitOffsets">;
 
 /** Where the coordinator does not know a partition and this node does, one of the two lags: the caller is to try again. */
 function undisputed(parts: CoordinatorsParts, told: Committed): Committed {
-  if (!told.ok) return told;
+  if (!told.ok || told.topics.every((of) => of.partitions.every(({ code }) => code === null)))
+    return told;
   const topics = told.topics.map((of) => ({
     ...of,
     partitions: of.partitions.map((one) =>
