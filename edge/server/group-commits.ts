@@ -6,6 +6,7 @@
 // Promise: one request a member is under way, and the newest follows. Nothing here must survive: the token tells what is not
 // confirmed. Left to others: that these requests release no partition (group-member.ts).
 
+import { RecencyMap } from "../../src/recency-map.ts";
 import type { World } from "../../src/world.ts";
 
 const membersMax = 10_000;
@@ -25,8 +26,7 @@ interface Confirmed {
 
 export class GroupCommits {
   readonly #world: World;
-  /** The oldest first. */
-  readonly #members = new Map<string, Confirmed>();
+  readonly #members = new RecencyMap<string, Confirmed>();
 
   constructor(world: World) {
     this.#world = world;
@@ -34,7 +34,7 @@ export class GroupCommits {
 
   confirm(member: string, told: Pick<Confirmed, "standing" | "heartbeatMs" | "at">): void {
     this.#members.set(member, { ...told, next: null, sending: null });
-    if (this.#members.size > membersMax) this.#members.delete(this.#members.keys().next().value!);
+    this.#members.keepNewest(membersMax);
   }
 
   /** Takes the commit and returns the member's heartbeatMs; null: the caller has to ask the coordinator itself. */

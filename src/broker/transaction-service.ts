@@ -8,6 +8,7 @@ import { refuse, type Done, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { Ruling } from "../partition/aborted-transactions.ts";
 import { noSerial } from "../partition/transaction-rules.ts";
+import { RecencyMap } from "../recency-map.ts";
 import {
   isAtRest,
   type AnswerOf,
@@ -53,7 +54,7 @@ const coordinateOnceFound = { ...verbs.coordinate, answerMs: () => 10_000 };
 
 export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
   const groups = groupVerbs(parts);
-  const owners = new Map<number, string>();
+  const owners = new RecencyMap<number, string>();
   return {
     get isEnabled() {
       return refuseLevel(parts) === null;
@@ -67,7 +68,7 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
     async addPartitions(request, route) {
       const added = await addPartitions(parts, request, route);
       if (added.ok) owners.set(request.producerId, request.transactionalId);
-      if (owners.size > ownersMax) owners.delete(owners.keys().next().value!);
+      owners.keepNewest(ownersMax);
       return added;
     },
     isKnownOwner: (transactionalId, producerId) => owners.get(producerId) === transactionalId,

@@ -6,7 +6,7 @@
 
 import { codes, granted, refusalOf, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
-import type { World } from "../../world.ts";
+import { RecencyMap } from "../../recency-map.ts";
 import type { CoordinatorsParts } from "../coordinators.ts";
 import type { GroupVerbs } from "../groups.ts";
 import type { Offsets } from "../offsets.ts";
@@ -20,7 +20,6 @@ const freshMs = 10_000;
 const groupsMax = 50_000;
 
 export interface KnownParts extends CoordinatorsParts {
-  readonly world: World;
   readonly groups: GroupVerbs;
   readonly offsets: Offsets;
 }
@@ -41,7 +40,7 @@ interface Known {
 
 export class KnownGroups {
   readonly #parts: KnownParts;
-  readonly #groups = new Map<string, Known>();
+  readonly #groups = new RecencyMap<string, Known>();
 
   constructor(parts: KnownParts) {
     this.#parts = parts;
@@ -78,9 +77,9 @@ export class KnownGroups {
     const askedAt = this.#parts.world.monotonic();
     const known = this.#groups.get(groupId);
     if (known === undefined) {
-      if (this.#groups.size >= groupsMax) this.forget(this.#groups.keys().next().value!);
       const made = { configs: this.#configs(groupId), askedAt, begun: new Map() };
       this.#groups.set(groupId, made);
+      this.#groups.keepNewest(groupsMax);
       return made;
     }
     if (askedAt - known.askedAt < freshMs) return known;
