@@ -141,12 +141,11 @@ export class LedShares {
     return [...new Set(this.#warnings.values().take(warningsMax))];
   }
 
-  /** Those of one group; null: all. With `places`, only those of the group. */
-  drop(groupId: string | null, places?: readonly Place[]): void {
-    const keys = groupId !== null && places && new Set(places.map((one) => keyOf(groupId, one)));
-    for (const [key, entry] of this.#entries) {
-      if (groupId !== null && entry.groupId !== groupId) continue;
-      if (keys && !keys.has(key)) continue;
+  /** Without `places`: all of the group. */
+  drop(groupId: string, places?: readonly Place[]): void {
+    for (const key of places?.map((one) => keyOf(groupId, one)) ?? this.#entries.keys()) {
+      const entry = this.#entries.get(key);
+      if (entry?.groupId !== groupId) continue;
       this.#entries.delete(key);
       entry.share?.drop();
     }
@@ -155,7 +154,8 @@ export class LedShares {
   close(): void {
     this.#closing.abort();
     this.#sweep?.cancel();
-    this.drop(null);
+    for (const { share } of this.#entries.values()) share?.drop();
+    this.#entries.clear();
     for (const { wake } of this.#news.values()) wake?.();
   }
 

@@ -134,6 +134,7 @@ export function deleteOffsets(
   topicIds: readonly string[],
 ): Promise<Done> {
   return whileEmpty(parts, { groupId }, async () => {
+    // The states show whether this node lags. Catching up each time would need the controller.
     const saved = await savedStates(parts, groupId);
     if (!saved.ok) return saved;
     // The caller has named a topic, and may have meant this one's successor.
