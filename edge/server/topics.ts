@@ -264,12 +264,7 @@ function mapValues<A, B>(
 
 function newTopic(name: string, body: BodyTypes["EnsureTopic"]): NewTopic {
   const { partitions, replicationFactor, configs } = body;
-  return {
-    name,
-    ...(partitions === undefined ? {} : { partitions }),
-    ...(replicationFactor === undefined ? {} : { replicationFactor }),
-    ...(configs === undefined ? {} : { configs: mapValues(configs, String) }),
-  };
+  return { name, partitions, replicationFactor, configs: configs && mapValues(configs, String) };
 }
 
 async function createTopic(call: RouteContext): Promise<HttpAnswer> {

@@ -148,12 +148,11 @@ async function shareOverview(
   if (!progress.ok) return progress;
   const timing = progress.partitions
     .filter(({ topic }) => shows(topic))
-    .map(async ({ topic, partition, startOffset, logStartOffset, highWatermark, lag }) => {
-      const place = { offset: startOffset, memberId: null };
-      const all = partitionOf(topic, { partition, logStartOffset, highWatermark }, place);
-      if (lag < 0) return { ...all, lagMs: null };
+    .map(async (one) => {
+      const all = partitionOf(one.topic, one, { offset: one.startOffset, memberId: null });
+      if (one.lag < 0) return { ...all, lagMs: null };
       const timed = await aged(all);
-      return { ...timed, lag: Math.min(lag, timed.lag) };
+      return { ...timed, lag: Math.min(one.lag, timed.lag) };
     });
   const partitions = await Promise.all(timing);
   const members = group.members.map((member) => {

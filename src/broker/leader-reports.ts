@@ -67,19 +67,14 @@ function pages(
   { nodeId }: ReportParts,
   wanted: ReadonlyMap<string, number | null>,
 ): readonly (readonly [number, readonly string[]])[] {
-  const byNode = new Map<number, string[]>();
-  for (const [logId, node] of wanted) {
-    if (node === null || node === nodeId) continue;
-    const logs = byNode.get(node);
-    if (logs === undefined) byNode.set(node, [logId]);
-    else logs.push(logId);
-  }
-  return [...byNode].flatMap(([to, logs]) =>
-    Array.from(
-      { length: Math.ceil(logs.length / describedMax) },
-      (_, at) => [to, logs.slice(at * describedMax, (at + 1) * describedMax)] as const,
-    ),
-  );
+  return [...Map.groupBy(wanted.keys(), (logId) => wanted.get(logId) ?? nodeId)]
+    .filter(([to]) => to !== nodeId)
+    .flatMap(([to, logs]) =>
+      Array.from(
+        { length: Math.ceil(logs.length / describedMax) },
+        (_, at) => [to, logs.slice(at * describedMax, (at + 1) * describedMax)] as const,
+      ),
+    );
 }
 
 /** The known leader, else another replica, which may know: the leader may be down, or have left the partition. */
