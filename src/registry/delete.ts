@@ -30,12 +30,10 @@ export function deleteVersion(
   checkWritable(state, subject);
   checkUnreferenced(state, [found]);
   if (permanent && !found.deleted) fail("version_not_soft_deleted", `${named} ${softFirst}`);
-  if (permanent) return { records: removalOf(state, [found]), answer: found.version };
-  const settings = state.live(subject).length === 1 ? withoutSettings(state, subject) : [];
-  return {
-    records: [schemaRecord({ ...found, deleted: true }), ...settings],
-    answer: found.version,
-  };
+  const answer = found.version;
+  if (!permanent) return { records: [schemaRecord({ ...found, deleted: true })], answer };
+  const settings = state.versions(subject).length === 1 ? withoutSettings(state, subject) : [];
+  return { records: [...removalOf(state, [found]), ...settings], answer };
 }
 
 /** Answers the numbers of the versions. */
@@ -53,11 +51,10 @@ export function deleteSubject(
     fail("subject_not_soft_deleted", `Subject '${subject}' ${softFirst}`);
   // Up to the highest of all versions: compaction lets this record take the place of earlier ones.
   const soft: RegistryRecord = { keytype: "DELETE_SUBJECT", subject, value: { version } };
-  const records = permanent ? [...removalOf(state, all), { ...soft, value: null }] : [soft];
-  return {
-    records: [...records, ...withoutSettings(state, subject)],
-    answer: (permanent ? all : live).map((one) => one.version),
-  };
+  const records = permanent
+    ? [...removalOf(state, all), { ...soft, value: null }, ...withoutSettings(state, subject)]
+    : [soft];
+  return { records, answer: (permanent ? all : live).map((one) => one.version) };
 }
 
 export function deleteContext(

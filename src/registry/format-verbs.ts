@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { Fault } from "../errors.ts";
 import { avro } from "./avro/format.ts";
+import { parseExact } from "./exact-json.ts";
 import {
   InvalidSchema,
   type CompareOptions,
@@ -14,6 +15,7 @@ import {
   type TaggedEntity,
 } from "./format.ts";
 import { jsonSchema } from "./json-schema/format.ts";
+import { sortedText } from "./json-schema/text.ts";
 import { protobuf } from "./protobuf/format.ts";
 
 const formats: Readonly<Record<SchemaType, Format>> = {
@@ -51,8 +53,11 @@ export class FormatVerbs {
   }
 
   fingerprints(source: SchemaSource): Fingerprints {
+    // Confluent compares Avro's properties in any order, and Karapace stores them sorted.
+    const ordered = (text: string) =>
+      source.type === "AVRO" ? sortedText(parseExact(text)) : text;
     const hash = (text: string) =>
-      createHash("sha256").update(source.type).update(text).digest("base64");
+      createHash("sha256").update(source.type).update(ordered(text)).digest("base64");
     return this.#with(source, (format, model) => {
       const canonical = hash(format.canonical(model));
       const inlines = source.type === "AVRO" && source.references.length > 0;
