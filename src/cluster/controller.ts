@@ -26,7 +26,7 @@ import { changesBetween } from "./changes-between.ts";
 import { decodeState, encodeState } from "./cluster-snapshot.ts";
 import { ClusterState, type Applied, type Change } from "./cluster-state.ts";
 import { decodeCommand, encodeCommand, levelRefusal, type Command } from "./commands.ts";
-import { Conditions } from "./conditions.ts";
+import { Conditions } from "../consensus/conditions.ts";
 import { ConfigTurns } from "./config-turns.ts";
 import {
   ControllerRoute,

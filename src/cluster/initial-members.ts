@@ -10,7 +10,7 @@
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers } from "../consensus/replica.ts";
 import type { ClusterState } from "./cluster-state.ts";
-import { includes, replicasOf, withLeaving, type TopicState } from "./topic-state.ts";
+import { includes, withLeaving, type Reassignment, type TopicState } from "./topic-state.ts";
 
 export interface LogPlace {
   readonly topicId: string;
@@ -45,7 +45,7 @@ export function initialMembersOf(
   logId: string,
   nodeId: number,
 ): InitialMembers | null {
-  const known = placed(state, logId);
+  const known = partitionOf(state, logId);
   if (known === null) return null;
   const { topic, partition } = known;
   const move = topic.moves.get(partition);
@@ -70,17 +70,17 @@ export function isGone(state: ClusterState, logId: string, replica: ReplicaIdent
   const place = placeOf(logId);
   if (place === null) return false;
   if (state.deleted.has(place.topicId)) return true;
-  const known = placed(state, logId);
+  const known = partitionOf(state, logId);
   if (known === null) return false;
   const { topic, partition } = known;
   // Incarnations beyond the first come from the state machine's counter: one that it has not given yet is from its
   // future.
   if (replica.incarnation >= state.nextIncarnation) return false;
-  const removing = topic.moves.get(partition)?.removing ?? [];
-  return !includes(replicasOf(topic, partition), replica) && !includes(removing, replica);
+  return !includes(withLeaving(topic, partition), replica);
 }
 
-function placed(
+/** null: the state names no such partition. */
+export function partitionOf(
   state: ClusterState,
   logId: string,
 ): { readonly topic: TopicState; readonly partition: number } | null {
@@ -88,4 +88,9 @@ function placed(
   const topic = place === null ? null : state.topicById(place.topicId);
   if (place === null || topic === null || place.partition >= topic.assignments.length) return null;
   return { topic, partition: place.partition };
+}
+
+export function moveOf(state: ClusterState, logId: string): Reassignment | undefined {
+  const known = partitionOf(state, logId);
+  return known?.topic.moves.get(known.partition);
 }

@@ -10,6 +10,7 @@ import { within } from "../world.ts";
 import type { Assignment } from "./commands.ts";
 import { ReadThrough, saveState, turnMs, type ReadParts } from "./read-through.ts";
 import {
+  allOf,
   progressOf,
   type ReconfigurationStep,
   type ReconfigurationView,
@@ -106,5 +107,5 @@ function mayHaveRecords(
 }
 
 function hasSuccessor(voter: ReplicaIdentity, { target }: ReconfigurationView): boolean {
-  return [...target.voters, ...target.learners].some((wanted) => succeeds(wanted, voter));
+  return allOf(target).some((wanted) => succeeds(wanted, voter));
 }

@@ -9,7 +9,7 @@
 import type { MemberProgress, Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Done } from "../errors.ts";
 import type { World } from "../world.ts";
-import { placeOf, type LogPlace } from "./initial-members.ts";
+import { moveOf, partitionOf, placeOf, type LogPlace } from "./initial-members.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import { Connectivity } from "./connectivity.ts";
 import type { Controller } from "./controller.ts";
@@ -52,13 +52,10 @@ export async function preferLeader(
 /** The other voters of a log that is led here which are heard, fit and not in maintenance. Not those that are leaving or whose disks
  *  are full: they would hand the leadership back. */
 export function deputiesOf(replica: Replica, state: ClusterState): readonly MemberProgress[] {
-  const place = placeOf(replica.logId);
-  const move = place && state.topicById(place.topicId)?.moves.get(place.partition);
+  const leaving = moveOf(state, replica.logId)?.removing ?? [];
   return replica
     .progress()
-    .filter(
-      ({ identity, full, unfit }) => !full && !unfit && !includes(move?.removing ?? [], identity),
-    )
+    .filter(({ identity, full, unfit }) => !full && !unfit && !includes(leaving, identity))
     .filter(
       ({ voter, active, identity: { nodeId } }) =>
         voter && active && nodeId !== replica.identity.nodeId && !isInMaintenance(state, nodeId),
@@ -191,9 +188,8 @@ export class Leaderships {
 
   #preferred(replica: Replica): number | null {
     const { controller, nodeId } = this.#parts;
-    const place = placeOf(replica.logId);
-    const topic = place === null ? null : controller.state.topicById(place.topicId);
-    const first = topic?.assignments[place?.partition ?? 0]?.[0];
+    const known = partitionOf(controller.state, replica.logId);
+    const first = known?.topic.assignments[known.partition][0];
     if (first === undefined || first.nodeId === nodeId || !replica.ready) return null;
     if (isInMaintenance(controller.state, first.nodeId)) return null;
     const isWorse = this.#connectivity.worse.has(first.nodeId);

@@ -18,13 +18,14 @@ import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import { sleep, type World, type Timer } from "../world.ts";
-import { isGone, logIdOf, placeOf } from "./initial-members.ts";
+import { isGone, logIdOf, partitionOf, placeOf } from "./initial-members.ts";
 import type { Change, TopicChange } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { Leaderships } from "./leaderships.ts";
 import { downMs } from "./planner.ts";
 import {
+  allOf,
   caughtUpMsMax,
   nextStep,
   progressOf,
@@ -411,10 +412,9 @@ export class Reconciler {
 
   /** Lets a removed node that is up hear of its removal before it hears nothing more. */
   async #removalNotice(replica: Replica, target: ReconfigurationView["target"]): Promise<void> {
-    const staying = [...target.voters, ...target.learners];
     const now = this.#parts.world.monotonic();
-    const waits = [...replica.members.voters, ...replica.members.learners]
-      .filter((member) => !staying.some(({ nodeId }) => nodeId === member.nodeId))
+    const waits = allOf(replica.members)
+      .filter((member) => !allOf(target).some(({ nodeId }) => nodeId === member.nodeId))
       .filter((member) => progressOf(replica.progress(), member)?.active === true)
       .map(({ nodeId }) => (this.#removalNotices.get(nodeId) ?? -Infinity) + removalNoticeMs - now);
     const wait = Math.max(0, ...waits);
@@ -436,11 +436,9 @@ export class Reconciler {
 
   /** null: the log was never moved, so that it is what it was created as. */
   #moving(logId: string): Moving | null {
-    const place = placeOf(logId);
-    const topic = place === null ? null : this.#parts.controller.state.topicById(place.topicId);
-    if (place === null || topic === null) return null;
-    const move = topic.moves.get(place.partition);
-    return move === undefined ? null : { topic, partition: place.partition, move };
+    const known = partitionOf(this.#parts.controller.state, logId);
+    const move = known?.topic.moves.get(known.partition);
+    return known && move ? { ...known, move } : null;
   }
 
   /** Tells the controller what the log's configuration is, where that is news: data of replicas that left may die. */
@@ -534,8 +532,6 @@ export class Reconciler {
 /** The retained replicas that the step would take out of the log's configuration. */
 function removedBy(step: ReconfigurationStep, { members, retained = [] }: ReconfigurationView) {
   if (step.kind !== "change") return [];
-  const staying = [...step.target.voters, ...step.target.learners];
-  return [...members.voters, ...members.learners].filter(
-    (one) => includes(retained, one) && !includes(staying, one),
-  );
+  const staying = allOf(step.target);
+  return allOf(members).filter((one) => includes(retained, one) && !includes(staying, one));
 }

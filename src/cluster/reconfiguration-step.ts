@@ -164,13 +164,12 @@ function inTurn({
 function makeRoom(view: ReconfigurationView): ReconfigurationStep | null {
   const { members, target, self, oneANode } = view;
   if (!oneANode) return null;
-  const wanted = [...target.voters, ...target.learners];
+  const wanted = allOf(target);
   const former = (replica: ReplicaIdentity): boolean =>
     !includes(wanted, replica) && wanted.some(({ nodeId }) => nodeId === replica.nodeId);
   const voters = members.voters.filter((replica) => !former(replica));
   const learners = members.learners.filter((replica) => !former(replica));
-  const none = voters.length + learners.length === members.voters.length + members.learners.length;
-  if (none) return null;
+  if (!allOf(members).some(former)) return null;
   // The only copy is where it is wanted: told so, the metadata takes it back (topic-state.ts).
   if (former(self) && members.voters.length === 1 && wanted.length === 1) return { kind: "done" };
   // Nobody would be left who has the records.
@@ -199,16 +198,13 @@ function withMajority(
   return able(voters) ? voters : able(staying) ? staying : null;
 }
 
-/** Whoever is wanted and not there begins as a learner. A sole voter keeps retained ones that have caught up: its only other copies. */
+/** Whoever is wanted and not there begins as a learner. */
 function addLearners(view: ReconfigurationView): ReconfigurationStep | null {
-  const { members, target, progress, retained = [] } = view;
-  const wanted = [...target.voters, ...target.learners];
-  const there = [...members.voters, ...members.learners];
-  const missing = wanted.filter((replica) => !includes(there, replica));
+  const { members, target } = view;
+  const wanted = allOf(target);
+  const missing = wanted.filter((replica) => !includes(allOf(members), replica));
   if (missing.length === 0) return null;
-  const copies = retained.filter(
-    (one) => votesAlone(view) && isCaughtUp(progressOf(progress, one)),
-  );
+  const copies = secondCopies(view);
   const kept = members.learners.filter((replica) => includes([...wanted, ...copies], replica));
   return { kind: "change", target: { voters: members.voters, learners: [...kept, ...missing] } };
 }
@@ -218,8 +214,7 @@ function dropUnwanted(
   { members, target }: ReconfigurationView,
   mayGo: (learner: ReplicaIdentity) => boolean,
 ): ReconfigurationStep | null {
-  const wanted = [...target.voters, ...target.learners];
-  const learners = members.learners.filter((one) => includes(wanted, one) || !mayGo(one));
+  const learners = members.learners.filter((one) => includes(allOf(target), one) || !mayGo(one));
   if (learners.length === members.learners.length) return null;
   return { kind: "change", target: { voters: members.voters, learners } };
 }
@@ -290,6 +285,15 @@ export function progressOf(
   replica: ReplicaIdentity,
 ): MemberProgress | null {
   return progress.find(({ identity }) => isSame(identity, replica)) ?? null;
+}
+
+export const allOf = ({ voters, learners }: MembersTarget): Replicas => [...voters, ...learners];
+
+/** Learners that are to leave and have caught up, beside a sole voter. */
+function secondCopies(view: ReconfigurationView): Replicas {
+  const { members, progress, retained = [] } = view;
+  const learners = votesAlone(view) ? members.learners : [];
+  return learners.filter((one) => includes(retained, one) && isCaughtUp(progressOf(progress, one)));
 }
 
 /** Of a partition. */

@@ -25,7 +25,7 @@ import { hasLostVote } from "../consensus/recollection.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import { sleep, type World } from "../world.ts";
-import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
+import { placeOf, initialMembersOf, logIdOf, moveOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { canTrade, Holes, holesIn, type HolesParts } from "./holes.ts";
 import { bestOf, isIntact, keptCopyOf } from "./lost-majority.ts";
@@ -48,7 +48,7 @@ import type { Copies, Copy, Kept, RecoveryPlan, RecoveryRow, Told } from "./reco
 import { refreshMetadata } from "./refresh-metadata.ts";
 import { Scrub, unreadOf } from "./scrub.ts";
 import { noopsOf, standingOf } from "./standing.ts";
-import type { Reassignment } from "./topic-state.ts";
+import { isSame } from "./topic-state.ts";
 
 const askMs = 5_000;
 /** Outlasts several elections. */
@@ -258,8 +258,8 @@ export class Recovery {
       return false;
     const [before, now] = [keptOf(partitions, home), keptOf(again.partitions, home)];
     const holds = ({ logId }: RecoveryRow, n: number): boolean =>
-      now[logId]?.nodeId === before[logId].nodeId &&
-      now[logId].incarnation === before[logId].incarnation &&
+      logId in now &&
+      isSame(now[logId], before[logId]) &&
       moveOf(controller.state, logId) === moves[n];
     return controller.leaderId === home && survivors.includes(home) && partitions.every(holds);
   }
@@ -447,11 +447,6 @@ function slowSurvivor(nodeId: number): Refusal {
 
 const unreadIn = ({ plan, told }: Survey) => unreadOf(plan.partitions, (id) => copiesOf(told, id));
 const byNodeId = (a: Copy, b: Copy): number => a.replica.nodeId - b.replica.nodeId;
-
-function moveOf(state: Controller["state"], logId: string): Reassignment | undefined {
-  const { topicId, partition } = placeOf(logId)!;
-  return state.topicById(topicId)?.moves.get(partition);
-}
 
 function nothingLost(silent: ReadonlySet<number>): Refusal {
   const detail = "Cannot recover: the cluster has a leader, and nothing is lost for good";

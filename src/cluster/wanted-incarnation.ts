@@ -2,7 +2,7 @@
 // the replica here has taken its place: no leader will fill that any more.
 
 import { refuse, type Refusal } from "../errors.ts";
-import { Conditions } from "./conditions.ts";
+import { Conditions } from "../consensus/conditions.ts";
 
 export class WantedIncarnation {
   #latest = 0;

@@ -5,6 +5,7 @@
 
 import type { LeaderAck, RawNode } from "../../raft/index.ts";
 import type { World } from "../world.ts";
+import { Conditions } from "./conditions.ts";
 import { nodeOf } from "./identity.ts";
 
 export type { LeaderAck };
@@ -21,7 +22,7 @@ export interface AcknowledgementsParts {
 
 export class Acknowledgements {
   readonly #parts: AcknowledgementsParts;
-  readonly #waiters = new Set<() => void>();
+  readonly #waiters = new Conditions();
 
   constructor(parts: AcknowledgementsParts) {
     this.#parts = parts;
@@ -62,24 +63,12 @@ export class Acknowledgements {
   }
 
   /** Resolves when the condition holds, now or after a turn, or when the time is over. */
-  until(timeoutMs: number, holds: () => boolean): Promise<void> {
-    if (holds()) return Promise.resolve();
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        this.#waiters.delete(look);
-        resolve();
-      };
-      const look = (): void => {
-        if (holds()) end();
-      };
-      const timer = this.#parts.world.setTimer(timeoutMs, end);
-      this.#waiters.add(look);
-    });
+  until(timeoutMs: number, holds: () => boolean): Promise<boolean> {
+    return this.#waiters.until(holds, this.#parts.world, timeoutMs);
   }
 
   /** A turn of the replica is over. */
   look(): void {
-    for (const look of this.#waiters) look();
+    this.#waiters.check();
   }
 }

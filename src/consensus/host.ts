@@ -543,8 +543,8 @@ export class Host implements ReplicaHost {
   #saveDue(): void {
     if (this.#saving || this.#closing !== null) return;
     const number = this.#context.schedule.due();
-    const replica = number === null ? undefined : this.#replicas.get(number);
     if (number === null) return;
+    const replica = this.#replicas.get(number);
     if (replica === undefined) this.#context.schedule.forget(number);
     else this.#save(replica);
   }

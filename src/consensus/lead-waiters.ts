@@ -79,14 +79,12 @@ export class LeadWaiters {
   failed(reason: unknown): void {
     this.confirmed();
     for (const { reject } of this.#ready.splice(0)) reject(reason);
-    const waiting = [...this.#leader];
+    for (const { reject } of this.#leader) reject(reason);
     this.#leader.clear();
-    for (const { reject } of waiting) reject(reason);
   }
 
   #tellLeader(nodeId: number): void {
-    const waiting = [...this.#leader];
+    for (const { resolve } of this.#leader) resolve(nodeId);
     this.#leader.clear();
-    for (const { resolve } of waiting) resolve(nodeId);
   }
 }

@@ -112,7 +112,11 @@ export class Appender {
     const producer = header.producerId >= 0 && !isCopy(request) ? header : null;
     const key = this.#keyOf(request);
     const { conditions, verification, marker } = request;
-    if (marker !== undefined) return this.#submitMarker(request, header, answer);
+    if (marker !== undefined) {
+      const refusal = this.#refuseAppend(request, header);
+      if (refusal !== null) return answer(refusal);
+      return this.#push(this.#pendingOf(request, header, { producer: header, key: null }, answer));
+    }
     const refusedBefore = producer === null ? null : this.#refused.before(producer, this.#now());
     const logEnd = this.#nextOffset;
     const candidate = { producer, refusedBefore, key, conditions, verification, logEnd };
@@ -256,16 +260,6 @@ export class Appender {
     this.#flushed = 0;
     for (const entry of lost) for (const item of entry.meant) this.#refuse(item, refusal);
     this.#refuseQueue({ ...refusal, sideEffects: "none" });
-  }
-
-  #submitMarker(
-    request: AppendRequest,
-    header: BatchHeader,
-    answer: (outcome: AppendOutcome) => void,
-  ): void {
-    const refusal = this.#refuseAppend(request, header);
-    if (refusal !== null) answer(refusal);
-    else this.#push(this.#pendingOf(request, header, { producer: header, key: null }, answer));
   }
 
   /** A mismatch waits for what is under way: a retry reads from it that its first try was written. */

@@ -397,27 +397,21 @@ export class Partition {
       const detail = `Cannot set fence: at most ${limits.fenceBytesMax} bytes are allowed`;
       return Promise.resolve(refuse("invalid_request", detail));
     }
-    return new Promise((answer) => {
-      const submit = (): void => this.#appender.submitFence({ token, answer, expected });
-      void this.#whenReady(submit, answer);
-    });
+    return this.#command((answer) => this.#appender.submitFence({ token, answer, expected }));
   }
 
   /** The partition count by which the append of a key, committed or under way, was placed. -1: there is none, and none
    *  will be taken that was placed without knowing `knownCount`. Cost: one entry when that count is new here. */
   async countOfKey(asked: KeyQuestion): Promise<number | Refusal> {
-    const raised = await new Promise<Done>((answer) => {
-      const submit = (): void => this.#appender.raiseKnownCount(asked.knownCount, answer);
-      void this.#whenReady(submit, answer);
-    });
+    const raised = await this.#command((end) =>
+      this.#appender.raiseKnownCount(asked.knownCount, end),
+    );
     return raised.ok ? this.#appender.countOfKey(asked) : raised;
   }
 
   /** In order with appends; committed when it resolves. Refuses precondition_failed behind a later seal. */
   async setSeal(wanted: Seal): Promise<SealedEnd | Refusal> {
-    const done = await new Promise<Done>((answer) => {
-      void this.#whenReady(() => this.#appender.submitSeal(wanted, answer), answer);
-    });
+    const done = await this.#command((answer) => this.#appender.submitSeal(wanted, answer));
     if (!done.ok) return done;
     const { seal, producers } = this.#machine.state;
     if (rankOf(seal) !== rankOf(wanted)) return otherEpoch(seal, wanted.epoch);
@@ -500,6 +494,10 @@ export class Partition {
       // Retention or another deletion may have gone further meanwhile.
       return before < replica.logStart.offset ? await this.#startAt(before) : refusalOf(thrown);
     }
+  }
+
+  #command(submit: (answer: (done: Done) => void) => void): Promise<Done> {
+    return new Promise((answer) => void this.#whenReady(() => submit(answer), answer));
   }
 
   /** Checks are made in the turn in which they are used: after the wait the replica may have lost its term again. */

@@ -19,7 +19,6 @@ import {
   type PartitionOptions,
 } from "./partition.ts";
 import { ProducerRoom } from "./producer-room.ts";
-import type { RecordMachine } from "./record-machine.ts";
 import type { TierAccess } from "./reader.ts";
 
 export interface PartitionsOptions {
@@ -34,14 +33,8 @@ export interface PartitionsOptions {
   readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
 
-export interface OpenOptions {
+export interface OpenOptions extends Pick<PartitionOptions, "records" | "isCopy" | "place"> {
   readonly initialMembers: InitialMembers;
-  /** What its records mean on this node. */
-  readonly records?: RecordMachine;
-  /** See StateMachine. */
-  readonly isCopy?: boolean;
-  /** See PartitionOptions. */
-  readonly place?: PartitionOptions["place"];
 }
 
 export class Partitions {

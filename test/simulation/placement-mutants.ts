@@ -27,8 +27,9 @@ export const placementMutants: readonly Mutant[] = [
   {
     id: "placement: a reader is taken for gone",
     file: "src/cluster/initial-members.ts",
-    find: "!includes(replicasOf(topic, partition), replica)",
-    replace: "!includes(topic.assignments[partition], replica)",
+    find: "!includes(withLeaving(topic, partition), replica)",
+    replace:
+      "!includes([...topic.assignments[partition], ...(topic.moves.get(partition)?.removing ?? [])], replica)",
     test: "test/broker/placement.test.ts",
   },
   {

@@ -212,7 +212,7 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "upkeep: a drained node and a leaving one pass the leadership back and forth",
     file: "src/cluster/leaderships.ts",
-    find: "move?.removing ?? []",
+    find: "moveOf(state, replica.logId)?.removing ?? []",
     replace: "[]",
     test: whole,
   },
