@@ -1,5 +1,6 @@
 // A partition's leader reads its own copy through before it gives up a voter with no fresh copy in its place: one that makes room
 // for its successor, or one by which the partition shrinks. That voter may have the only whole copy of a record.
+// A sole voter's last learners count as such voters.
 //
 // Promise: one reading serves all voters of a step; a disk that hangs holds one read. Left to others: the step (reconciler.ts), and
 // the damage that is found: the leader is mended from the others, or steps aside (consensus/mending.ts).
@@ -11,6 +12,7 @@ import type { Assignment } from "./commands.ts";
 import { ReadThrough, saveState, turnMs, type ReadParts } from "./read-through.ts";
 import {
   allOf,
+  lastCopies,
   progressOf,
   type ReconfigurationStep,
   type ReconfigurationView,
@@ -55,8 +57,7 @@ export class LeaderScrub {
     const hasHeir = view.members.voters.length - leaving.length > 1;
     const handsOver = isBroken && hasHeir && leaving.some((voter) => hasSuccessor(voter, view));
     if (!attempt.reading.isDone && !handsOver) return this.#read(attempt);
-    const { damage } = this.#parts.journal.state(replica.number);
-    return damage.some(({ index }) => index !== null) ? Promise.resolve(false) : null;
+    return view.hasHoles ? Promise.resolve(false) : null;
   }
 
   #begin(replica: Replica, voters: Assignment): Attempt {
@@ -85,11 +86,14 @@ export class LeaderScrub {
 }
 
 /** None where a learner gets its vote: to copy the log was to read it. Nor where the leader's own copy does not stay. */
-function givenUpBy(step: ReconfigurationStep, { self, members, oneANode }: ReconfigurationView) {
+function givenUpBy(step: ReconfigurationStep, view: ReconfigurationView) {
+  const { self, members, oneANode } = view;
   if (step.kind !== "change" || !oneANode) return [];
   const { voters } = step.target;
   if (!includes(voters, self) || voters.some((one) => !includes(members.voters, one))) return [];
-  return members.voters.filter((one) => !includes(voters, one));
+  return [...members.voters, ...lastCopies(view)].filter(
+    (one) => !includes(allOf(step.target), one),
+  );
 }
 
 /** Not the empty and the restored: they have forgotten what they acknowledged, or are replaced and take no part though their node is
