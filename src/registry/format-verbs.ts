@@ -30,10 +30,16 @@ const pathCharsMax = 8_000_000;
 
 /** Hashes by which two spellings of one schema are recognized. */
 export interface Fingerprints {
-  readonly canonical: string;
+  readonly canonical: Hashes;
   /** For Avro with its references written out, as serializers send it. */
-  readonly resolved: string;
+  readonly resolved: Hashes;
   readonly normalized: string;
+}
+
+interface Hashes {
+  readonly exact: string;
+  /** Confluent compares Avro's properties in any order, and Karapace stores them sorted. */
+  readonly sorted: string;
 }
 
 /** Each verb throws the Fault invalid_request for a schema that is malformed or too costly. */
@@ -53,15 +59,17 @@ export class FormatVerbs {
   }
 
   fingerprints(source: SchemaSource): Fingerprints {
-    // Confluent compares Avro's properties in any order, and Karapace stores them sorted.
-    const ordered = (text: string) =>
-      source.type === "AVRO" ? sortedText(parseExact(text)) : text;
+    const isAvro = source.type === "AVRO";
     const hash = (text: string) =>
-      createHash("sha256").update(source.type).update(ordered(text)).digest("base64");
+      createHash("sha256").update(source.type).update(text).digest("base64");
+    const hashes = (text: string): Hashes => {
+      const exact = hash(text);
+      return { exact, sorted: isAvro ? hash(sortedText(parseExact(text))) : exact };
+    };
     return this.#with(source, (format, model) => {
-      const canonical = hash(format.canonical(model));
-      const inlines = source.type === "AVRO" && source.references.length > 0;
-      const resolved = inlines ? hash(this.formatted(source, "resolved")) : canonical;
+      const canonical = hashes(format.canonical(model));
+      const inlines = isAvro && source.references.length > 0;
+      const resolved = inlines ? hashes(this.formatted(source, "resolved")) : canonical;
       return { canonical, resolved, normalized: hash(format.normalized(model)) };
     });
   }

@@ -122,6 +122,12 @@ export function decodeRecord({ key, value }: RecordText): RegistryRecord | null 
   }
 }
 
+/** The offset at which Redpanda meant to write a record, which decodeRecord() has read. null: another registry wrote it. */
+export function seqOf({ key }: RecordText): number | null {
+  const { seq } = members(parseAnyNames(key), "key");
+  return typeof seq === "number" ? seq : null;
+}
+
 type Json = ReturnType<typeof members>;
 
 function recordOf(key: Json, value: Json | null): RegistryRecord | null {

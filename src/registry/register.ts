@@ -216,7 +216,8 @@ async function warningOf(means: Means, content: SubjectContent): Promise<string 
   const latest = means.state.latest(content.subject);
   if (latest === undefined) return undefined;
   const [next, old] = [await fingerprintsOf(means, content), await fingerprintsOf(means, latest)];
-  if (next?.canonical === old?.canonical || next?.normalized !== old?.normalized) return undefined;
+  if (next?.canonical.exact === old?.canonical.exact || next?.normalized !== old?.normalized)
+    return undefined;
   return `It differs from version ${latest.version} only in order or spelling; normalize=true avoids such versions`;
 }
 

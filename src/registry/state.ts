@@ -13,6 +13,7 @@ import {
   encodeKey,
   encodeValue,
   maxIdRecord,
+  seqOf,
   type Config,
   type Mode,
   type RecordText,
@@ -40,6 +41,8 @@ export class RegistryState {
   readonly #referrers = new VersionIndex<string>();
   /** By key as we write it: the other spellings under which the log holds a value. */
   readonly #spellings = new Map<string, Set<string>>();
+  /** By key as we write it: the `seq` of its value, if Redpanda wrote that. */
+  readonly #seqs = new Map<string, number>();
   /** Of versions, by subject. */
   readonly #subjectBytes = new Sums<string>();
   #configBytes = 0;
@@ -108,11 +111,15 @@ export class RegistryState {
   }
 
   /** The next record of the log. One that cannot be read is passed over, as by Confluent's server. */
-  apply(text: RecordText): void {
+  apply(text: RecordText & { readonly offset?: number }): void {
     const record = decodeRecord(text);
     if (record === null) return;
     const key = encodeKey(record);
     if (key !== text.key) this.#noteSpelling(key, text);
+    const seq = key === text.key || record.value === null ? null : seqOf(text);
+    if (seq !== null && hasLostRace({ seq, held: this.#seqs.get(key), offset: text.offset }))
+      return;
+    put(this.#seqs, key, seq);
     this.#apply(record);
   }
 
@@ -203,6 +210,16 @@ export class RegistryState {
     if (id >= (this.maxIds.get(context) ?? 0)) this.#skipped.delete(context);
     if (id > (this.maxIds.get(context) ?? 0)) this.maxIds.set(context, id);
   }
+}
+
+/**
+ * Redpanda passes over a value whose `seq` is not its offset, but a copy may have moved all offsets. What holds in any copy: a
+ * winner's `seq` is above all earlier ones, unless a second Redpanda went on in that copy, at lower offsets. `held` is of the same
+ * key only, since compaction may take any other.
+ */
+function hasLostRace(write: { seq: number; held?: number; offset?: number }): boolean {
+  const { seq, held = -Infinity, offset } = write;
+  return seq === held || (seq < held && seq !== offset);
 }
 
 /** Objects and index entries: 100,000 small schemas take some 130 MB. */

@@ -96,6 +96,8 @@ export async function findEquivalent(
   const same = versions.findLast((one) => one.guid === guid && isSameContent(one, content));
   if (same !== undefined) return same;
   const inherited = withInherited(means.state, content);
+  // The last resort: a subject may hold both orders, each with its own id.
+  let reordered: Version | undefined;
   for (const one of versions.toReversed()) {
     if (!hasContract(one, content) && !hasContract(one, inherited)) continue;
     // Another registry may have stored it in another spelling.
@@ -104,14 +106,13 @@ export async function findEquivalent(
       await fingerprintsOf(means, one),
     ];
     if (wanted === null || stored === null) continue;
-    if (content.references === undefined && wanted.canonical === stored.resolved) return one;
-    if (
-      wanted.canonical === stored.canonical &&
-      isDeepStrictEqual(content.references, one.references)
-    )
-      return one;
+    const isInlined = content.references === undefined;
+    if (!isInlined && !isDeepStrictEqual(content.references, one.references)) continue;
+    const { exact, sorted } = isInlined ? stored.resolved : stored.canonical;
+    if (wanted.canonical.exact === exact) return one;
+    if (wanted.canonical.sorted === sorted) reordered ??= one;
   }
-  return undefined;
+  return reordered;
 }
 
 /** Whether it has the same rules and metadata. The version in the metadata counts only if `wanted` names one. */

@@ -288,3 +288,27 @@ test("InsertField gives a retried dead letter its first place", async () => {
   const record = await pipeline.decode(read, { topic: "orders", origin, first });
   expect(pipeline.transform(record)?.value).toEqual(first);
 });
+
+test("AvroConverter makes no schema with an invalid name, but uses a stored one", async () => {
+  const [row, dashed] = [structSchema("Row", [["a-b", int32]]), { "a-b": 1 }];
+  const making = await converter("AvroConverter");
+  expect(async () => making.encode("dash", row, dashed)).toThrow("AVRO does not allow");
+  const headers = { "content-type": "application/json" };
+  await registry("/config/dash-value", {
+    method: "PUT",
+    headers,
+    body: '{"validateNewSchemas":false}',
+  });
+  await register(
+    "dash-value",
+    "AVRO",
+    '{"type":"record","name":"Row","fields":[{"name":"a-b","type":"int"}]}',
+  );
+  const using = await converter("AvroConverter", {
+    "auto.register.schemas": "false",
+    "use.latest.version": "true",
+  });
+  expect((await using.decode("dash", await using.encode("dash", row, dashed))).value).toEqual(
+    dashed,
+  );
+});

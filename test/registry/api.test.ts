@@ -13,6 +13,7 @@ const [x, y] = [{ schema: recordOf("x") }, { schema: recordOf("y") }];
 const needsZ = { schema: '{"type":"record","name":"Order","fields":[{"name":"z","type":"int"}]}' };
 const refers = { schema: '["Order"]', references: [{ name: "Order", subject: "a", version: -1 }] };
 const [toA, toB] = ["POST /subjects/a/versions", "POST /subjects/b/versions"];
+const owned = { properties: { owner: "eve" } };
 const rule = { name: "r", type: "CEL" };
 const pii = { schemaEntity: { entityPath: "Order.x", entityType: "sr_field" }, tags: ["PII"] };
 
@@ -73,6 +74,30 @@ const scripts: Readonly<Record<string, readonly Line[]>> = {
     ["POST /subjects/a", { schema: '{"type":"int","b":2,"a":[{"c":1,"d":2}]}' }, 40403],
     [toB, { schema: recordOf("x", "y") }, 200],
     ["POST /subjects/b", { schema: recordOf("y", "x") }, 40403],
+  ],
+  "versions that differ only in the order of properties each keep their clients": [
+    ["PUT /mode", { mode: "IMPORT" }, 200],
+    [toA, { schema: '{"type":"int","a":1,"b":2}', metadata: owned, id: 1 }, 200],
+    [toA, { schema: '{"type":"int","b":2,"a":1}', metadata: owned, id: 2 }, 200],
+    ["DELETE /mode", null, 200],
+    ["POST /subjects/a", { schema: '{"type":"int","a":1,"b":2}' }, { id: 1 }],
+    [toA, { schema: '{"type":"int","a":1,"b":2}' }, { id: 1 }],
+    [toA, { schema: '{"type":"int","b":2,"a":1}' }, { id: 2 }],
+    [toB, { schema: '{"type":"int","a":9007199254740993}' }, 200],
+    ["POST /subjects/b", { schema: '{"type":"int","a":9007199254740992}' }, 40403],
+  ],
+  "an invalid Avro name is refused only in a new version": [
+    ["PUT /mode", { mode: "IMPORT" }, 200],
+    [toA, { schema: recordOf("a-b"), id: 7 }, 200],
+    ["DELETE /mode", null, 200],
+    ["POST /subjects/a", { schema: recordOf("a-b") }, { id: 7 }],
+    [toA, { schema: recordOf("a-b") }, { id: 7 }],
+    [toA, { schema: recordOf("a-b", "x") }, "A name must be"],
+    [toB, { schema: '{"type":"enum","name":"E","symbols":["1"]}' }, "A name must be"],
+    [toB, { schema: '{"type":"fixed","name":"a-b","size":1}' }, "A name must be"],
+    [toA, x, { id: 8 }],
+    ["PUT /config/a", { validateNewSchemas: false }, 200],
+    [toA, { schema: recordOf("a-b", "x") }, { id: 9 }],
   ],
   "an import keeps ids, and overwrites none": [
     [toA, { ...x, id: 7 }, 42205],

@@ -32,7 +32,8 @@ test("a referenced type is printed by name, unless the format is resolved", () =
 test.each([
   ['"Nope"', "Undefined name"],
   ['["int","int"]', "Duplicate type"],
-  [JSON.stringify(avroRecord("R", { "a-b": "int" })), "A name must be"],
+  [JSON.stringify(avroRecord("R", { 'a"b': "int" })), "A name must be"],
+  [JSON.stringify({ type: "enum", name: "E", symbols: ["a\\"] }), "A name must be"],
   [`${"[".repeat(300)}${"]".repeat(300)}`, "nested"],
 ])("invalid schema %# is refused", (text, why) => expect(() => parse(text)).toThrow(why));
 

@@ -1,6 +1,7 @@
 // `_schemas` as other registries see it and write it.
 
 import { expect, test } from "bun:test";
+import { RegistryState } from "../../src/registry/state.ts";
 import { readTopic } from "../../src/testing/records.ts";
 import { startSecureNode } from "../security/secure-node.ts";
 import { recordOf, registryAt } from "./client.ts";
@@ -64,3 +65,60 @@ test("another registry's topic is read, taken over, and given back", async () =>
   await ask("POST /take-over", { writer: "external" });
   expect((await write("no JSON", "{")).status).toBe(200);
 }, 60_000);
+
+test.each<[string, [offset: number, seq: number | undefined, schema: string | null][]]>([
+  [
+    "a race",
+    [
+      [5, 5, "won"],
+      [6, 5, "lost"],
+      [7, 4, "lost"],
+    ],
+  ],
+  [
+    "a race, copied to lower offsets",
+    [
+      [4, 5, "won"],
+      [5, 5, "lost"],
+    ],
+  ],
+  [
+    "a retry, copied to higher offsets",
+    [
+      [16, 5, "lost"],
+      [17, 7, "won"],
+    ],
+  ],
+  [
+    "a copy that repeats records",
+    [
+      [0, 7, "won"],
+      [1, 5, null],
+      [2, 7, "won"],
+    ],
+  ],
+  [
+    "a second Redpanda on a copy",
+    [
+      [0, 9, "old"],
+      [1, 1, "won"],
+    ],
+  ],
+  [
+    "a take-over",
+    [
+      [5, 5, "old"],
+      [6, undefined, "won"],
+    ],
+  ],
+])("of Redpanda's writes the right one holds after %s", (_, writes) => {
+  const state = new RegistryState();
+  for (const [offset, seq, schema] of writes) {
+    const key = JSON.stringify({ keytype: "SCHEMA", subject: "a", version: 1, seq, node: offset });
+    state.apply({ key, value: schema && JSON.stringify({ id: 1, schema }), offset });
+  }
+  expect(state.withId(1)).toMatchObject([{ schema: "won" }]);
+  // A loser that stayed in the log would count once compaction had taken the winner.
+  const removal = state.encode({ keytype: "SCHEMA", subject: "a", version: 1, value: null });
+  expect(removal).toHaveLength(writes.filter(([, , schema]) => schema !== null).length + 1);
+});

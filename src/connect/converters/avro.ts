@@ -6,7 +6,7 @@
 import { Buffer } from "node:buffer";
 import { objectFrom } from "../../bytes/numeric-names.ts";
 import { avroCodec } from "../../registry/avro/codec.ts";
-import { parseAvro } from "../../registry/avro/parse.ts";
+import { checkNames, parseAvro } from "../../registry/avro/parse.ts";
 import {
   decimalOf,
   entryName,
@@ -83,6 +83,7 @@ const textReaderOf = textReadersOf(reading);
 
 export const avro: Format = {
   type: "AVRO",
+  validate: (source) => checkNames(parseAvro(source)),
   codecOf(source) {
     const plain = avroCodec(source);
     if (!hasSchema(parseAvro(source).root)) return plain;

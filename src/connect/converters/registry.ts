@@ -20,6 +20,8 @@ export type AskRegistry = (path: string, init?: RequestInit) => Promise<Response
 export interface Format {
   readonly type: SchemaType;
   codecOf(source: SchemaSource): Codec;
+  /** The further checks of a schema that print() made. Throws InvalidSchema. */
+  validate?(source: SchemaSource): void;
   /** The schema in this language. Throws Mismatch for one that it cannot express. */
   print(schema: Schema): string;
   writerOf(schema: Schema | undefined): Writer;
@@ -147,7 +149,7 @@ class RegistrySchemas {
   async register(subject: string, text: string): Promise<Registered> {
     const { settings } = this.#options;
     const { type } = this.#format;
-    const codec = this.#codecOf({ type, text, references: [] });
+    const codec = this.#codecOf({ type, text, references: [] }, "new");
     const verb = settings["auto.register.schemas"] ? "/versions" : "";
     const path = `${pathOf(subject)}${verb}?normalize=${settings["normalize.schemas"]}`;
     const { id } = await this.#ask(path, { schemaType: type, schema: text });
@@ -169,8 +171,9 @@ class RegistrySchemas {
     return (payload) => read(decoded(codec, payload));
   }
 
-  #codecOf(source: SchemaSource): Codec {
+  #codecOf(source: SchemaSource, age: "new" | "existing" = "existing"): Codec {
     try {
+      if (age === "new") this.#format.validate?.(source);
       return this.#format.codecOf(source);
     } catch (thrown) {
       if (!(thrown instanceof InvalidSchema)) throw thrown;

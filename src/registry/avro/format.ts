@@ -5,7 +5,7 @@ import { Mismatch } from "../codec.ts";
 import { printAvro } from "./canonical.ts";
 import { compareAvro } from "./compare.ts";
 import { AvroEncoder } from "./encode.ts";
-import { parseAvro } from "./parse.ts";
+import { checkNames, parseAvro } from "./parse.ts";
 import {
   namespaceOf,
   simpleName,
@@ -17,8 +17,11 @@ import {
 
 export const avro: Format<AvroSchema> = {
   parse: parseAvro,
-  // As at Confluent, only who asks for normalisation has defaults checked.
-  validate: (schema, { normalize }) => (normalize ? checkDefaults(schema) : undefined),
+  validate(schema, { normalize }) {
+    checkNames(schema);
+    // As at Confluent, only who asks for normalisation has defaults checked.
+    if (normalize) checkDefaults(schema);
+  },
   canonical: (schema) => printAvro(schema),
   normalized: (schema) => printAvro(schema, { sorted: true }),
   formatted: (schema, format) =>

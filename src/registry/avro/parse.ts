@@ -52,6 +52,15 @@ export function parseAvro({
   return { root, named, imported: new Set([...named.keys()].filter((name) => !own.has(name))) };
 }
 
+/** Throws InvalidSchema for a name that the specification forbids, such as `a-b`. Other registries have stored those. */
+export function checkNames({ named }: AvroSchema): void {
+  for (const type of named.values()) {
+    const fields = type.kind === "record" ? type.fields.map(({ name }) => name) : [];
+    for (const name of [simpleName(type.name), ...(type.kind === "enum" ? type.symbols : fields)])
+      if (!/^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)) refuseName(name);
+  }
+}
+
 /** Java's parser allows comments, so .avsc files have them. */
 function jsonOf(text: string): unknown {
   try {
@@ -133,7 +142,7 @@ function parseField(json: unknown, scope: Scope): AvroField {
   if (!["ascending", "descending", "ignore"].includes(order))
     fail(`order must be ascending, descending or ignore, got ${shown(order)}`);
   return {
-    name: validName(textIn(json, "name")),
+    name: plainName(textIn(json, "name")),
     type: parseType(required(json, "type"), scope),
     aliases: [...new Set(texts(json["aliases"] ?? [], "aliases"))],
     doc: optionalText(json["doc"]),
@@ -145,7 +154,7 @@ function parseField(json: unknown, scope: Scope): AvroField {
 
 function parseEnum({ default: given, ...json }: Properties, scope: Scope): AvroType {
   const head = headOf(json, scope);
-  const symbols = texts(json["symbols"], "symbols").map(validName);
+  const symbols = texts(json["symbols"], "symbols").map(plainName);
   refuseDuplicates(symbols, `symbol in enum ${head.name}`);
   const fallback = optionalText(given);
   if (fallback !== undefined && !symbols.includes(fallback))
@@ -163,7 +172,7 @@ function parseFixed(json: Properties, scope: Scope): AvroType {
 /** What all named types have. A namespace may be any text: Java took any until 1.11, and Debezium's hold hyphens. */
 function headOf(json: Properties, scope: Scope) {
   const name = fullName(textIn(json, "name"), optionalText(json["namespace"]) ?? scope.namespace);
-  validName(simpleName(name));
+  plainName(simpleName(name));
   const aliases = texts(json["aliases"] ?? [], "aliases").map((alias) =>
     fullName(alias, namespaceOf(name)),
   );
@@ -194,8 +203,12 @@ function short(name: string): string {
   return fail(`A name may have ${nameCharsMax} characters with its namespace, got ${shown(name)}`);
 }
 
-function validName(name: string): string {
-  if (/^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)) return short(name);
+/** decode.ts puts names into JSON as they are. */
+function plainName(name: string): string {
+  return /^[^"\\\p{Cc}\p{Cs}]+$/u.test(name) ? short(name) : refuseName(name);
+}
+
+function refuseName(name: string): never {
   return fail(
     `A name must be letters, digits and _, and not begin with a digit, got ${shown(name)}`,
   );

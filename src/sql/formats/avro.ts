@@ -2,7 +2,7 @@
 // a list of entries.
 
 import { avroCodec } from "../../registry/avro/codec.ts";
-import { parseAvro } from "../../registry/avro/parse.ts";
+import { checkNames, parseAvro } from "../../registry/avro/parse.ts";
 import {
   decimalOf,
   isEntry,
@@ -43,6 +43,7 @@ import {
 
 export const avro: Language = {
   type: "AVRO",
+  validate: (source) => checkNames(parseAvro(source)),
   codecOf: (source) => avroCodec({ ...source, jsonForm: "named" }),
   print(type, { fullSchemaName = "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema" }) {
     if (fullSchemaName.trim() === "") fail("invalid_property", "The schema name cannot be empty");

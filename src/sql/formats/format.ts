@@ -82,9 +82,11 @@ export function checkFormat(spec: FormatSpec): void {
   createFormat(spec);
   const source = spec.schema === undefined ? schemaToRegister(spec) : undefined;
   if (source !== undefined)
-    withSchema(`The columns are no ${spec.name} schema`, () =>
-      languages[spec.name]!.codecOf(source),
-    );
+    withSchema(`The columns are no ${spec.name} schema`, () => {
+      const language = languages[spec.name]!;
+      language.validate?.(source);
+      language.codecOf(source);
+    });
 }
 
 /** Throws as checkFormat(). Without `schemas`, formats of the registry fail on each record. */

@@ -30,6 +30,8 @@ export interface Shape {
 export interface Language {
   readonly type: SchemaType;
   codecOf(source: SchemaSource): Codec;
+  /** The further checks of a schema that print() made. Throws InvalidSchema. */
+  validate?(source: SchemaSource): void;
   /** The schema of values of a type. */
   print(type: SqlType, spec: FormatSpec): string;
   /** `name`: of the message that is meant, where a schema has several. */

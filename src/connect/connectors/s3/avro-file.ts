@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { crc32, deflateRawSync } from "node:zlib";
 import { AvroEncoder } from "../../../registry/avro/encode.ts";
-import { parseAvro } from "../../../registry/avro/parse.ts";
+import { checkNames, parseAvro } from "../../../registry/avro/parse.ts";
 import { Mismatch, parseValue } from "../../../registry/codec.ts";
 import { InvalidSchema } from "../../../registry/format.ts";
 import { avro } from "../../converters/avro.ts";
@@ -21,7 +21,9 @@ const encoder = new AvroEncoder();
 const avroSchemaOf = oncePerSchema((schema) => {
   const text = avro.print(schema);
   try {
-    return { text, root: parseAvro({ text, references: [] }).root };
+    const parsed = parseAvro({ text, references: [] });
+    checkNames(parsed);
+    return { text, root: parsed.root };
   } catch (thrown) {
     if (!(thrown instanceof InvalidSchema)) throw thrown;
     throw new Mismatch(`has a schema that Avro does not allow: ${thrown.message}`);
