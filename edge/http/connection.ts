@@ -21,14 +21,7 @@ import type { Wire } from "../../src/sockets/listen.ts";
 import { Exchange } from "./exchange.ts";
 import { isHttp2, refusalInHttp2 } from "./http2-refusal.ts";
 import { IncomingBody } from "./incoming-body.ts";
-import type {
-  Answering,
-  HeaderTable,
-  HttpAnswer,
-  HttpRequest,
-  LiveBody,
-  LiveSource,
-} from "./message.ts";
+import type { Answering, HttpAnswer, HttpRequest, LiveBody, LiveSource } from "./message.ts";
 import { Outbox } from "./outbox.ts";
 import { Pacing, smallBytesMax, type PacingParts } from "./pacing.ts";
 import {
@@ -564,14 +557,11 @@ export class Connection implements Member {
     if (this.#input !== null || this.#isHalfClosed) this.#advanceLater();
   }
 
-  #refuse({ status, detail }: HeadFault): void {
-    const headers: HeaderTable = { "content-type": "application/problem+json" };
-    const body = problemText({ status, detail });
+  #refuse(fault: HeadFault): void {
+    const body = problemText(fault);
+    const answer = { ...fault, headers: { "content-type": "application/problem+json" }, body };
     const framing = Buffer.byteLength(body);
-    const head = headOf(
-      { status, headers, body },
-      { framing, keep: false, date: this.#parts.date.text },
-    );
+    const head = headOf(answer, { framing, keep: false, date: this.#parts.date.text });
     this.#outbox.writeAnswer(head, body, framing);
     this.close();
   }

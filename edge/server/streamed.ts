@@ -1,4 +1,4 @@
-// An answer that is made as it is read: its head.
+// An answer that is made as it is read.
 
 import type { HeaderTable, HttpAnswer } from "../http/message.ts";
 import { respond } from "./response-headers.ts";
@@ -17,6 +17,21 @@ export function streamed(
   // Proxies that hold back what is small would hold back receipts.
   call.setHeader("x-accel-buffering", "no");
   return respond(call.context, { status: 200, type }, body);
+}
+
+/** A piece is made when the caller has taken the one before. What `pieces` throws breaks the answer off. */
+export function readableOf(pieces: AsyncGenerator<Uint8Array, void>): ReadableStream<Uint8Array> {
+  return new ReadableStream(
+    {
+      async pull(controller) {
+        const piece = await pieces.next();
+        if (piece.done) controller.close();
+        else controller.enqueue(piece.value);
+      },
+      cancel: async () => void (await pieces.return()),
+    },
+    { highWaterMark: 0 },
+  );
 }
 
 /** Then the answer must not begin while the body is still read: proxies in Go (Caddy, Traefik) throw away up to 256 KB of it at that

@@ -16,6 +16,7 @@ import type { HttpAnswer, LiveBody } from "../../../http/message.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { readInTurn } from "../../page.ts";
 import { respond } from "../../response-headers.ts";
+import { readableOf } from "../../streamed.ts";
 import { respondWithEvents } from "../../tail.ts";
 import { payDebt, throttle } from "../../throttling.ts";
 import { bare, demand, setEnd, type Call } from "./call.ts";
@@ -98,21 +99,6 @@ async function* pagesOf(read: Read, extent: Extent, page: Page) {
     yield take(page);
   }
   if (isJsonType(extent.stream.contentType)) yield encodeUtf8("]");
-}
-
-/** A piece is made when the caller has taken the one before. */
-function readableOf(pieces: AsyncGenerator<Uint8Array, void>): ReadableStream<Uint8Array> {
-  return new ReadableStream(
-    {
-      async pull(controller) {
-        const piece = await pieces.next();
-        if (piece.done) controller.close();
-        else controller.enqueue(piece.value);
-      },
-      cancel: async () => void (await pieces.return()),
-    },
-    { highWaterMark: 0 },
-  );
 }
 
 function queryOf(search: string) {

@@ -9,6 +9,7 @@ import { unknownStream } from "../../../../src/s2/streams.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { respond } from "../../response-headers.ts";
+import { readableOf } from "../../streamed.ts";
 import { payForMutation, streamFor, type Call } from "./call.ts";
 import type { Format } from "./wire.ts";
 
@@ -84,24 +85,14 @@ export function answerSession(
   pieces: AsyncGenerator<Uint8Array, void>,
   form: { readonly type: string; failure(error: S2Error): Uint8Array },
 ): HttpAnswer {
-  let isLeft = false;
-  const body = new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const piece = await pieces.next().catch((thrown: unknown) => s2ErrorOf(thrown));
-        if (isLeft) return;
-        if (piece instanceof Error) controller.enqueue(form.failure(piece));
-        if (piece instanceof Error || piece.done) controller.close();
-        else controller.enqueue(piece.value);
-      },
-      cancel() {
-        isLeft = true;
-        pieces.return().catch(() => undefined);
-      },
-    },
-    { highWaterMark: 0 },
-  );
+  async function* all() {
+    try {
+      yield* pieces;
+    } catch (thrown) {
+      yield form.failure(s2ErrorOf(thrown));
+    }
+  }
   http.setHeader("cache-control", "no-cache, no-transform");
   http.setHeader("x-accel-buffering", "no");
-  return respond(http.context, { status: 200, type: form.type }, body);
+  return respond(http.context, { status: 200, type: form.type }, readableOf(all()));
 }
