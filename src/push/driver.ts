@@ -1,7 +1,8 @@
 // Drives one subscription: leases its records in batches, and starts a delivery for each.
 //
 // Promise: its progress is the share group's and nothing else, so a driver may end anywhere, and two at once keep the order and
-// lose nothing. At rest it is one waiting lease. Left to others: where it runs (push.ts), attempts (delivery.ts).
+// lose nothing. No record is filtered or sent by settings that were replaced before it was leased. At rest it is one waiting lease.
+// Left to others: where it runs (push.ts), attempts (delivery.ts).
 
 import type { Caller } from "../authorize.ts";
 import type { Broker } from "../broker/broker.ts";
@@ -41,6 +42,8 @@ export interface DriverParts extends TargetParts {
   ) => Promise<readonly LeasedRecord[]>;
   /** Of all subscriptions of the node. */
   readonly load: Load;
+  /** Reads the subscriptions to their end, which stops the drivers of those that have changed. Rejects with a Fault. */
+  readonly catchUp: () => Promise<unknown>;
   /** Its target has answered 410. Never rejects. */
   readonly end: (subscription: Subscription) => Promise<void>;
 }
@@ -119,7 +122,9 @@ export class Driver {
 
   /** Until it is stopped, or something is in the way. */
   async #drive(): Promise<void> {
-    const { world, showOf } = this.#parts;
+    const { world, showOf, catchUp } = this.#parts;
+    // Else a node that cannot tell would take records from those that can, again and again.
+    await catchUp();
     const { settings } = this.subscription;
     const [target, show] = [new Target(this.#parts, this.subscription), showOf(settings)];
     const parts: DeliveryParts = {
@@ -128,7 +133,14 @@ export class Driver {
       lanes: this.#lanes,
       leaseMs: () => this.#leaseMs,
       quietMs: () => Math.ceil(this.#quietUntil - world.monotonic()),
-      send: (records, attempt) => this.#send(() => target.deliver(records, attempt)),
+      send: async (records, attempt) =>
+        attempt === 1 ||
+        (await catchUp().then(
+          () => true,
+          () => false,
+        ))
+          ? await this.#send(() => target.deliver(records, attempt))
+          : null,
       settle: (settlements) => this.#settle(settlements),
       decided: (verdict) => this.#history.count(verdict),
     };
@@ -208,10 +220,25 @@ export class Driver {
       internal: true,
       signal,
     });
-    const taken = granted(leased);
+    const taken = await this.#unlessChanged(granted(leased));
     this.#history.leased();
     this.#isBusy = taken.records.length > 0;
     return settings.decode ? await this.#decoded(taken) : taken;
+  }
+
+  /** A node that was cut off or stood still may get records before it hears of a change. */
+  async #unlessChanged(leased: Leased): Promise<Leased> {
+    if (leased.records.length === 0) return leased;
+    const { world, catchUp } = this.#parts;
+    const endsAt = world.monotonic() + leased.leaseMs;
+    await catchUp().catch(async (thrown: unknown) => {
+      await this.#handBack(leased);
+      throw thrown;
+    });
+    const leftMs = endsAt - world.monotonic();
+    if (leftMs > 0 && !this.#stop.signal.aborted) return { ...leased, leaseMs: leftMs };
+    await this.#handBack(leased);
+    return { ...leased, records: [] };
   }
 
   async #decoded(leased: Leased): Promise<Leased> {
@@ -226,7 +253,7 @@ export class Driver {
       const { world, load } = this.#parts;
       await load.turns.during(() => nextTurn(world));
       if (!load.hasRoomForLarge(this.subscription)) {
-        await this.#settle(leased.records.map(({ lease }) => ({ lease, type: "return" })));
+        await this.#handBack(leased);
         throw new NoRoom("The node holds too many records for targets that do not take them");
       }
     }
@@ -286,6 +313,10 @@ export class Driver {
       await end(this.subscription);
     }
     return outcome;
+  }
+
+  async #handBack({ records }: Leased): Promise<void> {
+    await this.#settle(records.map(({ lease }) => ({ lease, type: "return" })));
   }
 
   /** False: a lease is over, or the group cannot be reached. Then its records come again. */

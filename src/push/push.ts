@@ -66,6 +66,7 @@ export class Push {
       ...parts,
       outbound: new Outbound({ world, signal, timeoutMs: askMs, ...guard }),
       load: new Load(parts.security),
+      catchUp: () => this.#log.current(),
       end: (subscription) => this.#end(subscription),
     };
     this.#drivers = new Drivers(this.#parts);

@@ -77,7 +77,7 @@ export class SubscriptionLog {
         const { offset } = await this.#fold();
         await this.#log.waitFor(offset, signal);
       } catch {
-        // No leader. Deliveries go on meanwhile.
+        // No leader.
         await pause(this.#world, againMs, signal);
       }
     }
