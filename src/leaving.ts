@@ -1,11 +1,11 @@
-// A change whose caller has hung up.
+// A change whose caller has hung up, or has lost its right.
 //
 // A node may seek a leader for seconds. The caller goes on at another node meanwhile, and its old request would undo what it does
 // there. So a door says for whom it works, and the ways to a leader (partition-log.ts, controller-route.ts, folded-log.ts) ask
 // before each try. The caller travels in the async context: as a parameter, each of dozens of verbs in between could forget it.
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { refuse } from "./errors.ts";
+import { refuse, type Refusal } from "./errors.ts";
 
 /** A caller may send its last request and go, or close its sending side and still read. Enough to wake an idle leader, and less
  *  than clients wait for one. */
@@ -13,15 +13,19 @@ export const graceMs = 1_000;
 
 export const givenUp = refuse("not_leader_or_follower", "The caller has closed its connection");
 
-/** `graceEnd`: monotonic ms. */
-const callers = new AsyncLocalStorage<{ signal: AbortSignal | null; graceEnd: number }>();
+interface Behalf {
+  signal: AbortSignal | null;
+  /** Monotonic ms. */
+  graceEnd: number;
+  /** Why the door would not let it in now. Left out: auth is off, or its right is confirmed. */
+  lapsed?: (() => Refusal | null) | undefined;
+}
+
+const callers = new AsyncLocalStorage<Behalf>();
 
 /** Timers, loops and listeners that the work sets off inherit the caller until the work has settled. So those that change something
  *  must try again when refused, and those that append to a FoldedLog must begin in forNobody(). */
-export async function onBehalfOf<T>(
-  of: { readonly signal: AbortSignal | null; readonly graceEnd: number },
-  work: () => T | Promise<T>,
-): Promise<T> {
+export async function onBehalfOf<T>(of: Readonly<Behalf>, work: () => T | Promise<T>): Promise<T> {
   const caller = { ...of };
   try {
     return await callers.run(caller, work);
@@ -50,6 +54,18 @@ export function releaseCaller(): void {
 export function hasCallerLeft(now: number): boolean {
   const caller = callers.getStore();
   return caller?.signal?.aborted === true && now >= caller.graceEnd;
+}
+
+/** A node that lags lets in a revoked key, which could make itself a new one. This asks the door again, also after it has given
+ *  up waiting. One yes holds for the whole request, whose first step may end its own right. null: there is nothing to ask. */
+export function rememberRight(): (() => Refusal | null) | null {
+  const caller = callers.getStore();
+  if (caller?.lapsed === undefined || caller.signal === null) return null;
+  return () => {
+    const refusal = caller.lapsed?.() ?? null;
+    if (refusal === null) caller.lapsed = undefined;
+    return refusal;
+  };
 }
 
 /** At a node that is cut off: who leaves it goes on elsewhere. */

@@ -7,6 +7,7 @@ import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { endTurn } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
+import { forCaller } from "./leaving.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
@@ -43,7 +44,8 @@ export const backupRoutes: readonly Route[] = [
       "For rivulet restore: new topics with records at their old offsets, groups, access rules",
     action: "alter",
     isProcedure: true,
-    handle: (call) => answer(call, "changes"),
+    // It goes on without its caller, but not without its caller's right: it can add keys.
+    handle: (call) => forCaller(call, () => answer(call, "changes"), new AbortController().signal),
   }),
 ];
 

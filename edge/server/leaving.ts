@@ -12,9 +12,15 @@ export function runRoute(call: RouteContext): Answering {
   return isChange ? forCaller(call, () => handle(call)) : handle(call);
 }
 
-export function forCaller<T>({ context }: RouteContext, work: () => T | Promise<T>): Promise<T> {
-  const { request, startedAt } = context;
-  return onBehalfOf({ signal: request.signal, graceEnd: startedAt + graceMs }, work);
+/** `signal`: gives the work up. */
+export function forCaller<T>(
+  call: RouteContext,
+  work: () => T | Promise<T>,
+  signal = call.context.request.signal,
+): Promise<T> {
+  const { startedAt } = call.context;
+  const lapsed = call.services.security.mode === "off" ? undefined : () => call.lapsed();
+  return onBehalfOf({ signal, graceEnd: startedAt + graceMs, lapsed }, work);
 }
 
 /** Whether a read has thrown only because its caller hung up. */

@@ -11,7 +11,7 @@
 
 import type { Replica } from "../consensus/replica.ts";
 import { refuse, refusalOf, type Code, type Refusal } from "../errors.ts";
-import { givenUp, hasCallerLeft } from "../leaving.ts";
+import { givenUp, hasCallerLeft, rememberRight } from "../leaving.ts";
 import type { Levels } from "../levels.ts";
 import type { CallResult, Calls, IncomingCall } from "../transport/calls.ts";
 import { sleep, within, type World } from "../world.ts";
@@ -87,8 +87,10 @@ export class ControllerRoute {
 
   /** Settles when the command is applied here. Never rejects. */
   submit(command: Command): Promise<Applied> {
+    const lapsed = needsRight(command) ? rememberRight() : null;
     return this.#send(command, {
-      findLeader: (timeoutMs) => this.#findLeader(timeoutMs),
+      findLeader: (timeoutMs) =>
+        lapsed === null ? this.#findLeader(timeoutMs) : this.#findLeaderUnless(lapsed, timeoutMs),
       settle: (told, timeoutMs) => this.#target.applied(told, timeoutMs),
     });
   }
@@ -145,6 +147,15 @@ export class ControllerRoute {
     } catch (thrown) {
       return refusalOf(thrown);
     }
+  }
+
+  /** `lapsed` is asked when all keys and ACLs are known here. */
+  async #findLeaderUnless(lapsed: () => Refusal | null, timeoutMs: number) {
+    const { world } = this.#access;
+    const deadline = world.monotonic() + timeoutMs;
+    const barrier = await this.#target.replica().readBarrier(timeoutMs);
+    if (!barrier.ok) return refuse("not_leader_or_follower", barrier.detail);
+    return lapsed() ?? (await this.#findLeader(deadline - world.monotonic()));
   }
 
   /** No leader speaks to a replica that has a successor, so the other nodes are asked in turn. */
@@ -234,6 +245,11 @@ function mayTryAgain(refusal: Refusal & { readonly final?: true }, command: Comm
 function mayUndo(command: Command): boolean {
   if (command.kind === "changeSecurity") return command.changes.length > 0;
   return command.kind === "createTopic" || !isRepeatable(command);
+}
+
+/** Not what a node does by itself, perhaps set off by a caller's change. */
+function needsRight(command: Command): boolean {
+  return mayUndo(command) || command.kind === "drainNode" || command.kind === "removeNode";
 }
 
 /** Leadership is elsewhere or nowhere for now. */

@@ -10,6 +10,7 @@
 import { putInt32 } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { partOf } from "../bytes/slab.ts";
+import { refuse, type Refusal } from "../errors.ts";
 import { graceMs, onBehalfOf } from "../leaving.ts";
 import { isOffender } from "../world.ts";
 import { limits } from "../limits.ts";
@@ -259,12 +260,33 @@ export class Dispatcher {
   }
 }
 
-/** A change is given up when its client has left (leaving.ts). */
+/** A change is given up when its client has left, or has lost its right (leaving.ts). */
 function handle(request: Decoded["request"], call: Call) {
   const { api, signal, services } = call;
   if (api.mayUndo === undefined) return api.handle(request, call);
   const graceEnd = services.world.monotonic() + (api.mayUndo === "change" ? graceMs : 0);
-  return onBehalfOf({ signal, graceEnd }, () => api.handle(request, call));
+  const { noting, lapsed } = services.security.mode === "off" ? { noting: call } : noteRights(call);
+  return onBehalfOf({ signal, graceEnd, lapsed }, () => api.handle(request, noting));
+}
+
+/** `lapsed`: why something that `noting` has allowed would not be allowed now. */
+function noteRights(call: Call) {
+  const used: Parameters<Call["may"]>[] = [];
+  const noted =
+    (ask: "may" | "allows"): Call["may"] =>
+    (...right) => {
+      const isAllowed = call[ask](...right);
+      if (isAllowed) used.push(right);
+      return isAllowed;
+    };
+  const lapsed = (): Refusal | null => {
+    const lost = used.find((right) => !call.allows(...right));
+    if (lost === undefined) return call.services.security.ended(call.caller);
+    const [action, { type }] = lost;
+    const code = type === "topic" ? "topic_authorization_failed" : "cluster_authorization_failed";
+    return refuse(code, `${call.caller.principal} may no longer ${action} this ${type}`);
+  };
+  return { noting: { ...call, may: noted("may"), allows: noted("allows") }, lapsed };
 }
 
 /** null: it has to wait or takes several turns. What was read is not kept meanwhile: it is larger than the bytes. */
