@@ -5,7 +5,7 @@ import { Sessions } from "../../src/broker/sessions.ts";
 import { refuse } from "../../src/errors.ts";
 import { sleep } from "../../src/world.ts";
 import { must } from "../broker/harness.ts";
-import { groupId, Queue, send, topic } from "./queue.ts";
+import { deadLetterTopic, groupId, Queue, send, topic } from "./queue.ts";
 
 test("an ack counts at a node that does not know the topic yet", async () => {
   const queue = await Queue.of({ nodes: 3 });
@@ -43,4 +43,21 @@ test("a lease of an unknown topic hears that the controller is silent, and holds
     return refuse("request_timed_out", "No controller answers");
   });
   expect(await queue.settle([old, fresh], { type: "ack" })).toEqual(["request_timed_out", "ok"]);
+}, 60_000);
+
+test("a node that has missed a group's dead-letter topic skips no record at its next lease", async () => {
+  const queue = await Queue.of({ nodes: 3 });
+  const { cluster } = queue;
+  await queue.lease();
+  for (const other of [1, 2]) cluster.network.cut(other, 3);
+  await queue.pass(10_000);
+  const changes = [{ name: "errors.deadletterqueue.topic.name", value: deadLetterTopic }];
+  const request = { kind: "alterConfigs", groupId, changes, validateOnly: false } as const;
+  must(await cluster.until(cluster.broker(1).groups.ask(request, { where: "anywhere" })));
+  cluster.network.heal();
+  await queue.pass(20_000);
+  await queue.send(["a"]);
+  expect(await queue.settle(await queue.lease(), { type: "reject" })).toEqual(["ok"]);
+  await queue.pass(3_000);
+  expect(await queue.deadLetters()).toMatchObject([{ value: "a" }]);
 }, 60_000);

@@ -1,12 +1,13 @@
 // What this node remembers of share groups, so that a lease asks no coordinator: their configs, and which topics they have
 // begun.
 //
-// Promise: a change is told to every node that can be reached; the others learn of it within seconds of their next lease.
+// Promise: a change is told to every node that can be reached; the others learn of it within seconds, or at their next lease.
 // While a coordinator is away, what is remembered goes on.
 
 import { codes, granted, refusalOf, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
 import { RecencyMap } from "../../recency-map.ts";
+import { within } from "../../world.ts";
 import type { CoordinatorsParts } from "../coordinators.ts";
 import type { GroupVerbs } from "../groups.ts";
 import type { Offsets } from "../offsets.ts";
@@ -16,6 +17,8 @@ import { askState, begunTopics } from "./saved-state.ts";
 
 /** Configs are asked for again when they are so old, ms. */
 const freshMs = 10_000;
+/** The first lease after a pause waits so long for them, ms: it may have been a day, and a change was missed. */
+const refreshMs = 1_000;
 /** Beyond it the oldest are forgotten. */
 const groupsMax = 50_000;
 
@@ -82,16 +85,21 @@ export class KnownGroups {
       this.#groups.keepNewest(groupsMax);
       return made;
     }
-    if (askedAt - known.askedAt < freshMs) return known;
+    const ageMs = askedAt - known.askedAt;
+    if (ageMs < freshMs) return known;
     known.askedAt = askedAt;
-    void this.#refresh(groupId, known);
+    const [former, fresh] = [known.configs, this.#refresh(groupId, known)];
+    if (ageMs >= 2 * freshMs)
+      known.configs = within(this.#parts.world, refreshMs, fresh).then((got) => got ?? former);
     return known;
   }
 
-  async #refresh(groupId: string, known: Known): Promise<void> {
+  /** null: the coordinator is away. */
+  async #refresh(groupId: string, known: Known): Promise<ShareConfigs | Refusal | null> {
     const configs = await this.#configs(groupId);
-    const isAway = "ok" in configs && codes[configs.code].retryable;
-    if (!isAway) known.configs = Promise.resolve(configs);
+    if ("ok" in configs && codes[configs.code].retryable) return null;
+    known.configs = Promise.resolve(configs);
+    return configs;
   }
 
   async #configs(groupId: string): Promise<ShareConfigs | Refusal> {
