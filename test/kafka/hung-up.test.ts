@@ -41,6 +41,7 @@ test.each([
     const store = clusterStore({ controller: broker.controller, calls: null });
     const security = new Security({ world, store, auth: { mode: "observe" } });
     spyOn(security, "authorize").mockReturnValue(true);
+    spyOn(security, "allows").mockReturnValue(true);
     const door = new KafkaDoor({ broker, security } as unknown as RunningNode, world, "broker");
     const state = async () => [
       await other.groups.ask({ kind: "describeConfigs", groupId: "g" }, { where: "anywhere" }),
