@@ -36,7 +36,7 @@ export function sum<V>(of: (value: V) => number): Aggregate<V, number> {
   return {
     pure: true,
     init: () => 0,
-    add: (total, value) => total + of(value),
+    add: (total, value) => total + summand(of(value)),
     remove: (total, value) => total - of(value),
     merge: (earlier, later) => earlier + later,
   };
@@ -47,7 +47,7 @@ export function average<V>(of: (value: V) => number): Aggregate<V, unknown, numb
   const mean: Aggregate<V, readonly [sum: number, count: number], number | null> = {
     pure: true,
     init: () => [0, 0],
-    add: ([sum, count], value) => [sum + of(value), count + 1],
+    add: ([sum, count], value) => [sum + summand(of(value)), count + 1],
     remove: ([sum, count], value) => [sum - of(value), count - 1],
     merge: (earlier, later) => [earlier[0] + later[0], earlier[1] + later[1]],
     result: ([sum, count]) => (count === 0 ? null : sum / count),
@@ -112,7 +112,7 @@ export function sideBySide<V>(aggregates: Aggregates<V>): Aggregate<V, Record<st
 
 function extreme<V, C>(of: (value: V) => C, pick: (a: C, b: C) => C): Aggregate<V, C | null> {
   const better = (a: C | null, b: C | null): C | null =>
-    a === null || b === null ? (a ?? b) : pick(a, b);
+    isPresent(b) ? (isPresent(a) ? pick(a, b) : b) : a;
   const counted = (counts: ReadonlyMap<C, number>, value: V, step: number): Map<C, number> => {
     const next = new Map(counts);
     const count = (counts.get(of(value)) ?? 0) + step;
@@ -134,4 +134,17 @@ function extreme<V, C>(of: (value: V) => C, pick: (a: C, b: C) => C): Aggregate<
     merge: better,
     overTable,
   };
+}
+
+/** Records may belie their type, and one text or NaN would spoil a total for good. null and booleans add up as in JavaScript. */
+function summand(value: number): number {
+  const added: unknown = 0 + value;
+  if (typeof added === "number" && !Number.isNaN(added)) return added;
+  const found = Number.isNaN(value) ? "NaN" : typeof value;
+  throw new TypeError(`Cannot add to a sum or average: the value must be a number, got ${found}`);
+}
+
+/** Nothing is below or above undefined and NaN, so as an extreme they would stay. */
+function isPresent<C>(value: C | null | undefined): value is C {
+  return value !== null && value !== undefined && !Number.isNaN(value);
 }

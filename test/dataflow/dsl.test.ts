@@ -157,6 +157,44 @@ describe("aggregates", () => {
     expect(valuesOf(driver).at(-1)).toEqual({ n: 2, low: 5, high: 9, mean: 7 });
   });
 
+  test.each([
+    ["12.50", "string"],
+    [undefined, "undefined"],
+  ])("a record with %p for a number fails, and spoils no total", (total, found) => {
+    for (const [aggregate, result] of [
+      [sum, 4],
+      [average, 2],
+    ] as const) {
+      const { built, orders } = shop();
+      const made = aggregate((one: Order) => one.total);
+      orders
+        .groupBy(() => "all")
+        .aggregate({ made })
+        .to("out");
+      const driver = drive(built).pipe("orders", order(1));
+      expect(() => driver.pipe("orders", { total })).toThrow(`must be a number, got ${found}`);
+      expect(valuesOf(driver.pipe("orders", order(3))).at(-1)).toEqual({ made: result });
+    }
+  });
+
+  test.each(["stream", "table"] as const)(
+    "min and max of a %s pass over a missing first value",
+    (kind) => {
+      const built = app("shop");
+      built[kind]("orders", { value: json<Order>() })
+        .groupBy(() => "all")
+        .aggregate({
+          low: min(({ total }: Order) => total),
+          high: max(({ total }: Order) => total * 2),
+        })
+        .to("out");
+      const driver = drive(built)
+        .pipe("orders", {}, { key: "a" })
+        .pipe("orders", order(3), { key: "b" });
+      expect(valuesOf(driver).at(-1)).toEqual({ low: 3, high: 6 });
+    },
+  );
+
   test("over sessions all of them merge", () => {
     const { built, orders } = shop();
     const sessions = orders.groupBy(({ country }) => country).window({ gap: 5, grace: 10 });
