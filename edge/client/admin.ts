@@ -26,6 +26,8 @@ export interface Topic {
   readonly partitions: number;
   readonly replicationFactor: number;
   readonly internal: boolean;
+  /** When `restore --keep-id` made it, ms since the epoch. */
+  readonly restoredAt?: number;
   readonly configs: Readonly<Record<string, string>>;
 }
 

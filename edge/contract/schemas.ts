@@ -212,14 +212,18 @@ const range = answer({
 
 const failedPlace = answer({ error: ref("Problem") });
 
-const topic = answer({
-  name: text,
-  topicId: text,
-  partitions: { type: "integer", minimum: 1 },
-  replicationFactor: { type: "integer", minimum: 1 },
-  internal: { type: "boolean" },
-  configs: { type: "object", additionalProperties: text },
-});
+const topic = answer(
+  {
+    name: text,
+    topicId: text,
+    partitions: { type: "integer", minimum: 1 },
+    replicationFactor: { type: "integer", minimum: 1 },
+    internal: { type: "boolean" },
+    restoredAt: { type: "integer", description: "When `restore --keep-id` made it, ms" },
+    configs: { type: "object", additionalProperties: text },
+  },
+  ["restoredAt"],
+);
 
 const config = answer({
   name: text,

@@ -238,10 +238,10 @@ export const topicRoutes: readonly Route[] = [
 ];
 
 function topicJson(call: RouteContext, topic: TopicDescription): unknown {
-  const { name, topicId, partitions, replicationFactor, internal, configs } = topic;
+  const { name, topicId, partitions, replicationFactor, internal, restoredAt, configs } = topic;
   const shown = call.may("describe_configs", { type: "topic", name }) ? configs : [];
   const values = Object.fromEntries(shown.map((config) => [config.name, config.value]));
-  return { name, topicId, partitions, replicationFactor, internal, configs: values };
+  return { name, topicId, partitions, replicationFactor, internal, restoredAt, configs: values };
 }
 
 function answerTopic(call: RouteContext, outcome: TopicDescription | Refusal): HttpAnswer {

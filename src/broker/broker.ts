@@ -71,6 +71,8 @@ export interface TopicDescription {
   readonly partitions: number;
   readonly replicationFactor: number;
   readonly internal: boolean;
+  /** When `restore --keep-id` made it, ms since the epoch. */
+  readonly restoredAt?: number;
   readonly configs: readonly ConfigEntry[];
 }
 

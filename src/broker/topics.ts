@@ -6,6 +6,7 @@
 
 import type { Change, ClusterState, TopicState } from "../cluster/cluster-state.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
+import { hasRestoredId } from "../cluster/topic-owner.ts";
 import {
   describeConfigs,
   settingsOf,
@@ -180,6 +181,7 @@ export class Topic {
       replicationFactor: assignments[0]?.length ?? 0,
       internal: this.isInternal,
       configs,
+      ...(hasRestoredId(this.#state) && { restoredAt: this.#state.createdAt }),
     };
   }
 

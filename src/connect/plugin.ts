@@ -61,7 +61,7 @@ export interface SourceBatch {
 
 /** A partition that a sink's task reads. */
 export interface SinkPartition extends Origin {
-  /** Another one for a topic that was made anew. */
+  /** Another one for a topic that was made anew, or restored from a backup. */
   readonly topicId: string;
   /** Of the whole topic. When that changes, or the topics do, the task flushes, closes and opens again. */
   readonly partitionCount: number;

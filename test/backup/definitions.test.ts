@@ -3,8 +3,10 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { manifestKey } from "../../src/backup/manifest.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
+import { connectAt, eventually } from "../connect/rest.ts";
 import { newFolder, startSite, type Site } from "./site.ts";
 
 setDefaultTimeout(60_000);
@@ -85,6 +87,40 @@ test("what a restore does not start is named, and its script makes the same agai
   const again = await b.backUp(other);
   const before = await folder.archive.manifest(1);
   expect(again.definitions).toEqual(before.definitions.filter(({ name }) => name !== "resting"));
+});
+
+test("a sink that ran on behind the backup skips nothing of a topic that is restored under its id", async () => {
+  using folder = newFolder();
+  using files = newFolder();
+  await using a = await startSite({ jobs: { files: files.path } });
+  await using b = await startSite({ jobs: { files: files.path } });
+  using target = new DatabaseSync(join(files.path, "shop.db"));
+  target.exec(
+    "PRAGMA busy_timeout = 10000; PRAGMA journal_mode = WAL; CREATE TABLE orders (n INT)",
+  );
+  const sink = {
+    "connector.class": "sql-sink",
+    topics: "orders",
+    "connection.url": "jdbc:sqlite:shop.db",
+  };
+  const stored = () =>
+    target
+      .prepare("SELECT n FROM orders")
+      .all()
+      .map(({ n }) => n);
+  async function deliver(site: Site, numbers: readonly number[]) {
+    await site.write(
+      "orders",
+      numbers.map((n) => `k={"n":${n}}`),
+    );
+    await connectAt(site.url, site.admin).put("out", sink);
+    return await eventually(stored, (all) => all.includes(numbers.at(-1)!));
+  }
+  await a.create("orders");
+  await a.backUp(folder);
+  await deliver(a, [1]);
+  await ran(b, ["restore", folder.path, "--yes", "--keep-id"]);
+  expect(await deliver(b, [2, 3])).toEqual([1, 2, 3]);
 });
 
 test("mirrors and the subscriptions of Durable Streams are named as left out", async () => {

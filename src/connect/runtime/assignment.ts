@@ -38,7 +38,12 @@ export const shapeOf = (topics: readonly Topic[]): string =>
 
 export interface Assigned extends SinkPartition {
   readonly logStartOffset: number;
+  readonly restoredAt: number | undefined;
 }
+
+/** A target may have got further than the backup. By the old id its sink would take new records for those that it has. */
+export const seenBySink = (one: Assigned): SinkPartition =>
+  one.restoredAt === undefined ? one : { ...one, topicId: `${one.topicId}-${one.restoredAt}` };
 
 export async function assign(
   client: Client,
@@ -49,14 +54,14 @@ export async function assign(
     (await groupOffsets(client, name)).map((one) => [placeOf(one), one.offset]),
   );
   const assigned: Assigned[] = [];
-  for (const { name: topic, topicId, partitions: partitionCount } of of.topics) {
+  for (const { name: topic, topicId, restoredAt, partitions: partitionCount } of of.topics) {
     const first = murmur2(new TextEncoder().encode(topic)) >>> 1;
     for (const one of await client.admin.listPartitions(topic)) {
       const { partition, logStartOffset, highWatermark } = one;
       if (partition >= partitionCount || (first + partition) % task.count !== task.index) continue;
       const committed = stored.get(placeOf({ topic, partition }));
       const offset = committed ?? (of.reset === "latest" ? highWatermark : logStartOffset);
-      const place = { topic, topicId, partition, partitionCount };
+      const place = { topic, topicId, restoredAt, partition, partitionCount };
       assigned.push({ ...place, offset, end: highWatermark, logStartOffset });
     }
   }

@@ -12,7 +12,7 @@ import { parseConfig } from "../config.ts";
 import { groupOf, sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
 import type { Sink, SinkPartition, SinkWriter } from "../plugin.ts";
-import { assign, describe, placeOf, shapeOf, topicsOf } from "./assignment.ts";
+import { assign, describe, placeOf, seenBySink, shapeOf, topicsOf } from "./assignment.ts";
 import type { Assigned, SinkSettings } from "./assignment.ts";
 import { revived } from "./dead-letters.ts";
 import { deadLetterBytesMax } from "./dead-letters.ts";
@@ -69,7 +69,8 @@ export class SinkSession {
     signal.addEventListener("abort", hurry);
     let writer: SinkWriter | undefined;
     try {
-      writer = await module.open({ ...context, signal: over.signal, partitions, rewinds });
+      const seen = partitions.map(seenBySink);
+      writer = await module.open({ ...context, signal: over.signal, partitions: seen, rewinds });
       const starts = this.#starts(partitions, writer);
       this.#reach(starts);
       // After a crash the target is ahead of the group, and a change of offsets goes on from the group's.

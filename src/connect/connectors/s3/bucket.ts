@@ -66,7 +66,7 @@ export class Bucket {
     const last = Number(head.headers["x-amz-meta-last-offset"]);
     if (head.headers["x-amz-meta-topic-id"] === topicId && Number.isSafeInteger(last)) return last;
     throw new Error(
-      `Cannot store ${key}: a file of that name is there, from an earlier topic of the same name or from another program. Set another topics.dir, or move the old files away`,
+      `Cannot store ${key}: a file of that name is there, from an earlier topic of the same name, from before a restore, or from another program. Set another topics.dir, or move the old files away`,
     );
   }
 
