@@ -136,7 +136,7 @@ export async function resetGroup({ options, positionals, terminal }: Invocation)
     String(one.new),
   ]);
   await terminal.out(`${tableLines([["partition", "old", "new"], ...rows]).join("\n")}\n`);
-  const done = `Consumers of ${name} resume at the new offsets; an app or SQL query keeps its own`;
+  const done = `Consumers of ${name} resume at the new offsets; an app or SQL query keeps its own, and a connector is moved by: rivulet connect offsets`;
   terminal.say(dryRun ? "Nothing was changed" : done);
   return 0;
 }

@@ -144,7 +144,8 @@ export async function driver<Module>(name: string, load: () => Promise<Module>):
     return await load();
   } catch (cause) {
     if ((cause as { code?: unknown }).code !== "ERR_MODULE_NOT_FOUND") throw cause;
-    const cure = `On each node, beside Rivulet, run: npm install ${name}`;
+    // Bun remembers for the whole process, new Workers too, that a package is not there.
+    const cure = `On each node, beside Rivulet, run: npm install ${name}, and restart the node`;
     throw new Error(`This connector needs the package ${name}. ${cure}`, { cause });
   }
 }

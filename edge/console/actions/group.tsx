@@ -157,7 +157,9 @@ function effectOf(name: string, moves: readonly Move[]): string {
     ...(again > 0 ? [`read ${counted(again, "record")} again`] : []),
     ...(skipped > 0 ? [`skip ${counted(skipped, "record")}`] : []),
   ];
-  return `${name} will ${parts.join(" and ") || "go on at these offsets"}.`;
+  const others =
+    "Not so an app or SQL query, which keeps its own offsets, nor a connector: see rivulet connect offsets";
+  return `${name} will ${parts.join(" and ") || "go on at these offsets"}. ${others}.`;
 }
 
 function obstacleOf({ name, members }: Group): string | null {

@@ -168,7 +168,7 @@ test("offsets move to exactly what the preview showed, once the group is empty",
     const before = await committed();
     await tab.click("Move offsets");
     await tab.enter(fields);
-    await tab.sees(".effect", [`billing will ${effect}.`]);
+    await tab.sees(".effect", `billing will ${effect}.`);
     await tab.sees("dialog tbody tr:last-child .name", [String(offsets[1])]);
     expect(await committed()).toEqual(before);
     await broker.send("orders", { value: "after the preview" });
