@@ -96,16 +96,22 @@ export function readCatalogue(path: string): Catalogue {
 const isWhole = (db: Queries): boolean =>
   db.scalar("SELECT integrity_check = 'ok' FROM pragma_integrity_check(1)") === 1;
 
-/** A flipped bit in a column's name passes the integrity check, and would fail every job. */
+/** A flipped bit in a column's name passes the integrity check, and would fail every job. A later build's table or plain index
+ *  under a new name is no damage: a name stands twice, and SQLite refuses a schema in which the two differ. */
 function hasKnownSchema(db: Connection): boolean {
   const model = openSqlite(":memory:", "rw");
   catalogueOf(model);
-  const known = statementsOf(model);
+  const [known, names] = [schemaTexts(model, "sql"), schemaTexts(model, "name")];
   model.close();
-  return statementsOf(db).every((statement) => known.includes(statement));
+  const isAdded = schemaTexts(db, "name").map((name) => !names.includes(name));
+  return schemaTexts(db, "sql").every(
+    (statement, i) =>
+      known.includes(statement) || (isAdded[i] && /^CREATE (?:TABLE|INDEX) /.test(statement)),
+  );
 }
 
-const statementsOf = (db: Connection) => db.all("SELECT hex(sql) FROM sqlite_schema").flat();
+const schemaTexts = (db: Connection, column: "name" | "sql"): string[] =>
+  db.all(`SELECT ${asBytes(column)} FROM sqlite_schema`).map(([text]) => textOf(text));
 
 /** A WAL, so that readers never wait. */
 export function catalogueOf(db: Connection): Catalogue {

@@ -66,3 +66,16 @@ test("a start replaces a catalogue whose header forbids writing", () => {
   writeFileSync(path, Buffer.from(whole).fill(3, writeVersionAt, writeVersionAt + 1));
   expect(() => openCatalogue(path).enter([head])).not.toThrow();
 });
+
+test.each([
+  ["keeps", "CREATE INDEX later ON segment (bytes)"],
+  ["keeps", "CREATE TABLE later (name text PRIMARY KEY)"],
+  ["replaces", "CREATE UNIQUE INDEX later ON file (bytes)"],
+  ["replaces", "DROP INDEX log_checked; CREATE INDEX log_checked ON log (number)"],
+])("a start %s a catalogue after %s", (outcome, sql) => {
+  const other = openSqlite(join(dir, sql), "rw");
+  catalogueOf(other).enter([head]);
+  other.exec(sql);
+  other.close();
+  expect(openCatalogue(other.path).files().length).toBe(outcome === "keeps" ? 1 : 0);
+});
