@@ -11,7 +11,7 @@ CREATE TABLE `block` (
 	`batches` blob NOT NULL
 );
 --> statement-breakpoint
-CREATE INDEX `block_by_index` ON `block` (`span`,`last_idx`);--> statement-breakpoint
+CREATE INDEX `block_by_index` ON `block` (`span`,`last_idx`,`max_timestamp`);--> statement-breakpoint
 CREATE INDEX `block_by_offset` ON `block` (`span`,`next_offset`,`max_timestamp`);--> statement-breakpoint
 CREATE TABLE `head` (
 	`merges` integer NOT NULL,
@@ -43,4 +43,9 @@ CREATE TABLE `state` (
 	`sum` integer NOT NULL,
 	`bytes` blob NOT NULL,
 	PRIMARY KEY(`span`, `idx`, `part`)
+);
+--> statement-breakpoint
+CREATE TABLE `witness` (
+	`block` integer PRIMARY KEY NOT NULL,
+	`marks` blob NOT NULL
 );

@@ -46,11 +46,18 @@ export const block = sqliteTable(
     batches: blob("batches", { mode: "buffer" }).notNull(),
   },
   (t) => [
-    index("block_by_index").on(t.span, t.lastIndex),
-    // Covers a look-up by time.
+    // Both have the time: a look-up by it asks both.
+    index("block_by_index").on(t.span, t.lastIndex, t.maxTimestamp),
     index("block_by_offset").on(t.span, t.nextOffset, t.maxTimestamp),
   ],
 );
+
+/** Read where a block fails its sum; a table of its own, so that no page has both. An older build's files lack it. */
+export const witness = sqliteTable("witness", {
+  block: integer("block").primaryKey(),
+  /** witnessOf() of src/journal/block.ts. */
+  marks: blob("marks", { mode: "buffer" }).notNull(),
+});
 
 /** Parts of the state of a log's fold. */
 export const state = sqliteTable(

@@ -9,8 +9,8 @@
 //
 // "+": the difference to the entry before; max timestamp: to the entry's time. Index and offset follow from the block's
 // own. Promise: entries come back as they were added; the block's sum covers the log's id, the numbers and every byte, so
-// that it passes for no other. Where that fails but the heads are whole, each batch is judged by its own sum: a bad bit costs
-// one entry. Left to others: where blocks lie (segment-file.ts).
+// that it passes for no other. Where that fails but the heads are whole, each batch is judged by its own sum and the block's
+// witness: a bad bit costs one entry. Left to others: where blocks lie (segment-file.ts).
 
 import { assert } from "../assert.ts";
 import { putInt32, uint32At } from "../bytes/big-endian.ts";
@@ -20,6 +20,7 @@ import { VarintReader, writeVarlong } from "../bytes/varint.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { entryKinds, isCleaned, type EntryKind, type LogEntry } from "./journal.ts";
 import { logIndex, offset, term } from "../quantities.ts";
+import { batchBytesAt, batchHeaderBytes, field } from "../records/batch-layout.ts";
 
 /** A run of a log's entries, without a hole. */
 export interface Run {
@@ -274,6 +275,35 @@ export const seedOf = (logId: string): number => crc32c(encoder.encode(logId));
 
 export function blockSum(seed: number, block: Block): number {
   return crc32c(block.batches, crc32c(block.entries, numbersSum(seed, numbersOf(block))));
+}
+
+/** The sums of heads and of batches name no log, so a misdirected write may bring another's that pass. This says which are the block's
+ *  own: a u32 for its log and heads, then one for each entry. Owned by the caller. */
+export function witnessOf(seed: number, block: Block): Uint8Array {
+  const marks = [headsMark(seed, block)];
+  for (const entry of entriesOf(block)) marks.push(entryMark(entry));
+  const witness = new Uint8Array(sumBytes * marks.length);
+  marks.forEach((mark, i) => putInt32(witness, sumBytes * i, mark));
+  return witness;
+}
+
+export const witnessesHeads = (witness: Uint8Array, seed: number, block: Block): boolean =>
+  uint32At(witness, 0) === headsMark(seed, block);
+
+export const witnessesEntry = (witness: Uint8Array, block: Block, entry: LogEntry): boolean =>
+  uint32At(witness, sumBytes * (1 + entry.index - block.firstIndex)) === entryMark(entry);
+
+const headsMark = (seed: number, { entries }: Block): number => (seed ^ uint32At(entries, 0)) >>> 0;
+
+/** Of the sums that its batches carry, so no record is read again. Ends also where the bytes are no record batches. */
+function entryMark(entry: LogEntry): number {
+  const bytes = batchOf(entry);
+  let mark = 0;
+  for (let at = 0; at + batchHeaderBytes <= bytes.length;) {
+    mark = (31 * mark + uint32At(bytes, at + field.crc)) >>> 0;
+    at += Math.max(batchHeaderBytes, batchBytesAt(bytes, at));
+  }
+  return mark;
 }
 
 const headsSum = (block: Block): number =>

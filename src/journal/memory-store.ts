@@ -46,7 +46,9 @@ function memoryDatabases(): SegmentFiles {
     remove(names) {
       for (const name of names) {
         // Emptied, for it keeps its memory until it is collected.
-        finished.get(name)?.exec("DELETE FROM block; DELETE FROM state; VACUUM");
+        finished
+          .get(name)
+          ?.exec("DELETE FROM block; DELETE FROM witness; DELETE FROM state; VACUUM");
         finished.delete(name);
       }
     },

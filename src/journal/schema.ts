@@ -2,7 +2,8 @@
 //
 // Promise: a file is either at the version that this program writes, or older and brought there (databases that are
 // migrated), or refused with its version named. Journal files are made whole at birth and never migrated; readers
-// know every version. Generate a migration after a change of a schema:
+// know every version. What an older reader can pass over in a segment goes into its first migration: it would refuse a new version.
+// Generate a migration after a change of a schema:
 //
 //   drizzle-kit generate --dialect sqlite --schema drizzle/NAME/schema.ts --out drizzle/NAME --name WHAT
 

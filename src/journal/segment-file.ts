@@ -68,7 +68,11 @@ export type BlockPlace =
   | { readonly index: number; readonly timestamp: number };
 
 export interface SegmentWriter {
-  block(block: Block, place: { readonly span: number; readonly sum: number }): void;
+  block(
+    block: Block,
+    place: { readonly span: number; readonly sum: number },
+    witness: Uint8Array,
+  ): void;
   part(part: Part, sum: number): void;
   /** Makes the file count. Nothing is written to it again. */
   finish(head: { readonly merges: number; readonly spans: readonly Span[] }): void;
@@ -84,6 +88,8 @@ export interface SegmentReader {
   /** Number of the block behind this one. */
   next(id: number): number | null;
   block(id: number): StoredBlock | null;
+  /** What witnessOf() gave for the block; no bytes where that is lost. Null: an older build wrote the file, without any. */
+  witness(id: number): Uint8Array | null;
   /** Of a block that was just read. False: a damaged link may have led into another one. Left out where no pages are read. */
   hasOwnPages?(id: number): boolean;
   part(span: number, index: number, part: number): StoredPart | null;
@@ -129,6 +135,7 @@ export const insertInto = (table: string, columns: string): string =>
   `INSERT INTO ${table} (${columns}) VALUES (${columns.replace(/\w+/g, "?")})`;
 const insert = {
   block: insertInto("block", `id, span, ${runColumns}, sum, entries, batches`),
+  witness: insertInto("witness", "block, marks"),
   part: insertInto("state", "span, idx, part, last, sum, bytes"),
   span: insertInto("span", spanColumns),
   head: insertInto("head", "merges, spans, blocks, parts, sum"),
@@ -141,6 +148,7 @@ export const asNumbers = (columns: string): string =>
 export const asBytes = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS BLOB)");
 const select = {
   block: `SELECT ${asNumbers(`span, ${runColumns}, sum`)}, ${asBytes("entries, batches")} FROM block WHERE id = ?`,
+  witness: `SELECT ${asBytes("marks")} FROM witness WHERE block = ?`,
   part: `SELECT ${asNumbers("last, sum")}, ${asBytes("bytes")} FROM state WHERE span = ? AND idx = ? AND part = ?`,
   parts: `SELECT ${asNumbers("part")} FROM state WHERE span = ? AND idx = ?`,
   states: `SELECT ${asNumbers("span, idx")}, sum(octet_length(bytes)) FROM state GROUP BY span, idx`,
@@ -157,12 +165,10 @@ const findBlock = {
   timestamp: `block_by_offset WHERE span = ?1 AND max_timestamp >= ?2 AND (last_idx >= ?3 OR id >= ${idAtIndex})
     ORDER BY next_offset, id LIMIT 1`,
 } as const;
-/** Not all: their leaves are up to a quarter of the file. */
-const recheckedBlocksMax = 16;
-/** An index has no sums, so the table is asked about the last blocks that a search by time has passed over on its way to ?4.
- *  If one of them would have done, so may any before it. */
-const passedOver = `NOT INDEXED WHERE id >= ?4 - ${recheckedBlocksMax} AND id < ?4
-  AND span = ?1 AND max_timestamp >= ?2 AND last_idx >= ?3 LIMIT 1`;
+/** An index has no sums, so a search by time asks the other one too. In an older build's file that has no times, and reads them from
+ *  the table's leaves: up to a quarter of the file. */
+const byTimeAgain =
+  "INDEXED BY block_by_index WHERE span = ? AND max_timestamp >= ? AND last_idx >= ? ORDER BY last_idx LIMIT 1";
 
 /** Synced at such steps while it is written: a larger heap of dirty pages makes the commits beside it wait (p99 of 146 ms
  *  instead of 56). */
@@ -190,9 +196,10 @@ export function sqlWriter(db: Connection, medium: Medium): SegmentWriter {
     medium.sync();
   };
   return {
-    block(block, { span, sum }) {
+    block(block, { span, sum }, witness) {
       const { entries, batches } = block;
       db.run(insert.block, [++blocks, span, ...numbersOf(block), sum, entries, batches]);
+      db.run(insert.witness, [blocks, witness]);
       syncAfter(batches.length);
     },
     part({ span, index, part, last, bytes }, sum) {
@@ -230,12 +237,16 @@ export function sqlReader(db: Queries, name: string): SegmentReader {
       const from = way === "indexed" ? `INDEXED BY ${by}` : by.replace(/^\w+/, "NOT INDEXED");
       const id = firstId(from, [span, ...values]);
       if (id === null || !("timestamp" in place)) return id;
-      return firstId(passedOver, [span, ...values, id]) === null ? id : null;
+      return firstId(byTimeAgain, [span, ...values]) === id ? id : null;
     },
     next: (id) => firstId("WHERE id > ? ORDER BY id LIMIT 1", [id]),
     block(id) {
       const row = db.get(select.block, [id]);
       return row === undefined ? null : storedBlock(id, row);
+    },
+    witness(id) {
+      const table = db.get(`SELECT 1 FROM ${db.schema}.sqlite_schema WHERE name = 'witness'`);
+      return table === undefined ? null : bytesOf(db.get(select.witness, [id])?.[0]);
     },
     part(span, index, part) {
       const row = db.get(select.part, [span, index, part]);

@@ -8,7 +8,7 @@
 // Promise: the files are durable and whole when the job returns them, and none is left when it throws. Left to others:
 // checking what comes in (the sources), entering what was written (segment-keeper.ts), when to go on (its caller, a step at a time).
 
-import { blockSum, entriesOf, seedOf, type Block } from "./block.ts";
+import { blockSum, entriesOf, seedOf, witnessOf, type Block } from "./block.ts";
 import { faultOfNewFile, partSum, type Part, type SegmentFiles } from "./segment-file.ts";
 import type { SegmentHead, SegmentWriter, Span, StoredState } from "./segment-file.ts";
 import type { LogName } from "./segments.ts";
@@ -29,7 +29,7 @@ export interface SegmentJob {
   readonly logs: readonly LogSource[];
 }
 
-/** A file costs 3 to 4 ms of CPU and 75 KB: 64 files of 1 MB took three times the CPU of one. */
+/** A file costs 3 to 4 ms of CPU and 90 KB: 64 files of 1 MB took three times the CPU of one. */
 const ownFileBytes = 8 * 1024 * 1024;
 /** Batch bytes between two pauses. */
 export const stepBytes = 4 * 1024 * 1024;
@@ -113,7 +113,7 @@ function* writeLog(
     span.nextOffset = block.nextOffset;
     span.maxTimestamp = Math.max(span.maxTimestamp, block.maxTimestamp);
     span.bytes += block.batches.length;
-    writer.block(block, { span: span.id, sum: blockSum(seed, block) });
+    writer.block(block, { span: span.id, sum: blockSum(seed, block) }, witnessOf(seed, block));
     lastBlocks.set(span, { ...block, entries: block.entries.slice(), batches: new Uint8Array(0) });
     yield block.batches.length;
   }

@@ -18,6 +18,8 @@ import {
   isCleanedBlock,
   blocksWithin,
   seedOf,
+  witnessesEntry,
+  witnessesHeads,
 } from "./block.ts";
 import type { Block, Run } from "./block.ts";
 import type { PlacedSpan } from "./catalogue.ts";
@@ -92,11 +94,11 @@ function* blocksOfSpan(
 }
 
 /** The entries of a block with whole heads whose batches have passed their own sums, and each that has not. */
-function* salvaged(run: NamedRun, block: Block): Generator<BlockOrDamage, void, undefined> {
+function* salvaged(run: NamedRun, block: FoundBlock): Generator<BlockOrDamage, void, undefined> {
   const { log, logId, file } = run;
   const whole: LogEntry[] = [];
   for (const entry of entriesOf(block)) {
-    const detail = entry.batch && salvageFault(entry.batch.bytes, entry);
+    const detail = entry.batch && salvageFault(entry.batch.bytes, entry, block);
     if (detail === null) {
       whole.push(entry);
       continue;
@@ -107,11 +109,14 @@ function* salvaged(run: NamedRun, block: Block): Generator<BlockOrDamage, void, 
   yield* blocksOfEntries(whole);
 }
 
-/** Null where the batches are whole and fit the head. Only their time tells them from what a misdirected write brings of another log. */
-function salvageFault(bytes: Uint8Array, head: LogEntry): string | null {
+/** Null where the batches are whole and fit the head. Without a witness only their time tells them from another log's. */
+function salvageFault(bytes: Uint8Array, head: LogEntry, block: FoundBlock): string | null {
   // -1: record batches, which have sums of their own.
   const fault = batchFault(bytes, { ...head, batchBytes: bytes.length, sum: -1 });
-  if (fault !== null || head.maxTimestamp < 0) return fault;
+  if (fault !== null) return fault;
+  if (block.witness !== null)
+    return witnessesEntry(block.witness, block, head) ? null : "another batch lies in its place";
+  if (head.maxTimestamp < 0) return null;
   const times = splitBatches(bytes).map((batch) => maxTimestampAt(batch, 0));
   // For a batch without a timestamp the head has the leader's clock.
   const fits = times.some((time) => time < 0 || time === head.maxTimestamp);
@@ -140,8 +145,8 @@ interface Problem {
   readonly problem: string;
 }
 
-/** `whole`: its sum holds; else only that of its heads does. */
-type FoundBlock = StoredBlock & { readonly whole: boolean };
+/** `whole`: its sum holds; else only that of its heads does, and its witness was read. */
+type FoundBlock = StoredBlock & { readonly whole: boolean; readonly witness: Uint8Array | null };
 
 /** SQL does not get past a damaged leaf, so as many ids are tried one by one: a leaf begins at most 8 long rows, with short ones between. */
 const leafBlocks = 20;
@@ -233,14 +238,17 @@ class RunReader {
     const whole = found.sum === blockSum(this.#seed, found);
     // The block's sum does not tell where the heads end and the batches begin: only theirs does.
     const hasOwnHeads = found.span === this.#run.id && hasWholeHeads(found);
-    if (hasOwnHeads && (whole || this.#isSalvageable(found))) return { ...found, whole };
-    return { id, problem: `block ${id} fails its sum` };
+    if (hasOwnHeads && whole) return { ...found, whole, witness: null };
+    const salvageable = hasOwnHeads ? attempt(() => this.#salvageable(found)) : null;
+    return salvageable ?? { id, problem: `block ${id} fails its sum` };
   }
 
-  /** A batch's own sum does not name its log: that of another log would pass, if it has the same size, offset and term. */
-  #isSalvageable(block: StoredBlock): boolean {
-    if (isCleanedBlock(block)) return false;
-    return attempt(() => this.#file?.hasOwnPages?.(block.id) ?? true) === true;
+  /** Null where what is whole in the block may be another log's. */
+  #salvageable(block: StoredBlock): FoundBlock | null {
+    if (isCleanedBlock(block) || this.#file?.hasOwnPages?.(block.id) === false) return null;
+    const witness = this.#file?.witness(block.id) ?? null;
+    const isOwn = witness === null || witnessesHeads(witness, this.#seed, block);
+    return isOwn ? { ...block, whole: false, witness } : null;
   }
 }
 

@@ -156,7 +156,7 @@ test("an old segment does not stand in for a cleaned one that is lost", () => {
   files.remove([holdsFirst(files)]);
   // As if it had stayed for the sake of other logs in it.
   const [reader, writer] = [old.open(holdsFirst(old))!, files.create(holdsFirst(old))];
-  writer.block(reader.block(1)!, reader.block(1)!);
+  writer.block(reader.block(1)!, reader.block(1)!, reader.witness(1)!);
   writer.finish(reader.head());
   log.crash();
   expect(() => log.pages()).toThrow("no segment has them");

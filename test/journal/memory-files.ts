@@ -13,7 +13,7 @@ import type {
 } from "../../src/journal/segment-file.ts";
 
 interface MemoryFile {
-  readonly blocks: StoredBlock[];
+  readonly blocks: (StoredBlock & { readonly witness: Uint8Array })[];
   readonly parts: StoredPart[];
   /** Null until it was finished. */
   head: Pick<SegmentHead, "merges" | "spans"> | null;
@@ -40,9 +40,10 @@ export class MemoryFiles implements SegmentFiles {
     const file: MemoryFile = { blocks: [], parts: [], head: null };
     this.#files.set(name, file);
     return {
-      block({ ...block }, { span, sum }) {
+      block({ ...block }, { span, sum }, witness) {
         const [entries, batches] = [block.entries.slice(), block.batches.slice()];
-        file.blocks.push({ ...block, id: file.blocks.length + 1, span, sum, entries, batches });
+        const id = file.blocks.length + 1;
+        file.blocks.push({ ...block, id, span, sum, entries, batches, witness });
       },
       part(part, sum) {
         if (new MemoryReader(name, file).part(part.span, part.index, part.part) !== null)
@@ -136,6 +137,10 @@ class MemoryReader implements SegmentReader {
 
   block(id: number): StoredBlock | null {
     return this.#file.blocks[id - 1] ?? null;
+  }
+
+  witness(id: number): Uint8Array {
+    return this.#file.blocks[id - 1].witness;
   }
 
   part(span: number, index: number, part: number): StoredPart | null {

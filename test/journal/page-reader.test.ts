@@ -24,7 +24,11 @@ test("a block from the pages equals the row of SQL", () => {
     const run = { firstIndex: n(0), lastIndex: n(1), firstOffset: n(2), nextOffset: n(3) };
     const entries = new Uint8Array(i % 60).fill(i);
     const batches = new Uint8Array(Math.max(0, size)).fill(i + 1);
-    writer.block({ ...run, maxTimestamp: n(4), entries, batches }, { span: n(5), sum: i * 7_919 });
+    writer.block(
+      { ...run, maxTimestamp: n(4), entries, batches },
+      { span: n(5), sum: i * 7_919 },
+      entries,
+    );
   }
   writer.finish({ merges: 0, spans: [] });
   const path = join(dir, "a.db");

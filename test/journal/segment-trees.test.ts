@@ -11,6 +11,7 @@ import { pageBytes } from "../../src/journal/page-reader.ts";
 import type { BlockPlace } from "../../src/journal/segment-file.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { writeSegments } from "../../src/journal/segment-job.ts";
+import { openSqlite } from "../../src/journal/sqlite.ts";
 import { blocksOf, isDamage } from "../../src/journal/stored-blocks.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { splitBatches, stampBatch, stampMaxTimestamp } from "../../src/records/batch-layout.ts";
@@ -41,8 +42,23 @@ Array.from(writeSegments(files, { number: 1, merges: 0, logs }));
 const { spans } = files.open(file)!.head();
 const whole = readFileSync(join(dir, `${file}.db`));
 
-function harm(change: (bytes: Buffer) => void): void {
-  const bytes = Buffer.from(whole);
+/** As an older build writes it. */
+const older = (() => {
+  const path = join(dir, "older");
+  writeFileSync(path, whole);
+  const db = openSqlite(path, "rw");
+  db.exec(`DROP TABLE IF EXISTS witness; DROP INDEX block_by_index;
+    CREATE INDEX block_by_index ON block (span, last_idx)`);
+  db.close();
+  return readFileSync(path);
+})();
+const builds = [
+  ["this", whole],
+  ["an older", older],
+] as const;
+
+function harm(change: (bytes: Buffer) => void, written = whole): void {
+  const bytes = Buffer.from(written);
   change(bytes);
   files.forget([file]);
   writeFileSync(join(dir, `${file}.db`), bytes);
@@ -75,8 +91,8 @@ test.each([
   expect(items.filter(isDamage)).toMatchObject([{ firstIndex, lastIndex }]);
 });
 
-test("a flipped bit in an overflow page's records costs one entry", () => {
-  harm((bytes) => (bytes[bytes.indexOf("wages/0 54;")] ^= 1));
+test.each(builds)("a flipped bit in records that %s build wrote costs one entry", (_, written) => {
+  harm((bytes) => (bytes[bytes.indexOf("wages/0 54;")] ^= 1), written);
   expect(read(1, { index: 1 }).filter(isDamage)).toMatchObject([{ firstIndex: 54, lastIndex: 54 }]);
 });
 
@@ -134,9 +150,55 @@ test("a read ends where a damaged index gives an id too large to count from", ()
   expect(read(0, { index: 1 }).map(isDamage)).toEqual([true]);
 });
 
-test("another log's batch of another time is not salvaged where a write has gone astray", () => {
+test("another log's batch of another time is not salvaged in an older build's file", () => {
   const [own, other] = blocks.map((log) => splitBatches(log[10].batches).at(-1)!.slice());
   stampMaxTimestamp(other, 0, 7);
-  harm((bytes) => bytes.set(other, bytes.indexOf(own)));
+  harm((bytes) => bytes.set(other, bytes.indexOf(own)), older);
   expect(read(0, { index: 1 }).filter(isDamage)).toMatchObject([{ firstIndex: 55, lastIndex: 55 }]);
 });
+
+test("no page of another segment brings its log's records, though all their numbers fit", () => {
+  Array.from(writeSegments(files, { number: 2, merges: 0, logs: logs.toReversed() }));
+  const other = readFileSync(join(dir, "0000000002-0.db"));
+  const wrong: number[] = [];
+  for (let at = 0; at < 30 * pageBytes; at += pageBytes) {
+    harm((bytes) => other.copy(bytes, at, at, at + pageBytes));
+    const served = read(0, { index: 1 }).flatMap((item) => (isDamage(item) ? [] : [item.batches]));
+    if (Buffer.concat(served).includes(logIds[1])) wrong.push(at / pageBytes);
+  }
+  expect(wrong).toEqual([]);
+});
+
+test("another log's heads are not believed, also where they have no batches", () => {
+  const bare = blocksOfEntries(entriesFrom(1, 3).map((entry) => ({ ...entry, batch: null })));
+  const job = { number: 3, merges: 0, logs: [{ ...logs[1], blocks: () => bare }] };
+  Array.from(writeSegments(files, job));
+  const other = readFileSync(join(dir, "0000000003-0.db"));
+  harm((bytes) => other.copy(bytes, leaves[0] * pageBytes, pageBytes, 2 * pageBytes));
+  expect(isDamage(read(0, { index: 1 })[0])).toBe(true);
+});
+
+test("a search by time is not late where a flipped bit hides a young block among many old ones", () => {
+  const timestamp = 0x4a4b4c;
+  const unordered = entriesFrom(1, 40).flatMap((entry) =>
+    blocksOfEntries([entry.index % 30 === 5 ? { ...entry, maxTimestamp: timestamp } : entry]),
+  );
+  const job = { number: 4, merges: 0, logs: [{ ...logs[0], blocks: () => unordered }] };
+  Array.from(writeSegments(files, job));
+  const run = { ...files.open("0000000004-0")!.head().spans[0], file };
+  const written = readFileSync(join(dir, "0000000004-0.db"));
+  const firsts = [...written.toString("latin1").matchAll(/JKL/g)].map(({ index: at }) => {
+    harm((bytes) => (bytes[at] ^= 64), written);
+    return [...blocksOf(files, run, { index: 1, timestamp })][0].firstIndex;
+  });
+  expect(Math.max(...firsts)).toBe(5);
+});
+
+test.each(builds)(
+  "a search by time goes straight to the block that %s build wrote",
+  (_, written) => {
+    harm(() => {}, written);
+    const { firstIndex, maxTimestamp: timestamp } = blocks[1][30];
+    expect(read(1, { index: 1, timestamp })[0].firstIndex).toBe(firstIndex);
+  },
+);

@@ -460,7 +460,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "a segment's index of times is believed",
     file: "src/journal/segment-file.ts",
-    find: "firstId(passedOver, [span, ...values, id]) === null ? id : null",
+    find: "firstId(byTimeAgain, [span, ...values]) === id ? id : null",
     replace: "id",
     test: "test/journal/segment-flips.test.ts",
   },
