@@ -1,9 +1,11 @@
 // A partition's leader reads its own copy through before it gives up a voter with no fresh copy in its place: one that makes room
 // for its successor, or one by which the partition shrinks. That voter may have the only whole copy of a record.
-// A sole voter's last learners count as such voters.
 //
 // Promise: one reading serves all voters of a step; a disk that hangs holds one read. Left to others: the step (reconciler.ts), and
 // the damage that is found: the leader is mended from the others, or steps aside (consensus/mending.ts).
+//
+// December 2026: to let a damaged sole voter's learner vote before a cancel drops it did harm. A learner that came after the damage has
+// an empty batch there, which hid the loss; and the partition depended on the very node that was being given up.
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -12,7 +14,6 @@ import type { Assignment } from "./commands.ts";
 import { ReadThrough, saveState, turnMs, type ReadParts } from "./read-through.ts";
 import {
   allOf,
-  lastCopies,
   progressOf,
   type ReconfigurationStep,
   type ReconfigurationView,
@@ -57,7 +58,8 @@ export class LeaderScrub {
     const hasHeir = view.members.voters.length - leaving.length > 1;
     const handsOver = isBroken && hasHeir && leaving.some((voter) => hasSuccessor(voter, view));
     if (!attempt.reading.isDone && !handsOver) return this.#read(attempt);
-    return view.hasHoles ? Promise.resolve(false) : null;
+    const { damage } = this.#parts.journal.state(replica.number);
+    return damage.some(({ index }) => index !== null) ? Promise.resolve(false) : null;
   }
 
   #begin(replica: Replica, voters: Assignment): Attempt {
@@ -86,14 +88,11 @@ export class LeaderScrub {
 }
 
 /** None where a learner gets its vote: to copy the log was to read it. Nor where the leader's own copy does not stay. */
-function givenUpBy(step: ReconfigurationStep, view: ReconfigurationView) {
-  const { self, members, oneANode } = view;
+function givenUpBy(step: ReconfigurationStep, { self, members, oneANode }: ReconfigurationView) {
   if (step.kind !== "change" || !oneANode) return [];
   const { voters } = step.target;
   if (!includes(voters, self) || voters.some((one) => !includes(members.voters, one))) return [];
-  return [...members.voters, ...lastCopies(view)].filter(
-    (one) => !includes(allOf(step.target), one),
-  );
+  return members.voters.filter((one) => !includes(voters, one));
 }
 
 /** Not the empty and the restored: they have forgotten what they acknowledged, or are replaced and take no part though their node is

@@ -312,7 +312,7 @@ export class Reconciler {
       const goal = this.#goal(replica.logId);
       if (goal === null) return;
       const { identity: self, members } = replica;
-      const ofMove = goal.moving && this.#viewOf(replica, goal.moving.move);
+      const ofMove = goal.moving && this.#viewOf(goal.moving.move);
       const view = { ...goal, ...ofMove, self, members, progress: replica.progress(), floor };
       const step = nextStep(view);
       // Renewed at each look, it would outrun a replica that keeps up from afar, or with a slow disk.
@@ -347,14 +347,15 @@ export class Reconciler {
     }
   }
 
-  #viewOf({ number }: Replica, move: Reassignment): Partial<ReconfigurationView> {
+  #viewOf(
+    move: Reassignment,
+  ): Pick<ReconfigurationView, "retained" | "waitedMs" | "removedNodes" | "lostNodes"> {
     const now = this.#parts.world.monotonic();
     if (!this.#begunAt.has(move)) this.#begunAt.set(move, now);
     const { removedNodes } = this.#parts.controller.state;
     const lostNodes = { has: (nodeId: number) => this.#isLost(nodeId) };
     const waitedMs = now - this.#begunAt.get(move)!;
-    const hasHoles = this.#parts.journal.state(number).damage.some(({ index }) => index !== null);
-    return { retained: move.retained, removedNodes, lostNodes, hasHoles, waitedMs };
+    return { retained: move.retained, removedNodes, lostNodes, waitedMs };
   }
 
   /** A restart, of that node or of this one, must not cost a copy. */

@@ -44,8 +44,6 @@ export interface ReconfigurationView {
   readonly removedNodes?: { has(nodeId: number): boolean };
   /** Nodes that an operator is removing, and that have been silent for long. */
   readonly lostNodes?: { has(nodeId: number): boolean };
-  /** The leader's own copy is known to have lost entries. */
-  readonly hasHoles?: boolean;
   /** How long the leader has been at this target. */
   readonly waitedMs?: number;
 }
@@ -108,12 +106,10 @@ function keepCopies(voters: Replicas, view: ReconfigurationView): Reconfiguratio
 }
 
 /** The target, but for a move that was turned around in its last step: its finished copy votes first, in the place of a voter
- *  that must make room for its successor. Else there would be one voter less until that is whole. And the last copies
- *  beside a damaged sole voter vote before they leave, so that it is mended or replaced from them. */
+ *  that must make room for its successor. Else there would be one voter less until that is whole. */
 function withStandIns(view: ReconfigurationView): MembersTarget {
   const { members, target, progress, floor, retained = [], waitedMs = 0 } = view;
-  if (members.voters.length === 1)
-    return { ...target, voters: [...target.voters, ...(view.hasHoles ? lastCopies(view) : [])] };
+  if (members.voters.length === 1) return target;
   // In a log that rests, a dead one would never fall behind.
   const isAwaited = ({ behindMs }: MemberProgress): boolean =>
     behindMs > 0 && Math.max(behindMs, waitedMs) <= standInMsMax;
@@ -298,15 +294,6 @@ function secondCopies(view: ReconfigurationView): Replicas {
   const { members, progress, retained = [] } = view;
   const learners = votesAlone(view) ? members.learners : [];
   return learners.filter((one) => includes(retained, one) && isCaughtUp(progressOf(progress, one)));
-}
-
-/** Those of secondCopies() that could lead, where no other takes their place. */
-export function lastCopies(view: ReconfigurationView): Replicas {
-  if (!sameSet(view.target.voters, view.members.voters)) return [];
-  return view.progress
-    .filter((one) => one.follows && !one.damaged && canTakeOver(one))
-    .map(({ identity }) => identity)
-    .filter((one) => includes(secondCopies(view), one) && !view.removedNodes?.has(one.nodeId));
 }
 
 /** Of a partition. */

@@ -43,11 +43,9 @@ async function withFlips(
     indexes.push(logOn(cluster.node(1)).lastIndex);
   }
   await cluster.world.run(1_000);
-  const flip = (nodeId: number, offset: number): void => {
-    const node = cluster.node(nodeId);
-    expect(node.store.flip({ log: logOn(node).replica, index: indexes[offset] })).toBe(true);
-  };
-  for (const nodeId of nodes) for (const offset of flips[nodeId]) flip(nodeId, offset);
+  for (const node of nodes.map((nodeId) => cluster.node(nodeId)))
+    for (const offset of flips[node.nodeId])
+      expect(node.store.flip({ log: logOn(node).replica, index: indexes[offset] })).toBe(true);
   const read = async (nodeId: number, offset: number) => {
     const positions = [{ topic: "t", partition: 0, offset, maxBytes: 1 }];
     const request = { positions, maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
@@ -71,7 +69,7 @@ async function withFlips(
     await expectWholeOn(nodes);
     expect(logOn(cluster.node(2)).incarnation).toBeGreaterThan(1);
   };
-  return { cluster, flip, read, expectWhole, expectWholeOn };
+  return { cluster, read, expectWhole, expectWholeOn };
 }
 
 /** Each read of the leader brings one entry, or the fault, after that time. */
@@ -229,28 +227,3 @@ test("a leader that is left alone does not depend on a state that it saved long 
   await cluster.until(first.start());
   expect(await write()).toMatchObject([{ ok: true, duplicate: true }]);
 }, 60_000);
-
-test.each([
-  ["small", false],
-  ["large", true],
-])(
-  "a sole voter with a %s log loses nothing with its last learner",
-  async (log, stays) => {
-    const { cluster, flip, expectWholeOn } = await withFlips({ 1: [] });
-    const { broker, journal } = cluster.node(1);
-    spyOn(journal.copies, "isSmall").mockReturnValue(log === "small");
-    cluster.node(4).crash();
-    const { topicId } = broker.controller.state.topic("t")!;
-    const changes = [{ partition: 0, nodes: [1, 2, 4], expected: [1] }];
-    must(
-      await cluster.until(broker.controller.submit({ kind: "assignReplicas", topicId, changes })),
-    );
-    await cluster.world.run(5_000);
-    flip(1, 5);
-    await move(cluster, 1, [1]);
-    await expectWholeOn([1]);
-    expect(logOn(cluster.node(1)).incarnation === 1).toBe(stays);
-    expect(logOn(cluster.node(2))).toBeUndefined();
-  },
-  60_000,
-);

@@ -203,6 +203,34 @@ test.each(["a cancel", "its removal"])(
   60_000,
 );
 
+test("a cancel leaves a damaged voter in the lead, whatever its learner has lost", async () => {
+  const { cluster, broker, voter, early, logId, append } = await growing();
+  const damaged = await append("b");
+  await append("c");
+  await cluster.world.run(2_000);
+  early.crash();
+  await cluster.until(early.start());
+  await cluster.world.run(5_000);
+  for (const { store, host } of [voter, early])
+    expect(store.flip({ ...damaged, log: host.replica(logId)!.number })).toBe(true);
+  must((await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes: null }])))[0]);
+  await cluster.eventually("the cancel", () => broker.controller.state.unsettled === 0);
+  expect((await append("d")).log).toBe(damaged.log);
+}, 60_000);
+
+test("a voter is repaired if the move ends with the learner that runs, before it goes back", async () => {
+  const { cluster, broker, voter, append, read } = await growing();
+  const damaged = await append("b");
+  await append("c");
+  await cluster.world.run(2_000);
+  expect(voter.store.flip(damaged)).toBe(true);
+  for (const nodes of [[3, 4], [3]]) {
+    must((await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes }])))[0]);
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0, 60_000);
+  }
+  expect(await read(voter)).toBe("a b c");
+}, 60_000);
+
 test.each([1, 2])(
   "a voter takes the end of its log back from a learner, at start %d",
   async (starts) => {
