@@ -44,7 +44,7 @@ import type {
 /** One participant of one log. P is the payload of an entry, which the core never looks into. Each call costs O(work
  *  that it causes), at most O(members) beside the entries it moves. */
 export class RawNode<P> {
-  /** For invariants, tests and the simulator; a host has no business here. */
+  /** For looking into. Messages, ticks and proposals go through the methods below. */
   readonly core: Core<P>;
   readonly #lastReady: LastReady;
   /** Synchronous mode: what advance() steps. */

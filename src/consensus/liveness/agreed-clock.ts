@@ -319,6 +319,7 @@ export class AgreedClock {
     if (slept < sleepMsMin) return;
     this.#slept = asleep;
     this.#agreed += slept;
+    this.#steady += slept;
     this.#confirmed += slept;
     this.#written += slept;
     this.#floor += slept;

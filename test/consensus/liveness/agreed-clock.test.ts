@@ -292,6 +292,13 @@ test("peers that are heard before their machines are known confirm nothing", () 
   expect(clock.now()).toBe(birth);
 });
 
+test("one slow peer does not date the records of a machine that has slept", () => {
+  const machine = new Machine().hear(-8 * day);
+  expect(machine.clock.wall()).toBe(machine.truth);
+  machine.asleep += day;
+  expect(machine.clock.wall()).toBe(machine.truth);
+});
+
 test("a sleep is not added to a time that was heard after it", () => {
   const machine = new Machine();
   machine.asleep += day;
