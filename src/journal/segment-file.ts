@@ -237,7 +237,13 @@ export function sqlReader(db: Queries, name: string): SegmentReader {
       const from = way === "indexed" ? `INDEXED BY ${by}` : by.replace(/^\w+/, "NOT INDEXED");
       const id = firstId(from, [span, ...values]);
       if (id === null || !("timestamp" in place)) return id;
-      return firstId(byTimeAgain, [span, ...values]) === id ? id : null;
+      try {
+        return firstId(byTimeAgain, [span, ...values]) === id ? id : null;
+      } catch (error) {
+        // The damage lies elsewhere than in the index that has answered, and a reading of all blocks would end at it.
+        if (error instanceof Fault && error.code === "storage_damaged") return id;
+        throw error;
+      }
     },
     next: (id) => firstId("WHERE id > ? ORDER BY id LIMIT 1", [id]),
     block(id) {

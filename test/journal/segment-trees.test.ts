@@ -202,3 +202,9 @@ test.each(builds)(
     expect(read(1, { index: 1, timestamp })[0].firstIndex).toBe(firstIndex);
   },
 );
+
+test.each(builds)("a search by time gets past a damaged leaf that %s build wrote", (_, written) => {
+  harm((bytes) => (bytes[leaves[5] * pageBytes] ^= 1), written);
+  const { firstIndex, maxTimestamp: timestamp } = blocks[0][35];
+  expect(read(0, { index: 1, timestamp })[0].firstIndex).toBe(firstIndex);
+});
