@@ -3,7 +3,7 @@
 import { hasKey, type Change, type Stamped } from "./change.ts";
 import type { Flow, Named } from "./graph.ts";
 import { rowBytes } from "./key-bytes.ts";
-import { byKey } from "./repartition.ts";
+import { byKey, type Checked } from "./repartition.ts";
 
 /** No function alters its arguments: each gives a new total. One that gives undefined deletes the group. */
 export interface Aggregator<V, T> {
@@ -19,11 +19,14 @@ export interface Aggregator<V, T> {
  * Gives a table of totals by key (see `groupBy`), and a change of it for every change that comes, also where the total stays
  * what it was. A total's time is the highest of its inputs. Changes without a key or without values are left out.
  */
-export function aggregate<V, T>(input: Flow<V>, spec: Aggregator<V, T> & Named): Flow<T> {
+export function aggregate<V, T>(
+  input: Flow<V>,
+  spec: Aggregator<V, T> & Named & Checked<V>,
+): Flow<T> {
   return input.graph.add<T>({
     kind: "aggregate",
     name: spec.name,
-    inputs: [byKey(input)],
+    inputs: [byKey(input, spec)],
     layout: "",
     closing: null,
     start(context, send) {

@@ -8,15 +8,20 @@ import type { Flow, Named } from "./graph.ts";
 import { keyBytes, toArray } from "./key-bytes.ts";
 import { packValue, unpackValue } from "./value-bytes.ts";
 
+export interface Checked<V> {
+  /** Throws for a value before it leaves for another shard: a failure there puts nothing back here. */
+  readonly check?: ((value: V) => void) | undefined;
+}
+
 /** For an operator with one input: all changes of a key come to one shard. */
-export const byKey = <V>(input: Flow<V>): Flow<V> =>
-  input.placement === "any" ? repartition(input) : input;
+export const byKey = <V>(input: Flow<V>, { check }: Checked<V> = {}): Flow<V> =>
+  input.placement === "any" ? repartition(input, { check }) : input;
 
 /** For an operator with several: they come to the shard where the other inputs have that key. */
 export const byHash = <V>(input: Flow<V>): Flow<V> =>
   input.placement === "hash" || input.placement === "all" ? input : repartition(input);
 
-export function repartition<V>(input: Flow<V>, { name }: Named = {}): Flow<V> {
+export function repartition<V>(input: Flow<V>, { name, check }: Named & Checked<V> = {}): Flow<V> {
   return input.graph.add<V>({
     kind: "repartition",
     name,
@@ -27,6 +32,7 @@ export function repartition<V>(input: Flow<V>, { name }: Named = {}): Flow<V> {
       if (topic === undefined) return [send];
       context.read(topic, ({ value }) => send(unpackValue(bytesOf(value!)) as Change<V>));
       const write = (change: Change<V>): void => {
+        if (change.after !== undefined) check?.(change.after);
         const key = toArray(keyBytes(change.key));
         context.write({ topic, timestamp: change.time, key, value: packValue(change) });
       };

@@ -2,6 +2,9 @@
 //
 //   orders.groupBy((order) => order.country).aggregate({ revenue: sum((order) => order.total), orders: count() })
 
+/** Of the built-in ones: throws where `add` would. A table must not keep such a value, or it would be removed without having been added. */
+export const check: unique symbol = Symbol("check");
+
 /** `T` is the running total, plain data; `R` is what the table shows of it. A total of null deletes the group. */
 export interface Aggregate<V, T, R = T> {
   init(): T;
@@ -17,6 +20,7 @@ export interface Aggregate<V, T, R = T> {
   readonly pure?: boolean;
   /** To be used in its place over a table. */
   readonly overTable?: Aggregate<V, unknown, R>;
+  [check]?(value: V): void;
 }
 
 /** Several aggregates side by side; the result has a member for each. */
@@ -37,6 +41,7 @@ export function sum<V>(of: (value: V) => number): Aggregate<V, number> {
     pure: true,
     init: () => 0,
     add: (total, value) => total + summand(of(value)),
+    [check]: (value) => summand(of(value)),
     remove: (total, value) => total - of(value),
     merge: (earlier, later) => earlier + later,
   };
@@ -48,6 +53,7 @@ export function average<V>(of: (value: V) => number): Aggregate<V, unknown, numb
     pure: true,
     init: () => [0, 0],
     add: ([sum, count], value) => [sum + summand(of(value)), count + 1],
+    [check]: (value) => summand(of(value)),
     remove: ([sum, count], value) => [sum - of(value), count - 1],
     merge: (earlier, later) => [earlier[0] + later[0], earlier[1] + later[1]],
     result: ([sum, count]) => (count === 0 ? null : sum / count),
@@ -97,6 +103,7 @@ export function sideBySide<V>(aggregates: Aggregates<V>): Aggregate<V, Record<st
     pure: all("pure"),
     init: () => each((part) => part.init()),
     add: (totals, value) => each((part, name) => part.add(totals[name], value)),
+    [check]: (value) => parts.forEach(([, part]) => part[check]?.(value)),
     ...(any("overTable") && {
       overTable: sideBySide(each((part) => part.overTable ?? part) as Aggregates<V>),
     }),

@@ -5,6 +5,7 @@ import type { Flow, Named } from "../dataflow/graph.ts";
 import { mapValues, merge } from "../dataflow/map.ts";
 import { window, type Windows } from "../dataflow/window.ts";
 import {
+  check,
   count,
   reducing,
   sideBySide,
@@ -118,7 +119,11 @@ export class GroupedTable<K, V> extends Groups<K, V> {
     const chosen = given.overTable ?? given;
     if (chosen.remove === undefined)
       throw new TypeError("Cannot aggregate a table: the aggregate must be able to remove a value");
-    const flow = aggregate(this.#pipe.flow, { ...aggregatorOf(chosen), ...options });
+    const flow = aggregate(this.#pipe.flow, {
+      ...aggregatorOf(chosen),
+      check: (value) => chosen[check]?.(value as V),
+      ...options,
+    });
     return tableOf({ ...this.#pipe, flow }, chosen);
   }
 }

@@ -9,6 +9,7 @@ import { view } from "../../../src/dataflow/ports.ts";
 import { toTable } from "../../../src/dataflow/to-table.ts";
 import { window } from "../../../src/dataflow/window.ts";
 import { openSqlite } from "../../../src/journal/sqlite.ts";
+import { app, average, sum } from "../../../src/streams/index.ts";
 import { jsonSink, jsonSource } from "./bank.ts";
 import { dealtWith, readAll, Rig, until, type Network } from "./rig.ts";
 
@@ -334,4 +335,29 @@ test("latest is asked only once of an input that is added, also if it is named c
   await rig.broker.send("constructor", { value: 3 });
   await until("the last record", async () => (await valuesOf(rig, "out")).includes(3));
   expect(await valuesOf(rig, "out")).toEqual([2, 3]);
+});
+
+test.each([
+  ["sum", sum, 12],
+  ["average", average, 6],
+] as const)("a table's row that is skipped spoils no %s on another shard", async (_, of, total) => {
+  const made = app("bank");
+  made
+    .table<string, { n: number }>("in")
+    .groupBy(() => "all")
+    .aggregate({
+      total: of(({ n }: { n: number }) => n),
+      last: sum((row: object) => +("last" in row)),
+    })
+    .to("out");
+  await using rig = await Rig.start();
+  const rows = [{ n: 1 }, { n: "100" }, { n: 2 }, {}, { n: 5 }].map((value) => ({
+    key: "a",
+    value,
+  }));
+  await rig.broker.send("in", [...rows, { key: "b", value: { n: 7, last: true } }]);
+  for (const shard of [0, 1]) rig.run({ graph: made.graph, shards: 2, shard, onError: "skip" });
+  const newest = async () => (await valuesOf(rig, "out")).at(-1) as { last: number } | undefined;
+  await until("the last row", async () => (await newest())?.last === 1);
+  expect(await newest()).toMatchObject({ total });
 });
