@@ -197,7 +197,8 @@ function headersOf(
   { services, context, partition }: RouteContext,
   { span, firstTimestamp }: BlockReader,
 ): Record<string, string> {
-  const { name, topicId, retentionMs } = span.view;
+  const { name, topicId, restoredAt, retentionMs } = span.view;
+  const history = restoredAt === undefined ? topicId : `${topicId}-${restoredAt}`;
   // A cache serves every address alike.
   const isPublic = services.security.allowsEverybody("read", { type: "topic", name });
   const ageMs = Math.max(0, services.world.now() - (firstTimestamp ?? Infinity));
@@ -211,7 +212,7 @@ function headersOf(
   );
   return {
     ...(span.isFinal
-      ? { ...Object.fromEntries(cors), etag: `"${topicId}-${partition}-${span.start}"` }
+      ? { ...Object.fromEntries(cors), etag: `"${history}-${partition}-${span.start}"` }
       : context.heads.of(context, null)),
     "content-type": mediaTypes.lines,
     "x-content-type-options": "nosniff",

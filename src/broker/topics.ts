@@ -85,6 +85,7 @@ export class Topic {
       timestampBeforeMaxMs: this.#settings.timestampBeforeMaxMs,
       timestampAfterMaxMs: this.#settings.timestampAfterMaxMs,
       created: false,
+      ...(hasRestoredId(this.#state) && { restoredAt: this.#state.createdAt }),
     };
     return this.#view;
   }

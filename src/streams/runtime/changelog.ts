@@ -40,6 +40,7 @@ export interface Shard {
 export class Changelog {
   readonly topic: string;
   readonly topicId: string;
+  readonly restoredAt: number | undefined;
   readonly partition: number;
   /** See trustMsOf(). */
   readonly trustMs: number;
@@ -52,6 +53,7 @@ export class Changelog {
     this.#fenceId = namesOf(app).fence(shard);
     this.topic = topic.name;
     this.topicId = topic.topicId;
+    this.restoredAt = topic.restoredAt;
     this.partition = shard;
     this.trustMs = trustMsOf(topic.configs["delete.retention.ms"]);
   }

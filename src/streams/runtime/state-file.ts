@@ -18,6 +18,8 @@ import type { ViewDefinition } from "./view-row.ts";
 
 interface Reach {
   readonly topicId: string;
+  /** A file from before a restore may hold what the backup lacks. */
+  readonly restoredAt?: number | undefined;
   /** Of the first record that is not in it. */
   readonly offset: number;
   /** When it last reached the changelog's end, or was empty; ms since the Unix epoch. */
@@ -95,6 +97,7 @@ export class StateFile {
     const reach = this.#reach.get("");
     const isTrusted =
       reach?.topicId === changelog.topicId &&
+      reach.restoredAt === changelog.restoredAt &&
       this.#world.now() - reach.endSeenAt < changelog.trustMs;
     if (reach !== undefined && !isTrusted) this.discard();
     try {
@@ -170,6 +173,7 @@ export class StateFile {
   async #readOn(changelog: Changelog, signal: AbortSignal): Promise<number> {
     let reach = this.#reach.get("") ?? {
       topicId: changelog.topicId,
+      restoredAt: changelog.restoredAt,
       offset: 0,
       endSeenAt: this.#world.now(),
     };

@@ -1,0 +1,67 @@
+// After `restore --keep-id`, offsets behind the backup's end mean other records than what outlived the old cluster remembers.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
+import { connect } from "../../edge/client/client.ts";
+import { app, sum } from "../../src/streams/index.ts";
+import { runTask } from "../../src/streams/runtime/task.ts";
+import { systemWorld } from "../../src/world.ts";
+import { newFolder, startSite, type Site } from "./site.ts";
+
+setDefaultTimeout(60_000);
+
+test("an app does not go on from a state file of the lost cluster", async () => {
+  using folder = newFolder();
+  using states = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const made = app("shop");
+  made
+    .stream<string, number>("in")
+    .groupByKey()
+    .aggregate(sum((n: number) => n))
+    .to("out");
+  async function add(site: Site, machine: string, record: string) {
+    await site.write("in", [record]);
+    const done = new AbortController();
+    await runTask({
+      app: "shop",
+      graph: made.graph,
+      client: connect(site.url, { token: site.admin }),
+      world: systemWorld,
+      stateFolder: join(states.path, machine),
+      signal: done.signal,
+      owns: () => Promise.resolve(true),
+      log: () => undefined,
+      warn: () => undefined,
+      report: ({ records }) => records > 0 && done.abort(),
+    });
+  }
+  await a.create("in");
+  await add(a, "one", "x=1");
+  await a.backUp(folder);
+  await add(a, "one", "x=100");
+  await b.run(`restore ${folder.path} --yes --keep-id`);
+  await add(b, "two", "x=2");
+  await add(b, "two", "y=1");
+  await add(b, "one", "x=4");
+  expect((await b.read("out")).at(-1)).toEndWith(" x=7");
+});
+
+test("a block that a cache has of the lost cluster is not confirmed", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const { topicId } = await a.create("in");
+  async function filled(site: Site, record: string, etag: string) {
+    await site.write("in", Array<string>(1_000).fill(record));
+    const headers = { authorization: `Bearer ${site.admin}`, "if-none-match": etag };
+    return await fetch(`${site.url}/v1/topic-ids/${topicId}/partitions/0/blocks/0.ndjson`, {
+      headers,
+    });
+  }
+  await a.backUp(folder);
+  const { headers } = await filled(a, "k=lost", '""');
+  await b.run(`restore ${folder.path} --yes --keep-id`);
+  expect((await filled(b, "k=new", headers.get("etag")!)).status).toBe(200);
+});
