@@ -5,7 +5,7 @@
 // before each try. The caller travels in the async context: as a parameter, each of dozens of verbs in between could forget it.
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { refuse, type Refusal } from "./errors.ts";
+import { refuse, type Done, type Refusal } from "./errors.ts";
 
 /** A caller may send its last request and go, or close its sending side and still read. Enough to wake an idle leader, and less
  *  than clients wait for one. */
@@ -66,6 +66,15 @@ export function rememberRight(): (() => Refusal | null) | null {
     if (refusal === null) caller.lapsed = undefined;
     return refusal;
   };
+}
+
+/** rememberRight(), asked when all keys and ACLs are known here: before a lasting change that does not pass the controller.
+ *  null, at once or later: go on. */
+export function confirmRight(cluster: {
+  catchUp(): Promise<Done>;
+}): Promise<Refusal | null> | null {
+  const lapsed = rememberRight();
+  return lapsed && cluster.catchUp().then((caughtUp) => (caughtUp.ok ? lapsed() : caughtUp));
 }
 
 /** At a node that is cut off: who leaves it goes on elsewhere. */

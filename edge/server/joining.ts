@@ -1,6 +1,7 @@
 // What a new client or node needs first: the cluster's authority, a peer port, an invitation.
 
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { confirmCaller } from "./leaving.ts";
 import { respond } from "./response-headers.ts";
 import { route, type Route } from "./route.ts";
 
@@ -64,8 +65,8 @@ export const joiningRoutes: readonly Route[] = [
     action: "alter",
     resource: "cluster",
     answers: { 201: { description: "The value for RIVULET_INVITE", shape: "Invitation" } },
-    handle(call) {
-      const made = call.services.options.tls?.invite() ?? notSecure;
+    async handle(call) {
+      const made = (await confirmCaller(call)) ?? call.services.options.tls?.invite() ?? notSecure;
       if (!made.ok) return call.refuse(made);
       const { invitation, expiresAt } = made;
       call.services.security.audit.changed(call.caller, "node.invite", { expiresAt });

@@ -1,6 +1,7 @@
 // Which requests are given up when their caller has hung up (src/leaving.ts).
 
-import { graceMs, onBehalfOf } from "../../src/leaving.ts";
+import type { Refusal } from "../../src/errors.ts";
+import { confirmRight, graceMs, onBehalfOf } from "../../src/leaving.ts";
 import { changesSomething } from "../../src/security/audit.ts";
 import type { Answering } from "../http/message.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -19,9 +20,15 @@ export function forCaller<T>(
   signal = call.context.request.signal,
 ): Promise<T> {
   const { startedAt } = call.context;
-  const lapsed = call.services.security.mode === "off" ? undefined : () => call.lapsed();
+  // Nobody can revoke local.key, so it serves an operator whose node cannot catch up.
+  const isSure = call.services.security.mode === "off" || call.caller.mechanism === "local_key";
+  const lapsed = isSure ? undefined : () => call.lapsed();
   return onBehalfOf({ signal, graceEnd: startedAt + graceMs, lapsed }, work);
 }
+
+/** call.lapsed() by current keys and ACLs, for a change on whose way nobody else asks. */
+export const confirmCaller = (call: RouteContext): Promise<Refusal | null> =>
+  forCaller(call, () => confirmRight(call.services.broker.cluster));
 
 /** Whether a read has thrown only because its caller hung up. */
 export const isEndedRead = ({ request }: RouteContext["context"], thrown: unknown): boolean =>

@@ -1,10 +1,11 @@
 // /v1/mirrors: this cluster's mirrors of others. /v1/mirroring: what the mirrors of others ask of this one.
 
-import { Fault, refuse } from "../../src/errors.ts";
+import { Fault, granted, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { RouteName } from "../../src/mirror/protocol.ts";
 import type { EndpointBody } from "../contract/mirror-schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
+import { confirmCaller } from "./leaving.ts";
 import { endTurn } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -173,10 +174,12 @@ async function answerMirror(call: RouteContext, name: RouteName): Promise<HttpAn
     : call.refuse(ended);
 }
 
-function mirrorsOf({ services: { options } }: Pick<RouteContext, "services">) {
+async function mirrorsOf(call: RouteContext) {
+  const { options } = call.services;
   if (options.mirrors === undefined)
     throw new Fault("not_found", "A door without a node has no mirrors");
-  return options.mirrors();
+  if (call.route.action === "alter") granted((await confirmCaller(call)) ?? {});
+  return await options.mirrors();
 }
 
 const endpointOf = ({ urls, token, ca }: EndpointBody) => ({

@@ -6,7 +6,7 @@
 import type { SlabPool } from "../bytes/slab.ts";
 import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
-import { givenUp, hasCallerLeft, releaseCaller } from "../leaving.ts";
+import { confirmRight, givenUp, hasCallerLeft, releaseCaller } from "../leaving.ts";
 import { limits } from "../limits.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { isLossAt } from "../records/loss-batch.ts";
@@ -110,6 +110,8 @@ export class FoldedLog<State extends Folding> {
     records: ReturnType<FoldedLog<State>["encode"]>,
   ): Promise<boolean> {
     const end = { topic: this.#topic, topicId: topicId ?? "", offset, internal: true } as const;
+    const confirming = confirmRight(this.#parts.broker.cluster);
+    if (confirming !== null) granted((await confirming) ?? {});
     // Asked once: however long the append is held, its expected offset keeps it from coming behind a later one.
     if (hasCallerLeft(this.#parts.world.monotonic())) throw faultOf(givenUp);
     const isWritten = await appendIfEndsAt(this.#parts, end, records);

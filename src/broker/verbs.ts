@@ -5,6 +5,7 @@
 
 import { changeLevel } from "../cluster/level-rise.ts";
 import { refuse } from "../errors.ts";
+import { confirmRight } from "../leaving.ts";
 import type { ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
 import { placementVerbs } from "./cluster-placement.ts";
 import { followingVerbs } from "./following.ts";
@@ -88,7 +89,13 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     producers: (topic, partition, where) =>
       shutdown.whileOpen(() => offsets.producers(topic, partition, where)),
     deleteRecords: (topic, partition, before) =>
-      shutdown.whileOpen(() => offsets.deleteRecords(topic, partition, before)),
+      shutdown.whileOpen(() => {
+        const remove = () => offsets.deleteRecords(topic, partition, before);
+        return (
+          confirmRight(parts.sessions)?.then(async (lapsed) => lapsed ?? (await remove())) ??
+          remove()
+        );
+      }),
     setFence: (topic, partition, change) =>
       shutdown.whileOpen(() => fences.set(topic, partition, change)),
   };

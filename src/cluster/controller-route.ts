@@ -154,6 +154,7 @@ export class ControllerRoute {
     const { world } = this.#access;
     const deadline = world.monotonic() + timeoutMs;
     const barrier = await this.#target.replica().readBarrier(timeoutMs);
+    if (!barrier.ok && barrier.code === "shutting_down") return barrier;
     if (!barrier.ok) return refuse("not_leader_or_follower", barrier.detail);
     return lapsed() ?? (await this.#findLeader(deadline - world.monotonic()));
   }

@@ -2,7 +2,9 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { table } from "../../src/cluster/security-state.ts";
-import { granted } from "../../src/errors.ts";
+import { jobsTopic } from "../../src/cluster/topic-names.ts";
+import { granted, refuse } from "../../src/errors.ts";
+import { onBehalfOf } from "../../src/leaving.ts";
 import { aclTable, keyOf, type Acl } from "../../src/security/acls.ts";
 import { facts } from "../../src/security/auth-mode.ts";
 import { startCluster } from "../../src/testing/index.ts";
@@ -55,4 +57,48 @@ test("a revoked key makes no key, and a removed ACL sets no quota, through a nod
     { http: 403 },
     { entries: [{ errorCode: 31 }] },
   ]);
+}, 60_000);
+
+test("nor does a revoked key leave anything behind that does not pass the controller", async () => {
+  await using cluster = await startCluster({ jobs: { allowDeploy: true } });
+  await cluster.createTopic("t");
+  const { url, running } = cluster.node(1);
+  const { security, broker } = running!;
+  granted(await security.change([facts.put("auth", "on")]));
+  const made: object = await addKey(url, security.localKey);
+  const { key } = made as { key: string };
+  const ended = spyOn(security, "ended");
+  const { replica } = broker.controller;
+  const readBarrier = replica.readBarrier.bind(replica);
+  const deletion = "DELETE /v1/topics/t/partitions/0/records?before=0";
+  const app = { code: "export default 1", shards: 1 };
+  granted(await broker.forJobs.admin.internal(jobsTopic));
+  // The node hears of the revocation only if it asks.
+  spyOn(replica, "readBarrier").mockImplementation((ms) => {
+    ended.mockReturnValue(refuse("authentication_failed", "Revoked"));
+    return readBarrier(ms);
+  });
+  const answers = [];
+  for (const [line, body] of [
+    [deletion],
+    ["POST /v1/cluster/invitations"],
+    ["POST /v1/mirrors", { name: "m", from: { urls: [url] }, pattern: "t" }],
+    ["POST /v1/sql", { sql: "TERMINATE nothing;" }],
+    ["PUT /v1/apps/a", app],
+  ] as const) {
+    ended.mockReturnValue(null);
+    answers.push(await ask({ url, key }, line, body));
+  }
+  expect(answers).toMatchObject(answers.map(() => ({ http: 401, detail: "Revoked" })));
+  ended.mockReturnValue(null);
+  expect(await ask({ url, key: security.localKey }, deletion)).toMatchObject({ http: 200 });
+}, 60_000);
+
+test("a change whose right cannot be checked ends with its node", async () => {
+  await using cluster = await startCluster();
+  const { controller } = cluster.node(1).running!.broker;
+  spyOn(controller.replica, "readBarrier").mockResolvedValue(refuse("shutting_down", "Stopping"));
+  const caller = { signal: new AbortController().signal, graceEnd: 0, lapsed: () => null };
+  const change = () => controller.submit({ kind: "pauseRebalance", paused: true });
+  expect(await onBehalfOf(caller, change)).toMatchObject({ code: "shutting_down" });
 }, 60_000);

@@ -14,6 +14,7 @@ import { SqlError } from "../../../src/sql/errors.ts";
 import { Script, type ScriptParts } from "../../../src/sql/server/script.ts";
 import type { SqlRequest } from "../../contract/sql-lines.ts";
 import type { HttpAnswer } from "../../http/message.ts";
+import { confirmCaller } from "../leaving.ts";
 import { weightOfValue } from "../object-turn.ts";
 import type { RouteContext } from "../route-context.ts";
 import { streamed } from "../streamed.ts";
@@ -49,6 +50,7 @@ export class ScriptCall {
         demand: (action, name) =>
           void granted(call.forbidden(action, { type: "topic", name }) ?? {}),
       },
+      confirmCaller: async () => void granted((await confirmCaller(call)) ?? {}),
       step: () => call.step(),
       throttleRead: async () => void granted((await throttle(call, "consumer_byte_rate")) ?? {}),
       signal: AbortSignal.any([this.#ending.signal, call.context.request.signal, closing]),

@@ -39,6 +39,8 @@ export interface ScriptParts {
   readonly world: World;
   readonly owner: Owner;
   readonly rights: Rights;
+  /** Rejects with a Fault unless current keys let the caller in; `rights` are current then. */
+  readonly confirmCaller: () => Promise<void>;
   /** Resolves when other requests have had their turn. */
   readonly step: () => Promise<void>;
   /** Waits until the caller's quota lets it read, or rejects with a Fault. A Worker meets that at the door. */
@@ -63,6 +65,7 @@ const readingKinds: Kinds = ["select", "print", "show", "describe", "explain", "
 const assertKinds: Kinds = ["assertTopic", "assertSchema", "assertValues", "assertSource"];
 const connectorKinds: Kinds = ["createConnector", "dropConnector"];
 const repeatableKinds = [...sessionKinds, ...readingKinds, ...assertKinds, ...connectorKinds];
+const everydayKinds: Kinds = [...sessionKinds, ...readingKinds, ...assertKinds, "insertValues"];
 
 export class Script {
   readonly statements: readonly ParsedStatement[];
@@ -103,6 +106,8 @@ export class Script {
   /** Call it once. Throws SqlError or Fault; what was done before stays done. */
   async *run(): AsyncGenerator<SqlEvent> {
     const { jobs, rights, step, signal } = this.#parts;
+    if (this.statements.some(({ statement }) => !everydayKinds.includes(statement.kind)))
+      await this.#parts.confirmCaller();
     while (this.#at < this.statements.length && !signal.aborted) {
       if (this.#at > 0 || this.#request.sql.length > longChars) await step();
       this.#stored = await StoredCatalogue.read(jobs);
