@@ -18,6 +18,7 @@ import type {
 } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { changesSomething } from "../../src/security/audit.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
 import { covers } from "../../src/security/rights.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
@@ -87,7 +88,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   consistency: ReadConsistency | undefined;
   /** Of `bounded`: how old a local answer may be, ms. session.ts makes a consistency of it. */
   readonly ageMsMax: number | undefined;
-  /** Of forbiddenThroughout(). */
+  /** Of forbiddenThroughout(); else the first for which a change was allowed. */
   #named: Resource | null = null;
   #keptBytes = 0;
   /** It is answered by readConfirmed(); session.ts decides. */
@@ -124,8 +125,10 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
 
   /** null: the caller may. Audited. */
   forbidden(action: Action, resource: Resource): Refusal | null {
-    if (this.services.security.authorize(this.caller, action, resource)) return null;
-    return this.denial(action, resource);
+    if (!this.services.security.authorize(this.caller, action, resource))
+      return this.denial(action, resource);
+    if (action === this.route.action && changesSomething(action)) this.#named ??= resource;
+    return null;
   }
 
   /** forbidden() of the route's action, for a handler that finds the resource in the path by itself. lapsed() asks again. */

@@ -89,13 +89,11 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     producers: (topic, partition, where) =>
       shutdown.whileOpen(() => offsets.producers(topic, partition, where)),
     deleteRecords: (topic, partition, before) =>
-      shutdown.whileOpen(() => {
-        const remove = () => offsets.deleteRecords(topic, partition, before);
-        return (
-          confirmRight(parts.sessions)?.then(async (lapsed) => lapsed ?? (await remove())) ??
-          remove()
-        );
-      }),
+      shutdown.whileOpen(
+        async () =>
+          (await confirmRight(parts.sessions)) ??
+          (await offsets.deleteRecords(topic, partition, before)),
+      ),
     setFence: (topic, partition, change) =>
       shutdown.whileOpen(() => fences.set(topic, partition, change)),
   };

@@ -102,3 +102,19 @@ test("a change whose right cannot be checked ends with its node", async () => {
   const change = () => controller.submit({ kind: "pauseRebalance", paused: true });
   expect(await onBehalfOf(caller, change)).toMatchObject({ code: "shutting_down" });
 }, 60_000);
+
+test("the right that is checked again may be one that the handler has found", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("t");
+  const { url, running } = cluster.node(1);
+  const { security, broker } = running!;
+  granted(await security.change([facts.put("auth", "observe")]));
+  const { controller } = broker;
+  const submit = controller.submit.bind(controller);
+  spyOn(controller, "submit").mockImplementation((command) => {
+    if (command.kind === "deleteTopic") spyOn(security, "enforces").mockReturnValue(true);
+    return submit(command);
+  });
+  const path = `/compat/rest-proxy/v3/clusters/${controller.state.clusterId}/topics/t`;
+  expect((await fetch(url + path, { method: "DELETE" })).status).toBe(401);
+}, 60_000);
