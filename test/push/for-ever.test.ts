@@ -14,6 +14,7 @@ test("a record comes although the driver has lost 1,000 leases of it", async () 
   await site.write("t", ["a=kept"]);
   const shares = await site.broker.shares();
   const lease = shares.lease.bind(shares);
+  const allLost = Promise.withResolvers<void>();
   shares.lease = async (request) => {
     shares.lease = lease;
     for (let lost = 0; lost < 1_000; lost += 1) {
@@ -22,10 +23,13 @@ test("a record comes although the driver has lost 1,000 leases of it", async () 
       await shares.settle({ groupId: "g", settlements: [{ lease: record.lease, type: "nack" }] });
     }
     await site.write("t", ["b=later"]);
+    allLost.resolve();
     return await lease(request);
   };
   const settings = { group: "g", topics: ["t"], url: receiver.url };
   await site.send(site.admin, "PUT /v1/subscriptions/s", settings);
+  // On a busy machine they take longer than until() waits.
+  await allLost.promise;
   await until(() => receiver.values().includes("later"), "the later record");
   expect(receiver.values()).toEqual(["kept", "later"]);
 }, 60_000);
