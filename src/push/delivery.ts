@@ -1,6 +1,6 @@
 // One batch of leased records, until each is acknowledged, given up or handed back.
 //
-//   lane -> request -> verdict -> settle what is decided -> back-off -> are the leases still ours? -> request ...
+//   lane -> catch up -> request -> settle what is decided -> back-off -> catch up -> are the leases still ours? -> request ...
 //
 // Promise: the leases are held all the while, so that nothing overtakes them and a retry is the same message; who has lost a
 // lease sends no more. A failing target keeps its lane, and so gets no new records; one that answers 207 works, and gives it up.
@@ -27,6 +27,8 @@ export interface DeliveryParts {
   leaseMs(): number;
   /** How long the target has asked to be left alone, from now. */
   quietMs(): number;
+  /** Asks a leader. False: the settings were replaced, or nobody tells. */
+  isCurrent(): Promise<boolean>;
   /** null: nothing may be sent any more. */
   send(records: readonly Pending[], attempt: number): Promise<Outcome | null>;
   /** False: one of the leases is over. */
@@ -65,10 +67,14 @@ export class Delivery {
 
   /** Takes a lane at once. `before`: what must be over before anything is sent. Never rejects. */
   async run(before: readonly Promise<void>[]): Promise<void> {
-    const { lanes } = this.#parts;
+    const { world, lanes } = this.#parts;
     // They may need a lane to end.
     if (before.length > 0) await Promise.all(before);
     await lanes.take();
+    // In the lane and not between two leases, where a far leader would allow one batch a trip.
+    const renewalAt = world.monotonic() + this.#parts.leaseMs() / 3;
+    await this.#catchUp();
+    if (this.#goesOn && world.monotonic() >= renewalAt) await this.#extend(this.#parts.leaseMs());
     for (let attempt = 1; this.#goesOn; attempt += 1) {
       while (this.#goesOn && this.#parts.quietMs() > 0) await this.#rest(this.#parts.quietMs());
       const sent = this.#records.slice(0, this.#recordsMax);
@@ -108,6 +114,10 @@ export class Delivery {
     return this.#records.length > 0 && !this.#isLost && !this.#over.signal.aborted;
   }
 
+  async #catchUp(): Promise<void> {
+    if (this.#goesOn && !(await this.#parts.isCurrent())) this.stop();
+  }
+
   /** `sent`: the first of its records. */
   async #decide(sent: readonly Pending[], { attempt, text }: Outcome): Promise<Verdict<Pending>> {
     const verdict = verdictOf(sent, { status: attempt.status, text }, this.#parts.settings);
@@ -134,8 +144,9 @@ export class Delivery {
     this.#renewal?.cancel();
     await this.#extend(ms + leaseMs);
     await pause(this.#parts.world, ms, this.#over.signal);
-    if (this.#goesOn) await this.#extend(leaseMs);
     this.#renewLater(leaseMs);
+    await this.#catchUp();
+    if (this.#goesOn) await this.#extend(leaseMs);
   }
 
   #renewLater(leftMs: number): void {

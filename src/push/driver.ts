@@ -75,6 +75,8 @@ export class Driver {
   /** world.monotonic(), by the last Retry-After. */
   #quietUntil = 0;
   #isBusy = false;
+  /** A catch-up has failed since #drive() began. */
+  #isBehind = false;
 
   /** `after`: the end of the driver before it. */
   constructor(
@@ -125,6 +127,7 @@ export class Driver {
     const { world, showOf, catchUp } = this.#parts;
     // Else a node that cannot tell would take records from those that can, again and again.
     await catchUp();
+    this.#isBehind = false;
     const { settings } = this.subscription;
     const [target, show] = [new Target(this.#parts, this.subscription), showOf(settings)];
     const parts: DeliveryParts = {
@@ -133,18 +136,12 @@ export class Driver {
       lanes: this.#lanes,
       leaseMs: () => this.#leaseMs,
       quietMs: () => Math.ceil(this.#quietUntil - world.monotonic()),
-      send: async (records, attempt) =>
-        attempt === 1 ||
-        (await catchUp().then(
-          () => true,
-          () => false,
-        ))
-          ? await this.#send(() => target.deliver(records, attempt))
-          : null,
+      isCurrent: () => this.#isCurrent(),
+      send: (records, attempt) => this.#send(() => target.deliver(records, attempt)),
       settle: (settlements) => this.#settle(settlements),
       decided: (verdict) => this.#history.count(verdict),
     };
-    while (!this.#stop.signal.aborted) {
+    while (this.#goesOn) {
       await this.#room();
       const delivery = new Delivery(parts);
       try {
@@ -153,6 +150,10 @@ export class Driver {
         if (delivery.records.length > 0) this.#start(delivery);
       }
     }
+  }
+
+  get #goesOn(): boolean {
+    return !this.#stop.signal.aborted && !this.#isBehind;
   }
 
   async #room(): Promise<void> {
@@ -188,7 +189,7 @@ export class Driver {
       return await add(0);
     }
     const until = world.monotonic() + batch.lingerMs;
-    while (hasRoom() && world.monotonic() < until && !this.#stop.signal.aborted)
+    while (hasRoom() && world.monotonic() < until && this.#goesOn)
       await add(Math.max(1, Math.ceil(until - world.monotonic())));
   }
 
@@ -220,25 +221,10 @@ export class Driver {
       internal: true,
       signal,
     });
-    const taken = await this.#unlessChanged(granted(leased));
+    const taken = granted(leased);
     this.#history.leased();
     this.#isBusy = taken.records.length > 0;
     return settings.decode ? await this.#decoded(taken) : taken;
-  }
-
-  /** A node that was cut off or stood still may get records before it hears of a change. */
-  async #unlessChanged(leased: Leased): Promise<Leased> {
-    if (leased.records.length === 0) return leased;
-    const { world, catchUp } = this.#parts;
-    const endsAt = world.monotonic() + leased.leaseMs;
-    await catchUp().catch(async (thrown: unknown) => {
-      await this.#handBack(leased);
-      throw thrown;
-    });
-    const leftMs = endsAt - world.monotonic();
-    if (leftMs > 0 && !this.#stop.signal.aborted) return { ...leased, leaseMs: leftMs };
-    await this.#handBack(leased);
-    return { ...leased, records: [] };
   }
 
   async #decoded(leased: Leased): Promise<Leased> {
@@ -253,12 +239,12 @@ export class Driver {
       const { world, load } = this.#parts;
       await load.turns.during(() => nextTurn(world));
       if (!load.hasRoomForLarge(this.subscription)) {
-        await this.#handBack(leased);
+        await this.#settle(leased.records.map(({ lease }) => ({ lease, type: "return" })));
         throw new NoRoom("The node holds too many records for targets that do not take them");
       }
     }
     const wanted: Pending[] = [];
-    const passed: Settlement[] = [];
+    const passed: string[] = [];
     let bytes = 0;
     for (const record of leased.records) {
       if (bytes > turnBytes) {
@@ -268,11 +254,26 @@ export class Driver {
       bytes += record.value?.length ?? 0;
       const { topic, partition, offset, lease } = record;
       const text = show(record);
-      if (text === null) passed.push({ lease, type: "ack" });
+      if (text === null) passed.push(lease);
       else wanted.push({ topic, partition, offset, lease, text, failures: 0 });
     }
     if (wanted.length > 0) delivery.add(wanted, leased.leaseMs);
-    await this.#settle(passed);
+    if (passed.length === 0) return;
+    const type = (await this.#isCurrent()) ? "ack" : "return";
+    // Else it might overtake those that go back.
+    if (type === "return") delivery.stop();
+    await this.#settle(passed.map((lease) => ({ lease, type })));
+  }
+
+  /** A node that was cut off or stood still may get records before it hears of a change. */
+  async #isCurrent(): Promise<boolean> {
+    try {
+      await this.#parts.catchUp();
+      return !this.#stop.signal.aborted;
+    } catch {
+      this.#isBehind = true;
+      return false;
+    }
   }
 
   #start(delivery: Delivery): void {
@@ -313,10 +314,6 @@ export class Driver {
       await end(this.subscription);
     }
     return outcome;
-  }
-
-  async #handBack({ records }: Leased): Promise<void> {
-    await this.#settle(records.map(({ lease }) => ({ lease, type: "return" })));
   }
 
   /** False: a lease is over, or the group cannot be reached. Then its records come again. */

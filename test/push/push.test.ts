@@ -120,6 +120,7 @@ test("a request that the node's own stop cuts off is not the last attempt", asyn
     lanes: new Slots(1),
     leaseMs: () => 6_000,
     quietMs: () => 0,
+    isCurrent: () => Promise.resolve(true),
     send() {
       delivery.stop();
       return Promise.resolve({ attempt: { status: null } } as Outcome);
