@@ -85,9 +85,10 @@ function afterWait<V>(waitMs: number, context: Context, send: Receiver<V>): Rece
   return (change) => {
     const id = rowBytes(change);
     const first = held.get(id);
-    if (first === undefined) waits.set(change.time + waitMs, id, true);
-    held.set(id, combined(first, change));
-    release(clock.observe(change.time));
+    const time = context.credible(change.time, Math.max(0, clock.now));
+    if (first === undefined) waits.set(time + waitMs, id, true);
+    held.set(id, combined(first, { ...change, time }));
+    release(clock.observe(time));
   };
 }
 

@@ -58,7 +58,7 @@ export function joinForeign<L, R, V>(
           key,
           before,
           after,
-          time: Math.max(change.time, partner?.[1] ?? change.time),
+          time: Math.max(change.time, context.credible(partner?.[1], change.time)),
           window,
         });
       };

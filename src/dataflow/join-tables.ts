@@ -37,12 +37,12 @@ function receiverOf<V>(
     const { key, window, before, after } = change;
     const id = rowBytes(change);
     mine.set(id, after === undefined ? undefined : [after, change.time]);
-    const [other, otherTime = change.time] = others.get(id) ?? [];
+    const [other, otherTime] = others.get(id) ?? [];
     const isNothing = before === undefined && after === undefined;
     if (other === undefined && (isNothing || !standsAlone(spec.type, side))) return;
     const result = (value: unknown): V | undefined =>
       joined(spec, side === "left" ? [value, other] : [other, value], change);
-    const time = Math.max(change.time, otherTime);
+    const time = Math.max(change.time, context.credible(otherTime, change.time));
     send({ key, before: result(before), after: result(after), time, window });
   };
 }

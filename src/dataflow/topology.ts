@@ -19,6 +19,8 @@ export interface TopologyOptions {
   readonly changes?: "net" | "every" | undefined;
   /** Default "given". */
   readonly time?: TimeRule | undefined;
+  /** The latest time that is no mistake by now. Default: any. */
+  readonly timeMax?: (() => number) | undefined;
   /** With several shards: the topic for each of `graph.repartitions`, with a partition a shard. */
   readonly repartitionTopic?: ((name: string) => string) | undefined;
   /** Sees the key and value of each output and row of state, and throws if the log would not take them. */
@@ -207,11 +209,13 @@ export class Topology {
 
   #contextOf(node: Flow): Context {
     const { name, operator } = node;
-    const { changes = "net", time = "given", repartitionTopic, check } = this.#options;
+    const { changes = "net", time = "given", timeMax, repartitionTopic, check } = this.#options;
     return {
       name,
       changes,
       time,
+      credible: (at, otherwise) =>
+        at === undefined || (timeMax && at > timeMax()) ? otherwise : at,
       repartitionTopic: operator.kind === "repartition" ? repartitionTopic?.(name) : undefined,
       rows: (part) => this.#state.rows(part === undefined ? name : `${name}/${part}`),
       clock: (onAdvance, part = "time") => {

@@ -10,7 +10,7 @@ import type { Store } from "../../dataflow/store/store.ts";
 import { Topology, type Epoch, type TopologyOptions } from "../../dataflow/topology.ts";
 import { Fault } from "../../errors.ts";
 import type { EpochEnd } from "./changelog-format.ts";
-import { Inputs, type InputsOptions } from "./inputs.ts";
+import { aheadMsMax, Inputs, type InputsOptions } from "./inputs.ts";
 import { registryOf } from "./registry-calls.ts";
 import type { AppSettings } from "./run-options.ts";
 import { ShardMarks, type Heard, type Mark } from "./stream-time.ts";
@@ -78,6 +78,7 @@ export class Epochs {
     this.#topology = new Topology(graph, store, {
       changes,
       time: rule,
+      timeMax: rule === "given" ? () => world.now() + aheadMsMax : undefined,
       repartitionTopic,
       check: (one) => this.#check(one),
     });

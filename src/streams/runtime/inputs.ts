@@ -42,7 +42,7 @@ export interface InputsOptions {
 /** A partition that has been at its end for so long does not hold up stream time. */
 const idleMs = 1_000;
 /** A time further ahead of the clock is a mistake, and would close every window. */
-const aheadMsMax = 3_600_000;
+export const aheadMsMax = 3_600_000;
 
 export class Inputs {
   readonly #options: InputsOptions;
