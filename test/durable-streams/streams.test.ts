@@ -34,6 +34,20 @@ test("a stream is a topic: the other doors read it, and what they write is part 
   expect(await statusOf(broker, "PUT chat/lobby", { body: "anew" })).toBe(201);
 });
 
+test("messages count as records written and read, but not those of a repeated request", async () => {
+  await using broker = await startBroker();
+  for (let round = 0; round < 2; round++) {
+    await statusOf(broker, "PUT chat", { body: [1, 2] });
+    await statusOf(broker, "POST chat", { body: [3], ...by("ann", 0, 0) });
+  }
+  await textOf(broker, "chat");
+  const page = await (await broker.fetch("/metrics")).text();
+  expect(page.match(/(?<=^rivulet_http_records_(written|read)_total\S* )\d+/gm)).toEqual([
+    "3",
+    "3",
+  ]);
+});
+
 test("somebody else's topic is neither taken, read nor deleted", async () => {
   await using broker = await startBroker();
   await broker.send("orders", { value: "mine" });

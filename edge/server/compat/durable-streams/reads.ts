@@ -119,6 +119,7 @@ function pageOf({ http, durable, render }: Read, extent: Extent, from: number): 
     const reading = { records, step: () => http.step() };
     const { values, next } = await durable.streams.read(extent, from, reading);
     http.charge("consumer_byte_rate", lengthOf(values));
+    http.services.metrics.recordsRead += values.length;
     return { pieces: await http.map(render(values), (piece) => piece), next };
   });
 }

@@ -43,14 +43,16 @@ export async function createStream({ http, durable, path }: Call): Promise<HttpA
   if (body.length > 0) demand(http, "write", path);
   if (fork !== null) demand(http, "read", fork.source);
   http.charge("producer_byte_rate", body.length);
+  let values: readonly Uint8Array[] = [];
   const made = await durable.create({
     ...asked,
     fork,
-    valuesFor: (type) => valuesOf(http, body, type),
+    valuesFor: async (type) => (values = await valuesOf(http, body, type)),
   });
   setEnd(http, made);
   http.setHeader("rivulet-topic", topicOf(path));
   if (!made.isNew) return bare(http, 200, made.stream.contentType);
+  http.services.metrics.recordsWritten += values.length;
   http.charge("controller_mutation_rate", 1);
   http.setHeader("location", reachedAt(http.context) + http.context.path);
   return bare(http, 201, made.stream.contentType);
@@ -105,6 +107,7 @@ function answer(
   const tell = (name: string, number: number | null | undefined): void => {
     if (typeof number === "number") http.setHeader(name, String(number));
   };
+  if (outcome.kind === "written") http.services.metrics.recordsWritten += count;
   switch (outcome.kind) {
     case "written":
     case "duplicate":
