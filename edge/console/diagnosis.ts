@@ -88,6 +88,7 @@ export function diagnose(
   if (worst === undefined || (worst.lagMs ?? 0) < behindMs) return [];
   if (group.type === "share") return [oldestNotDone(group, worst)];
   const isCommitting = rows.some((row) => !row.standsStill && row.lag > 0 && row.rates?.handled);
+  if (group.members.length === 0 && sinkOf(group.name) !== null) return [sinkBehind(group)];
   if (group.members.length === 0) return [isCommitting ? noMemberLately(group) : noMember(group)];
   if (worst.memberId === null) return [unassigned(group, worst)];
   const openAt = last?.partitions.at(0)?.lastStableOffset;
@@ -111,6 +112,17 @@ const oldestNotDone = ({ lag }: Group, { topic, partition, offset, lagMs }: Prog
   measured: `It has waited for ${duration(lagMs ?? 0)}. Not done in all: ${counted(lag, "record")}.`,
   advice:
     "If few wait, look at that record. If many do, add workers, or look at the subscription under Push.",
+});
+
+/** The connector that a group is named after; null: none. */
+export const sinkOf = (group: string): string | null => /^connect-(.+)/.exec(group)?.[1] ?? null;
+
+/** A sink is no member of its group, also while it runs. */
+const sinkBehind = ({ name, lag, lagMs }: Group): Finding => ({
+  severity: (lagMs ?? 0) < lateMs ? "note" : "bad",
+  title: `The connector ${sinkOf(name)} is behind`,
+  measured: `Not committed yet: ${counted(lag, "record")}, the oldest for ${duration(lagMs ?? 0)}.`,
+  advice: "A sink commits what its target has stored. See under Connectors whether it runs.",
 });
 
 const noMember = ({ lag, lagMs }: Group): Finding => ({

@@ -16,6 +16,7 @@ function findings(
     return { topic: "t", partition, memberId, offset, lag: behind * 10, lagMs: behind * 1_000 };
   });
   const group = {
+    name: "billing",
     state: "Stable",
     rebalance: null,
     members: ids.map((id) => ({ id, client: `app-${id}` })),
@@ -123,4 +124,17 @@ test("an open transaction is blamed only by a group that waits at it", () => {
     findings([["a", 90, [offset, offset]]], ["k0", "k1"], 3).includes("open transaction"),
   );
   expect(blaming).toEqual([2, 3]);
+});
+
+test("a sink's group has no members, which does not mean that nobody reads", () => {
+  const behind = { lag: 2, lagMs: 9_000 };
+  const group = {
+    name: "connect-s3",
+    members: [],
+    partitions: [behind],
+    ...behind,
+  } as unknown as Group;
+  expect(diagnose(group, progressOf(group, null), null)).toMatchObject([
+    { title: "The connector s3 is behind" },
+  ]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { bytes, configMeaning, dateTime, duration } from "../../edge/console/format.ts";
+import { bytes, configMeaning, dateTime, duration, sqlTime } from "../../edge/console/format.ts";
 import { linesOf, summaryOf, type Token } from "../../edge/console/json-tokens.ts";
 import { curlOf, v1 } from "../../edge/console/request.ts";
 import { added, rateNow } from "../../edge/console/series.ts";
@@ -86,4 +86,14 @@ test("series end together, and rates are per second", () => {
   expect([rateNow([], 1_000), rateNow([2, 4], 1_000), rateNow([0, 120], 60_000)]).toEqual([
     0, 3, 2,
   ]);
+});
+
+test.each([
+  [1_001, "TIMESTAMP", "1970-01-01T00:00:01.001Z"],
+  [-1, "DATE", "1969-12-31"],
+  [60_000, "TIME", "00:01:00.000"],
+  [9e15, "TIMESTAMP", null],
+  [1, "BIGINT", null],
+])("sqlTime() shows %d of %s as %p", (cell, type, text) => {
+  expect(sqlTime(cell, type)).toBe(text);
 });

@@ -4,15 +4,16 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { href, integerOf } from "../address.ts";
+import { sinkOf } from "../diagnosis.ts";
 import { counted, exact } from "../format.ts";
 import { ActionDialog } from "../parts/action-dialog.tsx";
 import { PartitionField, Field } from "../parts/form.tsx";
 import { pageRows, Pending, Table, type Column } from "../parts/layout.tsx";
 import { PartitionDot } from "../parts/marks.tsx";
-import type { Answer } from "../polling.ts";
+import { useAnswer, type Answer } from "../polling.ts";
 import { send, v1, type Problem } from "../request.ts";
 import { sum } from "../series.ts";
-import type { Group, List } from "../shapes.ts";
+import type { Group, List, Topic } from "../shapes.ts";
 
 interface Move {
   readonly topic: string;
@@ -76,10 +77,11 @@ export function MoveOffsets({ group }: { readonly group: Group }) {
   const moves = preview.value?.items ?? [];
   const offsets = moves.map((move) => ({ topic, partition: move.partition, offset: move.new }));
   const obstacle = obstacleOf(group);
+  const caveat = useCaveat(group);
   return (
     <ActionDialog
       title="Move offsets"
-      effect={obstacle ?? effectOf(group.name, moves)}
+      effect={obstacle ?? caveat ?? effectOf(group.name, moves)}
       confirm={obstacle === null ? group.name : undefined}
       request={
         obstacle === null && moves.length > 0 ? { method: "POST", path, body: { offsets } } : null
@@ -157,9 +159,17 @@ function effectOf(name: string, moves: readonly Move[]): string {
     ...(again > 0 ? [`read ${counted(again, "record")} again`] : []),
     ...(skipped > 0 ? [`skip ${counted(skipped, "record")}`] : []),
   ];
-  const others =
-    "Not so an app or SQL query, which keeps its own offsets, nor a connector: see rivulet connect offsets";
-  return `${name} will ${parts.join(" and ") || "go on at these offsets"}. ${others}.`;
+  return `${name} will ${parts.join(" and ") || "go on at these offsets"}.`;
+}
+
+/** For a group that only shows how far its reader is. Names are all that tell, so it forbids nothing. */
+function useCaveat({ name }: Group): string | null {
+  const changelog = `${name}-changelog`;
+  const topics = useAnswer<List<Topic>>(v1(["topics"], { contains: changelog }), Infinity).value;
+  if (topics?.items.some((topic) => topic.name === changelog))
+    return `This does not move the app or SQL query ${name}: it keeps its own offsets.`;
+  const sink = sinkOf(name);
+  return sink && `This may not move the connector ${sink}. Use "rivulet connect offsets".`;
 }
 
 function obstacleOf({ name, members }: Group): string | null {
