@@ -129,7 +129,8 @@ export class Appender {
     const copied = catalog.known().stream(this.#stream)?.fence?.token ?? null;
     try {
       if (end.token !== before.token || end.token !== copied) await this.#copyToken(end);
-      if (trimBefore > 0)
+      // By now its name may be another stream's.
+      if (trimBefore > 0 && broker.topics.withId(this.#stream.topicId) !== null)
         granted(await broker.records.deleteRecords(this.#log.topic, 0, trimBefore));
     } catch {
       throw s2Error("other", "The records are written, but a trim or fence is not finished");

@@ -3,6 +3,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
 import { S2 } from "../../src/s2/s2.ts";
+import type { Append } from "../../src/s2/sequencing.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 
 const how = { mode: "keep", config: {}, requestHash: null } as const;
@@ -33,4 +34,29 @@ test("a row whose topic another door has deleted is replaced", async () => {
   await cluster.until(other.streams.provision(name, how));
   granted(await cluster.until(cluster.broker(1).topics.delete("s2.my-basin.s")));
   expect((await cluster.until(slow.streams.provision(name, how))).result).toBe("created");
+}, 60_000);
+
+test("a trim that stalled takes nothing from a later stream of its name", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  const append = async (door: S2, records: Append["input"]["records"]) => {
+    const { row } = await door.streams.provision(name, how);
+    const { timestamping } = row.config;
+    const { appender } = door.streams.open(row);
+    await appender.append({ input: { records }, timestamping, session: { hasFailed: false } });
+  };
+  const command = (verb: string, ...body: number[]) => ({
+    headers: [["", Buffer.from(verb)] as const],
+    body: Uint8Array.from(body),
+  });
+  spyOn(slow.catalog, "change").mockImplementationOnce(async () => {
+    await other.streams.delete((await other.streams.current(name))!);
+    await append(other, [{ headers: [], body: Buffer.from("kept") }]);
+  });
+  await cluster.until(other.streams.provision(name, how));
+  await cluster.until(
+    append(slow, [command("fence", 97), command("trim", 0, 0, 0, 0, 0, 0, 0, 1)]),
+  );
+  expect(
+    await cluster.until(cluster.broker(1).records.currentBounds("s2.my-basin.s")),
+  ).toMatchObject([{ logStartOffset: 0, highWatermark: 1 }]);
 }, 60_000);
