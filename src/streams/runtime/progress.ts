@@ -55,7 +55,7 @@ export class Progress {
     if (offsets.length === 0 || text === this.#told) return;
     try {
       await withDeadline(world, { ms: patienceMs, signal }, async (limited) => {
-        await this.#purge(offsets, limited);
+        await this.#purge(positions, limited);
         const path = `/v1/groups/${namesOf(app).lagGroup}/offsets`;
         await client.ask({
           method: "POST",
@@ -73,15 +73,16 @@ export class Progress {
     }
   }
 
-  async #purge(
-    offsets: readonly { topic: string; partition: number; offset: number }[],
-    signal: AbortSignal,
-  ): Promise<void> {
+  /** By id: a task that slept through a reset would find a new topic under the name. */
+  async #purge(positions: Positions, signal: AbortSignal): Promise<void> {
     const { client, world, repartitionTopics } = this.#parts;
     if (world.monotonic() - this.#purgedAt < purgeMs) return;
     this.#purgedAt = world.monotonic();
-    for (const { topic, partition, offset } of offsets)
-      if (offset > 0 && repartitionTopics.includes(topic))
-        await client.admin.deleteRecords(topic, { partition, before: offset, signal });
+    for (const { topicId, offsets } of repartitionTopics.flatMap((name) => positions[name] ?? []))
+      for (const [partition, offset] of offsets.entries()) {
+        const path = `/v1/topic-ids/${topicId}/partitions/${partition}/records?before=${offset}`;
+        if (offset > 0)
+          await client.ask({ method: "DELETE", path, body: {}, repeatable: false, signal });
+      }
   }
 }

@@ -10,6 +10,8 @@ import { toTable } from "../../../src/dataflow/to-table.ts";
 import { window } from "../../../src/dataflow/window.ts";
 import { openSqlite } from "../../../src/journal/sqlite.ts";
 import { app, average, sum } from "../../../src/streams/index.ts";
+import { Progress } from "../../../src/streams/runtime/progress.ts";
+import { systemWorld } from "../../../src/world.ts";
 import { jsonSink, jsonSource } from "./bank.ts";
 import { dealtWith, readAll, Rig, until, type Network } from "./rig.ts";
 
@@ -360,4 +362,22 @@ test.each([
   const newest = async () => (await valuesOf(rig, "out")).at(-1) as { last: number } | undefined;
   await until("the last row", async () => (await newest())?.last === 1);
   expect(await newest()).toMatchObject({ total });
+});
+
+test("positions from before a reset delete nothing from the new repartition topic", async () => {
+  await using rig = await Rig.start();
+  const { client } = rig;
+  const startAfter = async (topicId: string): Promise<number> => {
+    const { signal } = new AbortController();
+    const parts = { client, world: systemWorld, app: "bank", signal, warn: () => undefined };
+    const positions = { r: { topicId, offsets: [1], times: [0] } };
+    await new Progress({ ...parts, repartitionTopics: ["r"] }).tellLast(positions);
+    return (await client.admin.listPartitions("r"))[0].logStartOffset;
+  };
+  const former = await client.admin.createTopic("r");
+  await client.admin.deleteTopic("r");
+  const present = await client.admin.createTopic("r");
+  await rig.broker.send("r", keyed("x"));
+  expect(await startAfter(former.topicId)).toBe(0);
+  expect(await startAfter(present.topicId)).toBe(1);
 });
