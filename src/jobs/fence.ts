@@ -4,7 +4,13 @@
 // afterwards, and never uses a fence that it got without being the owner; the true owner is refused once, and raises anew.
 
 import type { Fence } from "../../edge/client/client.ts";
+import { pause } from "../world.ts";
 import type { TaskName } from "./job.ts";
+import type { Task } from "./task.ts";
+
+/** How long an answer to owns() counts, from the question on: a far leader must not cost a trip for each batch. */
+export const trustMs = 1_000;
+const againMs = 250;
 
 export const fenceIdOf = ({ kind, name, task }: TaskName): string => `${kind}-${name}-${task}`;
 
@@ -18,4 +24,26 @@ export async function takeFence(task: {
     if (await task.owns()) return fence;
   }
   throw new Error("The task was moved, changed or stopped meanwhile");
+}
+
+/** Task.mayGoOn(). A task that was stopped, deleted or left over has no successor to fence it, and its node may not have heard. */
+export function ownerCheck(task: Pick<Task, "world" | "signal" | "owns">): Task["mayGoOn"] {
+  const { world, signal } = task;
+  let trustedUntil = -Infinity;
+  return async () => {
+    if (world.monotonic() < trustedUntil) return true;
+    while (!signal.aborted) {
+      const askedAt = world.monotonic();
+      const { promise, resolve } = Promise.withResolvers<boolean>();
+      const giveUp = (): void => resolve(false);
+      signal.addEventListener("abort", giveUp);
+      task.owns().then(resolve, giveUp);
+      if (await promise.finally(() => signal.removeEventListener("abort", giveUp))) {
+        trustedUntil = askedAt + trustMs;
+        return true;
+      }
+      await pause(world, againMs, signal);
+    }
+    return false;
+  };
 }

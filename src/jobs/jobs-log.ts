@@ -104,7 +104,7 @@ export class JobsLog {
         if (this.#leads) await this.#place();
         await this.#log.waitFor(offset, signal);
       } catch {
-        // No topic yet, or no leader. Tasks go on meanwhile: their fences keep them safe.
+        // No topic yet, or no leader.
         await sleep(this.#world, planMs);
       }
     }

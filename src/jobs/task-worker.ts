@@ -6,7 +6,7 @@ import { connect } from "../../edge/client/client.ts";
 import { verifyChainsOnDeno } from "../deno-chains.ts";
 import { codes, Fault, type Code } from "../errors.ts";
 import { systemWorld as world, within } from "../world.ts";
-import { fenceIdOf, takeFence } from "./fence.ts";
+import { fenceIdOf, ownerCheck, takeFence } from "./fence.ts";
 import { kinds } from "./kinds.ts";
 import { beatMs, messageCharsMax, traceOf } from "./messages.ts";
 import type { FromWorker, Step, ToWorker, WorkerSetup } from "./messages.ts";
@@ -82,6 +82,7 @@ function taskOf(context: TaskContext, given: NonNullable<WorkerSetup["task"]>): 
     ...context,
     ...given,
     owns,
+    mayGoOn: ownerCheck({ ...context, owns }),
     raiseFence: () => takeFence({ owns, raise: () => context.client.raiseFence(fenceId) }),
     report(values) {
       if (unsent === null) world.setTimer(reportMs, send);

@@ -48,6 +48,9 @@ export interface Task<Config = unknown> extends TaskContext {
   /** Whether the newest placement names this very task on this node; the leader is asked. A task that does not own
    *  itself is being stopped. */
   owns(): Promise<boolean>;
+  /** Call it between reading records and using them. True: it owned itself a second before the call, or later. Waits
+   *  while nobody can tell; false only once the signal has aborted. Cost: one owns() a second at most. */
+  mayGoOn(): Promise<boolean>;
   /** Shuts out every earlier owner. Call it before positions are read, and again after producer_fenced or a commit without
    *  an answer: a former owner that slept may have raised it. Rejects unless the task owns() itself. */
   raiseFence(): Promise<Fence>;

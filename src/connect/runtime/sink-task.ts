@@ -111,7 +111,7 @@ export class SinkSession {
   }
 
   async #deliver(delivery: Delivery, arrival: Arrival | null, fence: Fence): Promise<void> {
-    if (arrival === null) return;
+    if (arrival === null || !(await this.#task.mayGoOn())) return;
     const { topic, letters, next } = arrival;
     const areDead = topic === this.#settings["errors.deadletterqueue.topic.name"];
     const { name } = this.#task.spec;

@@ -99,7 +99,7 @@ export class SourceSession {
     const offset = this.#offsets.offsetOf.bind(this.#offsets);
     let turnEnd = 0;
     for await (const batch of module.read({ ...context, signal, offset, preview: false })) {
-      if (signal.aborted) return;
+      if (!(await this.#task.mayGoOn()) || signal.aborted) return;
       await queue.add(await this.#encode(batch));
       // A source that never waits would keep the answer of the commit, and the wish to stop, from being heard.
       if (world.monotonic() < turnEnd) continue;

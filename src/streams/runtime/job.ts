@@ -33,6 +33,7 @@ export async function run(task: Task): Promise<void> {
     stateFolder,
     signal,
     owns: () => task.owns(),
+    mayGoOn: () => task.mayGoOn(),
     log: (level, message) => task.log(level, message),
     warn: (name, message) => task.warn(name, message),
     report: (report) => task.report({ ...report, revision: spec.revision }),

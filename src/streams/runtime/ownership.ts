@@ -201,6 +201,7 @@ export class Ownership {
       heard,
     };
     const kept = [...own, jsonRecord(tags.end, end)];
+    if ((await this.#task.mayGoOn?.()) === false) this.#task.signal.throwIfAborted();
     let offset = 0;
     for (const commit of commitsOf({ rows: [...rows, ...kept], outputs }))
       offset = await this.#send(commit);

@@ -37,6 +37,8 @@ export interface TaskOptions
   readonly signal: AbortSignal;
   /** Asked before each fencing; false ends the task. */
   readonly owns: () => Promise<boolean>;
+  /** Asked before each epoch is committed; false only once the signal has aborted. Left out: it may. */
+  readonly mayGoOn?: () => Promise<boolean>;
   readonly log: NonNullable<RunOptions["log"]>;
   /** Trouble that lasts until it is taken back by null. */
   readonly warn: (name: string, message: string | null) => void;
