@@ -36,6 +36,11 @@ test("a row whose topic another door has deleted is replaced", async () => {
   expect((await cluster.until(slow.streams.provision(name, how))).result).toBe("created");
 }, 60_000);
 
+const command = (verb: string, ...body: number[]) => ({
+  headers: [["", Buffer.from(verb)] as const],
+  body: Uint8Array.from(body),
+});
+
 test("a trim that stalled takes nothing from a later stream of its name", async () => {
   const { cluster, slow, other } = await twoDoors();
   const append = async (door: S2, records: Append["input"]["records"]) => {
@@ -44,10 +49,6 @@ test("a trim that stalled takes nothing from a later stream of its name", async 
     const { appender } = door.streams.open(row);
     await appender.append({ input: { records }, timestamping, session: { hasFailed: false } });
   };
-  const command = (verb: string, ...body: number[]) => ({
-    headers: [["", Buffer.from(verb)] as const],
-    body: Uint8Array.from(body),
-  });
   spyOn(slow.catalog, "change").mockImplementationOnce(async () => {
     await other.streams.delete((await other.streams.current(name))!);
     await append(other, [{ headers: [], body: Buffer.from("kept") }]);
