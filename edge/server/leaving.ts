@@ -22,11 +22,11 @@ export function forCaller<T>(
   const { startedAt } = call.context;
   // Nobody can revoke local.key, so it serves an operator whose node cannot catch up.
   const isSure = call.services.security.mode === "off" || call.caller.mechanism === "local_key";
-  const lapsed = isSure ? undefined : () => call.lapsed();
+  const lapsed = isSure ? undefined : () => call.recheck();
   return onBehalfOf({ signal, graceEnd: startedAt + graceMs, lapsed }, work);
 }
 
-/** call.lapsed() by current keys and ACLs, for a change on whose way nobody else asks. */
+/** call.recheck() by current keys and ACLs, for a change on whose way nobody else asks. */
 export const confirmCaller = (call: RouteContext): Promise<Refusal | null> =>
   forCaller(call, () => confirmRight(call.services.broker.cluster));
 

@@ -1,6 +1,7 @@
 // Changes that a node has let in by rights of whose end it had not heard.
 
 import { expect, spyOn, test } from "bun:test";
+import { connect } from "../../edge/client/client.ts";
 import { table } from "../../src/cluster/security-state.ts";
 import { jobsTopic } from "../../src/cluster/topic-names.ts";
 import { granted, refuse } from "../../src/errors.ts";
@@ -117,4 +118,30 @@ test("the right that is checked again may be one that the handler has found", as
   });
   const path = `/compat/rest-proxy/v3/clusters/${controller.state.clusterId}/topics/t`;
   expect((await fetch(url + path, { method: "DELETE" })).status).toBe(401);
+}, 60_000);
+
+test("a deletion by id spares the topic that has the name once the node has caught up", async () => {
+  await using cluster = await startCluster();
+  const { url, running } = cluster.node(1);
+  const { security, broker } = running!;
+  granted(await security.change([facts.put("auth", "on")]));
+  const made: object = await addKey(url, security.localKey);
+  const { key } = made as { key: string };
+  const client = connect(url, { token: security.localKey });
+  const purge = ({ topicId }: { topicId: string }) =>
+    ask({ url, key }, `DELETE /v1/topic-ids/${topicId}/partitions/0/records?before=1`, {});
+  const former = await client.admin.createTopic("t");
+  const { replica } = broker.controller;
+  spyOn(replica, "readBarrier").mockImplementationOnce(async (ms) => {
+    await client.admin.deleteTopic("t");
+    await client.admin.createTopic("t");
+    await client.send("t", { value: "kept" });
+    return await replica.readBarrier(ms);
+  });
+  expect(await purge(former)).toMatchObject({ http: 404 });
+  expect(await client.admin.listPartitions("t")).toMatchObject([{ logStartOffset: 0 }]);
+  const present = broker.topics.named("t")!;
+  expect(await purge(present)).toMatchObject({ http: 200, logStartOffset: 1 });
+  const path = `/v1/topic-ids/${present.topicId}`;
+  expect((await connect(url, { token: key }).fetch(path, { method: "DELETE" })).ok).toBe(true);
 }, 60_000);
