@@ -6,7 +6,7 @@
 
 import type { Change, ClusterState, TopicState } from "../cluster/cluster-state.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
-import { hasRestoredId } from "../cluster/topic-owner.ts";
+import { restoredAtOf } from "../cluster/topic-owner.ts";
 import {
   describeConfigs,
   settingsOf,
@@ -85,7 +85,7 @@ export class Topic {
       timestampBeforeMaxMs: this.#settings.timestampBeforeMaxMs,
       timestampAfterMaxMs: this.#settings.timestampAfterMaxMs,
       created: false,
-      ...(hasRestoredId(this.#state) && { restoredAt: this.#state.createdAt }),
+      restoredAt: restoredAtOf(this.#state),
     };
     return this.#view;
   }
@@ -182,7 +182,7 @@ export class Topic {
       replicationFactor: assignments[0]?.length ?? 0,
       internal: this.isInternal,
       configs,
-      ...(hasRestoredId(this.#state) && { restoredAt: this.#state.createdAt }),
+      restoredAt: restoredAtOf(this.#state),
     };
   }
 

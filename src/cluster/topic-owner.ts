@@ -48,9 +48,11 @@ export const isBeingRestored = (topic: TopicState): boolean =>
   topic.owner!.mirror === "" &&
   topic.owner!.originId.startsWith(restoredOrigin);
 
-/** It came from a backup under the id that it had: behind the backup's end, its offsets may once have meant other records. */
-export const hasRestoredId = ({ owner, topicId }: TopicState): boolean =>
-  owner?.originId.startsWith(restoredOrigin) === true && owner.originId.endsWith(topicId);
+/** When it came from a backup under the id that it had, ms: behind the backup's end, its offsets may once have meant other records. */
+export const restoredAtOf = ({ owner, topicId, createdAt }: TopicState): number | undefined =>
+  owner?.originId.startsWith(restoredOrigin) && owner.originId.endsWith(topicId)
+    ? createdAt
+    : undefined;
 
 /** topic_is_mirrored, or null where this cluster owns it. `action`: "write to". */
 export function refuseMirrored(topic: TopicState, action: string): Refusal | null {
