@@ -4,7 +4,7 @@
 // afterwards, and never uses a fence that it got without being the owner; the true owner is refused once, and raises anew.
 
 import type { Fence } from "../../edge/client/client.ts";
-import { pause } from "../world.ts";
+import { pause, unlessAborted } from "../world.ts";
 import type { TaskName } from "./job.ts";
 import type { Task } from "./task.ts";
 
@@ -34,11 +34,7 @@ export function ownerCheck(task: Pick<Task, "world" | "signal" | "owns">): Task[
     if (world.monotonic() < trustedUntil) return true;
     while (!signal.aborted) {
       const askedAt = world.monotonic();
-      const { promise, resolve } = Promise.withResolvers<boolean>();
-      const giveUp = (): void => resolve(false);
-      signal.addEventListener("abort", giveUp);
-      task.owns().then(resolve, giveUp);
-      if (await promise.finally(() => signal.removeEventListener("abort", giveUp))) {
+      if (await unlessAborted(task.owns(), signal).catch(() => false)) {
         trustedUntil = askedAt + trustMs;
         return true;
       }
