@@ -29,15 +29,23 @@ export async function takeFence(task: {
 /** Task.mayGoOn(). A task that was stopped, deleted or left over has no successor to fence it, and its node may not have heard. */
 export function ownerCheck(task: Pick<Task, "world" | "signal" | "owns">): Task["mayGoOn"] {
   const { world, signal } = task;
-  let trustedUntil = -Infinity;
+  let [askedAt, trustedUntil] = [-Infinity, -Infinity];
+  async function ask(): Promise<boolean> {
+    askedAt = world.monotonic();
+    const until = askedAt + trustMs;
+    const owns = await unlessAborted(task.owns(), signal).catch(() => false);
+    if (owns) trustedUntil = Math.max(trustedUntil, until);
+    return owns;
+  }
   return async () => {
-    if (world.monotonic() < trustedUntil) return true;
+    const now = world.monotonic();
+    if (now < trustedUntil) {
+      // Ahead, so that a busy task need not wait for the answer.
+      if (now >= askedAt + trustMs / 2) void ask();
+      return true;
+    }
     while (!signal.aborted) {
-      const askedAt = world.monotonic();
-      if (await unlessAborted(task.owns(), signal).catch(() => false)) {
-        trustedUntil = askedAt + trustMs;
-        return true;
-      }
+      if (await ask()) return true;
       await pause(world, againMs, signal);
     }
     return false;

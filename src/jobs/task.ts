@@ -49,7 +49,7 @@ export interface Task<Config = unknown> extends TaskContext {
    *  itself is being stopped. */
   owns(): Promise<boolean>;
   /** Call it between reading records and using them. True: it owned itself a second before the call, or later. Waits
-   *  while nobody can tell; false only once the signal has aborted. Cost: one owns() a second at most. */
+   *  while nobody can tell; false only once the signal has aborted. Cost: about two owns() a second. */
   mayGoOn(): Promise<boolean>;
   /** Shuts out every earlier owner. Call it before positions are read, and again after producer_fenced or a commit without
    *  an answer: a former owner that slept may have raised it. Rejects unless the task owns() itself. */
