@@ -6,6 +6,7 @@ import { table } from "../../src/cluster/security-state.ts";
 import { jobsTopic } from "../../src/cluster/topic-names.ts";
 import { granted, refuse } from "../../src/errors.ts";
 import { onBehalfOf } from "../../src/leaving.ts";
+import { schemasTopic } from "../../src/registry/topic.ts";
 import { aclTable, keyOf, type Acl } from "../../src/security/acls.ts";
 import { facts } from "../../src/security/auth-mode.ts";
 import { startCluster } from "../../src/testing/index.ts";
@@ -144,4 +145,25 @@ test("a deletion by id spares the topic that has the name once the node has caug
   expect(await purge(present)).toMatchObject({ http: 200, logStartOffset: 1 });
   const path = `/v1/topic-ids/${present.topicId}`;
   expect((await connect(url, { token: key }).fetch(path, { method: "DELETE" })).ok).toBe(true);
+}, 60_000);
+
+test("a revoked key registers no schema through a node that hands the change on", async () => {
+  await using cluster = await startCluster();
+  const first = cluster.node(1).running!;
+  await (await first.broker.schemas()).setWriter("rivulet");
+  const leader = first.broker.cluster.leaderIdOf(schemasTopic, 0);
+  const { url, running } = cluster.node(leader === 1 ? 2 : 1);
+  const { security, broker } = running!;
+  granted(await security.change([facts.put("auth", "on")]));
+  const made: object = await addKey(url, security.localKey);
+  const { key } = made as { key: string };
+  const register = (subject: string) =>
+    ask({ url, key }, `POST /compat/registry/subjects/${subject}/versions`, { schema: '"int"' });
+  expect(await register("before")).toMatchObject({ http: 200 });
+  const { replica } = broker.controller;
+  spyOn(replica, "readBarrier").mockImplementationOnce((ms) => {
+    spyOn(security, "ended").mockReturnValue(refuse("authentication_failed", "Revoked"));
+    return replica.readBarrier(ms);
+  });
+  expect(await register("after")).toMatchObject({ http: 401 });
 }, 60_000);

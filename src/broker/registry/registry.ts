@@ -11,7 +11,7 @@
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Fault, granted } from "../../errors.ts";
-import { forNobody } from "../../leaving.ts";
+import { confirmRight, forNobody } from "../../leaving.ts";
 import { deleteConfig, deleteMode, setConfig, setMode } from "../../registry/config.ts";
 import type { Version } from "../../registry/content.ts";
 import { deleteContext, deleteSubject, deleteVersion } from "../../registry/delete.ts";
@@ -169,6 +169,8 @@ export class Registry implements SchemaLookup {
     const { broker, calls, nodeId } = this.#parts;
     const to = broker.cluster.leaderIdOf(schemasTopic, 0);
     if (to === null || to === nodeId || !broker.cluster.reaches(to)) return null;
+    // The leader does not know the caller. Here the append refuses it, and what changes nothing needs no controller.
+    if ((await confirmRight(broker.cluster)) !== null) return null;
     try {
       const body = [encodeUtf8(JSON.stringify(change))];
       const answer = await calls.call({
