@@ -36,7 +36,7 @@ export function aggregate<V, T>(
         const id = rowBytes(change);
         const row = totals.get(id);
         const after = folded(spec, row?.[0], change);
-        const time = Math.max(change.time, context.credible(row?.[1], change.time));
+        const time = context.resultTime(change, row?.[1]);
         totals.set(id, after === undefined ? undefined : [after, time]);
         send({ key: change.key, before: row?.[0], after, time, window: change.window });
       };

@@ -85,7 +85,7 @@ function afterWait<V>(waitMs: number, context: Context, send: Receiver<V>): Rece
   return (change) => {
     const id = rowBytes(change);
     const first = held.get(id);
-    const time = context.credible(change.time, Math.max(0, clock.now));
+    const time = context.isCredible(change.time) ? change.time : Math.max(0, clock.now);
     if (first === undefined) waits.set(time + waitMs, id, true);
     held.set(id, combined(first, { ...change, time }));
     release(clock.observe(time));

@@ -76,8 +76,10 @@ export interface Context {
   rows<V>(part?: string): Rows<V>;
   /** Its stream time. */
   clock(onAdvance: (now: number) => void, part?: string): Clock;
-  /** `time`; but `otherwise` for one so far ahead that it is a mistake, which must not pass on to the results of other records. */
-  credible(time: number | undefined, otherwise: number): number;
+  /** False for a time so far ahead that it is a mistake, which must not pass on to the results of other records. */
+  isCredible(time: number): boolean;
+  /** The time of a result: the later of a change's and a stored row's, if that is credible. */
+  resultTime(change: Change, stored: number | undefined): number;
   /** Changes that wait for the end of the epoch; they then go to `release`, in the order in which their keys first came. */
   hold<V>(release: Receiver<V>): Pick<Rows<Change<V>>, "get" | "set">;
   /** Has `Topology.punctuate()` call back. */

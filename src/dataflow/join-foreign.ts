@@ -54,13 +54,7 @@ export function joinForeign<L, R, V>(
         const hasMoved = change.before !== undefined && from !== to;
         if (before === undefined && after === undefined && !hasMoved) return;
         const partner = change.after === undefined && spec.type === "inner" ? was : is;
-        send({
-          key,
-          before,
-          after,
-          time: Math.max(change.time, context.credible(partner?.[1], change.time)),
-          window,
-        });
+        send({ key, before, after, time: context.resultTime(change, partner?.[1]), window });
       };
 
       const receiveRight = (change: Change<R>): void => {

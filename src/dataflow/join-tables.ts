@@ -42,7 +42,7 @@ function receiverOf<V>(
     if (other === undefined && (isNothing || !standsAlone(spec.type, side))) return;
     const result = (value: unknown): V | undefined =>
       joined(spec, side === "left" ? [value, other] : [other, value], change);
-    const time = Math.max(change.time, context.credible(otherTime, change.time));
+    const time = context.resultTime(change, otherTime);
     send({ key, before: result(before), after: result(after), time, window });
   };
 }

@@ -210,12 +210,14 @@ export class Topology {
   #contextOf(node: Flow): Context {
     const { name, operator } = node;
     const { changes = "net", time = "given", timeMax, repartitionTopic, check } = this.#options;
+    const isCredible = (at: number): boolean => !(timeMax && at > timeMax());
     return {
       name,
       changes,
       time,
-      credible: (at, otherwise) =>
-        at === undefined || (timeMax && at > timeMax()) ? otherwise : at,
+      isCredible,
+      resultTime: ({ time: own }, stored = own) =>
+        stored > own && isCredible(stored) ? stored : own,
       repartitionTopic: operator.kind === "repartition" ? repartitionTopic?.(name) : undefined,
       rows: (part) => this.#state.rows(part === undefined ? name : `${name}/${part}`),
       clock: (onAdvance, part = "time") => {
