@@ -270,7 +270,7 @@ function newTopic(name: string, body: BodyTypes["EnsureTopic"]): NewTopic {
 async function createTopic(call: RouteContext): Promise<HttpAnswer> {
   const body = await call.jsonBody("NewTopic");
   if (!body.ok) return call.refuse(body);
-  const forbidden = call.forbiddenThroughout({ type: "topic", name: body.value.name });
+  const forbidden = call.forbidden("create", { type: "topic", name: body.value.name });
   if (forbidden !== null) return call.refuse(forbidden);
   const outcome = await call.services.broker.topics.create(newTopic(body.value.name, body.value));
   return "ok" in outcome ? call.refuse(outcome) : created(call, outcome);
