@@ -2,7 +2,7 @@
 //
 // Promise: invalid bytes and lone surrogates can be told before they are replaced, and a byte order mark stays, so that
 // what was written is what is read. Views over a SharedArrayBuffer are taken as they are. Left to others: the encoders
-// replace a lone surrogate by U+FFFD as the platform does; a door asks isWellFormed() first.
+// replace a lone surrogate by U+FFFD as the platform does; a door asks text.isWellFormed() first.
 
 import { Buffer, isUtf8 } from "node:buffer";
 import { assert } from "../assert.ts";
@@ -14,11 +14,6 @@ export type Utf8Text = string | Uint8Array;
 // `ignoreBOM: true` keeps the mark in the text (the name says the opposite of what one expects).
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const encoder = new TextEncoder();
-
-/** No lone surrogate in it, so that UTF-8 can hold it unaltered. */
-export function isWellFormed(text: string): boolean {
-  return text.isWellFormed();
-}
 
 /** The text of the bytes, a byte order mark kept, or null when they are not valid UTF-8. The check comes first because a
  *  fatal decoder throws: 0.8 us on Bun and 10 us on Deno for each binary value, where this takes 0.02 to 0.1 us. */

@@ -24,18 +24,6 @@ export function distance(a: string | null, b: string | null): 0 | 1 | 2 {
   return regionOf(a) === regionOf(b) ? 1 : 2;
 }
 
-/** The nodes, the nearest to `label` first: by zone, then region, then round trip (ms; null: not measured). */
-export function nearest<Node extends { readonly nodeId: number; readonly region: string | null }>(
-  nodes: readonly Node[],
-  label: string | null,
-  tripMs: (nodeId: number) => number | null,
-): readonly Node[] {
-  const trip = ({ nodeId }: Node): number => tripMs(nodeId) ?? Number.MAX_SAFE_INTEGER;
-  return nodes.toSorted(
-    (a, b) => distance(label, a.region) - distance(label, b.region) || trip(a) - trip(b),
-  );
-}
-
 /** Equal for nodes of one machine. A node that names none is a machine of its own. */
 export function machineOf(node: {
   readonly nodeId: number;

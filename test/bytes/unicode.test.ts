@@ -6,14 +6,6 @@ import * as unicode from "../../src/bytes/unicode.ts";
 
 const anyText = fc.string({ unit: "binary" });
 
-describe("isWellFormed()", () => {
-  test("finds lone surrogates", () => {
-    expect(unicode.isWellFormed("a😀b")).toBe(true);
-    expect(unicode.isWellFormed("a\ud83d")).toBe(false);
-    expect(unicode.isWellFormed("\ude00a")).toBe(false);
-  });
-});
-
 describe("decodeUtf8()", () => {
   test("gives back what was encoded, a byte order mark included", () => {
     fc.assert(
