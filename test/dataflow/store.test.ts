@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -103,7 +103,12 @@ describe("a state file", () => {
       store.rows("r").set("a", undefined);
       store.rows("r").set("b", 2);
       expect(store.rows("r").range("", "\xff")).toEqual([["b", 2]]);
-      expect(() => store.commit(() => db.exec("nonsense"))).toThrow("nonsense");
+      const exec = db.exec.bind(db);
+      const failing = spyOn(db, "exec").mockImplementation((sql) =>
+        exec(sql.replace("COMMIT", "nonsense")),
+      );
+      expect(() => store.commit()).toThrow("nonsense");
+      failing.mockRestore();
       expect([inFile(), store.uncommitted]).toEqual([[["a", 1]], 2]);
       store.commit();
       expect([inFile(), store.uncommitted]).toEqual([[["b", 2]], 0]);

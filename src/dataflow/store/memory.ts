@@ -5,7 +5,6 @@ import { SortedMap } from "./sorted-map.ts";
 import type { Entry, Rows, Store } from "./store.ts";
 
 export class MemoryStore implements Store {
-  readonly uncommitted = 0;
   readonly #rows = new Map<string, MemoryRows<unknown>>();
 
   /** How many rows it holds. */

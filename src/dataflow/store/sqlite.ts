@@ -40,6 +40,7 @@ export class SqliteStore implements Store {
       CREATE TABLE IF NOT EXISTS checked_state (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID`);
   }
 
+  /** How many rows wait for `commit()`. */
   get uncommitted(): number {
     return this.#rows.values().reduce((sum, rows) => sum + rows.uncommitted, 0);
   }
@@ -50,12 +51,11 @@ export class SqliteStore implements Store {
     return this.#rows.get(name) as Rows<V>;
   }
 
-  /** `also` writes the caller's own tables in the same transaction. After a failure the rows still wait. */
-  commit(also?: () => void): void {
+  /** After a failure the rows still wait. */
+  commit(): void {
     this.#db.exec("BEGIN IMMEDIATE");
     try {
       for (const rows of this.#rows.values()) rows.write();
-      also?.();
       this.#db.exec("COMMIT");
     } catch (error) {
       this.#db.rollBack();

@@ -10,8 +10,6 @@ export interface Store {
   rows<V>(name: string): Rows<V>;
   /** Makes all that was set durable, all or nothing. Call it between epochs. */
   commit(): void;
-  /** How many rows wait for `commit()`. */
-  readonly uncommitted: number;
 }
 
 /** Values are plain data (value-bytes.ts), shared with the store: nobody alters them. */

@@ -5,7 +5,6 @@ import type { Rows, Store } from "./store.ts";
 /** Freezes each value that is set, to its depth. `set` throws TypeError for one that would not come back from a changelog. */
 export function strict(store: Store): Store {
   return {
-    uncommitted: 0,
     commit: () => store.commit(),
     rows<V>(name: string): Rows<V> {
       const rows = store.rows<V>(name);
