@@ -8,6 +8,7 @@ import { emit } from "../dataflow/emit.ts";
 import { Graph, type Flow } from "../dataflow/graph.ts";
 import { map, mapValues } from "../dataflow/map.ts";
 import { sink, view, type OutputRecord } from "../dataflow/ports.ts";
+import type { ViewLayout } from "../streams/runtime/view-row.ts";
 import { castOf } from "./cast.ts";
 import type { PersistentQuery, StreamingQuery } from "./catalogue.ts";
 import { compileRow } from "./compile.ts";
@@ -24,7 +25,7 @@ import {
   type Step,
 } from "./plan/steps.ts";
 import type { Stored } from "./plan/storage.ts";
-import { layoutOf, type Layout } from "./plan/view-layout.ts";
+import { layoutOf } from "./plan/view-layout.ts";
 import { sameType, type Row, type SqlType } from "./types.ts";
 import { isVolatile, nodesOf } from "./walk.ts";
 
@@ -36,7 +37,7 @@ export interface Runnable {
   /** Where to begin in each topic. */
   readonly from: (topic: string) => "earliest" | "latest";
   /** Of its view, if it keeps one. */
-  readonly layouts: ReadonlyMap<string, Layout>;
+  readonly layouts: ReadonlyMap<string, ViewLayout>;
 }
 
 /** Throws SqlError where the query cannot be planned any more, as when a function has gone. */
@@ -52,7 +53,7 @@ export function persistentGraph(query: PersistentQuery, given: Environment = {})
   const flow = result.step.yields === "table" ? emit(rows) : rows;
   if (target.topic !== undefined && query.role !== "keep")
     sink(flow, topicWriter(target as Stored));
-  const layouts = new Map<string, Layout>();
+  const layouts = new Map<string, ViewLayout>();
   if (target.view !== undefined) {
     view(flow, {
       name: target.name,

@@ -44,13 +44,3 @@ export const viewTopicPrefix = "view.";
 
 /** Of an answer for which no limit was given. */
 export const usualRowsMax = 1_000;
-
-export interface ViewReader {
-  /** Calls `read` with a table for each name, in that order. They hold all that was committed before the call, and only
-   *  whole epochs until `read` settles. The caller has asked authorize() for read on topicOfView(). Throws Fault:
-   *  view_not_found, view_unavailable. */
-  read<T>(
-    names: readonly string[],
-    read: (tables: readonly ViewTable[]) => T | Promise<T>,
-  ): Promise<T>;
-}

@@ -20,7 +20,7 @@ import { Copy } from "./copy.ts";
 import { Follower } from "./follower.ts";
 import { endsOf, readPages, topicNamed } from "./log-pages.ts";
 import { rowsOf, tailOf, type TailChoice } from "./queries.ts";
-import { topicOfView, type ViewReader, type ViewTable } from "./table.ts";
+import { topicOfView, type ViewTable } from "./table.ts";
 
 export interface ViewsParts extends Pick<PullsOptions, "plugins"> {
   readonly broker: Broker;
@@ -45,7 +45,7 @@ const quietMs = 5_000;
 /** What one tail may remember of its rows, and all together. */
 const keptBytesMax = { each: 1_048_576, all: 16 * 1_048_576 };
 
-export class Views implements ViewReader {
+export class Views {
   /** The node's one runner of pull queries. */
   readonly pulls: Pulls;
   readonly #parts: ViewsParts;
@@ -68,6 +68,9 @@ export class Views implements ViewReader {
     this.#sweeper = parts.world.setTimer(sweepMs, () => this.#sweep());
   }
 
+  /** Calls `read` with a table for each name, in that order. They hold all that was committed before the call, and only
+   *  whole epochs until `read` settles. The caller has asked authorize() for read on topicOfView(). Throws Fault:
+   *  view_not_found, view_unavailable. */
   async read<T>(
     names: readonly string[],
     read: (tables: readonly HeldView[]) => T | Promise<T>,

@@ -2,21 +2,15 @@
 //
 // The values come last, for a query that is replaced may add some.
 
-import type { ViewRow } from "../../dataflow/ports.ts";
-import type { ViewColumn } from "../../views/table.ts";
+import type { ViewLayout } from "../../streams/runtime/view-row.ts";
 import { windowBounds, type Source } from "../catalogue.ts";
 import { cellOf, viewColumnOf } from "../cells.ts";
 import { jsonTextWriter } from "../formats/json-values.ts";
 import { BIGINT, type Row } from "../types.ts";
 import type { Result } from "./result.ts";
 
-export interface Layout {
-  readonly columns: readonly ViewColumn[];
-  /** `json`: an object by column, without ROWTIME. */
-  rowOf(row: ViewRow): { json: string; cells: ReturnType<ReturnType<typeof cellOf>>[] };
-}
-
-export function layoutOf(source: Source, result: Result): Layout {
+/** A row's JSON lacks ROWTIME. */
+export function layoutOf(source: Source, result: Result): ViewLayout {
   const bounds = source.window ? windowBounds.map((name) => ({ name, type: BIGINT })) : [];
   const naming = [...result.keys, ...bounds];
   const all = [...naming, { name: "ROWTIME", type: BIGINT }, ...result.values];
