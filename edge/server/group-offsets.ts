@@ -46,6 +46,7 @@ async function storedOffsets(call: RouteContext): Promise<Stored | Refusal> {
     topics: told.topics.filter(({ topic }) => call.shows(topic)),
   };
   if (told.topics.length > 0) return committed;
+  // progress() asks this too, but loads share groups for it and does not try again.
   const group = await askGroup(call, { kind: "describeGroup", groupId: call.group });
   if (group.ok && group.type !== "share") return committed;
   const found = group.ok ? await (await call.services.broker.shares()).progress(call.group) : group;
