@@ -250,8 +250,9 @@ export function refusalOf(thrown: unknown): Refusal {
 }
 
 /** Throws a refusal as a Fault. */
-export function granted<T extends object>(outcome: T): Exclude<T, Refusal> {
-  if ("ok" in outcome && outcome.ok === false) throw faultOf(outcome as unknown as Refusal);
+export function granted<T extends object | null>(outcome: T): Exclude<T, Refusal> {
+  if (outcome !== null && "ok" in outcome && outcome.ok === false)
+    throw faultOf(outcome as unknown as Refusal);
   return outcome as Exclude<T, Refusal>;
 }
 

@@ -45,7 +45,7 @@ async function open(
   const http = granted(openRoute(services, context, route));
   const { quotas } = services.security;
   if (!quotas.isEmpty && route.resource !== "public") {
-    granted((await throttle(http, "request_percentage")) ?? {});
+    granted(await throttle(http, "request_percentage"));
     quotas.chargeRequest(http.caller, { bytes: 0, steps: 0 });
   }
   return http;
@@ -57,6 +57,6 @@ async function logIn(services: Services, context: RequestContext, route: Route):
   const password = passwordOf(headers.authorization);
   if (password !== null) headers.authorization = `Bearer ${password}`;
   const asBearer = { ...context, headers };
-  granted((await authenticate(services, asBearer, route)) ?? {});
+  granted(await authenticate(services, asBearer, route));
   context.caller = asBearer.caller;
 }

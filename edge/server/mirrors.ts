@@ -178,7 +178,7 @@ async function mirrorsOf(call: RouteContext) {
   const { options } = call.services;
   if (options.mirrors === undefined)
     throw new Fault("not_found", "A door without a node has no mirrors");
-  if (call.route.action === "alter") granted((await confirmCaller(call)) ?? {});
+  if (call.route.action === "alter") granted(await confirmCaller(call));
   return await options.mirrors();
 }
 

@@ -40,7 +40,7 @@ export async function setWebhook(call: RouteContext): Promise<HttpAnswer> {
   // A sealed text would be opened, and another's secret could be put to use so.
   if (asked.secrets.some((secret) => isSealed(secret) || keyOf(scheme, secret) === null))
     throw new Fault("invalid_request", `A secret is not as ${scheme} webhooks have them`);
-  granted(call.forbiddenTopics("write", [topic]) ?? {});
+  granted(call.forbiddenTopics("write", [topic]));
   granted(await catchUpWith(broker, [{ topic }]));
   if (broker.topics.named(topic) === null) granted(unknownTopic(call, topic));
   const secrets = asked.secrets.map((secret) => seal(secret, options.secrets ?? null));
@@ -52,7 +52,7 @@ export async function setWebhook(call: RouteContext): Promise<HttpAnswer> {
 }
 
 export async function deleteWebhook(call: RouteContext): Promise<HttpAnswer> {
-  granted((await call.services.security.catchUp()) ?? {});
+  granted(await call.services.security.catchUp());
   webhookOf(call);
   const { unheard } = granted(await call.services.security.change([webhooks.remove(call.name)]));
   return call.json(200, { unheard });

@@ -111,7 +111,7 @@ export class FoldedLog<State extends Folding> {
   ): Promise<boolean> {
     const end = { topic: this.#topic, topicId: topicId ?? "", offset, internal: true } as const;
     const confirming = confirmRight(this.#parts.broker.cluster);
-    if (confirming !== null) granted((await confirming) ?? {});
+    if (confirming !== null) granted(await confirming);
     // Asked once: however long the append is held, its expected offset keeps it from coming behind a later one.
     if (hasCallerLeft(this.#parts.world.monotonic())) throw faultOf(givenUp);
     const isWritten = await appendIfEndsAt(this.#parts, end, records);

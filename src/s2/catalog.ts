@@ -132,7 +132,7 @@ export class Catalog extends FoldedLog<CatalogTable> {
       const record = decide(fold.state);
       if (record === null) return;
       if (topicId === null) {
-        granted(this.#broker.levels.refusal("S2's API", 3) ?? {});
+        granted(this.#broker.levels.refusal("S2's API", 3));
         granted(await this.#broker.forJobs.admin.internal(s2Topic));
       } else if (await this.append({ offset, topicId }, this.encode([record])))
         // The record is written: a failure to read it back is the next reader's.

@@ -35,8 +35,7 @@ const table = operations.map(([line, right, handle]) => {
     async handle(http) {
       const { caller, context, services } = http;
       // With the body of a PATCH, which names some offsets, a DELETE would reset all.
-      if (method === "DELETE" && path.endsWith("/offsets"))
-        granted((await refusedDeleteBody(http)) ?? {});
+      if (method === "DELETE" && path.endsWith("/offsets")) granted(await refusedDeleteBody(http));
       const request = requestOf(http, pattern);
       const reply = await withConnectors(http, (connectors) => handle({ ...request, connectors }));
       if (right === "alter_configs")

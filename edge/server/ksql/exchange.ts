@@ -47,7 +47,7 @@ export async function bodyOf(call: RouteContext): Promise<Record<string, unknown
       `A body of this route may have ${limits.adminBodyBytesMax} bytes`,
     );
   call.keep(bytes.length);
-  granted(call.lapsed() ?? {});
+  granted(call.lapsed());
   const value = bytes.length === 0 ? {} : granted(parseJsonBody(bytes)).value;
   if (isJsonObject(value)) return value;
   throw new Fault("invalid_request", "The body must be a JSON object");

@@ -46,7 +46,7 @@ export async function insertStream(call: RouteContext): Promise<HttpAnswer> {
 async function* commitsOf(call: RouteContext, parts: ScriptParts): AsyncGenerator<number> {
   let source: Source | undefined;
   for await (const lines of linesOf(call)) {
-    granted(call.lapsed() ?? {});
+    granted(call.lapsed());
     source ??= await targetOf(parts, lines.shift()!);
     const { inserts, refusal } = insertsOf(source, lines);
     const statements = inserts.map((statement) => ({ statement, text: "" }));

@@ -37,7 +37,7 @@ export async function answerManyTopics(call: ManyTopicsCall): Promise<HttpAnswer
   if (accepted === null && call.query.credit !== undefined)
     throw new Fault("invalid_request", "credit is for WebSockets");
   const beginning = { choice, ...(await choice.begin()) };
-  granted(call.lapsed() ?? {});
+  granted(call.lapsed());
   if (accepted === null) return respondWithEvents(call, (line) => asEvents(call, line, beginning));
   Object.assign(context.ownHeaders, accepted);
   return respond(context, { status: 101, type: null }, (line) =>

@@ -38,10 +38,10 @@ export class TopicChoice {
       throw new Fault("invalid_request", "Say what to follow: topic or pattern, one of them");
     this.#call = call;
     this.#as = granted(shownAs(call.query)).as;
-    granted(filterOf({ query: call.query, keys: null }) ?? {});
+    granted(filterOf({ query: call.query, keys: null }));
     const names = topic === undefined ? null : new Set(topic);
     this.#names = names;
-    for (const name of names ?? []) granted(this.forbidden(name) ?? {});
+    for (const name of names ?? []) granted(this.forbidden(name));
   }
 
   /** The names that may be chosen now. */
@@ -98,7 +98,7 @@ export class TopicChoice {
     }
     const names = this.candidates();
     const views = await this.among(names);
-    granted(tooMany(views) ?? {});
+    granted(tooMany(views));
     const asked = views.map(({ name }) => ({ topic: name, partitions: [] }));
     const consistency = await followingConsistency(call, asked);
     // The topics may have grown.
@@ -141,7 +141,7 @@ export class TopicChoice {
 
   #subjectOf({ name: topic, topicId }: TopicView): TailSubject {
     const call = this.#call;
-    granted(call.forbidden("read", resourceOf(topic)) ?? {});
+    granted(call.forbidden("read", resourceOf(topic)));
     const { route, caller, services, query } = call;
     const filter = filterOf({ query, keys: KeyScope.of({ route, caller, services, topic }) });
     return {

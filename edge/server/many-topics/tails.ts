@@ -185,7 +185,7 @@ export class Tails implements Member {
     if (this.#followed.has(view.name)) return;
     const { topics } = this.#call.services.broker;
     const views = [...this.#followed.keys()].flatMap((name) => topics.named(name) ?? []);
-    granted(tooMany([...views, view]) ?? {});
+    granted(tooMany([...views, view]));
     this.#follow(this.#choice.fromStart(view));
     this.#send({ type: "added", topic: view.name });
   }

@@ -88,7 +88,7 @@ async function perform(
     await services.broker.schemas(),
     paramsOf(context.path, pattern),
   );
-  if (on === "subject") granted(http.forbiddenThroughout(resourceOf(call.scope)) ?? {});
+  if (on === "subject") granted(http.forbiddenThroughout(resourceOf(call.scope)));
   const value = await handle(call);
   if (changesSomething(action)) call.auditChange();
   if (value === null) return respond(context, { status: 204, type: null }, null);

@@ -68,7 +68,7 @@ export class RegistryCall {
 
   /** Throws unless the caller may. Audited. */
   authorize(action: Action, subject: string): void {
-    granted(this.http.forbidden(action, resourceOf(subject)) ?? {});
+    granted(this.http.forbidden(action, resourceOf(subject)));
   }
 
   auditChange(): void {
@@ -118,7 +118,7 @@ export class RegistryCall {
         "Content-Type must be application/vnd.schemaregistry.v1+json or application/json",
       );
     const bytes = granted(await http.body());
-    granted(http.lapsed() ?? {});
+    granted(http.lapsed());
     if (bytes.length === 0) fail("unprocessable", "The request needs a body");
     if (bytes.length > bodyBytesMax)
       fail("too_large", `A body may have ${bodyBytesMax} bytes, got ${bytes.length}`);
@@ -131,7 +131,7 @@ export class RegistryCall {
 
   async #parse(bytes: Uint8Array): Promise<unknown> {
     const { http } = this;
-    granted((await takeObjectTurn(http, bytes)) ?? {});
+    granted(await takeObjectTurn(http, bytes));
     try {
       return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
     } catch (thrown) {

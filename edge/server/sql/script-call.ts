@@ -47,12 +47,11 @@ export class ScriptCall {
       owner: { principal, narrowed, host },
       rights: {
         may: (action, name) => call.may(action, { type: "topic", name }),
-        demand: (action, name) =>
-          void granted(call.forbidden(action, { type: "topic", name }) ?? {}),
+        demand: (action, name) => void granted(call.forbidden(action, { type: "topic", name })),
       },
-      confirmCaller: async () => void granted((await confirmCaller(call)) ?? {}),
+      confirmCaller: async () => void granted(await confirmCaller(call)),
       step: () => call.step(),
-      throttleRead: async () => void granted((await throttle(call, "consumer_byte_rate")) ?? {}),
+      throttleRead: async () => void granted(await throttle(call, "consumer_byte_rate")),
       signal: AbortSignal.any([this.#ending.signal, call.context.request.signal, closing]),
     };
   }

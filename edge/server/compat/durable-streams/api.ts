@@ -105,9 +105,9 @@ async function run(http: RouteContext, [line, right, handle]: Operation, pattern
   const id = named["id"] === undefined ? "" : subscriptions.checkedId(decoded(named["id"]));
   if (right !== "public" && right !== "token") {
     const type = id === "" ? "topic" : "group";
-    granted(http.forbiddenThroughout({ type, name: id === "" ? topicOf(path) : id }) ?? {});
+    granted(http.forbiddenThroughout({ type, name: id === "" ? topicOf(path) : id }));
   }
-  granted(broker.levels.refusal("Durable Streams", 3) ?? {});
+  granted(broker.levels.refusal("Durable Streams", 3));
   if (options.durableStreams === undefined)
     throw new Fault("not_found", "This door stands without a node, and has no streams");
   const answer = await handle({ http, durable: await options.durableStreams(), path, id });

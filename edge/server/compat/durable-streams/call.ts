@@ -30,7 +30,7 @@ export const rootUrlOf = ({ context }: RouteContext): string =>
 
 /** Throws a Fault unless the caller has the right on the stream's topic. */
 export function demand(http: RouteContext, action: Action, path: string): void {
-  granted(http.lapsed() ?? http.forbiddenTopics(action, [topicOf(path)]) ?? {});
+  granted(http.lapsed() ?? http.forbiddenTopics(action, [topicOf(path)]));
 }
 
 /** null: it was not sent. */

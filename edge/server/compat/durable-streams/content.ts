@@ -32,7 +32,7 @@ export async function valuesOf(
   if (body.length > appendBytesMax) throw tooLarge(`${appendBytesMax} bytes, got ${body.length}`);
   if (body.length === 0) return [];
   if (!isJsonType(contentType)) return [body];
-  granted((await takeObjectTurn(http, body)) ?? {});
+  granted(await takeObjectTurn(http, body));
   const { bytes, ends } = await messagesOf(http, body);
   // A view and a record each.
   weighObjects(http, { bytes: body.length, objects: 2 * ends.length });

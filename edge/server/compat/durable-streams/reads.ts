@@ -55,7 +55,7 @@ export async function describeStream({ http, durable, path }: Call): Promise<Htt
 export async function readStream(call: Call): Promise<HttpAnswer> {
   const { http, durable, path } = call;
   const { offset, live, cursor } = queryOf(http.context.search);
-  granted((await throttle(http, "consumer_byte_rate")) ?? {});
+  granted(await throttle(http, "consumer_byte_rate"));
   let extent = await durable.streams.extentOf(await durable.streams.use(path));
   const from = offset === "now" ? extent.tail : offset === "start" ? extent.start : offset;
   const type = extent.stream.contentType;

@@ -148,7 +148,7 @@ async function membersOf(http: RouteContext): Promise<Members> {
   const body = granted(await http.body());
   if (body.length > limits.adminBodyBytesMax)
     throw new Rejection("PAYLOAD_TOO_LARGE", `The body may have ${limits.adminBodyBytesMax} bytes`);
-  granted(http.lapsed() ?? {});
+  granted(http.lapsed());
   const { value } = granted(parseJsonBody(body));
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Members;
   throw invalid("The body must be a JSON object");

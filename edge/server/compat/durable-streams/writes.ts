@@ -37,7 +37,7 @@ const rfc3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i
 export async function createStream({ http, durable, path }: Call): Promise<HttpAnswer> {
   const asked = { path, contentType: contentTypeOf(http), closes: closes(http), ...expiryOf(http) };
   const fork = forkOf(http);
-  granted((await throttle(http, "controller_mutation_rate")) ?? {});
+  granted(await throttle(http, "controller_mutation_rate"));
   const body = await bodyOf(http);
   demand(http, "create", path);
   if (body.length > 0) demand(http, "write", path);
@@ -92,7 +92,7 @@ export async function appendToStream({ http, durable, path }: Call): Promise<Htt
 }
 
 export async function deleteStream({ http, durable, path }: Call): Promise<HttpAnswer> {
-  granted((await throttle(http, "controller_mutation_rate")) ?? {});
+  granted(await throttle(http, "controller_mutation_rate"));
   await durable.lifetimes.delete(await durable.streams.find(path));
   http.charge("controller_mutation_rate", 1);
   return bare(http, 204);
@@ -137,7 +137,7 @@ function answer(
 /** A request that names a type and no length is one without a body here: clients send their type with every request. */
 async function bodyOf(http: RouteContext): Promise<Uint8Array> {
   if (http.context.request.body === null) return new Uint8Array(0);
-  granted((await throttle(http, "producer_byte_rate")) ?? {});
+  granted(await throttle(http, "producer_byte_rate"));
   return granted(await http.body());
 }
 

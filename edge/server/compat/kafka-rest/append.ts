@@ -44,7 +44,7 @@ export async function admit(
   view: TopicView,
   records: readonly RecordInput[],
 ): Promise<void> {
-  if (usesSchemas(view, records)) granted((await encodeRecords(http, view, records)) ?? {});
+  if (usesSchemas(view, records)) granted(await encodeRecords(http, view, records));
   const [misfit] = checkRecords(http, view, records);
   if (misfit !== undefined)
     throw new Fault("invalid_record", `Cannot write to ${view.name}: ${misfit.detail}`);

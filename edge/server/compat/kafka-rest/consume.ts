@@ -40,7 +40,7 @@ const lookMs = 5_000;
 /** Answers a JSON list, which is empty when the time is over. Throws a Fault. */
 export async function consume(consumer: Consumer, wanted: Consuming): Promise<HttpAnswer> {
   const { http } = consumer;
-  granted((await throttle(http, "consumer_byte_rate")) ?? {});
+  granted(await throttle(http, "consumer_byte_rate"));
   const first = await findInTurn(consumer);
   const wait = new LongPoll(http, Math.min(wanted.waitMs, limits.waitMsMax));
   const polling = new Polling(consumer, wanted, wait);
@@ -98,7 +98,7 @@ class Polling {
     for (let found = first; ; found = null) {
       const body = await this.#round(found ?? (await find(this.#consumer)));
       if (body !== null) return body;
-      granted(this.#consumer.http.lapsed() ?? {});
+      granted(this.#consumer.http.lapsed());
       if (this.#leftMs === 0) return "[]";
     }
   }
@@ -123,7 +123,7 @@ class Polling {
       return null;
     }
     const topics = new Set(held.map(({ topic }) => topic));
-    granted(http.lapsed() ?? http.forbiddenTopics("read", topics) ?? {});
+    granted(http.lapsed() ?? http.forbiddenTopics("read", topics));
     if (http.context.request.signal.aborted) return null;
     const handing = await consumer.replace(instance, { isHandingOut: true });
     if (handing === undefined) return null;
@@ -164,7 +164,7 @@ class Polling {
     const { reads, settings } = instance;
     const topics = reads.kind === "topics" ? reads.topics : [];
     const pattern = reads.kind === "pattern" ? reads.pattern : "";
-    granted(http.forbiddenTopics("read", topics) ?? {});
+    granted(http.forbiddenTopics("read", topics));
     const token = this.#consumer.tokenOf(standing);
     const { from, idleMsMax: sessionTimeoutMs } = settings;
     const wants = { token, topics, pattern, from, sessionTimeoutMs };
@@ -174,7 +174,7 @@ class Polling {
       return await this.#asMember(instance, nowhere);
     // It may have joined, and must be able to leave.
     if (refusal !== null && member.epoch > 0) await this.#note(instance, member);
-    granted(refusal ?? {});
+    granted(refusal);
     this.#roundMs = member.missing.length > 0 ? againMs : member.heartbeatMs;
     return { epoch: member.epoch, held: member.held };
   }
@@ -186,7 +186,7 @@ class Polling {
     held: readonly Held[],
   ): Promise<readonly Held[]> {
     const { http } = this.#consumer;
-    granted(http.forbiddenTopics("read", new Set(partitions.map(({ topic }) => topic))) ?? {});
+    granted(http.forbiddenTopics("read", new Set(partitions.map(({ topic }) => topic))));
     const placed = new Set(held.map(keyOf));
     const missing = partitions.flatMap((one) => {
       const topicId = http.services.broker.topics.named(one.topic)?.topicId;

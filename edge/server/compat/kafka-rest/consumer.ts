@@ -119,7 +119,7 @@ export class Consumer {
     const topics = byTopic(offsets, ({ partition, offset, metadata = "" }) => {
       return { partition, offset, metadata, leaderEpoch: -1 };
     });
-    granted(http.forbiddenTopics("read", new Set(topics.map(({ topic }) => topic))) ?? {});
+    granted(http.forbiddenTopics("read", new Set(topics.map(({ topic }) => topic))));
     const who =
       epoch > 0
         ? { memberId: this.#memberId, generation: epoch }
@@ -132,7 +132,7 @@ export class Consumer {
       const detail = `Cannot commit: the instance has lost partitions to others (${answer.detail}); read on`;
       throw new Fault("fenced_member_epoch", detail);
     }
-    granted(refusedPlace(granted(answer).topics) ?? {});
+    granted(refusedPlace(granted(answer).topics));
     if (epoch === 0) auditMove(http, topics);
   }
 
@@ -201,7 +201,7 @@ export class Consumer {
     if (epoch === 0) return;
     const token = this.tokenOf({ epoch, held: [] });
     const member = granted(await GroupMember.of(this.http, { token }));
-    granted((await member.leave()) ?? {});
+    granted(await member.leave());
   }
 }
 

@@ -124,7 +124,7 @@ export class Instances {
    *  Rejects with policy_violation beyond instanceLimits. */
   async put(instance: Instance, revision: string | null): Promise<StoredInstance | undefined> {
     if (this.#broker.topics.named(instancesTopic) === null) {
-      granted(this.#broker.levels.refusal("consumer instances", level) ?? {});
+      granted(this.#broker.levels.refusal("consumer instances", level));
       granted(await this.#broker.forJobs.admin.internal(instancesTopic));
     }
     const next = Buffer.from(this.#world.randomBytes(9)).toString("base64url");

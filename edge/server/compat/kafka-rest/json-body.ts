@@ -67,7 +67,7 @@ export async function recordsBody(http: RouteContext, raw: readonly string[]): P
   const bytes = await bytesOf(http);
   if (bytes.length === 0) return undefined;
   const { length } = bytes;
-  granted((await takeObjectTurn(http, bytes, limits.partitionsPerTopicMax)) ?? {});
+  granted(await takeObjectTurn(http, bytes, limits.partitionsPerTopicMax));
   const wanted = wantedWith(raw);
   const body = await parseLong(http, bytes, wanted);
   weighObjects(http, { bytes: length, objects: wanted.values });
@@ -83,7 +83,7 @@ export async function smallBody(http: RouteContext): Promise<unknown> {
     throw new Fault("body_too_large", detail);
   }
   if (length === 0) return undefined;
-  granted((await takeObjectTurn(http, bytes)) ?? {});
+  granted(await takeObjectTurn(http, bytes));
   const body = await parseLong(http, bytes, wantedWith([]));
   // What follows may wait for long, and large writes must not wait with it.
   endTurn(http.context);
@@ -97,7 +97,7 @@ async function bytesOf(http: RouteContext): Promise<Uint8Array> {
   if (http.context.request.body === null) return new Uint8Array(0);
   const bytes = granted(await http.body());
   // The caller chose how long the body took.
-  granted(http.lapsed() ?? {});
+  granted(http.lapsed());
   return bytes;
 }
 

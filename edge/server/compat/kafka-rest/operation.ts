@@ -82,7 +82,7 @@ async function perform(
   const params = paramsOf(context.path, pattern);
   const http = on === "topic" || on === "group" ? about(opened, on, params[on]) : opened;
   // Before the body is charged: else one that is larger than a second's quota could never be written.
-  if (action === "write") granted((await throttle(http, "producer_byte_rate")) ?? {});
+  if (action === "write") granted(await throttle(http, "producer_byte_rate"));
   const answer = await handle({ http, params, query: new URLSearchParams(context.search) });
   if (changesSomething(action) && services.security.mode !== "off") {
     const { path, search: query } = context;
@@ -93,7 +93,7 @@ async function perform(
 
 /** The call about one topic or group. Throws unless the caller has its operation's right on it. */
 export function about(http: RouteContext, type: "topic" | "group", name: string): RouteContext {
-  granted(http.forbidden(http.route.action, { type, name }) ?? {});
+  granted(http.forbidden(http.route.action, { type, name }));
   return http.about(type, name);
 }
 

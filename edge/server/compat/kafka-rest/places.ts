@@ -38,7 +38,7 @@ export async function known<T extends Place>(
   action: "read" | "describe",
   places: readonly T[],
 ): Promise<(T & KnownPlace)[]> {
-  granted(http.forbiddenTopics(action, new Set(places.map(({ topic }) => topic))) ?? {});
+  granted(http.forbiddenTopics(action, new Set(places.map(({ topic }) => topic))));
   const found = [];
   for (const one of places) {
     const view = await topicNamed(http, one.topic, one.partition);

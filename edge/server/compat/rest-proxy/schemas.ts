@@ -53,7 +53,7 @@ export async function resolveSchema(
   const action = wanted.source === undefined ? "describe" : "write";
   const authorize = (subject: string): void => {
     if (isOwnSubject({ topic: view.name }, subject)) return;
-    granted(http.forbidden(action, resourceOf(subject)) ?? {});
+    granted(http.forbidden(action, resourceOf(subject)));
   };
   authorize(named);
   const isByNumber = (wanted.id ?? wanted.version) !== undefined;

@@ -84,7 +84,7 @@ async function callOf(http: RouteContext, pattern: RegExp): Promise<Call> {
   const s2 = await services.options.s2?.();
   if (s2 === undefined) throw s2Error("not_implemented", "This door stands without a node");
   const rate = rates[route.action];
-  if (rate !== undefined) granted((await throttle(http, rate)) ?? {});
+  if (rate !== undefined) granted(await throttle(http, rate));
   try {
     const name = decodeURIComponent(pattern.exec(context.path)?.[1] ?? "");
     return { http, s2, name, query: new URLSearchParams(context.search) };

@@ -36,7 +36,7 @@ export function basinOf({ http }: Call): string {
 }
 
 export function demand({ http }: Call, action: Action, topic: string): void {
-  granted(http.forbiddenTopics(action, [topic]) ?? {});
+  granted(http.forbiddenTopics(action, [topic]));
 }
 
 /** The stream that the call names, if the caller may do that to it. */
@@ -48,7 +48,7 @@ export function streamFor(call: Call, action: Action, name = call.name): StreamN
 
 /** Before a topic is made or deleted. */
 export async function payForMutation({ http }: Call): Promise<void> {
-  granted((await throttle(http, "controller_mutation_rate")) ?? {});
+  granted(await throttle(http, "controller_mutation_rate"));
   http.charge("controller_mutation_rate", 1);
 }
 
@@ -58,7 +58,7 @@ export async function bodyOf({ http }: Call): Promise<Uint8Array> {
   if (bytes.length > bodyBytesMax)
     throw s2Error("invalid", `A body has ${bodyBytesMax} bytes at most`);
   // The caller chose how long the body took.
-  granted(http.lapsed() ?? {});
+  granted(http.lapsed());
   return bytes;
 }
 
@@ -75,7 +75,7 @@ const valuesMax = 100_000;
 
 async function parsed({ http }: Call, bytes: Uint8Array): Promise<unknown> {
   if (bytes.length === 0) return null;
-  granted((await takeObjectTurn(http, bytes)) ?? {});
+  granted(await takeObjectTurn(http, bytes));
   try {
     return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
   } catch (thrown) {

@@ -60,7 +60,7 @@ export class Lingering {
   /** What `wait` gives, if the caller still may have it. */
   async during<T>(wait: () => Promise<T>): Promise<T> {
     const outcome = await this.#poll.during(wait, () => this.#forbidden());
-    granted(this.#call.http.lapsed() ?? this.#forbidden() ?? {});
+    granted(this.#call.http.lapsed() ?? this.#forbidden());
     return outcome;
   }
 

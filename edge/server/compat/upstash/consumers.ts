@@ -46,7 +46,7 @@ async function consumeMessages(call: RestCall) {
   const body = readConsume("topic" in params ? params : await smallBody(http), "The body");
   const topics = [...new Set([body.topic ?? [], body.topics ?? []].flat())].sort();
   if (topics.length === 0) throw new Fault("invalid_request", "The body must name topic or topics");
-  granted(http.forbiddenTopics("read", topics) ?? {});
+  granted(http.forbiddenTopics("read", topics));
   for (const topic of topics) await topicNamed(http, topic);
   const waitMs = timeoutOf(call, body.timeout);
   const consumer = consumerOf(call);

@@ -40,7 +40,7 @@ async function listOffsets(call: RestCall) {
   const at =
     time === "earliest" || time === "latest" ? time : { timestamp: natural(time, "The time") };
   const places = await known(http, "describe", (await placesOf(call, place)) ?? []);
-  granted((await takeHeavyTurn(http, { bytes: weightOfPartitions(places.length) })) ?? {});
+  granted(await takeHeavyTurn(http, { bytes: weightOfPartitions(places.length) }));
   const offsets = await offsetsAt(http, places, () => at);
   return http.json(
     200,
@@ -59,9 +59,9 @@ async function fetchMessages(call: RestCall) {
   const { timeout, topicPartitionOffsets: listed = [] } = readFetch(body, "The body");
   const own = "topic" in body || listed.length === 0 ? [placedOffset(body, "The body")] : [];
   const places = await known(http, "read", [...own, ...listed]);
-  granted((await throttle(http, "consumer_byte_rate")) ?? {});
+  granted(await throttle(http, "consumer_byte_rate"));
   const unreadable = () => http.forbiddenTopics("read", new Set(places.map(({ topic }) => topic)));
-  granted((await takeHeavyTurn(http, { bytes: weightOfPartitions(places.length) })) ?? {});
+  granted(await takeHeavyTurn(http, { bytes: weightOfPartitions(places.length) }));
   const waitMs = Math.min(timeoutOf(call, timeout), limits.waitMsMax);
   const wait = new LongPoll(http, waitMs);
   const room = { maxBytes: pageBytesMax, minBytes: 1, signal: wait.signal };
@@ -79,7 +79,7 @@ async function fetchMessages(call: RestCall) {
       await http.step();
     }
   }, unreadable);
-  granted(http.lapsed() ?? unreadable() ?? {});
+  granted(http.lapsed() ?? unreadable());
   if (records.length === 0 && refused.length > 0) throw faultOf(refused[0].refusal);
   return http.text(200, `[${records.join(",")}]`);
 }

@@ -120,7 +120,7 @@ async function subscribe(call: RestCall) {
     if (typeof fault === "string") fail("unprocessable", `Cannot take topic_pattern: ${fault}`);
     await switchTo(call, { kind: "pattern", pattern });
   } else if (topics !== undefined) {
-    granted(http.forbiddenTopics("read", topics) ?? {});
+    granted(http.forbiddenTopics("read", topics));
     await switchTo(call, { kind: "topics", topics: [...new Set(topics)] });
   } else return await unsubscribe(call);
   return reply(http);
@@ -226,7 +226,7 @@ async function move(
   targets: (own: readonly Place[]) => Promise<readonly PlacedOffset[]>,
 ) {
   const consumer = consumerOf(call);
-  granted((await takeGroupTurn(call.http, weightOfPartitions(named.length))) ?? {});
+  granted(await takeGroupTurn(call.http, weightOfPartitions(named.length)));
   await consumer.change(async (instance) => {
     const standing = await consumer.standingOf(instance);
     const own = assignmentOf(instance, standing);

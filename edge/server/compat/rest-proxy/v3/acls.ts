@@ -112,7 +112,7 @@ async function createAcls({ http }: RestCall) {
 }
 
 async function deleteAcls({ http, query }: RestCall) {
-  granted((await refusedDeleteBody(http)) ?? {});
+  granted(await refusedDeleteBody(http));
   for (const name of enumerated) required(query.get(name) || undefined, name);
   const unknown = [...query.keys()].find((name) => !Object.hasOwn(readers, name));
   if (unknown !== undefined) fail("bad_request", `Cannot delete ACLs: ${unknown} is no filter`);

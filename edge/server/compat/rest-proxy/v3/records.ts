@@ -65,7 +65,7 @@ async function* reportTexts(
       await payDebt(http, "producer_byte_rate");
       await http.step();
       if (http.services.closing.aborted) throw stoppingFault();
-      granted(http.lapsed() ?? {});
+      granted(http.lapsed());
       const place = (http.context.place = http.context.place.another());
       const sent = some.map((bytes) => () => parseJson(bytes, rawMembers));
       yield textOf(await writer.write(sent).finally(() => place.end()));

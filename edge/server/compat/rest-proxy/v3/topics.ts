@@ -137,5 +137,5 @@ async function deleteTopic({ http }: RestCall) {
 }
 
 async function mayMutate(http: RouteContext): Promise<void> {
-  granted((await throttle(http, "controller_mutation_rate")) ?? {});
+  granted(await throttle(http, "controller_mutation_rate"));
 }
