@@ -7,6 +7,7 @@
 
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
+import { offsetsPassedOver } from "../cluster/sole-survivor.ts";
 import { Fault } from "../errors.ts";
 import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
 import { schemasTopic } from "../registry/topic.ts";
@@ -39,6 +40,8 @@ export interface RestoreWish {
   /** Another name for the one topic, which then comes alone. */
   readonly as: string | null;
   readonly keepsIds: boolean;
+  /** Each log ends with a jump of its offsets, as after a recovery. */
+  readonly jumps: boolean;
   readonly keepsRetention: boolean;
   readonly withGroups: boolean;
   readonly withAccess: boolean;
@@ -64,12 +67,16 @@ export interface Plan {
   readonly notes: readonly string[];
 }
 
+const offsetsComeAgain =
+  "Without --jump-offsets new records get the offsets of lost ones, and a client whose cursor or offset is newer than the backup skips them";
+
 /** Throws Fault: topic_already_exists names all that are in the way. */
 export async function planRestore(
   cluster: Cluster,
-  manifest: Manifest,
+  backup: Manifest,
   wish: RestoreWish,
 ): Promise<Plan> {
+  const manifest = wish.jumps ? withJumps(backup) : backup;
   checkSelection(wish.topics, manifest);
   if (wish.keepsIds && manifest.clusterId === cluster.clusterId)
     throw new Fault(
@@ -112,6 +119,7 @@ export async function planRestore(
       "The backup has credentials; --with-credentials takes them",
     ],
     [!hasCredentials && wish.withCredentials, "The backup has no credentials"],
+    [wish.keepsIds && !wish.jumps && topics.length > 0, offsetsComeAgain],
   ] as const;
   return {
     manifest,
@@ -161,6 +169,27 @@ export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]
     await cluster.ask("audience", { audience: manifest.audience });
   await addRows(cluster, plan.rows, { isDryRun: false });
   return opened.flatMap(({ notes }) => notes);
+}
+
+/** A group that had read everything goes on behind the jump, which would count as its lag. */
+function withJumps(manifest: Manifest): Manifest {
+  const logs = new Map(manifest.topics.map(({ name, partitions }) => [name, partitions]));
+  const moved = <T extends SavedGroup["startOffsets"][number]>(one: T): T =>
+    one.offset === logs.get(one.topic)?.[one.partition]?.end
+      ? { ...one, offset: one.offset + offsetsPassedOver }
+      : one;
+  return {
+    ...manifest,
+    topics: manifest.topics.map((topic) => ({
+      ...topic,
+      partitions: topic.partitions.map((one) => ({ ...one, end: one.end + offsetsPassedOver })),
+    })),
+    groups: manifest.groups.map((group) => ({
+      ...group,
+      offsets: group.offsets.map(moved),
+      startOffsets: group.startOffsets.map(moved),
+    })),
+  };
 }
 
 function restoredTopicOf(

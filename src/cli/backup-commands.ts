@@ -92,6 +92,7 @@ export const backupCommands: readonly Command[] = [
       "backupTopics",
       "restoreAs",
       "keepId",
+      "jumpOffsets",
       "withCredentials",
       "skipAccess",
       "skipGroups",
@@ -101,7 +102,7 @@ export const backupCommands: readonly Command[] = [
       "json",
     ],
     examples: [
-      ["rivulet restore s3://backups/shop --keep-id", "a lost cluster, into an empty one"],
+      ["rivulet restore s3://backups/shop --keep-id --jump-offsets", "a lost cluster"],
       ["rivulet restore s3://backups/shop --until 1d --dry-run", "what yesterday's would bring"],
       [
         "rivulet restore ./backups --topic orders --as orders-before",

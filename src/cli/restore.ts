@@ -62,6 +62,7 @@ function wishOf({ options }: Invocation): RestoreWish {
     as,
     withCredentials,
     keepsIds: keepId,
+    jumps: options.jumpOffsets,
     keepsRetention: options.keepRetention,
     withGroups: !options.skipGroups,
     withAccess: !options.skipAccess,

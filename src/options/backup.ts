@@ -42,6 +42,10 @@ export const backupOptions = {
     "keep-id",
     "The old cluster is gone: topics keep their ids, and tokens made out to it work here",
   ),
+  jumpOffsets: flag(
+    "jump-offsets",
+    "New records begin two billion offsets later, so that none gets the offset of a lost one",
+  ),
   keepRetention: flag(
     "keep-retention",
     "Leave retention.ms as it was, even if restored records expire at once",

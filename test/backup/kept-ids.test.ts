@@ -65,3 +65,37 @@ test("a block that a cache has of the lost cluster is not confirmed", async () =
   await b.run(`restore ${folder.path} --yes --keep-id`);
   expect((await filled(b, "k=new", headers.get("etag")!)).status).toBe(200);
 });
+
+test("with --jump-offsets a cursor beyond the backup skips no new record", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const [lost, restored] = [a, b].map(({ url, admin }) => connect(url, { token: admin }));
+  await a.create("in");
+  await a.write("in", ["k=first", "k=second"]);
+  for (const [group, offset] of Object.entries({ behind: 1, done: 2 }))
+    await lost.atomically([], {
+      offsets: { group, offsets: [{ topic: "in", partition: 0, offset }] },
+    });
+  await a.backUp(folder);
+  await a.write("in", ["k=lost"]);
+  const { cursor } = await lost.read("in");
+  const restore = `restore ${folder.path} --yes --keep-id`;
+  expect((await b.run(`${restore} --dry-run --json`)).out).toContain("Without --jump-offsets");
+  await b.run(`${restore} --jump-offsets`);
+  await b.write("in", ["k=new", "k=newer"]);
+  const { records } = await restored.read("in", { from: { cursor } });
+  expect(records.map((one) => one.toJSON().value)).toEqual(["new", "newer"]);
+  expect(await b.read("in")).toEqual([
+    "0 k=first",
+    "1 k=second",
+    "2000000002 k=new",
+    "2000000003 k=newer",
+  ]);
+  using again = newFolder();
+  const { groups } = await b.backUp(again);
+  expect(Object.fromEntries(groups.map((one) => [one.groupId, one.offsets[0].offset]))).toEqual({
+    behind: 1,
+    done: 2_000_000_002,
+  });
+});

@@ -286,7 +286,7 @@ test("a restore that is interrupted at any question takes no writes, and goes on
     await a.backUp(folder, { topics: ["steps"] });
   }
   const manifest = await folder.archive.manifest(3);
-  const how = { as: null, keepsIds: false, keepsRetention: false, withGroups: true };
+  const how = { as: null, keepsIds: false, jumps: false, keepsRetention: false, withGroups: true };
   const wish = { ...how, topics: ["steps"], withAccess: false, withCredentials: false };
   let tries = 0;
   for (let isDone = false; !isDone; tries += 1) {
