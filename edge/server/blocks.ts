@@ -9,6 +9,8 @@
 import type { FetchedPartition, TopicView } from "../../src/broker/broker.ts";
 import { encodeUtf8All, utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { Fault, refuse, type Refusal } from "../../src/errors.ts";
+import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../../src/records/batch-layout.ts";
+import { incarnationOf } from "../../src/records/incarnation.ts";
 import { mediaTypes } from "../contract/names.ts";
 import { offsetSchema } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -140,11 +142,12 @@ class BlockReader {
   #take(part: FetchedPartition, texts: Utf8Text[]): Refusal | null {
     if (part.batches.length === 0) return behind;
     const reader = new RecordReader(part, this.#offset);
-    const { end } = this.span;
+    const { end, blockEnd } = this.span;
     while (this.#hasMore) {
       const record = reader.peek();
       if (record === null || record.offset >= end) {
         this.#offset = Math.min(record?.offset ?? reader.next, end);
+        if (this.#offset === blockEnd) this.#offset = pastEmptyBlocks(part.batches, blockEnd);
         break;
       }
       const text = recordTextOrBytes(record, reader, "auto");
@@ -162,8 +165,16 @@ class BlockReader {
     const nextOffset = this.#offset;
     const name = `${Math.floor(nextOffset / blockOffsets)}.ndjson`;
     const rest = this.#bytes >= answerBytesMax ? `${name}?offset=${nextOffset}` : null;
-    return `${JSON.stringify({ done: true, nextOffset, next: nextOffset === this.span.blockEnd ? name : rest })}\n`;
+    return `${JSON.stringify({ done: true, nextOffset, next: nextOffset >= this.span.blockEnd ? name : rest })}\n`;
   }
+}
+
+/** Where the next block to read begins: a jump of the offsets has two million empty ones. It goes by the one batch that ends this
+ *  block, for nodes differ in how many more a fetch brings. */
+function pastEmptyBlocks(batches: readonly Uint8Array[], blockEnd: number): number {
+  const last = batches.find((batch) => nextOffsetAt(batch, 0) >= blockEnd)!;
+  const holeEnd = (recordCountAt(last, 0) === 0 ? nextOffsetAt : baseOffsetAt)(last, 0);
+  return Math.max(blockEnd, holeEnd - (holeEnd % blockOffsets));
 }
 
 const behind = refuse(
@@ -197,8 +208,8 @@ function headersOf(
   { services, context, partition }: RouteContext,
   { span, firstTimestamp }: BlockReader,
 ): Record<string, string> {
-  const { name, topicId, restoredAt, retentionMs } = span.view;
-  const history = restoredAt === undefined ? topicId : `${topicId}-${restoredAt}`;
+  const { name, topicId, retentionMs } = span.view;
+  const history = incarnationOf(span.view);
   // A cache serves every address alike.
   const isPublic = services.security.allowsEverybody("read", { type: "topic", name });
   const ageMs = Math.max(0, services.world.now() - (firstTimestamp ?? Infinity));

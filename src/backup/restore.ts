@@ -69,6 +69,8 @@ export interface Plan {
 
 const offsetsComeAgain =
   "Without --jump-offsets new records get the offsets of lost ones, and a client whose cursor or offset is newer than the backup skips them";
+const noLateJump =
+  "This run adds no jump to topics that an earlier one has finished. If that had no --jump-offsets, they get one only if they are deleted and restored again";
 
 /** Throws Fault: topic_already_exists names all that are in the way. */
 export async function planRestore(
@@ -120,6 +122,7 @@ export async function planRestore(
     ],
     [!hasCredentials && wish.withCredentials, "The backup has no credentials"],
     [wish.keepsIds && !wish.jumps && topics.length > 0, offsetsComeAgain],
+    [wish.jumps && all.some(({ state }) => ["opening", "restored"].includes(state)), noLateJump],
   ] as const;
   return {
     manifest,
@@ -149,6 +152,7 @@ export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]
     ...(await cluster.ask("begin", { topic: one.topic, isDryRun: false })),
   }));
   refuseTaken(begun.filter(({ state }) => state === "taken"));
+  if (!wish.jumps) refuseJumped(begun);
   const places = begun.flatMap((topic) => topic.ends.map((_, partition) => ({ topic, partition })));
   await inLanes(places, ({ topic, partition }) => fill(parts, topic, partition));
   await inLanes(plan.groups, (group) => addGroup(cluster, group));
@@ -213,6 +217,16 @@ function refuseTaken(taken: readonly PlannedTopic[]): void {
   const more = taken.length > names.length ? ` and ${taken.length - names.length} more` : "";
   const detail = `A restore never overwrites, and the cluster has ${names.join(", ")}${more}. Delete what is in the way, choose others by --topic, or give one another name by --as`;
   throw new Fault("topic_already_exists", detail);
+}
+
+/** Before any other topic is opened without its jump. */
+function refuseJumped(begun: readonly PlannedTopic[]): void {
+  const jumped = begun.find(({ saved, ends }) =>
+    saved.partitions.some(({ end }, at) => ends[at] === end + offsetsPassedOver),
+  );
+  if (jumped === undefined) return;
+  const detail = `Cannot go on with ${jumped.topic.name} without --jump-offsets: an earlier run has made its offsets jump`;
+  throw new Fault("precondition_failed", detail);
 }
 
 /** With their offsets in the topics that are not open yet. One that has only configs belongs to no topic. */

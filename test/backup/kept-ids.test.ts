@@ -3,10 +3,11 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
+import { planRestore, restore } from "../../src/backup/restore.ts";
 import { app, sum } from "../../src/streams/index.ts";
 import { runTask } from "../../src/streams/runtime/task.ts";
 import { systemWorld } from "../../src/world.ts";
-import { newFolder, startSite, type Site } from "./site.ts";
+import { newFolder, startSite, watched, type Site } from "./site.ts";
 
 setDefaultTimeout(60_000);
 
@@ -66,6 +67,22 @@ test("a block that a cache has of the lost cluster is not confirmed", async () =
   expect((await filled(b, "k=new", headers.get("etag")!)).status).toBe(200);
 });
 
+test("nor is a page of a Durable Stream", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const chat = "/compat/durable-streams/v1/stream/chat";
+  async function filled({ send, admin }: Site, message: string, etag: string) {
+    await send(admin, `POST ${chat}`, [message]);
+    return await send(admin, `GET ${chat}`, undefined, { "if-none-match": etag });
+  }
+  await a.send(a.admin, `PUT ${chat}`, ["first"]);
+  await a.backUp(folder);
+  const { headers } = await filled(a, "lost", '""');
+  await b.run(`restore ${folder.path} --yes --keep-id`);
+  expect((await filled(b, "new", headers.get("etag")!)).status).toBe(200);
+});
+
 test("with --jump-offsets a cursor beyond the backup skips no new record", async () => {
   using folder = newFolder();
   await using a = await startSite();
@@ -80,9 +97,9 @@ test("with --jump-offsets a cursor beyond the backup skips no new record", async
   await a.backUp(folder);
   await a.write("in", ["k=lost"]);
   const { cursor } = await lost.read("in");
-  const restore = `restore ${folder.path} --yes --keep-id`;
-  expect((await b.run(`${restore} --dry-run --json`)).out).toContain("Without --jump-offsets");
-  await b.run(`${restore} --jump-offsets`);
+  const line = `restore ${folder.path} --yes --keep-id`;
+  expect((await b.run(`${line} --dry-run --json`)).out).toContain("Without --jump-offsets");
+  await b.run(`${line} --jump-offsets`);
   await b.write("in", ["k=new", "k=newer"]);
   const { records } = await restored.read("in", { from: { cursor } });
   expect(records.map((one) => one.toJSON().value)).toEqual(["new", "newer"]);
@@ -92,10 +109,34 @@ test("with --jump-offsets a cursor beyond the backup skips no new record", async
     "2000000002 k=new",
     "2000000003 k=newer",
   ]);
+  const blocks = `GET /v1/topic-ids/${b.broker.topics.named("in")!.topicId}/partitions/0/blocks`;
+  for (const block of [0, 1_999_990])
+    expect(await (await b.send(b.admin, `${blocks}/${block}.ndjson`)).text()).toEndWith(
+      '"nextOffset":2000000000,"next":"2000000.ndjson"}\n',
+    );
   using again = newFolder();
   const { groups } = await b.backUp(again);
   expect(Object.fromEntries(groups.map((one) => [one.groupId, one.offsets[0].offset]))).toEqual({
     behind: 1,
     done: 2_000_000_002,
   });
+});
+
+test("a restore that is run again says where --jump-offsets is missing, or comes too late", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  for (const topic of ["half", "done"]) await a.create(topic);
+  const manifest = await a.backUp(folder);
+  const line = `restore ${folder.path}`;
+  await b.run(`${line} --topic done`);
+  expect((await b.run(`${line} --topic done --jump-offsets`)).err).toContain("adds no jump");
+
+  const how = { as: null, keepsIds: false, jumps: true, keepsRetention: false, withGroups: true };
+  const wish = { ...how, topics: [], withAccess: false, withCredentials: false };
+  const cluster = watched(b.cluster, (verb) => verb === "open" && Promise.reject(new Error()));
+  const parts = { cluster, archive: folder.archive, onBytes: () => undefined };
+  await restore(parts, await planRestore(b.cluster, manifest, wish)).catch(String);
+  expect((await b.run(line)).err).toContain("half without --jump-offsets");
+  expect((await b.run(`${line} --jump-offsets`)).code).toBe(0);
 });

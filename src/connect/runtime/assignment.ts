@@ -5,6 +5,7 @@
 
 import type { Client, Topic } from "../../../edge/client/client.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
+import { incarnationOf } from "../../records/incarnation.ts";
 import type { ConfigOf } from "../config.ts";
 import { wholeNames, type sinkSettings } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
@@ -42,8 +43,10 @@ export interface Assigned extends SinkPartition {
 }
 
 /** A target may have got further than the backup. By the old id its sink would take new records for those that it has. */
-export const seenBySink = (one: Assigned): SinkPartition =>
-  one.restoredAt === undefined ? one : { ...one, topicId: `${one.topicId}-${one.restoredAt}` };
+export const seenBySink = (one: Assigned): SinkPartition => ({
+  ...one,
+  topicId: incarnationOf(one),
+});
 
 export async function assign(
   client: Client,

@@ -11,6 +11,7 @@ import {
 import { invalid } from "../../../../src/durable-streams/rejection.ts";
 import type { Extent } from "../../../../src/durable-streams/streams.ts";
 import { granted } from "../../../../src/errors.ts";
+import { incarnationOf } from "../../../../src/records/incarnation.ts";
 import type { World } from "../../../../src/world.ts";
 import type { HttpAnswer, LiveBody } from "../../../http/message.ts";
 import { LongPoll } from "../../long-poll.ts";
@@ -135,7 +136,8 @@ function isKnown(
   { page, isLive }: { page: Page; isLive: boolean },
 ) {
   const { isUpToDate, isEnd } = standing(extent, page);
-  const tag = `"${extent.stream.topicId}:${from}:${page.next}${isEnd ? ":c" : ""}"`;
+  const topic = http.services.broker.topics.withId(extent.stream.topicId) ?? extent.stream;
+  const tag = `"${incarnationOf(topic)}:${from}:${page.next}${isEnd ? ":c" : ""}"`;
   const scope = http.services.security.mode === "off" ? "public" : "private";
   // "Up to date" from a cache would hide newer appends from a reader that does not go on live.
   const age = isUpToDate && !isLive ? "no-cache" : "max-age=60, stale-while-revalidate=300";

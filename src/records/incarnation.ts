@@ -1,0 +1,10 @@
+// A topic's name for caches and sinks, which keep records by their offsets and outlive a cluster.
+
+interface Identity {
+  readonly topicId: string;
+  readonly restoredAt?: number | undefined;
+}
+
+/** Unlike the id, it is another after `restore --keep-id`, where an offset may come to mean another record. */
+export const incarnationOf = ({ topicId, restoredAt }: Identity): string =>
+  restoredAt === undefined ? topicId : `${topicId}-${restoredAt}`;
