@@ -29,7 +29,7 @@ export class SqlSession {
     const place = new Place(sql);
     for (;;) {
       let problem: SqlProblem | null = null;
-      for await (const line of this.#ask({ ...place.request(), ...this.#settings }, signal)) {
+      for await (const line of this.#ask(place, signal)) {
         if (signal?.aborted === true) return;
         if ("error" in line) {
           problem = line.error;
@@ -49,10 +49,10 @@ export class SqlSession {
   }
 
   /** The last line is `done` or `error`. */
-  async *#ask(request: SqlRequest, signal?: AbortSignal): AsyncGenerator<SqlLine> {
+  async *#ask(place: Place, signal?: AbortSignal): AsyncGenerator<SqlLine> {
     let detail = "The answer broke off";
     try {
-      const answer = await this.#options.post(request, signal);
+      const answer = await this.#options.post({ ...place.request(), ...this.#settings }, signal);
       if (answer.headers.get("content-type")?.includes("problem+json") === true) {
         yield { error: (await answer.json()) as SqlProblem };
         return;
@@ -60,7 +60,8 @@ export class SqlSession {
       if (!answer.ok) throw new Error(`Something that is no node answered ${answer.status}`);
       let isWhole = false;
       for await (const line of sqlLines(answer.body!)) {
-        isWhole = "done" in line || "error" in line;
+        // Some proxies pass a node's death on as an orderly end, also between two statements.
+        isWhole = ("done" in line && place.isLastOfRequest) || "error" in line;
         yield line;
       }
       if (isWhole) return;
@@ -94,9 +95,12 @@ class Place {
     return this.#cursor !== "";
   }
 
-  /** Asked when a request is done. */
   get isAtEnd(): boolean {
-    return !this.#isResumed || this.#rest === "";
+    return this.#rest === "";
+  }
+
+  get isLastOfRequest(): boolean {
+    return this.#isResumed || this.isAtEnd;
   }
 
   request(): SqlRequest {

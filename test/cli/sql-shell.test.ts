@@ -13,7 +13,8 @@ async function screenAfter(pasted: string, whileLive = ""): Promise<string[]> {
   let screen = "";
   stdout.on("data", (chunk) => (screen += chunk));
   const session = new SqlSession({
-    post: () => Promise.resolve(new Response('{"done":true,"count":0}\n')),
+    post: async ({ sql }) =>
+      new Response(`{"statement":"${sql}","columns":[]}\n{"done":true,"count":0}\n`),
     pause: () => Promise.resolve(),
   });
   const terminal = { ...systemTerminal(), say() {}, env: { RIVULET_SQL_HISTORY: "" } };

@@ -49,3 +49,11 @@ test("a push query that begins anew after a break warns before its rows come aga
   ]);
   expect(JSON.stringify(lines)).toMatch(/"row".*"warning":"[^"]*begins anew.*"row"/);
 });
+
+test("an answer that ends between two statements has broken off, and nothing is sent again", async () => {
+  const { lines, asked } = await run("DROP STREAM a; DROP STREAM b;", [
+    [{ statement: "DROP STREAM a;", columns: [] }, done],
+  ]);
+  expect(lines.at(-1)).toMatchObject({ error: { code: "unreachable" } });
+  expect(asked).toHaveLength(1);
+});
