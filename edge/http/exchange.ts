@@ -37,6 +37,9 @@ export class Exchange implements HttpRequest {
   get headers(): HeaderTable {
     return this.head.headers;
   }
+  get takesChunks(): boolean {
+    return this.head.takesChunks;
+  }
 
   get signal(): AbortSignal {
     this.#left ??= new AbortController();

@@ -8,7 +8,7 @@
 
 import type { FetchedPartition, TopicView } from "../../src/broker/broker.ts";
 import { encodeUtf8All, utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
-import { Fault, refuse, type Refusal } from "../../src/errors.ts";
+import { granted, refuse, type Refusal } from "../../src/errors.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../../src/records/batch-layout.ts";
 import { incarnationOf } from "../../src/records/incarnation.ts";
 import { mediaTypes } from "../contract/names.ts";
@@ -23,6 +23,7 @@ import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route } from "./route.ts";
 import { followingConsistency } from "./session.ts";
+import { contentLengthOf, readableOf } from "./streamed.ts";
 import { payDebt } from "./throttling.ts";
 
 const blockOffsets = 1_000;
@@ -60,7 +61,7 @@ export const blockRoute = route({
     const block = await openBlock(call, call.query.offset);
     if ("ok" in block) return call.refuse(block);
     const first = await block.next();
-    return "ok" in first ? call.refuse(first) : answer(call, block, first);
+    return "ok" in first ? call.refuse(first) : await answer(call, block, first);
   },
 });
 
@@ -182,26 +183,31 @@ const behind = refuse(
   "The replica has changed, and lacks the block as yet",
 );
 
-function answer(call: RouteContext, block: BlockReader, first: Uint8Array): HttpAnswer {
+async function answer(
+  call: RouteContext,
+  block: BlockReader,
+  first: Uint8Array,
+): Promise<HttpAnswer> {
   const headers = headersOf(call, block);
-  const { headers: asked } = call.context.request;
+  const { headers: asked, takesChunks } = call.context.request;
   if (block.span.isFinal && asked["if-none-match"]?.includes(headers["etag"]))
     return { status: 304, headers, body: null };
   if (block.isOver) return { status: 200, headers, body: first };
-  const body = new ReadableStream<Uint8Array>(
-    {
-      start: (controller) => controller.enqueue(first),
-      async pull(controller) {
-        await payDebt(call, "consumer_byte_rate");
-        const next = await block.next();
-        if ("ok" in next) throw new Fault(next.code, next.detail);
-        controller.enqueue(next);
-        if (block.isOver) controller.close();
-      },
-    },
-    { highWaterMark: 0 },
-  );
-  return { status: 200, headers, body };
+  let pieces = piecesOf(call, block, [first]);
+  if (block.span.isFinal && takesChunks === false) {
+    headers["content-length"] = await contentLengthOf(call, pieces);
+    pieces = piecesOf(call, new BlockReader(call, block.span), []);
+  }
+  return { status: 200, headers, body: readableOf(pieces) };
+}
+
+/** It empties `made`: a slow reader must hold only what its connection counts. */
+async function* piecesOf(call: RouteContext, block: BlockReader, made: Uint8Array[]) {
+  yield* made.splice(0);
+  while (!block.isOver) {
+    await payDebt(call, "consumer_byte_rate");
+    yield granted(await block.next());
+  }
 }
 
 function headersOf(

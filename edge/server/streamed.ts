@@ -1,5 +1,6 @@
 // An answer that is made as it is read.
 
+import { Fault } from "../../src/errors.ts";
 import type { HeaderTable, HttpAnswer } from "../http/message.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -32,6 +33,19 @@ export function readableOf(pieces: AsyncGenerator<Uint8Array, void>): ReadableSt
     },
     { highWaterMark: 0 },
   );
+}
+
+/** For a caller that takes no chunks, where a part must not pass for the whole. The pieces are used up: the answer makes them again. */
+export async function contentLengthOf(
+  { context }: Pick<RouteContext, "context">,
+  pieces: AsyncIterable<Uint8Array>,
+): Promise<string> {
+  let bytes = 0;
+  for await (const { length } of pieces) {
+    if (context.request.signal.aborted) throw new Fault("overloaded", "The caller has left");
+    bytes += length;
+  }
+  return String(bytes);
 }
 
 /** Then the answer must not begin while the body is still read: proxies in Go (Caddy, Traefik) throw away up to 256 KB of it at that

@@ -17,7 +17,7 @@ import type { HttpAnswer, LiveBody } from "../../../http/message.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { readInTurn } from "../../page.ts";
 import { respond } from "../../response-headers.ts";
-import { readableOf } from "../../streamed.ts";
+import { contentLengthOf, readableOf } from "../../streamed.ts";
 import { respondWithEvents } from "../../tail.ts";
 import { payDebt, throttle } from "../../throttling.ts";
 import { bare, demand, setEnd, type Call } from "./call.ts";
@@ -80,10 +80,21 @@ export async function readStream(call: Call): Promise<HttpAnswer> {
     return bare(http, 304);
   const isList = isJsonType(type);
   if (isList) first.pieces.unshift(encodeUtf8("["));
-  if (first.next < page.next)
-    return respond(http.context, { status: 200, type }, readableOf(pagesOf(read, extent, first)));
+  if (first.next < page.next) return await respondInPages(read, extent, first);
   if (isList) first.pieces.push(encodeUtf8("]"));
   return respond(http.context, { status: 200, type, isText: isList }, take(first));
+}
+
+async function respondInPages(read: Read, extent: Extent, first: Page): Promise<HttpAnswer> {
+  const { http, from } = read;
+  const type = extent.stream.contentType;
+  let pages = pagesOf(read, extent, first);
+  if (http.context.request.takesChunks === false) {
+    http.setHeader("content-length", await contentLengthOf(http, pages));
+    const pieces = isJsonType(type) ? [encodeUtf8("[")] : [];
+    pages = pagesOf({ ...read, render: bodyRender(type) }, extent, { pieces, next: from });
+  }
+  return respond(http.context, { status: 200, type }, readableOf(pages));
 }
 
 const take = ({ pieces }: Page): Uint8Array => encodeUtf8All(pieces.splice(0));
