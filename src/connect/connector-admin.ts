@@ -87,7 +87,11 @@ export class ConnectorAdmin {
     const job = {
       kind,
       name: settings["name"],
-      config: { ...spec, retryEnds: keepsDeadLetters ? before?.config.retryEnds : undefined },
+      config: {
+        ...spec,
+        retryEnds: keepsDeadLetters ? before?.config.retryEnds : undefined,
+        formerTasksMax: Math.max(before?.tasks ?? 0, before?.config.formerTasksMax ?? 0),
+      },
       target: target ?? before?.target ?? "running",
       tasks,
       principal,

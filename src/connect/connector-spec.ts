@@ -21,6 +21,8 @@ export interface ConnectorSpec {
   readonly hidden: readonly string[];
   /** What its server keeps for it while it does not run, and how to end that. */
   readonly leaves?: string | undefined;
+  /** The most tasks that an earlier configuration had. One that is left over may commit until it is fenced. */
+  readonly formerTasksMax?: number;
   /** Dead letters are tried again up to these offsets, by partition. */
   readonly retryEnds?: readonly number[] | undefined;
 }

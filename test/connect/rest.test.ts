@@ -344,6 +344,21 @@ test.concurrent("a sink waits for its topic and its target, and can be rewound",
   expect((await ask("GET /connectors/late/offsets")).json).toEqual({ offsets: [] });
 });
 
+test.concurrent("a task that a sink no longer has cannot commit over a reset", async () => {
+  await broker.send("fewer", numbered(1));
+  const config = picky("fewer", { "tasks.max": 3 });
+  await ask("POST /connectors", { name: "fewer", config, initial_state: "STOPPED" });
+  const { json: fence } = await ask("POST /v1/transactions/fences/connector-fewer-2");
+  for (const tasks of [2, 1]) await put("fewer", { ...config, "tasks.max": tasks });
+  await ask("DELETE /connectors/fewer/offsets");
+  const offsets = {
+    group: "connect-fewer",
+    offsets: [{ topic: "fewer", partition: 0, offset: 1 }],
+  };
+  const late = await ask("POST /v1/transactions", { fence, offsets });
+  expect(late.json).toMatchObject({ code: "producer_fenced" });
+});
+
 test.concurrent("Kafka's FileStream configurations copy a file that is rotated", async () => {
   const log = join(files.path, "in.log");
   writeFileSync(log, "one\r\ntwo\nthr");
