@@ -177,8 +177,18 @@ export class TierRounds {
     };
     if (mode === "on" && (await tiering.upload(regions[0], waiting)))
       this.#backlog.add(tiering.logId);
-    if (this.#onlyOf(topic) !== null && (await tiering.move(regions)))
-      this.#backlog.add(tiering.logId);
+    await this.#move(topic, tiering);
+  }
+
+  /** This node's metadata may be from before placement.only was changed back, and all history would leave its region. */
+  async #move(topic: Topic, tiering: PartitionTiering): Promise<void> {
+    const misplaced = () => this.#onlyOf(topic) && tiering.misplaced(this.#regionsFor(topic));
+    if (misplaced() === null) return;
+    await this.#catchUp();
+    const object = misplaced();
+    if (object === null) return;
+    await tiering.move(object, this.#regionsFor(topic)[0]);
+    this.#backlog.add(tiering.logId);
   }
 
   /** This node's metadata may be from before tiering was turned off, which deletes what only the tier has. */

@@ -115,20 +115,22 @@ export class PartitionTiering {
     return object.bytes >= this.#parts.objectBytes;
   }
 
-  /** Copies one object that lies in none of the allowed regions to the first of them. Returns whether there was one. */
-  async move(allowed: readonly string[]): Promise<boolean> {
+  /** The oldest object that lies in none of the allowed regions. */
+  misplaced(allowed: readonly string[]): TierObject | null {
+    return this.#objects.find((one) => !isLost(one) && !allowed.includes(one.region)) ?? null;
+  }
+
+  /** Copies the object to that region's bucket. */
+  async move(misplaced: TierObject, region: string): Promise<void> {
     const { buckets } = this.#parts;
     const { logId } = this.#partition;
-    const misplaced = this.#objects.find((one) => !isLost(one) && !allowed.includes(one.region));
-    if (misplaced === undefined) return false;
     const blocks = decodeIndex(await buckets.index(logId, misplaced));
     const log = new Uint8Array(misplaced.bytes);
     for (const block of blocks)
       log.set(await buckets.block(logId, misplaced, block), block.position);
-    const at = { ...misplaced, ...(await this.#beginUpload()), region: allowed[0] };
+    const at = { ...misplaced, ...(await this.#beginUpload()), region };
     const object = await buckets.upload(logId, at, { log, blocks });
     await this.#commit({ kind: "move", object: { ...misplaced, ...object } });
-    return true;
   }
 
   /** Where the disks may start without what is tiered and need not stay; null: where they do. */

@@ -316,6 +316,20 @@ test("objects follow placement.only", () => {
   site.readAll();
 });
 
+test("a leader that has not heard of a new placement.only moves no objects by the former one", () => {
+  using site = evicted(3);
+  const controller = site.machines[0];
+  const first = site.us.hold("put");
+  site.alter({ "placement.only": "us" });
+  site.until("a move begins in us", () => first.isReached && site.leader === site.machines[1]);
+  site.isolate(site.leader!);
+  granted(site.await(controller.broker!.topics.alterConfigs("t", { "placement.only": "eu" }))!);
+  first.release();
+  site.run(5_000);
+  // The records and the index of the one that was under way.
+  expect(site.us.objects.size).toBeLessThanOrEqual(2);
+});
+
 test("a new replica serves the tier, which it has not copied, and uploads to no forbidden bucket", () => {
   using site = evicted(2);
   const newcomer = site.add();
