@@ -183,6 +183,8 @@ export async function clients(
   question: Question<"clients">,
 ): Promise<Answer<"clients">> {
   const { broker, security, caller } = asked;
+  // Another node may have answered describe(), and the target would get back an ACL that was removed.
+  granted(await broker.cluster.catchUp());
   if (question.awaitsMarkers === true) await awaitOffsetMarkers(asked);
   const names = new Set(matching(asked, question.topics).map(({ name }) => name));
   const listed = granted(await broker.groups.list({ where: "anywhere" })).filter(({ groupId }) =>

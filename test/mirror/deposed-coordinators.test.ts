@@ -1,4 +1,4 @@
-// What a source tells of its groups while a coordinator is deposed, and does not know it yet.
+// What a source tells of its clients while a coordinator is deposed or a node lags, and does not know it yet.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { anonymous } from "../../src/authorize.ts";
@@ -7,6 +7,9 @@ import { idsOf } from "../../src/cluster/layout.ts";
 import { granted } from "../../src/errors.ts";
 import { anywhere } from "../../src/mirror/groups.ts";
 import { clients } from "../../src/mirror/source.ts";
+import { addAcls, removeAcls } from "../../src/security/acls.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { aclOf } from "../security/secure-node.ts";
 import { Sites } from "./sites.ts";
 import { loseMarkers, partsOf, stateOf } from "./two-sites.ts";
 
@@ -72,4 +75,19 @@ test("a deposed coordinator hides no commit whose marker is late", async () => {
   granted(await cluster.until(site.cut().transactions.end({ ...known, outcome: "commit" })));
   cluster.world.setTimer(3_000, () => losses.dispose());
   expect(await site.told()).toMatchObject([{ offsets: [{ offset: 2 }] }]);
+});
+
+test("a node that lags tells of no ACL that was removed", async () => {
+  const a = await new Sites().add("a", 3);
+  const { world, network } = a.cluster;
+  const acls = [aclOf("x", "read", "topic", "t")];
+  await world.until(addAcls(a.security, theNode, acls));
+  await world.run(1_000);
+  network.cut(1, 3);
+  await world.until(removeAcls(a.security, theNode, acls));
+  const far = a.cluster.node(3);
+  const { security } = a.processes.get(far)!;
+  world.setTimer(100, () => network.heal());
+  const asked = { ...partsOf(a), broker: far.broker, security, caller: anonymous };
+  expect((await world.until(clients(asked, { topics: "t" }))).acls).toEqual([]);
 });
