@@ -3,6 +3,7 @@
 // Source: S2's API reference v1 (s2.dev/docs/api), August 2026. Left to others: HTTP, and who may (edge/server/compat/s2).
 
 import { Buffer } from "node:buffer";
+import { isDeepStrictEqual } from "node:util";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { s2Topic } from "../cluster/topic-names.ts";
 import type { CallResult, IncomingCall } from "../transport/calls.ts";
@@ -79,8 +80,12 @@ export class S2 {
         const row = rowOf(table, stream);
         return row === undefined ? null : streamRecord(row, { ...row, empty: { since: now, end } });
       });
+    const isDue =
+      start === end && now - stream.empty!.since >= ageMsMin + this.#broker.unconfirmedMs;
+    // The row is as old as the sweep, which may have waited for many leaders.
+    if (isDue && !isDeepStrictEqual(rowOf(await this.catalog.table(), stream), stream)) return;
     // The last word is an append, so that none that is acknowledged meanwhile goes with the stream.
-    if (start === end && now - stream.empty!.since >= ageMsMin + this.#broker.unconfirmedMs)
+    if (isDue)
       await appender.append({
         input: { records: [trimOfNothing], matchSeqNum: end, closes: true },
         timestamping: { mode: "arrival", uncapped: false },

@@ -61,3 +61,28 @@ test("a trim that stalled takes nothing from a later stream of its name", async 
     await cluster.until(cluster.broker(1).records.currentBounds("s2.my-basin.s")),
   ).toMatchObject([{ logStartOffset: 0, highWatermark: 1 }]);
 }, 60_000);
+
+const after = (min_age_secs: number) => ({ delete_on_empty: { min_age_secs } });
+
+test.each([0, 3_600])(
+  "a sweep that stalled heeds a min_age_secs of %d that was set meanwhile",
+  async (seconds) => {
+    const { cluster, slow, other } = await twoDoors();
+    const { row } = await cluster.until(
+      other.streams.provision(name, { ...how, config: after(1) }),
+    );
+    await cluster.until(slow.sweep());
+    await cluster.world.run(2_000);
+    const { log } = slow.streams.open(row);
+    const bounds = log.bounds.bind(log);
+    spyOn(log, "bounds").mockImplementationOnce(async () => {
+      await other.streams.reconfigure(row, after(seconds));
+      return await bounds();
+    });
+    await cluster.until(slow.sweep());
+    expect(await cluster.until(other.streams.current(name))).toMatchObject({
+      config: after(seconds),
+    });
+  },
+  60_000,
+);
