@@ -61,12 +61,14 @@ function SetQuota({ old }: { readonly old?: Quota }) {
   );
   const body = { user: entityOf(user), clientId: entityOf(clientId), ...old, rates };
   const isComplete = whose(body) !== "" && given.length > 0 && !Object.values(rates).includes(NaN);
+  // A new one may name somebody who has a quota already, whose other limits the reader does not see here.
+  const [blank, others] = old ? ["No limit", ""] : ["Unchanged", " Any other limits stay."];
   return (
     <ActionDialog
       title="Set quota"
       effect={
         isComplete
-          ? `For ${whose(body)}: ${limits(body) || "the quota is removed"}.`
+          ? `For ${whose(body)}: ${limits(body) || "the quota is removed"}.${others}`
           : "Give a user, a client id or both, and limits as numbers."
       }
       request={isComplete ? { method: "PATCH", path: v1(["quotas"]), body } : null}
@@ -80,7 +82,7 @@ function SetQuota({ old }: { readonly old?: Quota }) {
       )}
       <div class="fields">
         {kinds.map(([name, label]) => (
-          <Field key={name} label={label} placeholder="No limit" {...bind(name)} />
+          <Field key={name} label={label} placeholder={blank} {...bind(name)} />
         ))}
       </div>
     </ActionDialog>
