@@ -2,8 +2,22 @@
 
 import type { RowLine } from "../contract/sql-lines.ts";
 
-export const cellText = (cell: unknown): string =>
-  typeof cell === "string" ? cell : JSON.stringify(cell);
+/** `type`: of its column, if it has one. */
+export const cellText = (cell: unknown, type = ""): string =>
+  typeof cell === "string" ? cell : (sqlTime(cell, type) ?? JSON.stringify(cell));
+
+const sqlTimes = new Map([
+  ["TIMESTAMP", { unitMs: 1, part: /.+/ }],
+  ["DATE", { unitMs: 86_400_000, part: /[^T]+/ }],
+  ["TIME", { unitMs: 1, part: /(?<=T)[^Z]+/ }],
+]);
+
+/** A cell of one of SQL's types of time, in UTC as SQL reads it; null: it is none. */
+function sqlTime(cell: unknown, type: string): string | null {
+  const kind = sqlTimes.get(type);
+  if (kind === undefined || typeof cell !== "number") return null;
+  return kind.part.exec(new Date(cell * kind.unitMs).toJSON() ?? "")?.[0] ?? null;
+}
 
 /** The newest rows of a result, at most `rowsMax`. A table's row keeps its place when it changes. */
 export class ShownRows {

@@ -42,19 +42,6 @@ export function timeWithin(at: number, rangeMs: number): string {
   return `${new Date(at).toDateString().slice(4, 10)} ${text.slice(11, 16)}`;
 }
 
-const sqlTimes = new Map([
-  ["TIMESTAMP", { unitMs: 1, part: /.+/ }],
-  ["DATE", { unitMs: 86_400_000, part: /[^T]+/ }],
-  ["TIME", { unitMs: 1, part: /(?<=T)[^Z]+/ }],
-]);
-
-/** A cell of one of SQL's types of time, in UTC as SQL reads it; null: it is none. */
-export function sqlTime(cell: unknown, type: string): string | null {
-  const kind = sqlTimes.get(type);
-  if (kind === undefined || typeof cell !== "number") return null;
-  return kind.part.exec(new Date(cell * kind.unitMs).toJSON() ?? "")?.[0] ?? null;
-}
-
 const units = [
   ["d", 86_400],
   ["h", 3_600],

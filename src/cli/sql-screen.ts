@@ -84,9 +84,10 @@ export class SqlScreen {
   }
 
   #table(rows: readonly (readonly unknown[])[]): string[] {
-    const titles = this.#head.columns.map(({ name }) => escapeCell(name));
+    const { columns } = this.#head;
+    const titles = columns.map(({ name }) => escapeCell(name));
     const rule = titles.map((title) => "-".repeat(title.length));
-    const cells = rows.map((row) => row.map((cell) => escapeCell(cellText(cell))));
+    const cells = rows.map((row) => row.map((cell, i) => escapeCell(cellText(cell, columns[i]?.type))));
     return [...tableLines([titles, rule, ...cells])];
   }
 }

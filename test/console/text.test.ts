@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { bytes, configMeaning, dateTime, duration, sqlTime } from "../../edge/console/format.ts";
+import { cellText } from "../../edge/client/sql-rows.ts";
+import { bytes, configMeaning, dateTime, duration } from "../../edge/console/format.ts";
 import { linesOf, summaryOf, type Token } from "../../edge/console/json-tokens.ts";
 import { curlOf, v1 } from "../../edge/console/request.ts";
 import { added, rateNow } from "../../edge/console/series.ts";
@@ -92,8 +93,8 @@ test.each([
   [1_001, "TIMESTAMP", "1970-01-01T00:00:01.001Z"],
   [-1, "DATE", "1969-12-31"],
   [60_000, "TIME", "00:01:00.000"],
-  [9e15, "TIMESTAMP", null],
-  [1, "BIGINT", null],
-])("sqlTime() shows %d of %s as %p", (cell, type, text) => {
-  expect(sqlTime(cell, type)).toBe(text);
+  [9e15, "TIMESTAMP", "9000000000000000"],
+  [1, "BIGINT", "1"],
+])("cellText() shows %d of %s as %p", (cell, type, text) => {
+  expect(cellText(cell, type)).toBe(text);
 });

@@ -9,7 +9,7 @@ import { SqlSession } from "../../client/sql-session.ts";
 import { newIdempotencyKey } from "../../client/writing.ts";
 import type { HeadLine, SqlLine } from "../../contract/sql-lines.ts";
 import { param } from "../address.ts";
-import { counted, sqlTime } from "../format.ts";
+import { counted } from "../format.ts";
 import { Icon } from "../parts/marks.tsx";
 import { pause } from "../polling.ts";
 import { prefix } from "../prefix.ts";
@@ -112,7 +112,7 @@ function ResultTable(props: { readonly result: Result; readonly isLive: boolean 
                       {cell === null ? (
                         <i>null</i>
                       ) : (
-                        <span>{sqlTime(cell, head.columns[i].type) ?? cellText(cell)}</span>
+                        <span>{cellText(cell, head.columns[i].type)}</span>
                       )}
                     </td>
                   ))}
