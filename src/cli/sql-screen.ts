@@ -87,7 +87,9 @@ export class SqlScreen {
     const { columns } = this.#head;
     const titles = columns.map(({ name }) => escapeCell(name));
     const rule = titles.map((title) => "-".repeat(title.length));
-    const cells = rows.map((row) => row.map((cell, i) => escapeCell(cellText(cell, columns[i]?.type))));
+    const cells = rows.map((row) =>
+      row.map((cell, i) => escapeCell(cellText(cell, columns[i]?.type))),
+    );
     return [...tableLines([titles, rule, ...cells])];
   }
 }
