@@ -131,9 +131,10 @@ export class Epochs {
 
   /** Throws what an encoder throws on a change that was held back; the epochs cannot go on then. */
   end(): Epoch {
+    const { world } = this.#options;
     const epoch = this.#topology.endEpoch();
     const marks = this.#isTimed
-      ? this.#marks?.tell(this.#ownMark(this.#options.world.monotonic()))
+      ? this.#marks?.tell(this.#ownMark(world.monotonic()), world.now())
       : undefined;
     const outputs = [...epoch.outputs, ...this.#putAside, ...(marks ?? [])];
     [this.#bytes, this.#putAside] = [0, []];

@@ -16,7 +16,7 @@ import {
   type TimedRecord,
 } from "./input-topic.ts";
 import { registryOf } from "./registry-calls.ts";
-import { lowestOf, type Mark } from "./stream-time.ts";
+import { isMark, lowestOf, type Mark } from "./stream-time.ts";
 import { Bell } from "./waiting.ts";
 
 export interface InputsOptions {
@@ -172,6 +172,8 @@ async function prepare(
   for (const source of sources) await source.prepare?.(records, registry);
   const timeOf = sources.find((source) => source.timeOf !== undefined)?.timeOf;
   for (const record of records) {
+    // By its timestamp it would wait for a whole backlog of the sources.
+    if (sources.length === 0 && isMark(record)) record.time = 0;
     try {
       if (timeOf !== undefined) record.time = timeOf(record);
     } catch {

@@ -34,6 +34,9 @@ export type Heard = Readonly<Record<string, readonly Mark[]>>;
 
 const markHeader = "rivulet.mark";
 
+/** Of a record of a repartition topic. */
+export const isMark = ({ headers }: TimedRecord): boolean => headers[0]?.[0] === markHeader;
+
 export class ShardMarks {
   readonly #shard: number;
   readonly #shards: number;
@@ -69,8 +72,9 @@ export class ShardMarks {
   }
 
   /** True: the record was a mark, and no change. */
-  hear({ topic, headers }: TimedRecord): boolean {
-    if (headers[0]?.[0] !== markHeader || !this.#heard.has(topic)) return false;
+  hear(record: TimedRecord): boolean {
+    const { topic, headers } = record;
+    if (!isMark(record) || !this.#heard.has(topic)) return false;
     const told = readMark(String(headers[0][1]));
     if (told !== null && told.shard < this.#shards) this.#heard.get(topic)![told.shard] = told.mark;
     return true;
@@ -86,8 +90,9 @@ export class ShardMarks {
     return times;
   }
 
-  /** The marks that have changed since they were told; they belong behind the epoch's outputs. */
-  tell(own: Mark): OutputRecord[] {
+  /** The marks that have changed since they were told; they belong behind the epoch's outputs.
+   *  `now`: the time of day, from which the group's lag counts while one waits. */
+  tell(own: Mark, now: number): OutputRecord[] {
     const [records, before] = [[] as OutputRecord[], [own]];
     for (const [stage, [topic, heard]] of [...this.#heard].entries()) {
       const reached = this.#reached[stage] ?? -1;
@@ -99,7 +104,7 @@ export class ShardMarks {
         records.push({
           topic,
           partition,
-          timestamp: 0,
+          timestamp: now,
           key: null,
           value: null,
           headers: [[markHeader, text]],

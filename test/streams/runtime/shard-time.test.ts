@@ -124,7 +124,11 @@ test("a shard that gets only marks hands time on while more of them wait", async
   });
   await epochs.open();
   for (let taken = 0; taken < 2;) taken += (await epochs.gather(1, reading.signal)).count;
-  expect(epochs.end().outputs[0].headers![0][1]).toContain('"reached":5000');
+  const [[told], waiting] = [epochs.end().outputs, epochs.inputs.peek()!.head!];
+  expect(told.headers![0][1]).toContain('"reached":5000');
+  // The group's lag goes by a mark's timestamp; its turn among the inputs does not.
+  expect(told.timestamp).toBeGreaterThan(Date.now() - 60_000);
+  expect(waiting.time).toBe(0);
 }, 30_000);
 
 test.each([
