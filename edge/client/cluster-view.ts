@@ -11,6 +11,8 @@ export interface ClusterView {
     readonly state: "up" | "down";
     /** Set by `rivulet cluster drain`; "restart": only its leaderships move. */
     readonly maintenance: "none" | "restart" | "drain";
+    /** Its removal has begun. Older nodes do not tell. */
+    readonly removing?: boolean;
     readonly http: string | null;
     readonly kafka: string | null;
     readonly region: string | null;

@@ -4,7 +4,7 @@ import { missingRegions } from "../cluster/regions.ts";
 import { regionsOf } from "../../edge/client/region-view.ts";
 import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
-import { Client, isObject } from "./client.ts";
+import { Client, describeProblem, isObject } from "./client.ts";
 import {
   addingCommand,
   ClusterClient,
@@ -250,8 +250,14 @@ export async function clusterRemove({
   const client = new Client(options);
   const path = `/v1/cluster/nodes/${node}${options.force ? "?force=true" : ""}`;
   // Asked again and again: each answer comes when it is removed, or after some seconds.
-  while (await isDraining(client, path)) {
-    terminal.say(await obstacleText(node, asker));
+  // Once begun it goes on, also while the controller changes hands.
+  for (let accept: number[] = []; ; accept = [503, 504]) {
+    const { status, json } = await client.ask(path, { method: "DELETE", accept });
+    if (accept.includes(status))
+      terminal.say(`Waiting: ${describeProblem(status, json, options.url)}`);
+    else if (isObject(json) && json.state === "draining")
+      terminal.say(await obstacleText(node, asker));
+    else break;
     await terminal.pause(drainPauseMs);
   }
   if (options.json) await terminal.out(`${JSON.stringify({ removed: node })}\n`);
@@ -285,11 +291,6 @@ async function obstacleText(node: number, client: ClusterClient): Promise<string
     );
   const left = "replicas" in status ? `, ${status.replicas} left` : "";
   return lines.join("\n") || `The replicas of node ${node} are being moved${left} ...`;
-}
-
-async function isDraining(client: Client, path: string): Promise<boolean> {
-  const { json } = await client.ask(path, { method: "DELETE" });
-  return isObject(json) && json.state === "draining";
 }
 
 export async function clusterTransfer({

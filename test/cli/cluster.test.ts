@@ -20,6 +20,8 @@ function openDoor(told: {
   nodes?: object[];
   items?: object[];
   leader?: number | null;
+  /** Which of the changes, counted from 1, times out. */
+  failing?: number;
   level?: object;
   warnings?: string[];
   storageFull?: true;
@@ -76,6 +78,8 @@ function openDoor(told: {
         body: text === "" ? null : JSON.parse(text),
       });
       if (pathname === "/v1/cluster/level") return Response.json({ ...atRest, level: 3 });
+      if (asked.length === told.failing)
+        return Response.json({ code: "request_timed_out", detail: "Silent" }, { status: 504 });
       return Response.json({ state: drains-- > 0 ? "draining" : "removed" });
     },
   });
@@ -271,6 +275,17 @@ describe("cluster remove", () => {
       "DELETE /v1/cluster/nodes/1",
       "DELETE /v1/cluster/nodes/1?force=true",
     ]);
+  });
+
+  test.each([
+    [1, 1],
+    [2, 0],
+  ])("waits through a timeout only once it has begun: at request %d", async (failing, wanted) => {
+    const { url } = openDoor({ failing });
+    drains = failing - 1;
+    const { err, code } = await runLine(`cluster remove 2 --yes --url ${url}`);
+    expect(err).toContain("Silent");
+    expect(code).toBe(wanted);
   });
 
   test("counts the replicas that are left", async () => {

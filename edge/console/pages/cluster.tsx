@@ -163,6 +163,7 @@ function NodeCard({ node, rows, pointed, point }: NodeCardProps) {
       <p>
         leads <b>{exact(leads)}</b> of {exact(replicas)}
         {node.maintenance !== "none" && <span class="late">, drained</span>}
+        {node.removing === true && <span class="late">, being removed</span>}
       </p>
       <div class="squares" onPointerLeave={() => point(null)}>
         {rows
