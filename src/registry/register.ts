@@ -52,15 +52,7 @@ export async function register(
 ): Promise<Decision<Registered>> {
   const means = { state, formats };
   const { subject, id = -1, version = 0 } = submission;
-  checkSubject(subject);
-  checkRuleSet(submission.ruleSet);
-  const live = state.live(subject);
-  const whole = withText(submission, live.at(-1));
-  const { content, fault } = await examined(means, whole);
-  const candidates = (version < 0 ? live.slice(-1) : live).filter(
-    (one) => (id < 0 || one.id === id) && (version <= 0 || one.version === version),
-  );
-  const known = await findEquivalent(means, content, candidates);
+  const { known, content, fault } = await recognize(means, submission);
   if (known !== undefined) return { records: [], answer: { registered: known, isNew: false } };
   checkMode(state, subject, id);
   if (id >= 0) return addition(state, imported(state, content, { id, version }));
@@ -68,6 +60,20 @@ export async function register(
   if (fault !== null) throw fault;
   const { records, answer } = addition(state, await evolved(means, content, version));
   return { records, answer: { ...answer, warning: await warningOf(means, content) } };
+}
+
+/** `known`: the subject's version that has this schema. The rest is examined()'s. */
+export async function recognize(means: Means, submission: Submission) {
+  const { subject, id = -1, version = 0 } = submission;
+  checkSubject(subject);
+  checkRuleSet(submission.ruleSet);
+  const live = means.state.live(subject);
+  const whole = withText(submission, live.at(-1));
+  const { content, fault } = await examined(means, whole);
+  const candidates = (version < 0 ? live.slice(-1) : live).filter(
+    (one) => (id < 0 || one.id === id) && (version <= 0 || one.version === version),
+  );
+  return { known: await findEquivalent(means, content, candidates), content, fault };
 }
 
 const readRetagging = objectOf({

@@ -160,6 +160,9 @@ test("a revoked key registers no schema through a node that hands the change on"
   const register = (subject: string) =>
     ask({ url, key }, `POST /compat/registry/subjects/${subject}/versions`, { schema: '"int"' });
   expect(await register("before")).toMatchObject({ http: 200 });
+  const caughtUp = spyOn(broker.cluster, "catchUp");
+  expect(await register("before")).toMatchObject({ http: 200 });
+  expect(caughtUp, "a known schema needs no controller").not.toHaveBeenCalled();
   const { replica } = broker.controller;
   spyOn(replica, "readBarrier").mockImplementationOnce((ms) => {
     spyOn(security, "ended").mockReturnValue(refuse("authentication_failed", "Revoked"));

@@ -11,7 +11,7 @@
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Fault, granted } from "../../errors.ts";
-import { confirmRight, forNobody } from "../../leaving.ts";
+import { confirmRight, forNobody, rememberRight } from "../../leaving.ts";
 import { deleteConfig, deleteMode, setConfig, setMode } from "../../registry/config.ts";
 import type { Version } from "../../registry/content.ts";
 import { deleteContext, deleteSubject, deleteVersion } from "../../registry/delete.ts";
@@ -21,11 +21,12 @@ import { registryLimits } from "../../registry/limits.ts";
 import type { FoundSchema, SchemaLookup, Shows } from "../../registry/lookup.ts";
 import { maxIdRecord, type Decision } from "../../registry/records.ts";
 import { sourceOf } from "../../registry/references.ts";
-import { register, retag } from "../../registry/register.ts";
+import { recognize, register, retag } from "../../registry/register.ts";
 import { resolveAlias } from "../../registry/scopes.ts";
 import { FairQueue } from "../../fair-queue.ts";
 import type { RegistryState } from "../../registry/state.ts";
 import { qualify, splitSubject } from "../../registry/subject-names.ts";
+import type { Submission } from "../../registry/submission.ts";
 import { schemasTopic, writerConfig, type Writer } from "../../registry/topic.ts";
 import { versionsWithId } from "../../registry/versions.ts";
 import type { CallResult, IncomingCall } from "../../transport/calls.ts";
@@ -169,8 +170,12 @@ export class Registry implements SchemaLookup {
     const { broker, calls, nodeId } = this.#parts;
     const to = broker.cluster.leaderIdOf(schemasTopic, 0);
     if (to === null || to === nodeId || !broker.cluster.reaches(to)) return null;
-    // The leader does not know the caller. Here the append refuses it, and what changes nothing needs no controller.
-    if ((await confirmRight(broker.cluster)) !== null) return null;
+    // The leader does not know the caller. Checking it takes the controller, for which a serializer must not wait.
+    if (change.kind === "register" && rememberRight() !== null) {
+      const known = await this.#recognize(change.request as Submission);
+      if (known !== null) return known;
+    }
+    granted(await confirmRight(broker.cluster));
     try {
       const body = [encodeUtf8(JSON.stringify(change))];
       const answer = await calls.call({
@@ -186,6 +191,23 @@ export class Registry implements SchemaLookup {
         return null;
       throw thrown;
     }
+  }
+
+  /** null: the subject does not have the schema, or the log has moved on meanwhile. */
+  async #recognize(submission: Submission): Promise<Outcome | null> {
+    const formats = this.formats.until(this.#parts.world.monotonic() + registryLimits.requestMsMax);
+    const fold = await this.#log.current();
+    return await this.#queue.run(submission.subject, async () => {
+      const { state, offset } = fold;
+      try {
+        const { known } = await recognize({ state, formats }, submission);
+        if (known === undefined || fold.offset !== offset) return null;
+        return { answer: { registered: known, isNew: false } };
+      } catch (thrown) {
+        if (!(thrown instanceof RegistryError)) throw thrown;
+        return fold.offset === offset ? { kind: thrown.kind, message: thrown.message } : null;
+      }
+    });
   }
 
   async #run(change: Change): Promise<Outcome> {
