@@ -88,8 +88,10 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   consistency: ReadConsistency | undefined;
   /** Of `bounded`: how old a local answer may be, ms. session.ts makes a consistency of it. */
   readonly ageMsMax: number | undefined;
-  /** Of forbiddenThroughout(); else the first for which a change was allowed. */
+  /** Of forbiddenThroughout(). */
   #named: Resource | null = null;
+  /** What forbidden() has allowed to a route that changes something. */
+  #used: [Action, Resource][] | undefined;
   #keptBytes = 0;
   /** It is answered by readConfirmed(); session.ts decides. */
   confirmsMetadata = false;
@@ -127,7 +129,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   forbidden(action: Action, resource: Resource): Refusal | null {
     if (!this.services.security.authorize(this.caller, action, resource))
       return this.denial(action, resource);
-    if (action === this.route.action && changesSomething(action)) this.#named ??= resource;
+    if (this.route.mayUndo === true || changesSomething(this.route.action))
+      (this.#used ??= []).push([action, resource]);
     return null;
   }
 
@@ -156,7 +159,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return (name) => this.may("describe", { type: "topic", name });
   }
 
-  /** Why a call that was let in must not go on: its credential has ended, or its route's right. null: it may. */
+  /** Why a call that was let in must not go on: its credential has ended, its route's right, or one that a change has used. null: it may. */
   lapsed(): Refusal | null {
     const { security } = this.services;
     if (security.mode === "off") return null;
@@ -165,8 +168,10 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     if (type === "public") return null;
     const resource =
       type === "named_in_body" || of !== undefined ? this.#named : resourceOf(type, this);
-    if (ended !== null || resource === null) return ended;
-    return this.may(action, resource) ? null : this.forbidden(action, resource);
+    if (ended !== null) return ended;
+    if (resource !== null && !this.may(action, resource)) return this.forbidden(action, resource);
+    const lost = this.#used?.find((right) => !this.may(...right));
+    return lost === undefined ? null : this.forbidden(...lost);
   }
 
   /** The topic of the path's id was deleted while the body came: its name may be another topic's by now. */

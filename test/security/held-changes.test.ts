@@ -5,8 +5,9 @@ import { connect } from "../../edge/client/client.ts";
 import { table } from "../../src/cluster/security-state.ts";
 import { jobsTopic } from "../../src/cluster/topic-names.ts";
 import { granted, refuse } from "../../src/errors.ts";
-import { onBehalfOf } from "../../src/leaving.ts";
+import { forNobody, onBehalfOf } from "../../src/leaving.ts";
 import { schemasTopic } from "../../src/registry/topic.ts";
+import { topicOf } from "../../src/s2/names.ts";
 import { aclTable, keyOf, type Acl } from "../../src/security/acls.ts";
 import { facts } from "../../src/security/auth-mode.ts";
 import { startCluster } from "../../src/testing/index.ts";
@@ -25,6 +26,7 @@ const acl: Acl = {
   name: "kafka-cluster",
 };
 
+const put = (rule: Acl) => aclTable.put(keyOf(rule), rule);
 const addKey = (url: string, key: string) =>
   ask({ url, key }, "POST /v1/api-keys", { principal: "User:admin" });
 
@@ -169,4 +171,25 @@ test("a revoked key registers no schema through a node that hands the change on"
     return replica.readBarrier(ms);
   });
   expect(await register("after")).toMatchObject({ http: 401 });
+}, 60_000);
+
+test("every right that a change has used is checked again", async () => {
+  await using cluster = await startCluster();
+  const { url, running } = cluster.node(1);
+  const { security, broker } = running!;
+  const all: Acl = { ...acl, operation: "all", resourceType: "topic", name: "*" };
+  granted(await security.change([facts.put("auth", "on"), put({ ...all, principal: "User:*" })]));
+  const local = { url, key: security.localKey };
+  const made: object = await ask(local, "POST /v1/api-keys", { principal: "User:ann" });
+  const headers = { authorization: `Bearer ${(made as typeof local).key}`, "s2-basin": "my-basin" };
+  const s2 = async (method: string, path: string) =>
+    (await fetch(`${url}/compat/s2/v1/${path}`, { method, headers })).status;
+  expect([await s2("PUT", "basins/my-basin"), await s2("PUT", "streams/s")]).toEqual([201, 201]);
+  const name = topicOf("my-basin", "s");
+  const denial = put({ ...all, principal: "User:ann", permission: "deny", name });
+  spyOn(broker.cluster, "catchUp").mockImplementationOnce(() =>
+    forNobody(() => security.change([denial])),
+  );
+  expect(await s2("DELETE", "basins/my-basin")).toBe(403);
+  expect(broker.topics.named(name)).not.toBeNull();
 }, 60_000);
