@@ -251,10 +251,14 @@ export async function clusterRemove({
   const path = `/v1/cluster/nodes/${node}${options.force ? "?force=true" : ""}`;
   // Asked again and again: each answer comes when it is removed, or after some seconds.
   // Once begun it goes on, also while the controller changes hands.
-  for (let accept: number[] = []; ; accept = [503, 504]) {
+  for (let accept: number[] = [], refusals = 0; ; accept = [503, 504]) {
     const { status, json } = await client.ask(path, { method: "DELETE", accept });
-    if (accept.includes(status))
-      terminal.say(`Waiting: ${describeProblem(status, json, options.url)}`);
+    refusals = accept.includes(status) ? refusals + 1 : 0;
+    if (refusals > refusalsMax)
+      throw new Failure(
+        `Cannot follow the removal of node ${node}, which has begun. Repeat this at another node: --url URL`,
+      );
+    if (refusals > 0) terminal.say(`Waiting: ${describeProblem(status, json, options.url)}`);
     else if (isObject(json) && json.state === "draining")
       terminal.say(await obstacleText(node, asker));
     else break;
@@ -271,6 +275,8 @@ export async function clusterRemove({
 }
 
 const drainPauseMs = 1_000;
+/** In a row. The node that is asked may have been removed too, and then never hears of the end. */
+const refusalsMax = 12;
 
 /** What the removal of that node waits for. */
 async function obstacleText(node: number, client: ClusterClient): Promise<string> {

@@ -55,3 +55,20 @@ test("cluster remove ends well at a node that is removed between two of its ques
   const ran = await runLine(`cluster remove 3 --yes --url ${door.url.origin}`);
   expect(ran).toMatchObject({ code: 0, err: expect.stringContaining("Removed node 3") });
 });
+
+test.each([
+  ["gives up at a node that has lost the controller for good", 100, 1],
+  ["outlasts many short silences", 5, 0],
+])("cluster remove %s", async (_, answersEvery, code) => {
+  let asked = 0;
+  using door = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    fetch({ method }) {
+      if (method !== "DELETE") return Response.json({ nodes: [] });
+      if (asked++ % answersEvery !== 0) return new Response("", { status: 503 });
+      return Response.json({ state: asked > 30 ? "removed" : "draining" });
+    },
+  });
+  expect(await runLine(`cluster remove 3 --url ${door.url.origin}`)).toMatchObject({ code });
+});
