@@ -15,6 +15,7 @@ export function below(path: string, request: HttpRequest): HttpRequest {
     secured,
     loggedIn,
     isLoggedIn,
+    takesChunks: request.takesChunks,
     get signal() {
       return request.signal;
     },

@@ -41,6 +41,7 @@ export function behindProxies(proxies: readonly string[], answer: Answer): Answe
       secured: protocols.some((one = "") => /^(http|ws)\b/i.test(one))
         ? undefined
         : { subject: null },
+      takesChunks: request.takesChunks,
       get signal() {
         return request.signal;
       },

@@ -21,7 +21,7 @@ export interface HttpRequest {
   /** Whose share of the node's time and memory it takes: networkOf(ip). */
   readonly address: string;
   /** false: by HTTP/1.0, where a streamed answer that breaks off looks whole unless it has a `content-length`. */
-  readonly takesChunks?: boolean;
+  readonly takesChunks?: boolean | undefined;
   /** Left out: it came in plain text. */
   readonly secured?: Secured | undefined;
   /** Its credential was right: from now on its connection does not make room for strangers (src/sockets/crowd.ts). */

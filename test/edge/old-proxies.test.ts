@@ -1,7 +1,12 @@
 // A proxy that speaks HTTP/1.0, as nginx does unless told otherwise, takes a node's death for the end of its answer.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { connect } from "../../edge/client/client.ts";
+import { below } from "../../edge/http/below.ts";
+import { behindProxies } from "../../edge/http/forwarded.ts";
+import type { HttpRequest } from "../../edge/http/message.ts";
+import { RouteContext } from "../../edge/server/route-context.ts";
+import { Fault } from "../../src/errors.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { root, statusOf } from "../durable-streams/requests.ts";
 import { Line } from "./line.ts";
@@ -27,6 +32,13 @@ async function block(): Promise<string> {
   return `/v1/topic-ids/${topicId}/partitions/0/blocks/0.ndjson`;
 }
 
+async function askInHttp10(path: string): Promise<string[]> {
+  const line = new Line(Number(new URL(broker.url).port));
+  line.send(`GET ${path} HTTP/1.0\r\nHost: localhost\r\n\r\n`);
+  await line.until(() => line.closed);
+  return line.text.split("\r\n\r\n");
+}
+
 test.each([
   ["a durable stream of text", () => stream("text", large)],
   ["a durable stream of JSON", () => stream("json", [large])],
@@ -36,10 +48,26 @@ test.each([
   const chunked = await fetch(broker.url + path);
   expect(chunked.headers.get("content-length")).toBeNull();
   const whole = Buffer.from(await chunked.arrayBuffer()).toString("latin1");
-  const line = new Line(Number(new URL(broker.url).port));
-  line.send(`GET ${path} HTTP/1.0\r\nHost: localhost\r\n\r\n`);
-  await line.until(() => line.closed);
-  const [head, body] = line.text.split("\r\n\r\n");
+  const [head, body] = await askInHttp10(path);
   expect(head).toContain(`content-length: ${whole.length}\r\n`);
   expect(body === whole).toBe(true);
+});
+
+test("a request takes no chunks behind a named proxy either, or below a path", async () => {
+  const answer = behindProxies(["10.0.0.5"], (request) => {
+    return { status: 200, headers: {}, body: String(below("/a", request).takesChunks) };
+  });
+  const request = { ip: "10.0.0.5", headers: {}, takesChunks: false } as HttpRequest;
+  expect((await answer(request)).body).toBe("false");
+});
+
+test("what fails while a stream is counted tells of no end, and has no ETag", async () => {
+  const path = await stream("failing", large);
+  using step = spyOn(RouteContext.prototype, "step");
+  step.mockImplementation(async function (this: RouteContext) {
+    if ("etag" in this.context.ownHeaders) throw new Fault("overloaded", "No room");
+  });
+  const [head] = await askInHttp10(path);
+  expect(head).toStartWith("HTTP/1.1 503");
+  expect(head).not.toMatch(/^(?:etag|stream-|cache-control: public)/m);
 });

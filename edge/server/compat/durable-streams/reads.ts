@@ -90,7 +90,14 @@ async function respondInPages(read: Read, extent: Extent, first: Page): Promise<
   const type = extent.stream.contentType;
   let pages = pagesOf(read, extent, first);
   if (http.context.request.takesChunks === false) {
-    http.setHeader("content-length", await contentLengthOf(http, pages));
+    try {
+      http.setHeader("content-length", await contentLengthOf(http, pages));
+    } catch (thrown) {
+      // They tell of the answer that does not come.
+      for (const name in http.context.ownHeaders)
+        if (/^(?:stream-|etag|cache-control)/.test(name)) delete http.context.ownHeaders[name];
+      throw thrown;
+    }
     const pieces = isJsonType(type) ? [encodeUtf8("[")] : [];
     pages = pagesOf({ ...read, render: bodyRender(type) }, extent, { pieces, next: from });
   }
