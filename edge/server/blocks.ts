@@ -23,7 +23,7 @@ import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route } from "./route.ts";
 import { followingConsistency } from "./session.ts";
-import { contentLengthOf, readableOf } from "./streamed.ts";
+import { lengthHeaders, readableOf } from "./streamed.ts";
 import { payDebt } from "./throttling.ts";
 
 const blockOffsets = 1_000;
@@ -195,7 +195,7 @@ async function answer(
   if (block.isOver) return { status: 200, headers, body: first };
   let pieces = piecesOf(call, block, [first]);
   if (block.span.isFinal && takesChunks === false) {
-    headers["content-length"] = await contentLengthOf(call, pieces);
+    Object.assign(headers, await lengthHeaders(call, pieces));
     pieces = piecesOf(call, new BlockReader(call, block.span), []);
   }
   return { status: 200, headers, body: readableOf(pieces) };

@@ -5,6 +5,9 @@ import type { HeaderTable, HttpAnswer } from "../http/message.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 
+/** Proxies end what is silent for 30 s, and would do so at every try. */
+const countMsMax = 15_000;
+
 /** 200 with this body. HEAD has the head alone: nobody would ever read the body, or leave it. */
 export function streamed(
   call: Pick<RouteContext, "context" | "setHeader">,
@@ -35,17 +38,20 @@ export function readableOf(pieces: AsyncGenerator<Uint8Array, void>): ReadableSt
   );
 }
 
-/** For a caller that takes no chunks, where a part must not pass for the whole. The pieces are used up: the answer makes them again. */
-export async function contentLengthOf(
-  { context }: Pick<RouteContext, "context">,
+/** For a caller that takes no chunks, where a part must not pass for the whole. The pieces are used up: the answer makes them again.
+ *  What takes too long to count is at least kept from caches. */
+export async function lengthHeaders(
+  { context, services: { world } }: RouteContext,
   pieces: AsyncIterable<Uint8Array>,
-): Promise<string> {
+): Promise<HeaderTable> {
+  const dueAt = world.monotonic() + countMsMax;
   let bytes = 0;
   for await (const { length } of pieces) {
     if (context.request.signal.aborted) throw new Fault("overloaded", "The caller has left");
+    if (world.monotonic() > dueAt) return { "cache-control": "no-store" };
     bytes += length;
   }
-  return String(bytes);
+  return { "content-length": String(bytes) };
 }
 
 /** Then the answer must not begin while the body is still read: proxies in Go (Caddy, Traefik) throw away up to 256 KB of it at that

@@ -6,6 +6,7 @@ import { below } from "../../edge/http/below.ts";
 import { behindProxies } from "../../edge/http/forwarded.ts";
 import type { HttpRequest } from "../../edge/http/message.ts";
 import { RouteContext } from "../../edge/server/route-context.ts";
+import { lengthHeaders } from "../../edge/server/streamed.ts";
 import { Fault } from "../../src/errors.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { root, statusOf } from "../durable-streams/requests.ts";
@@ -70,4 +71,15 @@ test("what fails while a stream is counted tells of no end, and has no ETag", as
   const [head] = await askInHttp10(path);
   expect(head).toStartWith("HTTP/1.1 503");
   expect(head).not.toMatch(/^(?:etag|stream-|cache-control: public)/m);
+});
+
+test("what takes too long to count comes without its length, and for no cache", async () => {
+  let now = 0;
+  async function* pieces() {
+    for (; now < 60_000; now += 1_000) yield new Uint8Array(1);
+  }
+  const context = { request: { signal: new AbortController().signal } };
+  const call = { context, services: { world: { monotonic: () => now } } } as RouteContext;
+  expect(await lengthHeaders(call, pieces())).toEqual({ "cache-control": "no-store" });
+  expect(now).toBe(16_000);
 });

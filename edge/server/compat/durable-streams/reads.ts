@@ -17,7 +17,7 @@ import type { HttpAnswer, LiveBody } from "../../../http/message.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { readInTurn } from "../../page.ts";
 import { respond } from "../../response-headers.ts";
-import { contentLengthOf, readableOf } from "../../streamed.ts";
+import { lengthHeaders, readableOf } from "../../streamed.ts";
 import { respondWithEvents } from "../../tail.ts";
 import { payDebt, throttle } from "../../throttling.ts";
 import { bare, demand, setEnd, type Call } from "./call.ts";
@@ -91,7 +91,7 @@ async function respondInPages(read: Read, extent: Extent, first: Page): Promise<
   let pages = pagesOf(read, extent, first);
   if (http.context.request.takesChunks === false) {
     try {
-      http.setHeader("content-length", await contentLengthOf(http, pages));
+      Object.assign(http.context.ownHeaders, await lengthHeaders(http, pages));
     } catch (thrown) {
       // They tell of the answer that does not come.
       for (const name in http.context.ownHeaders)
