@@ -75,7 +75,7 @@ export function parseRecords(
   const turn = (): RecordsInput | null =>
     orRefusal(
       () => parser.body(),
-      (fault) => notTheBody(fault, form === "commit" ? "" : `. ${ownJson}`),
+      (fault) => notTheBody(fault, form === "commit" ? "" : `. ${ownJson}`, parser.openIndex),
     );
   return turn() ?? restInSteps(turn, step);
 }
@@ -109,9 +109,9 @@ function orRefusal<T>(parse: () => T, refusalOf: (fault: JsonFault) => Refusal):
   }
 }
 
-function notTheBody({ message }: JsonFault, advice: string): Refusal {
+function notTheBody({ message }: JsonFault, advice: string, index?: number): Refusal {
   return invalidRecords(`The body is not the JSON that is wanted: ${message}${advice}`, [
-    { code: "invalid_request", detail: message },
+    { index, code: "invalid_request", detail: message },
   ]);
 }
 
@@ -157,6 +157,8 @@ const ownJson = `A body is {"records":[{"valueJson":...}]}; POST /v1/topics/{top
 const ownLines = `A line is {"valueJson":...}; POST /v1/topics/{topic}/webhook?each=line takes each line as it is`;
 
 class RecordsParser {
+  /** Of the record whose fields are being read. A fault names it, so that a producer can send the others without it. */
+  openIndex: number | undefined;
   readonly #reader: JsonReader;
   readonly #textMax: number;
   readonly #records: RecordInput[] = [];
@@ -290,9 +292,11 @@ class RecordsParser {
     }
     let seen = 0;
     reader.open("object");
+    this.openIndex = index;
     for (let first = true; reader.more("object", first); first = false) {
       seen = this.#field(record, index, seen);
     }
+    this.openIndex = undefined;
     if (record.headers.length > 0)
       record.sentAsJson = {
         key: (seen & bit("keyJson")) !== 0,

@@ -278,6 +278,16 @@ describe("against a node", () => {
     expect((await sent).partition).toBe(partition);
   });
 
+  test("a record at which the node stops reading fails alone", async () => {
+    await using broker = await startBroker();
+    const producer = connect(broker.url).producer();
+    const deep = { value: JSON.parse("[".repeat(300) + "]".repeat(300)) as unknown };
+    const headers = Array.from({ length: 1_001 }, () => ["a", "b"] as const);
+    const records = [{ value: 1 }, deep, { value: 2, headers }, { value: 3 }];
+    const sent = await Promise.allSettled(records.map((record) => producer.send("t", record)));
+    expect(sent.map(({ status }) => status === "fulfilled")).toEqual([true, false, false, true]);
+  });
+
   test("a producer that places records wants the topic to be there", async () => {
     await using broker = await startBroker();
     const producer = connect(broker.url).producer({ idempotence: "producer" });
