@@ -32,10 +32,15 @@ export async function* endTransactions(
     return;
   }
   const renewal = { timeoutMs: 1, current: null, renewsProducerId: true };
-  for (const { transactionalId } of listed)
-    if (!isInternalId(transactionalId)) yield transactions.init({ transactionalId, ...renewal });
   const underWay = listed.filter((one) => !isAtRest(one));
   const coordinated = new Set(underWay.map(({ producerId }) => producerId));
+  for (const { transactionalId, producerId } of listed) {
+    if (isInternalId(transactionalId)) continue;
+    const renewed = await transactions.init({ transactionalId, ...renewal });
+    // Its coordinator has written all its markers, and has forgotten whatever is still open.
+    if (renewed.ok) coordinated.delete(producerId);
+    yield renewed;
+  }
   for (const { logId, ...place } of allPartitions(broker)) {
     const found = await records.producers(place.topic, place.partition);
     yield found;

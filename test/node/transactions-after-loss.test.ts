@@ -126,6 +126,23 @@ test("what the coordinator has forgotten ends, as it did in other partitions", a
   expect(lines.filter((line) => line.includes("cannot be known"))).toHaveLength(2);
 });
 
+test("a transaction also ends in a partition that its coordinator has forgotten", async () => {
+  const { transactions, records } = node.broker;
+  const writer = await writerOf("open", 2);
+  await writer.send("half", [0]);
+  // As if the coordinator's record of the second partition lay in a hole.
+  const who = { transactionalId: "open", version: 2, ...writer.producer } as const;
+  const added = await transactions.addPartitions({ ...who, partitions: [{ topic, partition: 0 }] });
+  spyOn(transactions, "addPartitions").mockResolvedValueOnce(added);
+  expect(await writer.send("half", [1])).toMatchObject(ok);
+  writeFileSync(lossFile(dir), "[]");
+  await finishLoss(dir, node.broker, silentLog);
+  expect(await records.producers(topic, 1)).toMatchObject({
+    producers: [{ transactionOffset: -1 }],
+  });
+  expect(await committedValues()).toEqual([]);
+});
+
 test("a refused step is done at the next start", async () => {
   const writer = await writerOf("open", 2);
   await writer.send("half", [0]);
