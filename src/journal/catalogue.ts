@@ -14,6 +14,7 @@ import { isThere } from "../file-presence.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, readTries, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
 import type { Run } from "./block.ts";
+import type { Cleaned } from "./cleaning/cleaned.ts";
 import { asBytes, asNumbers, faultOfNewFile, insertInto, textOf } from "./segment-file.ts";
 import { spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
 import type { SegmentHead, Span, StoredState } from "./segment-file.ts";
@@ -274,13 +275,11 @@ export class Catalogue {
   /** Lets what is dead go. Cost: two look-ups a log. */
   drop(dead: readonly Dead[]): void {
     this.#change((touched) => {
-      for (const { log, firstIndex, stateIndex, rewritten } of dead) {
+      for (const { log, firstIndex, stateIndex, cleaned } of dead) {
         const below = Math.min(firstIndex, Number.MAX_SAFE_INTEGER);
         this.#delete("segment", "log = ? AND last_idx < ?", [log, below], touched);
-        if (rewritten !== undefined && rewritten.index >= firstIndex) {
-          const older = "log = ? AND first_idx <= ? AND CAST(file AS INTEGER) < ?";
-          this.#delete("segment", older, [log, rewritten.index, rewritten.job], touched);
-        }
+        if (cleaned !== undefined && cleaned.rewritten.index >= firstIndex)
+          this.#dropRewritten(log, cleaned, touched);
         const state = firstIndex === Infinity ? below : stateIndex;
         this.#delete("state", "log = ? AND idx < ?", [log, state], touched);
       }
@@ -342,6 +341,17 @@ export class Catalogue {
     }
     for (const one of layered([...overlapped, span]))
       this.#db.run(insertSpan, [one.id, one.log, one.file, ...spanNumbers(one)]);
+  }
+
+  /** Finds something only where a cleaned file is lost. What an older run has behind the cleaned part is still the only copy: it
+   *  stays, and counts as empty. */
+  #dropRewritten(log: number, { index, offset, rewritten }: Cleaned, touched: Set<string>): void {
+    const older = "log = ? AND first_idx <= ? AND CAST(file AS INTEGER) < ?";
+    const values = [log, rewritten.index, rewritten.job];
+    const across = this.#span(`${older} AND last_idx > ? AND ${isChecked}`, [...values, index]);
+    this.#delete("segment", older, values, touched);
+    if (across !== null)
+      this.#lay({ ...across, firstIndex: index + 1, firstOffset: offset, bytes: 0 }, touched);
   }
 
   #delete(table: string, where: string, values: readonly SqlValue[], touched: Set<string>): void {

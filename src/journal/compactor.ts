@@ -408,7 +408,7 @@ function livingLogs(log: ReplicaLog): LivingLog[] {
     firstIndex,
     stateIndex,
     sealedIndex,
-    rewritten: log.cleaned.rewritten,
+    cleaned: log.cleaned,
   };
   if (sealedAs === replica) return [entries];
   const noEntries = Math.max(firstIndex, Number.MAX_SAFE_INTEGER);

@@ -85,7 +85,8 @@ export class SegmentKeeper {
     const found = this.#files.list();
     const known = this.#catalogue.files().map(({ name }) => name);
     this.#nextJob = 1 + Math.max(jobOf(found.at(-1) ?? "0"), jobOf(known.at(-1) ?? "0"));
-    for (const { rewritten } of logs) this.#nextJob = Math.max(this.#nextJob, rewritten?.job ?? 0);
+    for (const { cleaned } of logs)
+      this.#nextJob = Math.max(this.#nextJob, cleaned?.rewritten.job ?? 0);
     const [inFolder, inCatalogue] = [new Set(found), new Set(known)];
     this.#catalogue.forget(known.filter((name) => !inFolder.has(name)));
     for (const log of logs) this.#deaths.died(log);
@@ -245,7 +246,7 @@ export class SegmentKeeper {
     );
   }
 
-  /** The file gets the name of a new job, for all that older jobs hold is dead after a pass (Dead.rewritten). */
+  /** The file gets the name of a new job, for all that older jobs hold is dead after a pass (Dead.cleaned). */
   #keep(log: number, run: Pick<Run, "firstIndex" | "lastIndex">): boolean {
     const isRun = (span: Run): boolean =>
       span.firstIndex === run.firstIndex && span.lastIndex === run.lastIndex;

@@ -162,6 +162,20 @@ test("an old segment does not stand in for a cleaned one that is lost", () => {
   expect(() => log.pages()).toThrow("no segment has them");
 });
 
+test("a cleaned segment that is lost does not take the records behind it along", () => {
+  const log = new KeyedLog();
+  for (const key of "aabcdefg") log.put([key, "1"]);
+  log.clean({ endIndex: 4 });
+  const { files } = log.store.segments;
+  files.remove(files.list().slice(-1));
+  log.crash();
+  log.time.run(3_000);
+  expect(log.state.damage).toMatchObject([{ baseOffset: 0, offsetCount: 3 }]);
+  const start = { index: logIndex(4), offset: offset(3), prevTerm: term(1) };
+  log.wait(log.journal.trim(log.replica, start));
+  expect(log.clean()).toEqual([3, 4, 5, 6, 7]);
+});
+
 test("damage that a pass meets is named, also while memory still has the entry", () => {
   const log = new KeyedLog();
   for (let i = 0; i < 30; i++) log.put(["a", `v${i}`]);

@@ -18,7 +18,7 @@ export interface Cleaned {
 }
 
 /** The last finished pass wrote everything up to `index` anew, in jobs from this number on. */
-export interface Rewritten {
+interface Rewritten {
   readonly index: number;
   readonly job: number;
 }
