@@ -299,3 +299,24 @@ test("a reader that hangs up is no failure of the node", async () => {
   }).catch(() => null);
   expect(await answered.promise).toBe(499);
 });
+
+test.each([
+  ["curl", 400, 0],
+  ["s2-sdk-go", 200, 1],
+])("through a proxy, an append session of %s gets %d", async (agent, status, written) => {
+  await ask(`PUT /streams/${agent}`);
+  const answer = await fetch(`${node.url}/compat/s2/v1/streams/${agent}/records`, {
+    method: "POST",
+    headers: {
+      authorization: `Bearer ${node.admin}`,
+      "content-type": "s2s/proto",
+      "s2-basin": basin,
+      "user-agent": agent,
+      "x-forwarded-for": "192.0.2.1",
+    },
+    body: Buffer.from(frameOf(Buffer.from("0a031a0178", "hex"))),
+  });
+  await answer.arrayBuffer();
+  const { tail } = await ask(`GET /streams/${agent}/records/tail`);
+  expect([answer.status, tail.seq_num]).toEqual([status, written]);
+});

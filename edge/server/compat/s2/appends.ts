@@ -12,6 +12,7 @@ import { objectBytes, objectsIn } from "../../object-turn.ts";
 import { endTurn } from "../../request-context.ts";
 import { respond } from "../../response-headers.ts";
 import { stepBytesMin } from "../../steps.ts";
+import { isProxied } from "../../streamed.ts";
 import { payDebt } from "../../throttling.ts";
 import { bodyOf, jsonOf, streamFor, type Call } from "./call.ts";
 import { appendShape, type AppendJson } from "./shapes.ts";
@@ -24,10 +25,16 @@ import { messageOf, terminalFrameOf } from "./wire.ts";
 const framesMax = 256;
 /** What a frame takes beside its records: its promises. */
 const frameObjects = 8;
+const mayBeCut =
+  "A proxy may drop parts of an append session over HTTP/1.1: append batch by batch, or use HTTP/2 and a User-Agent that begins with s2-";
 
 export async function append(call: Call): Promise<HttpAnswer> {
   const { http } = call;
   if (http.mediaType === sessionType) {
+    const { headers } = http.context;
+    // S2's own clients reach a proxy by HTTP/2, of which it drops nothing.
+    if (isProxied(headers) && !headers["user-agent"]?.startsWith("s2-"))
+      throw s2Error("bad_header", mayBeCut);
     const acks = appendSession(call, await streamOf(call, "write"));
     return answerSession(call, acks, { type: sessionType, failure: terminalFrameOf });
   }
