@@ -361,11 +361,12 @@ async function answerOf(response: Response, { raw }: Ask): Promise<Answer> {
   const { status, headers } = response;
   if (raw && response.ok)
     return { status, headers, json: null, bytes: new Uint8Array(await response.arrayBuffer()) };
-  const text = await response.text();
-  const json = parsed(text);
+  const json = parsed(await response.text());
   if (status >= 400) throw errorOfAnswer({ status, headers, json });
   if (json !== undefined) return { status, headers, json };
-  throw badAnswer(status, "JSON: is a Rivulet node there?", "unknown");
+  // A proxy that speaks HTTP/1.0 to the node ends a broken answer as a whole one. This counts as a lost connection.
+  if (headers.get("content-type") === "application/json") throw new Error("broken off");
+  throw badAnswer(status, "JSON of a Rivulet node", "unknown");
 }
 
 function parsed(text: string): unknown {

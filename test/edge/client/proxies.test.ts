@@ -38,3 +38,17 @@ test("readValue() gives up a body that stalls", async () => {
   const value = client.readValue("t", { partition: 0, offset: 0 });
   expect(await value.catch((error: unknown) => error)).toMatchObject({ code: "attempt_timed_out" });
 });
+
+test("JSON that a proxy passes on in part is asked for again; a page is not", async () => {
+  const answers = [
+    new Response('{"na', { headers: { "content-type": "application/json" } }),
+    Response.json({ name: "t" }),
+    new Response("<html>"),
+  ];
+  using proxy = serve(() => answers.shift()!);
+  const { admin } = connect(proxy.url.origin);
+  expect((await admin.describeTopic("t")).name).toBe("t");
+  expect(await admin.describeTopic("t").catch((error: unknown) => error)).toMatchObject({
+    code: "bad_answer",
+  });
+});
