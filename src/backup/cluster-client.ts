@@ -66,6 +66,11 @@ function problemOf(status: number, body: string): Fault {
   } catch {
     // A proxy's own page.
   }
+  if (status === 413)
+    return new Fault(
+      "body_too_large",
+      "A proxy answers 413: let it take bodies of 17 MiB (nginx: client_max_body_size 17m), or call a node directly",
+    );
   return new Fault("node_unreachable", `The answer is ${status}; is a Rivulet node there?`);
 }
 

@@ -287,3 +287,11 @@ test.each(["__durable_streams", "__s2"])(
     });
   },
 );
+
+test("a proxy's 413 is told as its limit, and not tried again", async () => {
+  const proxy = { fetch: () => Promise.resolve(new Response("<html>", { status: 413 })) };
+  expect(await reachCluster(proxy, patience).catch((error: unknown) => error)).toMatchObject({
+    code: "body_too_large",
+    retryable: false,
+  });
+});
