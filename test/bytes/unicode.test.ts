@@ -3,8 +3,9 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import * as unicode from "../../src/bytes/unicode.ts";
+import { anyCharacter } from "./any-character.ts";
 
-const anyText = fc.string({ unit: "binary" });
+const anyText = fc.string({ unit: anyCharacter });
 
 describe("decodeUtf8()", () => {
   test("gives back what was encoded, a byte order mark included", () => {
@@ -37,7 +38,7 @@ describe("decodeUtf8()", () => {
   test("agrees with the platform's fatal decoder on any bytes", () => {
     const fatal = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
     const nearText = fc.tuple(
-      fc.string({ unit: "binary", maxLength: 6 }),
+      fc.string({ unit: anyCharacter, maxLength: 6 }),
       fc.uint8Array({ maxLength: 3 }),
     );
     const agree = fc.property(nearText, ([text, tail]) => {

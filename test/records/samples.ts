@@ -12,6 +12,7 @@ import type { Codec } from "../../src/records/batch-layout.ts";
 import type { BatchRules } from "../../src/records/batch-validator.ts";
 import { recodeBatch } from "../../src/records/recode.ts";
 import { openRecords, type ReadRecord } from "../../src/records/record-iterator.ts";
+import { anyCharacter } from "../bytes/any-character.ts";
 
 export const ascii = (text: string) => new TextEncoder().encode(text);
 export const codecs: readonly Codec[] = ["none", "gzip", "zstd"];
@@ -88,7 +89,7 @@ const anyBytes = fc.option(fc.uint8Array({ maxLength: 300 }), { nil: null });
 export const anyRecord: fc.Arbitrary<NewRecord> = fc.record({
   key: anyBytes,
   value: anyBytes,
-  headers: fc.array(fc.tuple(fc.string({ unit: "binary", maxLength: 80 }), anyBytes), {
+  headers: fc.array(fc.tuple(fc.string({ unit: anyCharacter, maxLength: 80 }), anyBytes), {
     maxLength: 4,
   }),
   timestamp: fc.oneof(
