@@ -1,7 +1,7 @@
 // A node that runs alone loses the flat file which tells why older entries are gone: they were deleted, or tiered.
 
 import { Database } from "bun:sqlite";
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, test as serial } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +21,9 @@ import { beginTransaction } from "../mirror/sites.ts";
 import { SimulatedBucket } from "../tier/simulated-bucket.ts";
 import { Stream } from "../world/random.ts";
 
-setDefaultTimeout(90_000);
+/** Each has its own folders, and mostly waits: a start seals the last run's file only after a second. */
+const test = serial.concurrent;
+setDefaultTimeout(240_000);
 
 const root = mkdtempSync(join(tmpdir(), "rivulet-freed-"));
 afterAll(() => rmSync(root, { recursive: true }));

@@ -1,6 +1,6 @@
 // A node that runs alone has lost its newest flat file: it refuses to start, and goes on when a person accepts the loss.
 
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test as serial } from "bun:test";
 import {
   cpSync,
   existsSync,
@@ -24,7 +24,9 @@ import { verifyFolder } from "../../src/journal/verify.ts";
 import { Database } from "bun:sqlite";
 import { connect } from "../../edge/client/client.ts";
 
-setDefaultTimeout(90_000);
+/** Each has its own folders, and mostly waits: a start seals the last run's file only after a second. */
+const test = serial.concurrent;
+setDefaultTimeout(240_000);
 
 const root = mkdtempSync(join(tmpdir(), "rivulet-accept-loss-"));
 const whole = join(root, "whole");
