@@ -14,7 +14,7 @@ import { isThere } from "../file-presence.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, readTries, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
 import type { Run } from "./block.ts";
-import type { Cleaned } from "./cleaning/cleaned.ts";
+import type { CleanedPart } from "./cleaning/cleaned.ts";
 import { asBytes, asNumbers, faultOfNewFile, insertInto, textOf } from "./segment-file.ts";
 import { spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
 import type { SegmentHead, Span, StoredState } from "./segment-file.ts";
@@ -345,7 +345,11 @@ export class Catalogue {
 
   /** Finds something only where a cleaned file is lost. What an older run has behind the cleaned part is still the only copy: it
    *  stays, and counts as empty. */
-  #dropRewritten(log: number, { index, offset, rewritten }: Cleaned, touched: Set<string>): void {
+  #dropRewritten(
+    log: number,
+    { index, offset, rewritten }: CleanedPart,
+    touched: Set<string>,
+  ): void {
     const older = "log = ? AND first_idx <= ? AND CAST(file AS INTEGER) < ?";
     const values = [log, rewritten.index, rewritten.job];
     const across = this.#span(`${older} AND last_idx > ? AND ${isChecked}`, [...values, index]);

@@ -400,6 +400,7 @@ export class Compactor {
 
 /** A trim never passes the newest state, so what lies below the log's start is dead. */
 function livingLogs(log: ReplicaLog): LivingLog[] {
+  const { index, offset, rewritten } = log.cleaned;
   const { replica, logId, sealedAs, sealedIndex, snapshotIndex: stateIndex } = log;
   const firstIndex = log.dropped ? Infinity : log.durableStart.index;
   const entries = {
@@ -408,7 +409,7 @@ function livingLogs(log: ReplicaLog): LivingLog[] {
     firstIndex,
     stateIndex,
     sealedIndex,
-    cleaned: log.cleaned,
+    cleaned: { index, offset, rewritten },
   };
   if (sealedAs === replica) return [entries];
   const noEntries = Math.max(firstIndex, Number.MAX_SAFE_INTEGER);

@@ -21,7 +21,7 @@ import type { LogEntry } from "./journal.ts";
 import type { DamagedRange } from "./replica-log.ts";
 import type { Block, Run } from "./block.ts";
 import type { CleanEnd, CleanJob, CleanOutcome } from "./cleaning/clean-pass.ts";
-import type { Cleaned } from "./cleaning/cleaned.ts";
+import type { CleanedPart } from "./cleaning/cleaned.ts";
 import type { JobKind, SegmentKeeper } from "./segment-keeper.ts";
 import { pageOf, type SegmentReading } from "./segment-reading.ts";
 import type { Port } from "./worker-port.ts";
@@ -236,7 +236,7 @@ export interface Dead {
   /** States of a lower index: that of the newest whole one; 0: there is none. */
   readonly stateIndex: number;
   /** What earlier jobs hold of its rewritten part: it must not stand in for a cleaned file that is lost, or deleted keys come back. */
-  readonly cleaned?: Cleaned;
+  readonly cleaned?: CleanedPart;
 }
 
 export interface SegmentsFound {

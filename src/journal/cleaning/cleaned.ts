@@ -17,6 +17,9 @@ export interface Cleaned {
   readonly tombstones: readonly TombstoneDate[];
 }
 
+/** Without the dates of tombstones, which are costly to send to a Worker. */
+export type CleanedPart = Pick<Cleaned, "index" | "offset" | "rewritten">;
+
 /** The last finished pass wrote everything up to `index` anew, in jobs from this number on. */
 interface Rewritten {
   readonly index: number;
