@@ -161,7 +161,9 @@ function NodeCard({ node, rows, pointed, point }: NodeCardProps) {
         )}
       </h2>
       <p>
-        leads <b>{exact(leads)}</b> of {exact(replicas)}
+        leads <b>{exact(leads)}</b>
+        {/* `replicas` are those that it is to keep: it may still lead some that move away. */}
+        {leads <= replicas && ` of ${exact(replicas)}`}
         {node.maintenance !== "none" && <span class="late">, drained</span>}
         {node.removing === true && <span class="late">, being removed</span>}
       </p>
