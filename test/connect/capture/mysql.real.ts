@@ -43,6 +43,7 @@ for (const [name, find, start] of kinds) {
     charsetTest(subjectOf(server));
     signTests(subjectOf(server));
     limitTest(server);
+    if (name === "MariaDB") versioningTests(subjectOf(server));
   });
 }
 
@@ -55,6 +56,43 @@ function subjectOf(server: MysqlServer): Subject {
       `(WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ${count}) SELECT n FROM s) s`,
     collatedText: "varchar(9) COLLATE utf8mb4_general_ci",
   };
+}
+
+const versioned = (columns: string): string =>
+  `CREATE TABLE items (${columns}) WITH SYSTEM VERSIONING; INSERT INTO items (id, n) VALUES (1, 0), (2, 0)`;
+
+function versioningTests(subject: Subject): void {
+  test.each([
+    "id int PRIMARY KEY, n int",
+    "id int NOT NULL UNIQUE, n int",
+    "id int, n int",
+    "id int PRIMARY KEY, n int, s timestamp(6) AS ROW START, e timestamp(6) AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)",
+  ])("a versioned row has the same key and schemas in snapshot and log: %s", async (columns) => {
+    await using trial = await trialOf(subject, versioned(columns));
+    const reading = await trial.reading.start();
+    await trial.run("UPDATE items SET n = 1 WHERE id = 1");
+    await reading.until(() => story(reading).length === 4);
+    const shapes = reading.records.map((one) => [one.key, one.keySchema, one.valueSchema]);
+    expect(shapes[0]).toEqual(shapes[2]);
+  });
+
+  test.each([[["1"]], [["1", Buffer.from("2038-01-19 03:14:07.999999").toString("hex")]]])(
+    "a versioned table's snapshot goes on behind %j",
+    async (key) => {
+      await using trial = await trialOf(subject, versioned("id int PRIMARY KEY, n int"));
+      const { reading, run } = trial;
+      await (await reading.start()).stop();
+      const [{ id }] = await run("SELECT CONCAT(DATABASE(), '.items') AS id");
+      reading.offset = {
+        ...reading.offset,
+        snapshotTable: String(id),
+        snapshotKey: JSON.stringify(key),
+      };
+      await run("UPDATE items SET n = 1");
+      await (await reading.start()).until(() => story(reading).length >= 5);
+      expect(story(reading).slice(2)).toEqual(["u1", "c1", "r2"]);
+    },
+  );
 }
 
 function logSuite(subject: Subject): void {

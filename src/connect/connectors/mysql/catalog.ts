@@ -32,6 +32,10 @@ interface ColumnRow {
   readonly extra: string;
 }
 
+/** What MariaDB adds to a system-versioned table that names no period. The log has both, and `row_end` in the key; the catalogue
+ *  has neither. Without them a snapshot's row would have a key that no later change has. */
+const hiddenPeriod = ["row_start", "row_end"].map((name) => ({ name, type: "timestamp(6)" }));
+
 export class Catalog {
   readonly #config: MysqlConfig;
   readonly #connection: Connection;
@@ -65,7 +69,23 @@ export class Catalog {
       parts.every(({ name, nullable }) => name !== null && nullable !== "YES"),
     );
     const key = usable.find(([{ index }]) => index === "PRIMARY") ?? usable[0] ?? [];
-    return this.#describe({ ...table, columns, primaryKey: key.map(({ name }) => name) }, columns);
+    const primaryKey = new Set(key.map(({ name }) => name));
+    const period = (await this.#hidesPeriod(table)) ? hiddenPeriod : [];
+    if (period.length > 0 && primaryKey.size > 0) primaryKey.add("row_end");
+    const layout = { ...table, columns: [...columns, ...period], primaryKey: [...primaryKey] };
+    return this.#describe(layout, columns);
+  }
+
+  async #hidesPeriod({ database, name }: TableName): Promise<boolean> {
+    if (this.#flavor === "mysql") return false;
+    const found = await this.#connection.query(
+      `SELECT 1 FROM information_schema.tables
+       WHERE table_schema = ? AND table_name = ? AND table_type = 'SYSTEM VERSIONED' AND NOT EXISTS (
+         SELECT 1 FROM information_schema.columns
+         WHERE table_schema = ? AND table_name = ? AND generation_expression = 'ROW END')`,
+      [database, name, database, name],
+    );
+    return found.length > 0;
   }
 
   /** `decode` is for its rows from the log. */

@@ -45,13 +45,15 @@ function selection({ name, table }: Scan, order: KeyOrder, behind: string | null
       ? { column: value, bound: last[at] }
       : { column: bytes, bound: `X'${last[at]}'` };
   });
-  // Spelled out, since no index is used for a comparison of rows.
-  const conditions = parts.map(({ column, bound }, at) =>
-    [
-      ...parts.slice(0, at).map((part) => `${part.column} = ${part.bound}`),
-      `${column} > ${bound}`,
-    ].join(" AND "),
-  );
+  // Spelled out, since no index is used for a comparison of rows. An older version's offset may lack `row_end`.
+  const conditions = parts
+    .slice(0, last.length)
+    .map(({ column, bound }, at) =>
+      [
+        ...parts.slice(0, at).map((part) => `${part.column} = ${part.bound}`),
+        `${column} > ${bound}`,
+      ].join(" AND "),
+    );
   return `SELECT ${table.columns.map(valueOf).join(", ")} FROM ${quoteTable(name)}
     ${behind === null ? "" : `WHERE ${conditions.join(" OR ")}`}
     ${parts.length === 0 ? "" : `ORDER BY ${parts.map(({ column }) => column).join(", ")}`}`;
