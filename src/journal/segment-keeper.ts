@@ -51,7 +51,7 @@ export type JobKind = "write" | "merge" | "clean";
 
 export class SegmentKeeper {
   /** Those that are under way. */
-  readonly jobs = new Map<JobKind, CleanSteps<unknown>>();
+  readonly #jobs = new Map<JobKind, CleanSteps<unknown>>();
   readonly #files: SegmentFiles;
   readonly #catalogue: Catalogue;
   readonly #openFlat: (name: string) => FlatFile;
@@ -158,10 +158,17 @@ export class SegmentKeeper {
   /** The first step of the job with this argument; null: the next step of the one that is under way. */
   step(kind: JobKind, argument: unknown): ReturnType<CleanSteps<unknown>["next"]> {
     this.#checkOpen();
-    if (argument !== null) this.jobs.set(kind, this[kind](argument as never));
-    const answer = this.jobs.get(kind)!.next();
-    if (answer.done === true) this.jobs.delete(kind);
+    if (argument !== null) this.#jobs.set(kind, this[kind](argument as never));
+    const answer = this.#jobs.get(kind)!.next();
+    if (answer.done === true) this.#jobs.delete(kind);
     return answer;
+  }
+
+  /** Fails the job that is under way, so that it lets its half-made file go. Throws what the job then throws. */
+  abandon(kind: JobKind): void {
+    const job = this.#jobs.get(kind);
+    this.#jobs.delete(kind);
+    job?.throw(new Fault("storage_failed", `Cannot ${kind} segments: given up`));
   }
 
   /** Seals flat files, a few MB a step. */

@@ -155,14 +155,20 @@ export class SegmentStore {
   async #run<T>(kind: JobKind, argument: unknown, turn: Turn): Promise<T> {
     const keeper = this.#keeper;
     let told: CleanEnd | undefined;
-    for (let next = argument; ; next = null) {
-      await turn(told);
-      this.#checkOpen();
-      const answer = await keeper.call("step", kind, next);
-      // As it goes, so that a pass needs little more room than one file.
-      if (kind === "clean") await this.#removeDead();
-      if (answer.done === true) return answer.value as T;
-      told = answer.value ?? undefined;
+    try {
+      for (let next = argument; ; next = null) {
+        await turn(told);
+        this.#checkOpen();
+        const answer = await keeper.call("step", kind, next);
+        // As it goes, so that a pass needs little more room than one file.
+        if (kind === "clean") await this.#removeDead();
+        if (answer.done === true) return answer.value as T;
+        told = answer.value ?? undefined;
+      }
+    } catch (error) {
+      // Not awaited: the thread may be gone, and then the next open() deletes the half-made file.
+      if (!this.#closed) keeper.call("abandon", kind).catch(() => undefined);
+      throw error;
     }
   }
 

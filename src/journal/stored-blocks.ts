@@ -152,14 +152,19 @@ type FoundBlock = StoredBlock & { readonly whole: boolean; readonly witness: Uin
 const leafBlocks = 20;
 
 class RunReader {
-  readonly #file: SegmentReader | null;
+  readonly #files: SegmentFiles;
   readonly #run: NamedRun;
   readonly #seed: number;
 
   constructor(files: SegmentFiles, run: NamedRun) {
     this.#run = run;
     this.#seed = seedOf(run.logId);
-    this.#file = attempt(() => files.open(run.file));
+    this.#files = files;
+  }
+
+  /** Not kept: while a merge pauses, other files are opened, which may close this one. */
+  get #file(): SegmentReader | null {
+    return this.#files.open(this.#run.file);
   }
 
   /** The block that holds the place. */

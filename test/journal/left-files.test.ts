@@ -1,25 +1,28 @@
 // Files that a killed process or a failed job leaves behind.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { catalogueOf } from "../../src/journal/catalogue.ts";
+import { neverCleaned } from "../../src/journal/cleaning/cleaned.ts";
 import type { SegmentFiles } from "../../src/journal/segment-file.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { SegmentReading } from "../../src/journal/segment-reading.ts";
+import { SegmentStore } from "../../src/journal/segments.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
+import { localPort } from "../../src/journal/worker-port.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
 
 const canTrace = spawnSync("strace", ["true"]).status === 0;
 if (!canTrace) console.log("syncs of a start: skipped, strace does not run here");
 
-function keeperOf(files: SegmentFiles) {
+function keeperOf(files: SegmentFiles, entries = entriesFrom(1, 9)) {
   const db = openSqlite(":memory:", "rw");
-  const flat = flatOf(flatFile([rowsOf(3, entriesFrom(1, 9))]));
+  const flat = flatOf(flatFile([rowsOf(3, entries)]));
   const catalogue = catalogueOf(db);
   const keeper = new SegmentKeeper({ files, catalogue, openFlat: () => flat, filesPerMerge: 2 });
   const seal = (firstIndex: number, lastIndex: number): void => {
@@ -49,6 +52,45 @@ test("a seal or a merge that the catalogue cannot take leaves no file", () => {
   expect(() => Array.from(keeper.merge(Infinity))).toThrow("readonly");
   expect(files.list()).toEqual(before);
 });
+
+test("a pass that fails between two steps leaves no half-made file", async () => {
+  const files = new MemoryFiles();
+  const { keeper, seal } = keeperOf(files, entriesFrom(1, 1, 5_000_000));
+  const store = new SegmentStore({
+    keeper: () => localPort(keeper),
+    reader: () => expect.unreachable(),
+  });
+  await store.open([]);
+  seal(1, 1);
+  const before = files.list();
+  spyOn(keeper, "deadFiles").mockImplementation(() => {
+    if (files.list().length > before.length) throw new Error("the catalogue is busy");
+    return [];
+  });
+  const log = { log: 3, logId: "orders/0", start: { index: 1, offset: 0 }, cleaned: neverCleaned };
+  const ends = { endIndex: 2, markersEndIndex: 2, expiredOffset: 0 };
+  const job = { ...log, ...ends, keys: { bytesMax: 1e5, seed: 1 }, fileBytes: 1e7 };
+  const fault = await store.clean(job, () => Promise.resolve()).catch((thrown: unknown) => thrown);
+  expect(fault).toMatchObject({ message: "the catalogue is busy" });
+  expect(files.list()).toEqual(before);
+}, 30_000);
+
+test("a merge goes on when other files have taken its handle between two steps", () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-left-"));
+  const files = new LibsqlFiles(dir);
+  const { keeper, seal } = keeperOf(files, entriesFrom(1, 7, 1_000_000));
+  seal(1, 6);
+  seal(7, 7);
+  const sources = files.list();
+  const merging = keeper.merge(Infinity);
+  expect(merging.next().done).toBe(false);
+  files.forget(sources);
+  Array.from(merging);
+  const dead = keeper.deadFiles();
+  files.forget(files.list());
+  rmSync(dir, { recursive: true });
+  expect(dead).toEqual(sources);
+}, 30_000);
 
 test.each(["file", "catalogue row"])(
   "a lost %s does not cost another segment whose head is damaged",

@@ -93,9 +93,7 @@ export class SimulatedSegments extends SegmentStore {
       const next = this.#faults.findIndex((fault) => fault.verb === verb);
       if (next < 0) return port.call(name, ...args);
       const [{ code }] = this.#faults.splice(next, 1);
-      const fault = new Fault(code, `Cannot ${verb} segments: the simulated disk says so`);
-      if (kind !== null && args[1] === null) life.keeper.jobs.get(kind)?.throw(fault);
-      throw fault;
+      throw new Fault(code, `Cannot ${verb} segments: the simulated disk says so`);
     };
     return { ...port, call };
   }
