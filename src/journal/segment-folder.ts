@@ -9,6 +9,7 @@ import { Bug } from "../assert.ts";
 import { Fault } from "../errors.ts";
 import { systemWorld, type World } from "../world.ts";
 import { failsAtRandom, isIoError, SectorProbe } from "./bad-sectors.ts";
+import { errnoOf } from "./disk.ts";
 import { syncFile, syncFolder } from "./file-sync.ts";
 import { openFlatFile, readFile } from "./flat-file.ts";
 import { PageReader } from "./page-reader.ts";
@@ -132,12 +133,21 @@ export class LibsqlFiles implements SegmentFiles {
       } catch (cause) {
         if (cause instanceof Bug || cause instanceof Unreadable) throw cause;
         if (probe === null) continue;
+        if (isRefusedRead(cause)) {
+          // The probe has a descriptor of its own: this one may be stale.
+          this.forget([name]);
+          throw this.#unreadable(name, String(cause), cause);
+        }
         if (!probe.mayRecover && !isErratic && (!isIoError(cause) || probe.badSectors.length > 0))
           throw asDamage(name, cause);
-        const detail = `Cannot read ${this.#path(name)}: the device answers EIO`;
-        throw new Unreadable("storage_failed", detail, { cause, members: { file: name } });
+        throw this.#unreadable(name, "the device answers EIO", cause);
       }
     }
+  }
+
+  #unreadable(name: string, why: string, cause: unknown): Unreadable {
+    const detail = `Cannot read ${this.#path(name)}: ${why}`;
+    return new Unreadable("storage_failed", detail, { cause, members: { file: name } });
   }
 
   #probe(name: string): SectorProbe {
@@ -207,6 +217,12 @@ function openSegment(
     },
   };
 }
+
+/** Neither a sector (EIO) nor a damaged page number (EINVAL) is the reason: a stale handle, a timeout. 10: SQLITE_IOERR. */
+const isRefusedRead = (cause: unknown): boolean =>
+  cause instanceof Fault
+    ? cause.members["sqlite"] === 10
+    : ![null, "EIO", "EINVAL"].includes(errnoOf(cause));
 
 function asDamage(name: string, cause: unknown): Fault {
   if (cause instanceof Fault && cause.members?.["file"] === name) return cause;

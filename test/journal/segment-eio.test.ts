@@ -142,3 +142,25 @@ test("a head outlasts three failed queries on a device in which the probe finds 
     });
   expect(wholeHead(one.files, segment)?.spans).toHaveLength(1);
 });
+
+test("a handle that has gone stale is no damage, and the next read takes a new one", () => {
+  using one = failingSegment({ sectors: 0, times: 0 });
+  const reads = spyOn(fs, "readSync");
+  one.damage();
+  const [reader, [stale]] = [one.files.open(segment), reads.mock.lastCall!];
+  const failing = (...args: ReadArguments): number => {
+    if (args[0] !== stale) return readSync(...args);
+    throw Object.assign(new Error("ESTALE: stale file handle, read"), { code: "ESTALE" });
+  };
+  reads.mockImplementation(failing as typeof readSync);
+  expect(one.damage).toThrow(Unreadable);
+  expect(one.files.open(segment)).not.toBe(reader);
+});
+
+test("libSQL's word for a failed read is no damage", () => {
+  using one = failingSegment({ sectors: 0, times: 0 });
+  using _ = spyOn(Connection.prototype, "get").mockImplementation(() => {
+    throw new Fault("storage_failed", "disk I/O error", { members: { sqlite: 10 } });
+  });
+  expect(() => wholeHead(one.files, segment)).toThrow(Unreadable);
+});
