@@ -6,6 +6,7 @@
 
 import { BlockList, isIP } from "node:net";
 import { networkOf } from "../../src/hosts.ts";
+import { changed } from "./changed-request.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "./message.ts";
 
 type Answer = (request: HttpRequest) => Answering;
@@ -22,30 +23,17 @@ export function behindProxies(proxies: readonly string[], answer: Answer): Answe
     hops.findLast((hop) => !isProxy(hop)) ?? hops.at(0);
   return (request) => {
     if (!isProxy(addressIn(request.ip))) return answer(request);
-    const { method, target, headers, body, loggedIn } = request;
+    const { headers } = request;
     const elements = headers["forwarded"]?.split(",");
     const standard = callerIn(elements?.map((one) => addressIn(parameterIn(one, "for") ?? "")));
     const usual = callerIn(headers["x-forwarded-for"]?.split(",").map(addressIn));
     if (standard !== undefined && usual !== undefined && standard !== usual) return ambiguous;
     const protocols = [parameterIn(elements?.at(-1) ?? "", "proto"), headers["x-forwarded-proto"]];
     const ip = standard ?? usual ?? request.ip;
-    return answer({
-      method,
-      target,
-      headers,
-      body,
-      loggedIn,
-      ip,
-      address: networkOf(ip),
-      // A certificate on this connection is the proxy's, not the caller's.
-      secured: protocols.some((one = "") => /^(http|ws)\b/i.test(one))
-        ? undefined
-        : { subject: null },
-      takesChunks: request.takesChunks,
-      get signal() {
-        return request.signal;
-      },
-    });
+    const isPlain = protocols.some((one = "") => /^(http|ws)\b/i.test(one));
+    // A certificate on this connection is the proxy's, and an earlier login on it may be another caller's.
+    const secured = isPlain ? undefined : { subject: null };
+    return answer(changed(request, { ip, address: networkOf(ip), secured, isLoggedIn: false }));
   };
 }
 

@@ -4,7 +4,7 @@
 // commit what they have.
 
 import { join, resolve } from "node:path";
-import { below } from "../../edge/http/below.ts";
+import { below } from "../../edge/http/changed-request.ts";
 import type { Served, ServeOptions } from "../../edge/serve.ts";
 import { s2Path } from "../../edge/server/compat/s2/path.ts";
 import { connectPath } from "../../edge/server/connect/path.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { directly } from "../../edge/client/environment.ts";
 import { serve, urlOf, type Served, type ServeOptions } from "../../edge/serve.ts";
 import { registryPath } from "../../edge/server/registry/path.ts";
-import { below } from "../../edge/http/below.ts";
+import { below } from "../../edge/http/changed-request.ts";
 import type { HttpRequest } from "../../edge/http/message.ts";
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";

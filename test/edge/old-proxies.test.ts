@@ -2,7 +2,7 @@
 
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { connect } from "../../edge/client/client.ts";
-import { below } from "../../edge/http/below.ts";
+import { below } from "../../edge/http/changed-request.ts";
 import { behindProxies } from "../../edge/http/forwarded.ts";
 import type { HttpRequest } from "../../edge/http/message.ts";
 import { RouteContext } from "../../edge/server/route-context.ts";
