@@ -5,8 +5,8 @@ import { connect } from "../../edge/client/client.ts";
 import { below } from "../../edge/http/changed-request.ts";
 import { behindProxies } from "../../edge/http/forwarded.ts";
 import type { HttpRequest } from "../../edge/http/message.ts";
-import { RouteContext } from "../../edge/server/route-context.ts";
-import { lengthHeaders } from "../../edge/server/streamed.ts";
+import type { RouteContext } from "../../edge/server/route-context.ts";
+import * as streamed from "../../edge/server/streamed.ts";
 import { Fault } from "../../src/errors.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { root, statusOf } from "../durable-streams/requests.ts";
@@ -64,13 +64,12 @@ test("a request takes no chunks behind a named proxy either, or below a path", a
 
 test("what fails while a stream is counted tells of no end, and has no ETag", async () => {
   const path = await stream("failing", large);
-  using step = spyOn(RouteContext.prototype, "step");
-  step.mockImplementation(async function (this: RouteContext) {
-    if ("etag" in this.context.ownHeaders) throw new Fault("overloaded", "No room");
-  });
+  using count = spyOn(streamed, "lengthHeaders");
+  count.mockImplementation(() => Promise.reject(new Fault("overloaded", "No room")));
   const [head] = await askInHttp10(path);
   expect(head).toStartWith("HTTP/1.1 503");
-  expect(head).not.toMatch(/^(?:etag|stream-|cache-control: public)/m);
+  expect(head).not.toMatch(/^(?:etag|stream-)/m);
+  expect(head).toContain("cache-control: no-store");
 });
 
 test("what takes too long to count comes without its length, and for no cache", async () => {
@@ -80,6 +79,6 @@ test("what takes too long to count comes without its length, and for no cache", 
   }
   const context = { request: { signal: new AbortController().signal } };
   const call = { context, services: { world: { monotonic: () => now } } } as RouteContext;
-  expect(await lengthHeaders(call, pieces())).toEqual({ "cache-control": "no-store" });
+  expect(await streamed.lengthHeaders(call, pieces())).toEqual({ "cache-control": "no-store" });
   expect(now).toBe(16_000);
 });

@@ -70,38 +70,37 @@ export async function readStream(call: Call): Promise<HttpAnswer> {
   const first = await pageOf(read, extent, from);
   // The protocol allows less, but its clients with `live: false` take the first answer for the whole stream.
   const page = live === null ? { ...first, next: extent.tail } : first;
+  const isEmpty = live !== null && page.next === from;
+  const caching =
+    isEmpty || offset === "now"
+      ? null
+      : cacheHeaders(read, extent, { page, isLive: live !== null });
+  const isKnown = caching !== null && http.context.headers["if-none-match"]?.includes(caching.etag);
+  const isList = isJsonType(type);
+  if (isList) first.pieces.unshift(encodeUtf8("["));
+  // Before any header is set: a failure must not tell of the answer that does not come.
+  const paged = first.next < page.next && !isKnown ? await pagedBody(read, extent, first) : null;
   const { isUpToDate, isEnd } = standing(extent, page);
   setEnd(http, { tail: page.next, isClosed: isEnd });
   if (isUpToDate) http.setHeader("stream-up-to-date", "true");
   if (live !== null && !isEnd)
     http.setHeader("stream-cursor", nextCursor(http.services.world, cursor));
-  if (live !== null && page.next === from) return bare(http, 204);
-  if (offset !== "now" && isKnown(read, extent, { page, isLive: live !== null }))
-    return bare(http, 304);
-  const isList = isJsonType(type);
-  if (isList) first.pieces.unshift(encodeUtf8("["));
-  if (first.next < page.next) return await respondInPages(read, extent, first);
+  Object.assign(http.context.ownHeaders, caching, paged?.headers);
+  if (isEmpty) return bare(http, 204);
+  if (isKnown) return bare(http, 304);
+  if (paged !== null) return respond(http.context, { status: 200, type }, readableOf(paged.pages));
   if (isList) first.pieces.push(encodeUtf8("]"));
   return respond(http.context, { status: 200, type, isText: isList }, take(first));
 }
 
-async function respondInPages(read: Read, extent: Extent, first: Page): Promise<HttpAnswer> {
-  const { http, from } = read;
+/** For a caller that takes no chunks the pages are read twice, first for their length. */
+async function pagedBody(read: Read, extent: Extent, first: Page) {
+  const pages = pagesOf(read, extent, first);
+  if (read.http.context.request.takesChunks !== false) return { headers: {}, pages };
+  const headers = await lengthHeaders(read.http, pages);
   const type = extent.stream.contentType;
-  let pages = pagesOf(read, extent, first);
-  if (http.context.request.takesChunks === false) {
-    try {
-      Object.assign(http.context.ownHeaders, await lengthHeaders(http, pages));
-    } catch (thrown) {
-      // They tell of the answer that does not come.
-      for (const name in http.context.ownHeaders)
-        if (/^(?:stream-|etag|cache-control)/.test(name)) delete http.context.ownHeaders[name];
-      throw thrown;
-    }
-    const pieces = isJsonType(type) ? [encodeUtf8("[")] : [];
-    pages = pagesOf({ ...read, render: bodyRender(type) }, extent, { pieces, next: from });
-  }
-  return respond(http.context, { status: 200, type }, readableOf(pages));
+  const opening = { pieces: isJsonType(type) ? [encodeUtf8("[")] : [], next: read.from };
+  return { headers, pages: pagesOf({ ...read, render: bodyRender(type) }, extent, opening) };
 }
 
 const take = ({ pieces }: Page): Uint8Array => encodeUtf8All(pieces.splice(0));
@@ -147,21 +146,18 @@ function standing({ tail, isClosed }: Extent, { next }: Page) {
   return { isUpToDate: next === tail, isEnd: next === tail && isClosed };
 }
 
-/** Sets the headers for caches; true: the caller has this very answer. */
-function isKnown(
+function cacheHeaders(
   { http, from }: Read,
   extent: Extent,
   { page, isLive }: { page: Page; isLive: boolean },
 ) {
   const { isUpToDate, isEnd } = standing(extent, page);
   const topic = http.services.broker.topics.withId(extent.stream.topicId) ?? extent.stream;
-  const tag = `"${incarnationOf(topic)}:${from}:${page.next}${isEnd ? ":c" : ""}"`;
+  const etag = `"${incarnationOf(topic)}:${from}:${page.next}${isEnd ? ":c" : ""}"`;
   const scope = http.services.security.mode === "off" ? "public" : "private";
   // "Up to date" from a cache would hide newer appends from a reader that does not go on live.
   const age = isUpToDate && !isLive ? "no-cache" : "max-age=60, stale-while-revalidate=300";
-  http.setHeader("etag", tag);
-  http.setHeader("cache-control", `${scope}, ${age}`);
-  return http.context.headers["if-none-match"]?.includes(tag) ?? false;
+  return { etag, "cache-control": `${scope}, ${age}` };
 }
 
 /** Always beyond the one that was sent, so that a cache cannot answer a reader with its own last answer. */
