@@ -2,15 +2,13 @@
 
 import type { Refusal } from "../../src/errors.ts";
 import { confirmRight, graceMs, onBehalfOf } from "../../src/leaving.ts";
-import { changesSomething } from "../../src/security/audit.ts";
 import type { Answering } from "../http/message.ts";
 import type { RouteContext } from "./route-context.ts";
 
 /** Calls the route's handler; that of an administrator's change for as long as its caller stays. */
 export function runRoute(call: RouteContext): Answering {
-  const { action, handle, mayUndo, isProcedure } = call.route;
-  const isChange = mayUndo === true || (changesSomething(action) && isProcedure !== true);
-  return isChange ? forCaller(call, () => handle(call)) : handle(call);
+  const { handle, isProcedure } = call.route;
+  return call.isChange && isProcedure !== true ? forCaller(call, () => handle(call)) : handle(call);
 }
 
 /** `signal`: gives the work up. */

@@ -125,12 +125,16 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     else this.consistency = level as ReadConsistency | undefined;
   }
 
+  /** Its route changes more than records: done late, or by a right that has ended, it does harm. */
+  get isChange(): boolean {
+    return this.route.mayUndo === true || changesSomething(this.route.action);
+  }
+
   /** null: the caller may. Audited. */
   forbidden(action: Action, resource: Resource): Refusal | null {
     if (!this.services.security.authorize(this.caller, action, resource))
       return this.denial(action, resource);
-    if (this.route.mayUndo === true || changesSomething(this.route.action))
-      (this.#used ??= []).push([action, resource]);
+    if (this.isChange) (this.#used ??= []).push([action, resource]);
     return null;
   }
 
