@@ -233,11 +233,8 @@ function nextPort(ports: readonly number[]): number {
   return next > 0 && next <= 65_535 ? next : 0;
 }
 
-export async function clusterRemove({
-  options,
-  positionals,
-  terminal,
-}: Invocation): Promise<number> {
+export async function clusterRemove(call: Invocation): Promise<number> {
+  const { options, positionals, terminal } = call;
   const node = nodeIdOf(positionals[0]);
   const asker = new ClusterClient(options, { world: systemWorld, patienceMs });
   const { nodes } = await asker.cluster("local");
@@ -247,23 +244,7 @@ export async function clusterRemove({
       `Node ${node} is up. Removed, it can never come back with the data that it has now.\n` +
         `If that is meant: rivulet cluster remove ${node} --yes`,
     );
-  const client = new Client(options);
-  const path = `/v1/cluster/nodes/${node}${options.force ? "?force=true" : ""}`;
-  // Asked again and again: each answer comes when it is removed, or after some seconds.
-  // Once begun it goes on, also while the controller changes hands.
-  for (let accept: number[] = [], refusals = 0; ; accept = [503, 504]) {
-    const { status, json } = await client.ask(path, { method: "DELETE", accept });
-    refusals = accept.includes(status) ? refusals + 1 : 0;
-    if (refusals > refusalsMax)
-      throw new Failure(
-        `Cannot follow the removal of node ${node}, which has begun. Repeat this at another node: --url URL`,
-      );
-    if (refusals > 0) terminal.say(`Waiting: ${describeProblem(status, json, options.url)}`);
-    else if (isObject(json) && json.state === "draining")
-      terminal.say(await obstacleText(node, asker));
-    else break;
-    await terminal.pause(drainPauseMs);
-  }
+  await removeAndWait(call, node, asker);
   if (options.json) await terminal.out(`${JSON.stringify({ removed: node })}\n`);
   else {
     const kept = options.force
@@ -277,6 +258,36 @@ export async function clusterRemove({
 const drainPauseMs = 1_000;
 /** In a row. The node that is asked may have been removed too, and then never hears of the end. */
 const refusalsMax = 12;
+
+/** Asks again and again: each answer comes when the node is removed, or after some seconds. */
+async function removeAndWait(
+  { options, terminal }: Invocation,
+  node: number,
+  asker: ClusterClient,
+) {
+  const client = new Client(options);
+  const path = `/v1/cluster/nodes/${node}${options.force ? "?force=true" : ""}`;
+  let { json } = await client.ask(path, { method: "DELETE" });
+  while (isObject(json) && json.state === "draining") {
+    terminal.say(await obstacleText(node, asker));
+    json = await askAgain();
+  }
+
+  /** Once begun it goes on, also while the controller changes hands. */
+  async function askAgain(): Promise<unknown> {
+    const accept = [503, 504];
+    for (let refusals = 1; ; refusals++) {
+      await terminal.pause(drainPauseMs);
+      const answer = await client.ask(path, { method: "DELETE", accept });
+      if (!accept.includes(answer.status)) return answer.json;
+      if (refusals > refusalsMax)
+        throw new Failure(
+          `Cannot follow the removal of node ${node}, which has begun. Repeat this at another node: --url URL`,
+        );
+      terminal.say(`Waiting: ${describeProblem(answer.status, answer.json, options.url)}`);
+    }
+  }
+}
 
 /** What the removal of that node waits for. */
 async function obstacleText(node: number, client: ClusterClient): Promise<string> {
