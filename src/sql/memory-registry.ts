@@ -1,7 +1,7 @@
 // The few calls of the schema registry that SQL makes, answered from memory, for the sandbox. It checks no compatibility.
 
 import { isDeepStrictEqual } from "node:util";
-import type { SchemaBody } from "./plan/schemas.ts";
+import type { SchemaBody } from "../registry/schema-body.ts";
 
 export class MemoryRegistry {
   readonly #schemas = new Map<number, SchemaBody>();
@@ -26,7 +26,7 @@ export class MemoryRegistry {
 
   /** As `Registry` of the dataflow: rejects with `status` 404 for what is not there. */
   async call(path: string, body?: unknown): Promise<unknown> {
-    const [, kind, name, last, version] = path.split("/").map(decodeURIComponent);
+    const [, kind, name, last, version] = path.split(/[/?]/).map(decodeURIComponent);
     if (body !== undefined) return { id: this.add(name, body as SchemaBody) };
     const id =
       kind === "schemas"

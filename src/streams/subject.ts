@@ -7,6 +7,7 @@ import type { Registry } from "../dataflow/ports.ts";
 import { schemaPrefixBytes, unframe } from "../records/schema-id.ts";
 import type { Codec } from "../registry/codec.ts";
 import type { SchemaSource, SchemaType } from "../registry/format.ts";
+import { fetchSource, type Stored } from "../registry/schema-body.ts";
 import { decodeWithOrigin, encodeByOrigin, type Registered } from "./origins.ts";
 import { bytesOf, json, type Encoded, type Serde } from "./serde.ts";
 
@@ -53,14 +54,6 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
   };
 }
 
-/** As the registry tells a schema. */
-interface Stored {
-  readonly id: number;
-  readonly schema: string;
-  readonly schemaType?: SchemaType;
-  readonly references?: readonly { name: string; subject: string; version: number }[];
-}
-
 const pathOf = (subject: string): string => `/subjects/${encodeURIComponent(subject)}/versions`;
 
 /** 0: it names none. */
@@ -86,17 +79,6 @@ const makers: Record<SchemaType, () => Promise<(source: SchemaSource) => Codec>>
 };
 
 async function codecOf(stored: Stored, registry: Registry): Promise<Codec> {
-  const texts = new Map<string, string>();
-  const collect = async ({ references = [] }: Stored): Promise<void> => {
-    for (const { name, subject, version } of references) {
-      if (texts.has(name)) continue;
-      const target = (await registry(`${pathOf(subject)}/${version}?deleted=true`)) as Stored;
-      await collect(target);
-      texts.set(name, target.schema);
-    }
-  };
-  await collect(stored);
-  const type = stored.schemaType ?? "AVRO";
-  const references = Array.from(texts, ([name, text]) => ({ name, text }));
-  return (await makers[type]())({ type, text: stored.schema, references });
+  const source = await fetchSource(stored, registry);
+  return (await makers[source.type]())(source);
 }

@@ -7,6 +7,7 @@
 
 import { Mismatch, type Codec } from "../../registry/codec.ts";
 import { InvalidSchema, type SchemaSource, type SchemaType } from "../../registry/format.ts";
+import { fetchSource, type Stored } from "../../registry/schema-body.ts";
 import { bool, int, oneOfClasses, type ConfigOf } from "../config.ts";
 import { DataError, oncePerSchema, type Schema } from "../data.ts";
 import { schemaOfValue } from "../infer.ts";
@@ -61,14 +62,6 @@ interface Options {
 interface Registered {
   readonly id: number;
   readonly codec: Codec;
-}
-
-/** A version or a schema, as the registry answers. */
-interface Stored {
-  readonly id: number;
-  readonly schema: string;
-  readonly schemaType?: SchemaType;
-  readonly references?: readonly { name: string; subject: string; version: number }[];
 }
 
 const cachedMax = 1_000;
@@ -185,18 +178,7 @@ class RegistrySchemas {
     const { schemaType: type = "AVRO" } = stored;
     if (type !== this.#format.type)
       throw new Mismatch(`has a schema of ${type}, but the converter is for ${this.#format.type}`);
-    const texts = new Map<string, string>();
-    const collect = async ({ references = [] }: Stored): Promise<void> => {
-      for (const { name, subject, version } of references) {
-        if (texts.has(name)) continue;
-        const target = await this.#ask(`${pathOf(subject)}/versions/${version}?deleted=true`);
-        await collect(target);
-        texts.set(name, target.schema);
-      }
-    };
-    await collect(stored);
-    const references = Array.from(texts, ([name, text]) => ({ name, text }));
-    return { type, text: stored.schema, references };
+    return await fetchSource(stored, (path) => this.#ask(path));
   }
 
   async #ask(path: string, body?: object): Promise<Stored> {

@@ -3,18 +3,9 @@
 import { Buffer } from "node:buffer";
 import type { InputRecord, Registry } from "../../dataflow/ports.ts";
 import type { SchemaSource } from "../../registry/format.ts";
+import { fetchSource, type SchemaBody } from "../../registry/schema-body.ts";
 import { fail } from "../errors.ts";
 import { schemaIdOf } from "../formats/format.ts";
-
-export interface SchemaBody {
-  readonly schema: string;
-  readonly schemaType?: SchemaSource["type"];
-  readonly references?: readonly {
-    readonly name: string;
-    readonly subject: string;
-    readonly version: number;
-  }[];
-}
 
 /** To be registered: `body` is that of POST /subjects/{subject}/versions. */
 export interface NewSchema {
@@ -56,27 +47,14 @@ export async function fetchSchema(
   const found = (await registry(path).catch(unlessAbsent)) as
     (SchemaBody & { id?: number }) | undefined;
   if (found === undefined) return undefined;
-  const references: { name: string; text: string }[] = [];
-  const seen = new Set<string>();
-  const gather = async (body: SchemaBody): Promise<void> => {
-    for (const { name, subject, version } of body.references ?? []) {
-      if (seen.has(name)) continue;
-      if (seen.add(name).size > referencesMax)
-        fail("limit_exceeded", `A schema may refer to ${referencesMax} others`);
-      const other = (await registry(
-        `/subjects/${encodeURIComponent(subject)}/versions/${version}`,
-      )) as SchemaBody;
-      await gather(other);
-      references.push({ name, text: other.schema });
-    }
-  };
-  await gather(found);
-  const { id, schema, schemaType = "AVRO" } = found;
-  return {
-    id,
-    source: { type: schemaType, text: schema, references },
-    body: { schema, schemaType, references: found.references ?? [] },
-  };
+  let asked = 0;
+  const source = await fetchSource(found, (reference) => {
+    if (++asked > referencesMax)
+      fail("limit_exceeded", `A schema may refer to ${referencesMax} others`);
+    return registry(reference);
+  });
+  const { id, schema, references = [] } = found;
+  return { id, source, body: { schema, schemaType: source.type, references } };
 }
 
 function unlessAbsent(error: unknown): undefined {

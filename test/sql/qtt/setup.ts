@@ -2,7 +2,7 @@
 // cases say VALUE_SCHEMA_ID=2 and rely on the order in which it registers.
 
 import { SqlError } from "../../../src/sql/errors.ts";
-import type { SchemaBody } from "../../../src/sql/plan/schemas.ts";
+import type { SchemaBody } from "../../../src/registry/schema-body.ts";
 import { Sandbox } from "../../../src/sql/sandbox.ts";
 import type { Case, CaseTopic, Json } from "./cases.ts";
 

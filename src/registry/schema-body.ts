@@ -1,0 +1,33 @@
+// A schema as the registry's REST API tells it, for those who ask there: connectors, apps and SQL.
+
+import type { Content } from "./content.ts";
+import type { SchemaSource, SchemaType } from "./format.ts";
+
+export interface SchemaBody extends Pick<Content, "schema" | "references"> {
+  /** Left out: AVRO. */
+  readonly schemaType?: SchemaType;
+}
+
+/** A version or a schema, as the registry answers. */
+export type Stored = SchemaBody & { readonly id: number };
+
+/** What sourceOf() (references.ts) gives within the registry. `ask`: a GET there, called once for each name that is referred to. */
+export async function fetchSource(
+  body: SchemaBody,
+  ask: (path: string) => Promise<unknown>,
+): Promise<SchemaSource> {
+  const references: { name: string; text: string }[] = [];
+  const names = new Set<string>();
+  const visit = async (from: SchemaBody): Promise<void> => {
+    for (const { name, subject, version } of from.references ?? []) {
+      if (names.has(name)) continue;
+      names.add(name);
+      const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}?deleted=true`;
+      const target = (await ask(path)) as SchemaBody;
+      await visit(target);
+      references.push({ name, text: target.schema });
+    }
+  };
+  await visit(body);
+  return { type: body.schemaType ?? "AVRO", text: body.schema, references };
+}
