@@ -6,7 +6,7 @@ import { runbookPage } from "../../edge/server/runbook-page.ts";
 import { parseCommandLine } from "../../src/cli/arguments.ts";
 import { Evaluation, metricsOf, type Finding } from "../../src/monitoring/alerts/evaluation.ts";
 import { rules, runbookUrl } from "../../src/monitoring/alerts/rules.ts";
-import { runbookMarkdown } from "../../src/monitoring/alerts/runbook.ts";
+import { runbookMarkdown } from "./write-runbook.ts";
 import { tunedRules } from "../../src/monitoring/alerts/tuning.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { prometheusCases, ruleCases, stepSeconds } from "./rule-cases.ts";

@@ -2,7 +2,23 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { rules } from "../../src/monitoring/alerts/rules.ts";
-import { runbookMarkdown } from "../../src/monitoring/alerts/runbook.ts";
+import { rules, type Rule } from "../../src/monitoring/alerts/rules.ts";
+import {
+  headlineOf,
+  runbookOpening,
+  runbookTitle,
+  urgencyOf,
+} from "../../src/monitoring/alerts/runbook.ts";
 
-writeFileSync(join(import.meta.dirname, "../../docs/alerts.md"), runbookMarkdown(rules));
+export function runbookMarkdown(table: readonly Rule[]): string {
+  const parts = table.flatMap((rule) => [
+    `## ${rule.name}`,
+    `**${headlineOf(rule)}.** ${urgencyOf(rule)}`,
+    rule.meaning,
+    rule.steps.map((step, i) => `${i + 1}. ${step}`).join("\n"),
+  ]);
+  return `${[`# ${runbookTitle}`, ...runbookOpening, ...parts].join("\n\n")}\n`;
+}
+
+if (import.meta.main)
+  writeFileSync(join(import.meta.dirname, "../../docs/alerts.md"), runbookMarkdown(rules));

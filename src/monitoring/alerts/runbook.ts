@@ -23,13 +23,3 @@ export function headlineOf({ summary }: Rule): string {
     name === "value" ? "N" : name.toUpperCase(),
   );
 }
-
-export function runbookMarkdown(rules: readonly Rule[]): string {
-  const parts = rules.flatMap((rule) => [
-    `## ${rule.name}`,
-    `**${headlineOf(rule)}.** ${urgencyOf(rule)}`,
-    rule.meaning,
-    rule.steps.map((step, i) => `${i + 1}. ${step}`).join("\n"),
-  ]);
-  return `${[`# ${runbookTitle}`, ...runbookOpening, ...parts].join("\n\n")}\n`;
-}
