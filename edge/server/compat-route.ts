@@ -18,6 +18,9 @@ export interface CompatApi {
   readonly notFound: string;
 }
 
+/** Of a row's route: its handler reads query and headers by itself, and OpenAPI does not tell of it. */
+export const undeclared = { query: {}, takesAnyQuery: true, headers: {}, answers: {} } as const;
+
 /** Throws a refusal as a Fault, and what the operation throws: each API has its own form for errors. */
 export async function answerCompat(
   services: Services,
@@ -33,6 +36,17 @@ export async function answerCompat(
   if (method === "OPTIONS") return answerOptions(context, methods);
   context.ownHeaders["allow"] = methods.join(", ");
   throw new Fault("method_not_allowed", "HTTP 405 Method Not Allowed");
+}
+
+/** The pattern's named groups that are in the path, decoded. Throws the Fault invalid_request. */
+export function paramsOf(path: string, pattern: RegExp): Readonly<Record<string, string>> {
+  const params = pattern.exec(path)?.groups ?? {};
+  try {
+    for (const name in params) params[name] &&= decodeURIComponent(params[name]);
+    return params;
+  } catch {
+    throw new Fault("invalid_request", "The path is not percent-encoded UTF-8");
+  }
 }
 
 async function open(

@@ -4,7 +4,7 @@
 
 import { codes, Fault, granted } from "../../../src/errors.ts";
 import type { HttpAnswer } from "../../http/message.ts";
-import { answerCompat } from "../compat-route.ts";
+import { answerCompat, paramsOf, undeclared } from "../compat-route.ts";
 import type { RequestContext } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
@@ -27,11 +27,8 @@ const table = operations.map(([line, right, handle]) => {
     summary: line,
     action: right === "public" ? "describe" : right,
     resource: right === "public" ? right : "cluster",
-    query: {},
-    takesAnyQuery: true,
-    headers: {},
+    ...undeclared,
     bodies: { "application/json": null },
-    answers: {},
     async handle(http) {
       const { caller, context, services } = http;
       // With the body of a PATCH, which names some offsets, a DELETE would reset all.
@@ -65,18 +62,14 @@ export async function answerConnect(
 
 function requestOf(http: RouteContext, pattern: RegExp) {
   const { path, search } = http.context;
-  const { name = "", task = "none" } = pattern.exec(path)?.groups ?? {};
-  try {
-    return {
-      http,
-      name: decodeURIComponent(name),
-      task: /^\d{1,9}$/.test(task) ? Number(task) : NaN,
-      query: new URLSearchParams(search),
-      body: async () => granted(await http.jsonBody("ConnectBody")).value,
-    };
-  } catch {
-    throw new Fault("invalid_request", "The path is not percent-encoded UTF-8");
-  }
+  const { name = "", task = "none" } = paramsOf(path, pattern);
+  return {
+    http,
+    name,
+    task: /^\d{1,9}$/.test(task) ? Number(task) : NaN,
+    query: new URLSearchParams(search),
+    body: async () => granted(await http.jsonBody("ConnectBody")).value,
+  };
 }
 
 function answer(context: RequestContext, { status, json, location }: Reply): HttpAnswer {

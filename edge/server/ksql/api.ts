@@ -4,7 +4,7 @@
 // Each wants the right to describe some topic; what a statement needs beyond that stands in src/sql/server/rights.ts.
 
 import type { HttpAnswer } from "../../http/message.ts";
-import { answerCompat } from "../compat-route.ts";
+import { answerCompat, undeclared } from "../compat-route.ts";
 import type { RequestContext } from "../request-context.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method, Route } from "../route.ts";
@@ -50,10 +50,7 @@ const table = operations.map(([line, handle, streams]) => {
     summary: line,
     action: "describe",
     ...(isPublic ? { resource: "public" } : { resource: "topic", of: "any" }),
-    query: {},
-    takesAnyQuery: true,
-    headers: {},
-    answers: {},
+    ...undeclared,
     async handle(call) {
       const value = await handle(call);
       return streams ? (value as HttpAnswer) : answerJson(call.context, 200, value);

@@ -6,10 +6,10 @@
 // Every path may also stand behind /contexts/{context}.
 
 import { codes, Fault, granted } from "../../../src/errors.ts";
-import { fail, RegistryError } from "../../../src/registry/errors.ts";
+import { RegistryError } from "../../../src/registry/errors.ts";
 import { changesSomething } from "../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../http/message.ts";
-import { answerCompat } from "../compat-route.ts";
+import { answerCompat, paramsOf, undeclared } from "../compat-route.ts";
 import type { RequestContext } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
@@ -48,10 +48,7 @@ const table = operations.map((operation) => {
     action,
     mayUndo: action === "write",
     resource: on === "cluster" || on === "public" ? on : "named_in_body",
-    query: {},
-    takesAnyQuery: true,
-    headers: {},
-    answers: {},
+    ...undeclared,
     handle: (http) => perform(http, operation, pattern),
   };
   const pattern = new RegExp(template.replaceAll(/\{(\w+)\}/g, "(?<$1>[^/]+)"));
@@ -101,16 +98,6 @@ async function perform(
 
 function mediaTypeFor({ headers }: RequestContext): string {
   return mediaTypes.find((type) => headers["accept"]?.includes(type)) ?? mediaTypes[0];
-}
-
-function paramsOf(path: string, pattern: RegExp): RegistryCall["params"] {
-  const params: Record<string, string | undefined> = pattern.exec(path)?.groups ?? {};
-  try {
-    for (const name in params) params[name] &&= decodeURIComponent(params[name]);
-    return params;
-  } catch {
-    return fail("bad_request", "The path is not percent-encoded UTF-8");
-  }
 }
 
 function errorCodeOf({ code }: Fault): number {

@@ -6,7 +6,7 @@ import { checkedPath, topicOf } from "../../../../src/durable-streams/names.ts";
 import { Rejection, statuses } from "../../../../src/durable-streams/rejection.ts";
 import { codes, Fault, granted } from "../../../../src/errors.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
-import { answerCompat } from "../../compat-route.ts";
+import { answerCompat, undeclared } from "../../compat-route.ts";
 import type { RequestContext } from "../../request-context.ts";
 import { respond } from "../../response-headers.ts";
 import type { RouteContext } from "../../route-context.ts";
@@ -55,10 +55,7 @@ const table = operations.map((operation) => {
     mayUndo: right === "read" && method !== "GET",
     resource: isOpen ? "public" : path.includes("{id}") ? "group" : "topic",
     ...(isOpen ? {} : { of: "each" }),
-    query: {},
-    takesAnyQuery: true,
-    headers: {},
-    answers: {},
+    ...undeclared,
     handle: (http) => run(http, operation, pattern),
   };
   return { pattern, route, right, isHead: method === "HEAD" };

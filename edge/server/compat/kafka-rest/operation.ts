@@ -8,7 +8,7 @@ import type { Action } from "../../../../src/authorize.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
 import { changesSomething } from "../../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
-import type { CompatApi } from "../../compat-route.ts";
+import { paramsOf, undeclared, type CompatApi } from "../../compat-route.ts";
 import type { RouteContext } from "../../route-context.ts";
 import type { Method, Route } from "../../route.ts";
 import { throttle } from "../../throttling.ts";
@@ -61,10 +61,7 @@ export function tableOf({ id, prefix }: Mount, operations: readonly Operation[])
         summary: line,
         action,
         ...resources[on],
-        query: {},
-        takesAnyQuery: true,
-        headers: {},
-        answers: {},
+        ...undeclared,
         handle: (http) => perform(http, operation, pattern),
       };
       return { pattern, route };
@@ -105,13 +102,4 @@ function checkDeliberate({ context: { request, headers } }: RouteContext): void 
   const { origin, "sec-fetch-site": site = "none" } = headers;
   if (origin === undefined && site !== "none" && site !== "same-origin")
     throw new Fault("origin_not_allowed", "A link or an image of another site may not call this");
-}
-
-function paramsOf(path: string, pattern: RegExp): RestCall["params"] {
-  const params = Object.entries(pattern.exec(path)?.groups ?? {});
-  try {
-    return Object.fromEntries(params.map(([name, text]) => [name, decodeURIComponent(text)]));
-  } catch {
-    throw new Fault("invalid_request", "The path is not percent-encoded UTF-8");
-  }
 }

@@ -7,7 +7,7 @@ import { granted } from "../../../../src/errors.ts";
 import { s2Error, s2ErrorOf } from "../../../../src/s2/errors.ts";
 import { mediaTypes } from "../../../contract/names.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
-import { answerCompat } from "../../compat-route.ts";
+import { answerCompat, undeclared } from "../../compat-route.ts";
 import type { RequestContext } from "../../request-context.ts";
 import { respond } from "../../response-headers.ts";
 import type { RouteContext } from "../../route-context.ts";
@@ -55,10 +55,7 @@ const table = operations.map(([line, action, handle]) => {
     summary: line,
     action,
     resource: "named_in_body",
-    query: {},
-    takesAnyQuery: true,
-    headers: {},
-    answers: {},
+    ...undeclared,
     handle: async (http) => await handle(await callOf(http, pattern)),
   };
   return { pattern, route };
