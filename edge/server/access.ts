@@ -19,10 +19,8 @@ import type { HttpAnswer } from "../http/message.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
-const none = { query: {}, headers: {} } as const;
-const listing = { ...none, method: "GET", action: "describe", resource: "cluster" } as const;
+const listing = { method: "GET", action: "describe", resource: "cluster" } as const;
 const changing = {
-  ...none,
   method: "POST",
   action: "alter",
   resource: "cluster",

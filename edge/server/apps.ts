@@ -7,17 +7,16 @@ import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
-const ofCluster = { resource: "cluster", query: {}, headers: {} } as const;
 const path = "/v1/apps/{name}";
 
 export const appRoutes: readonly Route[] = [
   route({
-    ...ofCluster,
     id: "listApps",
     method: "GET",
     path: "/v1/apps",
     summary: "The Streams apps that were deployed to the nodes",
     action: "describe",
+    resource: "cluster",
     answers: { 200: { description: "All, by name", shape: "AppList" } },
     async handle(call) {
       const { specs } = granted(await (await jobsOf(call)).list("app"));
@@ -25,13 +24,13 @@ export const appRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...ofCluster,
     id: "deployApp",
     method: "PUT",
     path,
     summary:
       "Have the nodes run an app, or a new version of it, with the caller's rights. Needs --allow-deploy",
     action: "alter",
+    resource: "cluster",
     bodies: { "application/json": "NewApp" },
     answers: { 200: { description: "Stored; its status tells when it runs", shape: "App" } },
     async handle(call) {
@@ -61,12 +60,12 @@ export const appRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...ofCluster,
     id: "describeApp",
     method: "GET",
     path,
     summary: "Where an app's shards run, and how they do",
     action: "describe",
+    resource: "cluster",
     answers: { 200: { description: "As their nodes tell now", shape: "AppStatus" } },
     async handle(call) {
       const jobs = await jobsOf(call);
@@ -75,12 +74,12 @@ export const appRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...ofCluster,
     id: "setAppTarget",
     method: "PATCH",
     path,
     summary: "Stop an app, or start it again",
     action: "alter",
+    resource: "cluster",
     bodies: { "application/json": "AppTarget" },
     answers: { 200: { description: "Stored; its status tells when it is so", shape: "App" } },
     async handle(call) {
@@ -93,12 +92,12 @@ export const appRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...ofCluster,
     id: "deleteApp",
     method: "DELETE",
     path,
     summary: "Stop an app and forget its code; its state and views stay in the log",
     action: "alter",
+    resource: "cluster",
     answers: { 204: { description: "Deleted", shape: null } },
     async handle(call) {
       granted(await (await jobsOf(call)).delete(nameOf(call)));
@@ -106,12 +105,12 @@ export const appRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...ofCluster,
     id: "getAppLog",
     method: "GET",
     path: `${path}/log`,
     summary: "The last 200 lines of each of an app's shards, which may show its records",
     action: "alter",
+    resource: "cluster",
     auditsItself: true,
     answers: { 200: { description: "Oldest first", shape: "AppLog" } },
     async handle(call) {

@@ -19,8 +19,6 @@ const forCommands = {
   since: 3,
   resource: "cluster",
   auditsItself: true,
-  query: {},
-  headers: {},
   bodies: { [messagePack]: null },
   answers: { 200: { description: "The answer", shape: null, mediaType: messagePack } },
 } as const;

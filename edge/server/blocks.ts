@@ -46,7 +46,6 @@ export const blockRoute = route({
       schema: { ...offsetSchema, description: "From `next`: the rest of a block of over 8 MiB" },
     },
   },
-  headers: {},
   answers: {
     200: {
       description:

@@ -6,8 +6,6 @@ import { configChanges } from "./topics.ts";
 const shared = {
   path: "/v1/cluster/placement",
   resource: "cluster",
-  query: {},
-  headers: {},
   answers: {
     200: { description: "As the node that was asked knows it", shape: "ClusterPlacement" },
   },

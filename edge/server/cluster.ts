@@ -15,8 +15,6 @@ import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { listFields } from "./topics.ts";
 
-const none = { query: {}, headers: {} } as const;
-
 const partitionFields = {
   ...listFields,
   after: { schema: { type: "string", description: "`next` of the page before: topic/partition" } },
@@ -43,7 +41,6 @@ const removalFields = {
 
 export const clusterRoutes: readonly Route[] = [
   route({
-    ...none,
     id: "getCluster",
     method: "GET",
     path: "/v1/cluster",
@@ -66,7 +63,6 @@ export const clusterRoutes: readonly Route[] = [
     resource: "topic",
     of: "each",
     query: partitionFields,
-    headers: {},
     answers: {
       200: {
         description: "One page, by topic and partition",
@@ -83,7 +79,6 @@ export const clusterRoutes: readonly Route[] = [
     action: "alter",
     resource: "cluster",
     query: removalFields,
-    headers: {},
     answers: {
       200: {
         description:
@@ -99,7 +94,6 @@ export const clusterRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "transferLeadership",
     method: "POST",
     path: "/v1/cluster/transfer",
@@ -111,7 +105,6 @@ export const clusterRoutes: readonly Route[] = [
     handle: transferLeadership,
   }),
   route({
-    ...none,
     id: "settleDoubt",
     method: "POST",
     path: "/v1/cluster/settle",
@@ -131,7 +124,6 @@ export const clusterRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "getRecovery",
     method: "GET",
     path: "/v1/cluster/recovery",
@@ -146,7 +138,6 @@ export const clusterRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "recoverCluster",
     method: "POST",
     path: "/v1/cluster/recovery",
@@ -165,7 +156,6 @@ export const clusterRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "changeLevel",
     method: "POST",
     path: "/v1/cluster/level",

@@ -8,8 +8,6 @@ import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
 const configs = {
-  query: {},
-  headers: {},
   path: "/v1/groups/{group}/configs",
   resource: "group",
   answers: { 200: { description: "All that a group has", shape: "GroupConfigs" } },

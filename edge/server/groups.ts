@@ -27,9 +27,8 @@ import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { nameListFields } from "./topics.ts";
 
-const none = { query: {}, headers: {} } as const;
 /** Of a member's own requests. */
-const member = { ...none, method: "POST", action: "read", resource: "group" } as const;
+const member = { method: "POST", action: "read", resource: "group" } as const;
 
 /** Each is a question to its coordinator, and one to each leader. */
 const lagsMax = 100;
@@ -103,7 +102,6 @@ export const groupRoutes: readonly Route[] = [
     action: "describe",
     resource: "group",
     query: offsetsFields,
-    headers: {},
     answers: { 200: { description: "By topic and partition", shape: "CommittedOffsets" } },
     handle: handleReadOffsets,
   }),
@@ -117,7 +115,6 @@ export const groupRoutes: readonly Route[] = [
     handle: handleCommitOffsets,
   }),
   route({
-    ...none,
     id: "moveGroupOffsets",
     method: "PATCH",
     path: "/v1/groups/{group}/offsets",
@@ -136,7 +133,6 @@ export const groupRoutes: readonly Route[] = [
     action: "delete",
     resource: "group",
     query: { topic: { ...offsetsFields.topic, required: true } },
-    headers: {},
     answers: { 200: { description: "How many offsets are gone", shape: "OffsetsDeleted" } },
     handle: handleDeleteOffsets,
   }),
@@ -149,12 +145,10 @@ export const groupRoutes: readonly Route[] = [
     resource: "group",
     of: "each",
     query: groupListFields,
-    headers: {},
     answers: { 200: { description: "One page", shape: "GroupList" } },
     handle: listGroups,
   }),
   route({
-    ...none,
     id: "describeGroup",
     method: "GET",
     path: "/v1/groups/{group}",
@@ -168,7 +162,6 @@ export const groupRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "getLagHistory",
     method: "GET",
     path: "/v1/groups/{group}/lag",
@@ -179,7 +172,6 @@ export const groupRoutes: readonly Route[] = [
     handle: handleLagHistory,
   }),
   route({
-    ...none,
     id: "deleteGroup",
     method: "DELETE",
     path: "/v1/groups/{group}",

@@ -40,7 +40,6 @@ export const histogramRoute: Route = route({
   readsOffsets: true,
   resource: "topic",
   query: histogramFields,
-  headers: {},
   answers: { 200: { description: "Buckets of equal length", shape: "Histogram" } },
   handle: getHistogram,
 });

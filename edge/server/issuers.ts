@@ -18,8 +18,6 @@ const shows = {
   method: "GET",
   action: "describe",
   resource: "cluster",
-  query: {},
-  headers: {},
 } as const;
 const adds = { ...shows, method: "POST", action: "alter", auditsItself: true } as const;
 const removes = {

@@ -15,7 +15,6 @@ export interface DoorTls {
     { readonly ok: true; readonly invitation: string; readonly expiresAt: number } | Refusal;
 }
 
-const none = { query: {}, headers: {} } as const;
 const pem = "application/x-pem-file";
 
 export const notSecure = refuse(
@@ -25,7 +24,6 @@ export const notSecure = refuse(
 
 export const joiningRoutes: readonly Route[] = [
   route({
-    ...none,
     id: "getAuthority",
     method: "GET",
     path: "/v1/ca.pem",
@@ -41,7 +39,6 @@ export const joiningRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "getPeerPort",
     method: "GET",
     path: "/v1/cluster/join",
@@ -56,7 +53,6 @@ export const joiningRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "createInvitation",
     method: "POST",
     path: "/v1/cluster/invitations",

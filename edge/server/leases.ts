@@ -23,8 +23,6 @@ import { throttle } from "./throttling.ts";
 type Settling = Pick<BodyTypes["Lease"], "ack" | "nack" | "extend">;
 
 const worker = {
-  query: {},
-  headers: {},
   method: "POST",
   action: "read",
   resource: "group",

@@ -20,8 +20,6 @@ const session = {
   path: "/v1/session",
   action: "describe",
   resource: "public",
-  query: {},
-  headers: {},
 } as const;
 
 const sessionQuery = {
@@ -78,8 +76,6 @@ export const loginRoutes: readonly Route[] = [
     summary: "Make a ticket for a tail: EventSource and WebSocket cannot send Authorization",
     action: "read",
     resource: "named_in_body",
-    query: {},
-    headers: {},
     bodies: { "application/json": "NewTicket" },
     answers: { 200: { description: "Any node takes it, more than once", shape: "Ticket" } },
     handle: createTicket,

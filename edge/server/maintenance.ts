@@ -6,14 +6,13 @@ import type { Refusal } from "../../src/errors.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
-const shared = { resource: "cluster", query: {}, headers: {} } as const;
 const ofNode = {
-  ...shared,
+  resource: "cluster",
   path: "/v1/cluster/nodes/{node}/maintenance",
   answers: { 200: { description: "How far it is", shape: "Maintenance" } },
 } as const;
 const ofBalance = {
-  ...shared,
+  resource: "cluster",
   path: "/v1/cluster/rebalance",
   answers: { 200: { description: "By fresh reports of the nodes", shape: "Rebalance" } },
 } as const;

@@ -11,7 +11,7 @@ import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
-const ofCluster = { resource: "cluster", isProcedure: true, query: {}, headers: {} } as const;
+const ofCluster = { resource: "cluster", isProcedure: true } as const;
 const messagePack = "application/vnd.msgpack";
 const betweenClusters = {
   ...ofCluster,

@@ -20,8 +20,6 @@ const shared = {
   method: "GET",
   action: "describe",
   resource: "cluster",
-  query: {},
-  headers: {},
 } as const;
 
 export const monitoringRoutes: readonly Route[] = [

@@ -13,11 +13,8 @@ import { openApiDocument } from "./openapi.ts";
 import { route, type Route } from "./route.ts";
 import { prefixOf, reachedAt } from "./request-context.ts";
 
-const none = { query: {}, headers: {} } as const;
-
 export const nodeRoutes: readonly Route[] = [
   route({
-    ...none,
     id: "getRoot",
     method: "GET",
     path: "/",
@@ -41,7 +38,6 @@ export const nodeRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "isLive",
     method: "GET",
     path: "/livez",
@@ -52,7 +48,6 @@ export const nodeRoutes: readonly Route[] = [
     handle: (call) => call.json(200, { live: true }),
   }),
   route({
-    ...none,
     id: "isReady",
     method: "GET",
     path: "/readyz",
@@ -76,7 +71,6 @@ export const nodeRoutes: readonly Route[] = [
     handle: (call) => isReady(call, call.query.for),
   }),
   route({
-    ...none,
     id: "getMetrics",
     method: "GET",
     path: "/metrics",
@@ -90,7 +84,6 @@ export const nodeRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "getLimits",
     method: "GET",
     path: "/v1/limits",
@@ -101,7 +94,6 @@ export const nodeRoutes: readonly Route[] = [
     handle: (call) => call.json(200, limits),
   }),
   route({
-    ...none,
     id: "getOpenApi",
     method: "GET",
     path: "/v1/openapi.json",
@@ -112,7 +104,6 @@ export const nodeRoutes: readonly Route[] = [
     handle: openApi,
   }),
   route({
-    ...none,
     id: "getDocs",
     method: "GET",
     path: "/docs",

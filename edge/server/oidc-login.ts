@@ -32,7 +32,6 @@ const shared = {
   method: "GET",
   action: "describe",
   resource: "public",
-  headers: {},
   answers: {
     303: {
       description: "Where the browser goes next",

@@ -11,8 +11,6 @@ export const producerRoutes: readonly Route[] = [
     action: "write",
     resource: "topic",
     of: "any",
-    query: {},
-    headers: {},
     answers: { 200: { description: "The identity", shape: "Producer" } },
     async handle(call) {
       const outcome = await call.services.broker.records.initProducerId();

@@ -8,8 +8,6 @@ const ofQuotas = {
   path: "/v1/quotas",
   quota: "exempt",
   resource: "cluster",
-  query: {},
-  headers: {},
 } as const;
 
 export const quotaRoutes: readonly Route[] = [

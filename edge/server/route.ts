@@ -102,11 +102,11 @@ export type Route = RouteDeclaration<Fields, Fields>;
 
 export type RouteFinder = (method: string, path: string) => Route | undefined;
 
-/** Checks the handler against its declaration, then forgets the types. */
-export function route<const Q extends Fields, const H extends Fields>(
-  declaration: RouteDeclaration<Q, H>,
+/** Checks the handler against its declaration, then forgets the types. `query` or `headers` left out: it has none. */
+export function route<const Q extends Fields = {}, const H extends Fields = {}>(
+  declaration: Omit<RouteDeclaration<Q, H>, "query" | "headers"> & { query?: Q; headers?: H },
 ): Route {
-  return declaration as unknown as Route;
+  return { query: {}, headers: {}, ...declaration } as unknown as Route;
 }
 
 /** The table with each row a second time under the topic's id. */

@@ -56,7 +56,6 @@ export const statsRoutes: readonly Route[] = [
     resource: "topic",
     of: "each",
     query: statsFields,
-    headers: {},
     answers: { 200: { description: "One page, by topic", shape: "Stats" } },
     handle: getStats,
   }),
@@ -69,7 +68,6 @@ export const statsRoutes: readonly Route[] = [
     resource: "topic",
     of: "each",
     query: liveFields,
-    headers: {},
     answers: {
       200: {
         description: `An event a second, unnamed: LiveStats. Without \`topic\`: the first ${liveTopicsMax} by name`,

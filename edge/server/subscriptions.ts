@@ -18,7 +18,7 @@ import { nameListFields } from "./topics.ts";
 type Call = Pick<RouteContext, "services" | "name" | "may" | "forbidden" | "forbiddenTopics">;
 
 const path = "/v1/subscriptions/{name}";
-const one = { query: {}, headers: {}, resource: "group", of: "any", since: 3 } as const;
+const one = { resource: "group", of: "any", since: 3 } as const;
 const change = { ...one, action: "read", auditsItself: true, mayUndo: true } as const;
 const stored = { 200: { description: "As it is now", shape: "Subscription" } } as const;
 

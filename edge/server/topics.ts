@@ -50,15 +50,12 @@ const deleteRecordsFields = {
   before: { schema: { ...offsetSchema, description: "First offset that stays" }, required: true },
 } as const satisfies Fields;
 
-const none = { query: {}, headers: {} } as const;
-
 const described = {
   200: { description: "The topic", shape: "Topic", headers: [headerNames.online] },
 } as const;
 
 export const topicRoutes: readonly Route[] = [
   route({
-    ...none,
     id: "createTopic",
     method: "POST",
     path: "/v1/topics",
@@ -79,7 +76,6 @@ export const topicRoutes: readonly Route[] = [
     resource: "topic",
     of: "each",
     query: topicListFields,
-    headers: {},
     answers: { 200: { description: "One page", shape: "TopicList" } },
     handle(call) {
       const { prefix = "", after = "", limit = 100, internal = false } = call.query;
@@ -93,7 +89,6 @@ export const topicRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "ensureTopic",
     method: "PUT",
     path: "/v1/topics/{topic}",
@@ -108,7 +103,6 @@ export const topicRoutes: readonly Route[] = [
     handle: ensureTopic,
   }),
   route({
-    ...none,
     id: "describeTopic",
     method: "GET",
     path: "/v1/topics/{topic}",
@@ -122,7 +116,6 @@ export const topicRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "addPartitions",
     method: "PATCH",
     path: "/v1/topics/{topic}",
@@ -146,7 +139,6 @@ export const topicRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "deleteTopic",
     method: "DELETE",
     path: "/v1/topics/{topic}",
@@ -171,12 +163,10 @@ export const topicRoutes: readonly Route[] = [
     action: "describe",
     resource: "topic",
     query: listFields,
-    headers: {},
     answers: { 200: { description: "One page", shape: "PartitionList" } },
     handle: listPartitions,
   }),
   route({
-    ...none,
     id: "listConfigs",
     method: "GET",
     path: "/v1/topics/{topic}/configs",
@@ -191,7 +181,6 @@ export const topicRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...none,
     id: "alterConfigs",
     method: "PATCH",
     path: "/v1/topics/{topic}/configs",
@@ -218,7 +207,6 @@ export const topicRoutes: readonly Route[] = [
     resource: "topic",
     readsOffsets: true,
     query: offsetsFields,
-    headers: {},
     answers: { 200: { description: "One an partition", shape: "OffsetList" } },
     handle: listOffsets,
   }),
@@ -230,7 +218,6 @@ export const topicRoutes: readonly Route[] = [
     action: "delete",
     resource: "topic",
     query: deleteRecordsFields,
-    headers: {},
     redirects: true,
     answers: { 200: { description: "Where the log starts now", shape: "LogStart" } },
     handle: deleteRecords,

@@ -36,7 +36,6 @@ export const transactionRoutes: readonly Route[] = [
     summary: "Commit records to many partitions and a group's progress: all of it or nothing",
     action: "write",
     resource: "named_in_body",
-    query: {},
     headers: {
       [headerNames.idempotencyKey]: idempotencyKeyField(
         "The same key with the same body is committed once, and answered alike at any node, at least until Idempotency-Expires. With a fence a repeat is refused, with sideEffects unknown",
@@ -67,8 +66,6 @@ export const transactionRoutes: readonly Route[] = [
     summary: "Become the only writer under an id: commits with an older epoch are refused",
     action: "write",
     resource: "transactional_id",
-    query: {},
-    headers: {},
     answers: {
       200: {
         description: "Every commit under an older epoch is complete, or never will be",

@@ -10,16 +10,14 @@ import {
 } from "../../src/security/scram-users.ts";
 import { route, type Route } from "./route.ts";
 
-const ofCluster = { resource: "cluster", query: {}, headers: {} } as const;
-
 export const userRoutes: readonly Route[] = [
   route({
-    ...ofCluster,
     id: "listUsers",
     method: "GET",
     path: "/v1/users",
     summary: "The SCRAM users",
     action: "describe",
+    resource: "cluster",
     answers: { 200: { description: "All, by name", shape: "UserList" } },
     handle(call) {
       const { security } = call.services;
@@ -34,13 +32,13 @@ export const userRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...ofCluster,
     id: "setUser",
     method: "POST",
     path: "/v1/users",
     summary: "Add a SCRAM user, or replace its password, which ends its connections",
     auditsItself: true,
     action: "alter",
+    resource: "cluster",
     bodies: { "application/json": "NewUser" },
     answers: {
       200: { description: "Set for SCRAM-SHA-256 and SCRAM-SHA-512", shape: "ChangedUser" },
@@ -67,13 +65,13 @@ export const userRoutes: readonly Route[] = [
     },
   }),
   route({
-    ...ofCluster,
     id: "removeUser",
     method: "DELETE",
     path: "/v1/users/{name}",
     summary: "Remove a SCRAM user and end its connections; its ACLs and API keys stay",
     auditsItself: true,
     action: "alter",
+    resource: "cluster",
     answers: { 200: { description: "Removed", shape: "ChangedUser" } },
     async handle(call) {
       const {

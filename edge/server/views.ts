@@ -57,7 +57,6 @@ const ofView = {
   action: "read",
   resource: "named_in_body",
   quota: "consumer_byte_rate",
-  headers: {},
 } as const;
 
 export const viewRoutes: readonly Route[] = [
@@ -70,7 +69,6 @@ export const viewRoutes: readonly Route[] = [
     resource: "topic",
     of: "each",
     query: listFields,
-    headers: {},
     answers: { 200: { description: "One page, by name", shape: "ViewList" } },
     handle: listViews,
   }),

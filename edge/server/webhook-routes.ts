@@ -10,7 +10,7 @@ import { webhookQuery, writeWebhook } from "./webhook-write.ts";
 
 const settings = () => import("./webhook-settings.ts");
 
-const one = { path: "/v1/webhooks/{name}", resource: "cluster", query: {}, headers: {} } as const;
+const one = { path: "/v1/webhooks/{name}", resource: "cluster" } as const;
 
 const ignored = { schema: { type: "string", description: "Ignored" } } as const;
 
@@ -34,7 +34,6 @@ export const webhookRoutes: readonly Route[] = [
     // Meta and WebSub's hubs; Dropbox. Each sends more beside it, Meta everything in two spellings.
     query: { ...webhookQuery, "hub.challenge": echoed, challenge: echoed },
     takesAnyQuery: true,
-    headers: {},
     answers: {
       200: {
         description: "The challenge, or nothing",

@@ -5,9 +5,8 @@ import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
 import { route, type Route } from "../route.ts";
 
-const ofCluster = { resource: "cluster", query: {}, headers: {} } as const;
-const reading = { ...ofCluster, method: "GET", action: "describe_configs" } as const;
-const changing = { ...ofCluster, method: "POST", action: "alter_configs" } as const;
+const reading = { resource: "cluster", method: "GET", action: "describe_configs" } as const;
+const changing = { resource: "cluster", method: "POST", action: "alter_configs" } as const;
 
 export const connectorRoutes: readonly Route[] = [
   route({

@@ -13,7 +13,6 @@ export const sqlRoutes: readonly Route[] = [
     action: "describe",
     resource: "topic",
     of: "any",
-    query: {},
     headers: {
       [headerNames.idempotencyKey]: idempotencyKeyField(
         "Scripts that write records or change the catalogue get one try: a repeat runs nothing, and is refused with sideEffects unknown",
@@ -45,7 +44,6 @@ export const sqlRoutes: readonly Route[] = [
         schema: { type: "string", description: "One stream or table; the default is all" },
       },
     },
-    headers: {},
     answers: {
       200: {
         description: "A comment stands for one that the engine cannot read",
