@@ -67,8 +67,6 @@ export const waits = {
 const headBytesMax = limits.headerBytesMax + limits.urlBytesMax;
 /** Ten thousand connections may each keep one. */
 const smallHeadBytes = 2_048;
-/** A body that is longer is not worth reading to keep the connection. */
-const drainBytesMax = 65_536;
 /** Before a request, in one read. More are a malformed head. */
 const emptyLineBytesMax = 256;
 
@@ -463,9 +461,9 @@ export class Connection implements Member {
   #isKept({ head }: Exchange, { headers }: HttpAnswer): boolean {
     if (!head.keepAlive || headers["connection"] === "close" || this.#parts.isStopping())
       return false;
-    // Who was not told to go on may leave the body out, and what follows could be either.
-    if (head.expectsContinue && this.#body?.isUnread === true && !this.#body.isWhole) return false;
-    return (this.#body?.left ?? 0) <= drainBytesMax;
+    // Who has its answer may leave the rest of the body out. HAProxy 2.6 then sends another caller's request in its place: with
+    // that head passed over, its body would be read as requests, which can swallow the next caller's key.
+    return this.#body?.isWhole ?? true;
   }
 
   /** In chunks where they are understood: without, Python's `requests` shows nothing until its buffer is full. */

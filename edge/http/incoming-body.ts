@@ -46,11 +46,6 @@ export class IncomingBody implements HttpBody {
     this.#chunks = bytes < 0 ? new ChunkedDecoder() : null;
   }
 
-  /** Nobody has asked for it: who wanted to be told to go on was not told. */
-  get isUnread(): boolean {
-    return !this.#isRead;
-  }
-
   /** Everything that belongs to it has come. */
   get isWhole(): boolean {
     return this.#state === "whole";

@@ -332,6 +332,15 @@ describe.each(runtimes)("on %s", (_, bind) => {
       expect(client.text).toEndWith("connection: close\r\n\r\n");
     });
 
+    test("ends when it answers before a short body is whole: a proxy may send the next request in its place", async () => {
+      listen(() => ({ status: 401, headers: {}, body: "no" }));
+      const client = line();
+      client.send(post("/", "ab").slice(0, -1));
+      await client.until(() => client.text.endsWith("no"));
+      expect(client.text).toContain("connection: close");
+      await client.until(() => client.closed);
+    });
+
     test("is read no further than the handler reads, and a long body that nobody reads ends it", async () => {
       listen(() => ({ status: 413, headers: {}, body: "no" }));
       const client = line();
