@@ -40,6 +40,9 @@ export interface FileContents {
   readonly states: readonly PlacedState[];
 }
 
+/** Reads the offset at which an entry of the run begins; null: its block does not tell. */
+type OffsetAt = (span: PlacedSpan, index: number) => number | null;
+
 const spanColumns = `span, log, file, ${spanNumberColumns}`;
 const select = `SELECT ${asNumbers("span, log")}, ${asBytes("file")}, ${asNumbers(spanNumberColumns)} FROM segment`;
 const insertSpan = insertInto("segment", spanColumns);
@@ -273,13 +276,13 @@ export class Catalogue {
   }
 
   /** Lets what is dead go. Cost: two look-ups a log. */
-  drop(dead: readonly Dead[]): void {
+  drop(dead: readonly Dead[], offsetAt: OffsetAt = () => null): void {
     this.#change((touched) => {
       for (const { log, firstIndex, stateIndex, cleaned } of dead) {
         const below = Math.min(firstIndex, Number.MAX_SAFE_INTEGER);
         this.#delete("segment", "log = ? AND last_idx < ?", [log, below], touched);
         if (cleaned !== undefined && cleaned.rewritten.index >= firstIndex)
-          this.#dropRewritten(log, cleaned, touched);
+          this.#dropRewritten({ log, ...cleaned }, offsetAt, touched);
         const state = firstIndex === Infinity ? below : stateIndex;
         this.#delete("state", "log = ? AND idx < ?", [log, state], touched);
       }
@@ -343,19 +346,26 @@ export class Catalogue {
       this.#db.run(insertSpan, [one.id, one.log, one.file, ...spanNumbers(one)]);
   }
 
-  /** Finds something only where a cleaned file is lost. What an older run has behind the cleaned part is still the only copy: it
+  /** Finds something only where a cleaned file is lost. What an older run has behind the rewritten part is still the only copy: it
    *  stays, and counts as empty. */
   #dropRewritten(
-    log: number,
-    { index, offset, rewritten }: CleanedPart,
+    { log, index, offset, rewritten }: CleanedPart & Pick<Dead, "log">,
+    offsetAt: OffsetAt,
     touched: Set<string>,
   ): void {
     const older = "log = ? AND first_idx <= ? AND CAST(file AS INTEGER) < ?";
     const values = [log, rewritten.index, rewritten.job];
-    const across = this.#span(`${older} AND last_idx > ? AND ${isChecked}`, [...values, index]);
+    const across = this.#span(`${older} AND last_idx > ? AND ${isChecked}`, [
+      ...values,
+      rewritten.index,
+    ]);
     this.#delete("segment", older, values, touched);
-    if (across !== null)
-      this.#lay({ ...across, firstIndex: index + 1, firstOffset: offset, bytes: 0 }, touched);
+    if (across === null) return;
+    // Of an unfinished pass the journal has only the offset at which it was to end.
+    const found = rewritten.index < index ? offsetAt(across, rewritten.index + 1) : null;
+    const firstIndex = 1 + (found === null ? index : rewritten.index);
+    if (firstIndex <= across.lastIndex)
+      this.#lay({ ...across, firstIndex, firstOffset: found ?? offset, bytes: 0 }, touched);
   }
 
   #delete(table: string, where: string, values: readonly SqlValue[], touched: Set<string>): void {

@@ -19,11 +19,12 @@ import { SegmentDeaths } from "./segment-deaths.ts";
 import { isShared, jobOf, segmentName, writeSegments } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
 import type { SegmentDamage, SegmentsFound } from "./segments.ts";
-import type { CleanResult, LogName } from "./segments.ts";
+import type { LogName } from "./segments.ts";
 import { batchBytesOf, type Block, type Run } from "./block.ts";
 import {
   cleanPass,
   type CleanJob,
+  type CleanOutcome,
   type CleanSteps,
   type SealedLog,
 } from "./cleaning/clean-pass.ts";
@@ -117,7 +118,7 @@ export class SegmentKeeper {
 
   /** Leaves in the catalogue what lives. Returns what the logs lack. */
   #living(logs: readonly LivingLog[]): SegmentDamage[] {
-    this.#catalogue.drop([...logs, ...this.#strangers(logs)]);
+    this.#drop([...logs, ...this.#strangers(logs)]);
     this.#catalogue.dropUnfinished(logs);
     return logs.flatMap((log) => this.#catalogue.holes(log, log.firstIndex, log.sealedIndex));
   }
@@ -145,6 +146,14 @@ export class SegmentKeeper {
       for (const item of blocksOf(this.#files, run, { index: run.firstIndex }))
         if (!isDamage(item)) bytes += item.batches.length;
       return bytes;
+    });
+  }
+
+  #drop(dead: readonly Dead[]): void {
+    this.#catalogue.drop(dead, (span, index) => {
+      const run = { ...span, firstIndex: index, logId: this.#catalogue.logId(span.log) };
+      const first = blocksOf(this.#files, run, { index }).next().value;
+      return first?.firstIndex === index && !isDamage(first) ? first.firstOffset : null;
     });
   }
 
@@ -210,7 +219,7 @@ export class SegmentKeeper {
       const merges = 1 + Math.max(...due.map((file) => file.merges));
       const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges, logs });
       this.#enterOrRemove(heads, this.#merging);
-      this.#catalogue.drop(this.#dropped);
+      this.#drop(this.#dropped);
     } catch (error) {
       const file = error instanceof Fault ? error.members["file"] : null;
       if (typeof file !== "string") throw error;
@@ -223,17 +232,16 @@ export class SegmentKeeper {
   }
 
   /** One pass of compaction, a few MB a step. */
-  *clean(job: CleanJob): CleanSteps<CleanResult> {
+  clean(job: CleanJob): CleanSteps<CleanOutcome> {
     const reading = new SegmentReading(this.#files, this.#catalogue);
     const log: SealedLog = {
+      firstJob: this.#nextJob,
       read: (read) => pageOf(read, reading.read(read)),
       replace: (blocks) => this.#replace(job, blocks),
       spans: () => reading.spans(job.log),
       keep: (run) => this.#keep(job.log, run),
     };
-    const firstJob = this.#nextJob;
-    const outcome = yield* cleanPass(log, job);
-    return outcome && { ...outcome, firstJob };
+    return cleanPass(log, job);
   }
 
   /** In one step: a peer waits for it. */
@@ -278,7 +286,7 @@ export class SegmentKeeper {
   }
 
   drop(dead: readonly Dead[]): LogBytes[] {
-    this.#catalogue.drop(dead);
+    this.#drop(dead);
     for (const log of dead) this.#deaths.died(log);
     if (this.#merging.length > 0) this.#dropped.push(...dead);
     return this.#catalogue.bytes(dead);
@@ -302,7 +310,7 @@ export class SegmentKeeper {
     if (living.length === 0) return dead;
     // The catalogue has lost a bit: it is told again.
     this.#enterHeads(living);
-    this.#catalogue.drop(this.#deaths.logs);
+    this.#drop(this.#deaths.logs);
     return dead;
   }
 

@@ -20,7 +20,7 @@ import { Fault } from "../errors.ts";
 import type { LogEntry } from "./journal.ts";
 import type { DamagedRange } from "./replica-log.ts";
 import type { Block, Run } from "./block.ts";
-import type { CleanEnd, CleanJob, CleanOutcome } from "./cleaning/clean-pass.ts";
+import type { CleanJob, CleanOutcome, CleanProgress } from "./cleaning/clean-pass.ts";
 import type { CleanedPart } from "./cleaning/cleaned.ts";
 import type { JobKind, SegmentKeeper } from "./segment-keeper.ts";
 import { pageOf, type SegmentReading } from "./segment-reading.ts";
@@ -38,7 +38,7 @@ export interface SegmentThreads {
   reader(): Port<SegmentReading>;
 }
 
-type Turn = (end?: CleanEnd) => Promise<void>;
+type Turn = (progress?: CleanProgress) => Promise<void>;
 
 const readersMax = 2;
 
@@ -102,9 +102,9 @@ export class SegmentStore {
     return merged;
   }
 
-  /** One pass of compaction; null when nothing could be done. Never beside a merge. `turn` hears once how far the pass will
-   *  write, before it does. Same faults, and storage_damaged; the files that were finished by then count. */
-  clean(job: CleanJob, turn: Turn): Promise<CleanResult | null> {
+  /** One pass of compaction; null when nothing could be done. Never beside a merge. `turn` hears of its progress.
+   *  Same faults, and storage_damaged; the files that were finished by then count. */
+  clean(job: CleanJob, turn: Turn): Promise<CleanOutcome | null> {
     return this.#run("clean", job, turn);
   }
 
@@ -154,7 +154,7 @@ export class SegmentStore {
   /** All steps go to the thread that began: one that took its place knows nothing of the job. */
   async #run<T>(kind: JobKind, argument: unknown, turn: Turn): Promise<T> {
     const keeper = this.#keeper;
-    let told: CleanEnd | undefined;
+    let told: CleanProgress | undefined;
     try {
       for (let next = argument; ; next = null) {
         await turn(told);
@@ -216,11 +216,6 @@ export class SegmentStore {
   #checkOpen(): void {
     if (this.#closed) throw new Fault("shutting_down", "Cannot use segments: closing");
   }
-}
-
-export interface CleanResult extends CleanOutcome {
-  /** No file of the pass has a lower job number. */
-  readonly firstJob: number;
 }
 
 export interface SizedRun extends Run {

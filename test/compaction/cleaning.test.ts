@@ -176,6 +176,48 @@ test("a cleaned segment that is lost does not take the records behind it along",
   expect(log.clean()).toEqual([3, 4, 5, 6, 7]);
 });
 
+/** A pass fails once it has written up to the index. Then the log's first segment is lost. */
+function loseAmidPass(log: KeyedLog, index: number): void {
+  const { segments } = log.store;
+  const clean = segments.clean.bind(segments);
+  segments.clean = (job, turn) =>
+    clean(job, async (told) => {
+      await turn(told);
+      const isThere = (await segments.spans(0)).some(({ lastIndex }) => lastIndex === index);
+      if (isThere && log.state.cleaned.index > index) throw new Error("broken off");
+    });
+  expect(() => log.clean()).toThrow("broken off");
+  const { files } = segments;
+  files.remove([files.list().findLast((name) => files.open(name)!.block(1)?.firstIndex === 1)!]);
+  log.crash();
+  log.time.run(3_000);
+}
+
+test("a segment that is lost amid a pass does not take along what the pass had yet to write", () => {
+  const log = new KeyedLog();
+  for (const key of "aabcdefg") log.put([key, "1"]);
+  log.clean({ endIndex: 4 });
+  loseAmidPass(log, 3);
+  expect(log.state.cleaned.offset).toBe(8);
+  expect(log.state.damage).toMatchObject([{ baseOffset: 0, offsetCount: 3 }]);
+  log.wait(log.journal.copies.giveUp(log.replica, () => Promise.resolve([])));
+  expect(log.clean().slice(-5)).toEqual([3, 4, 5, 6, 7]);
+});
+
+test("a segment that is lost amid a pass brings no aborted record back without its marker", () => {
+  const log = new KeyedLog();
+  for (const type of ["abort", "commit"] as const) {
+    log.append([keyedBatch([[type, "v"]], { timestamp: 1, producer: 7 })]);
+    log.put([`before ${type}`, "x".repeat(500)]);
+    log.append([markerBatch(7, type)]);
+    log.put([`behind ${type}`, "x".repeat(500)]);
+  }
+  loseAmidPass(log, 4);
+  expect(log.state.damage).toMatchObject([{ baseOffset: 0, offsetCount: 2 }]);
+  log.wait(log.journal.copies.giveUp(log.replica, () => Promise.resolve([])));
+  expect(log.clean()).toEqual([3, 4, 5, 7]);
+});
+
 test("damage that a pass meets is named, also while memory still has the entry", () => {
   const log = new KeyedLog();
   for (let i = 0; i < 30; i++) log.put(["a", `v${i}`]);

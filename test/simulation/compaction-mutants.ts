@@ -104,8 +104,8 @@ export const compactionMutants: readonly Mutant[] = [
   {
     id: "cleaned files count before their row is durable",
     file: "src/journal/cleaning/log-cleaner.ts",
-    find: "await note((cleaned = { ...cleaned, ...end }));",
-    replace: "cleaned = { ...cleaned, ...end };",
+    find: "await note((cleaned = { ...cleaned, ...progress }));",
+    replace: "cleaned = { ...cleaned, ...progress };",
     test: "test/compaction/cleaning.test.ts",
   },
   {

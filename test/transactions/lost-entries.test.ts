@@ -106,6 +106,7 @@ async function committedRead(
 function compacted(log: readonly LogEntry[]): string[] {
   const blocks: Block[] = [];
   const sealed: SealedLog = {
+    firstJob: 1,
     read: ({ endIndex }) => ({ entries: [...log], nextIndex: endIndex, damage: null }),
     replace: (written) => (blocks.push(...written), []),
     spans: () => [],

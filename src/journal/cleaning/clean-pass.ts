@@ -45,10 +45,12 @@ export interface CleanJob extends LogName, Pick<Settled, "settledDoubts"> {
 }
 
 /** The last entry that a pass rewrites, and the offset behind it. */
-export type CleanEnd = Pick<Cleaned, "index" | "offset">;
+type CleanEnd = Pick<Cleaned, "index" | "offset">;
 
-export interface CleanOutcome {
-  readonly dirtyOffset: number;
+/** What must be durable before a pass goes on: its end before the first file, and between two files how far it has got. */
+export type CleanProgress = CleanEnd | Pick<Cleaned, "rewritten">;
+
+export interface CleanOutcome extends Pick<Cleaned, "dirtyOffset" | "rewritten"> {
   /** Offset of the newest tombstone below dirtyOffset that a later pass may remove; -1: there is none. */
   readonly tombstoneOffset: number;
   /** Batch bytes. */
@@ -56,10 +58,12 @@ export interface CleanOutcome {
   readonly bytesWritten: number;
 }
 
-/** Pauses every few MB. Once, before anything is written, it tells its end. Returns null where nothing could be done. */
-export type CleanSteps<T> = Generator<CleanEnd | void, T | null, undefined>;
+/** Pauses every few MB. Returns null where nothing could be done. */
+export type CleanSteps<T> = Generator<CleanProgress | void, T | null, undefined>;
 
 export interface SealedLog {
+  /** No file of the pass has a lower job number. */
+  readonly firstJob: number;
   read(read: SegmentRead): SegmentPage;
   /** The blocks take the place of what lies at their indexes, all at once. */
   replace(blocks: readonly Block[]): Iterable<void>;
@@ -79,7 +83,7 @@ export function cleanPass(log: SealedLog, job: CleanJob): CleanSteps<CleanOutcom
   return new CleanPass(log, job).run();
 }
 
-type Steps<T> = Generator<void, T, undefined>;
+type Steps<T> = Generator<CleanProgress | void, T, undefined>;
 
 class CleanPass {
   readonly #log: SealedLog;
@@ -113,8 +117,8 @@ class CleanPass {
     const hasWork = this.#dirtyOffset > before || expiredOffset > start.offset;
     if (!hasWork || this.#end.index < start.index) return null;
     yield this.#end;
-    const bytes = yield* this.#rewrite();
-    return { dirtyOffset: this.#dirtyOffset, tombstoneOffset: this.#tombstoneOffset, ...bytes };
+    const written = yield* this.#rewrite();
+    return { dirtyOffset: this.#dirtyOffset, tombstoneOffset: this.#tombstoneOffset, ...written };
   }
 
   /** Returns the offset below which every transaction has ended. */
@@ -192,8 +196,9 @@ class CleanPass {
     return true;
   }
 
-  *#rewrite(): Steps<Pick<CleanOutcome, "bytesRead" | "bytesWritten">> {
-    const { start, fileBytes } = this.#job;
+  *#rewrite(): Steps<Pick<CleanOutcome, "rewritten" | "bytesRead" | "bytesWritten">> {
+    const { start, cleaned, fileBytes } = this.#job;
+    const job = this.#log.firstJob;
     const borders = this.#borders();
     let file = new CleanedBlocks();
     let [bytesRead, bytesWritten] = [0, 0];
@@ -220,9 +225,11 @@ class CleanPass {
         bytesWritten += file.bytes;
       }
       file = new CleanedBlocks();
-      yield;
+      // The next file may drop the markers of these batches: from then on, their old file must not stand in for this one.
+      const isNews = entry.index > cleaned.rewritten.index && entry.index < this.#end.index;
+      yield isNews ? { rewritten: { index: entry.index, job } } : undefined;
     }
-    return { bytesRead, bytesWritten };
+    return { rewritten: { index: this.#end.index, job }, bytesRead, bytesWritten };
   }
 
   /** Indexes at which a file must end, so that a large cleaned one can stay as it is. Small ones are joined. */

@@ -20,7 +20,7 @@ export interface Cleaned {
 /** Without the dates of tombstones, which are costly to send to a Worker. */
 export type CleanedPart = Pick<Cleaned, "index" | "offset" | "rewritten">;
 
-/** The last finished pass wrote everything up to `index` anew, in jobs from this number on. */
+/** A pass, finished or not, wrote everything up to `index` anew, in jobs from this number on. */
 interface Rewritten {
   readonly index: number;
   readonly job: number;

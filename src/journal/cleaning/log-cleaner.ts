@@ -1,6 +1,6 @@
 // Log compaction as the main thread sees it: whether a log is due, and the rows around a pass (Kafka: LogCleaner).
 //
-//   sealed --> the pass reads --> row `cleaned`: how far it will write --> it writes --> row `cleaned`: what it has done
+//   sealed --> the pass reads --> row `cleaned`: how far it will write --> a file --> row `cleaned`: what it has done --> ...
 //
 // Promise: Raft never meets a cleaned entry, also after a crash, for the first row is durable before any file. A log is not
 // cleaned while it is being copied. Every replica cleans by itself, so replicas differ in the old records that they still
@@ -124,8 +124,8 @@ export class LogCleaner implements Cleaner {
     const began = world.monotonic();
     log.isBeingCleaned = true;
     try {
-      const outcome = await segments.clean(job, async (end) => {
-        if (end !== undefined) await note((cleaned = { ...cleaned, ...end }));
+      const outcome = await segments.clean(job, async (progress) => {
+        if (progress !== undefined) await note((cleaned = { ...cleaned, ...progress }));
         await turn();
       });
       if (outcome === null) {
@@ -133,10 +133,9 @@ export class LogCleaner implements Cleaner {
         if (log.sealedIndex < log.snapshotIndex) writer.roll();
         return;
       }
-      const { dirtyOffset, tombstoneOffset, firstJob } = outcome;
+      const { dirtyOffset, tombstoneOffset, rewritten } = outcome;
       const time = Math.floor(policy.now + world.monotonic() - began);
       const tombstones = datesAfter(job, { offset: tombstoneOffset + 1, time });
-      const rewritten = { index: cleaned.index, job: firstJob };
       await note({ ...cleaned, dirtyOffset, rewritten, tombstones });
       this.counters.passes += 1;
       this.counters.bytesRead += outcome.bytesRead;
