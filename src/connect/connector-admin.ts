@@ -6,7 +6,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Caller } from "../authorize.ts";
 import { Fault, granted } from "../errors.ts";
+import { fenceIdOf } from "../jobs/fence.ts";
 import { firstOf, type Jobs, type JobSpec, type NewJob, type Target } from "../jobs/job.ts";
+import { jobLimits } from "../jobs/jobs-log.ts";
 import { isSealed } from "../sealed-secrets.ts";
 import type { RawConfig } from "./config.ts";
 import { mask, type Checked, type ConnectorOffset, type ConnectorSpec } from "./connector-spec.ts";
@@ -17,6 +19,8 @@ type Holder = Pick<NewJob, "principal" | "narrowed"> & { readonly host?: string 
 
 export interface AdminParts {
   readonly jobs: Jobs;
+  /** All that the coordinators have now, fences among them. */
+  readonly transactionalIds: () => Promise<ReadonlySet<string>>;
   readonly caller: Pick<Caller, "principal" | "narrowed" | "host">;
   /** The caller has left, or has waited too long. */
   readonly signal: AbortSignal;
@@ -87,11 +91,7 @@ export class ConnectorAdmin {
     const job = {
       kind,
       name: settings["name"],
-      config: {
-        ...spec,
-        retryEnds: keepsDeadLetters ? before?.config.retryEnds : undefined,
-        formerTasksMax: Math.max(before?.tasks ?? 0, before?.config.formerTasksMax ?? 0),
-      },
+      config: { ...spec, retryEnds: keepsDeadLetters ? before?.config.retryEnds : undefined },
       target: target ?? before?.target ?? "running",
       tasks,
       principal,
@@ -170,7 +170,18 @@ export class ConnectorAdmin {
       const detail = `Connectors must be in the STOPPED state before their offsets can be modified: PUT /connectors/${connector.name}/stop`;
       throw new Fault("invalid_request", detail);
     }
-    await this.ask("alterOffsets", { ...storedOf(connector), offsets }, connector);
+    const tasks = await this.#tasksToFence(connector);
+    await this.ask("alterOffsets", { ...storedOf(connector), tasks, offsets }, connector);
+  }
+
+  /** A task of an earlier configuration, or of a deleted namesake, may commit as long as a coordinator has its fence. One that
+   *  raises it only now will not use it (jobs/fence.ts). A source counts its former tasks itself. */
+  async #tasksToFence({ name, config, tasks }: StoredConnector): Promise<number> {
+    if (config.type === "source") return tasks;
+    const ids = await this.#parts.transactionalIds();
+    let count: number = jobLimits.tasksMax;
+    while (count > tasks && !ids.has(fenceIdOf({ kind, name, task: count - 1 }))) count -= 1;
+    return count;
   }
 
   /** In a Worker of its own, with the rights of `as`. */

@@ -21,8 +21,6 @@ export interface ConnectorSpec {
   readonly hidden: readonly string[];
   /** What its server keeps for it while it does not run, and how to end that. */
   readonly leaves?: string | undefined;
-  /** The most tasks that an earlier configuration had. One that is left over may commit until it is fenced. */
-  readonly formerTasksMax?: number;
   /** Dead letters are tried again up to these offsets, by partition. */
   readonly retryEnds?: readonly number[] | undefined;
 }
@@ -157,7 +155,7 @@ export interface Questions {
   check(of: { readonly settings: RawConfig }): Promise<Checked>;
   preview(of: { readonly settings: RawConfig }): Promise<Preview>;
   offsets(of: Stored): Promise<readonly ConnectorOffset[]>;
-  /** null: all are forgotten. */
+  /** null: all are forgotten. So many `tasks` are fenced first. */
   alterOffsets(of: Stored & { readonly offsets: readonly ConnectorOffset[] | null }): Promise<null>;
   /** The ends of the partitions of its dead letters. */
   deadLetterEnds(of: Stored): Promise<readonly number[]>;

@@ -13,7 +13,7 @@ import type { JobKind } from "./kinds.ts";
 import { jobKey, JobTable, placesRecord, specRecord } from "./job-table.ts";
 import { plan, type PlannedNode } from "./placement.ts";
 
-const jobLimits = {
+export const jobLimits = {
   nameCharsMax: 200,
   tasksMax: 256,
   specBytesMax: 600 * 1024,

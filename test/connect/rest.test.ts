@@ -349,7 +349,9 @@ test.concurrent("a task that a sink no longer has cannot commit over a reset", a
   const config = picky("fewer", { "tasks.max": 3 });
   await ask("POST /connectors", { name: "fewer", config, initial_state: "STOPPED" });
   const { json: fence } = await ask("POST /v1/transactions/fences/connector-fewer-2");
-  for (const tasks of [2, 1]) await put("fewer", { ...config, "tasks.max": tasks });
+  await ask("DELETE /connectors/fewer");
+  const fewer = { ...config, "tasks.max": 1 };
+  await ask("POST /connectors", { name: "fewer", config: fewer, initial_state: "STOPPED" });
   await ask("DELETE /connectors/fewer/offsets");
   const offsets = {
     group: "connect-fewer",

@@ -1,22 +1,26 @@
 // The connectors of the cluster for the time of one request.
 
 import { ConnectorAdmin } from "../../../src/connect/connector-admin.ts";
-import { Fault } from "../../../src/errors.ts";
+import { Fault, granted } from "../../../src/errors.ts";
 import type { RouteContext } from "../route-context.ts";
 
 export async function withConnectors<T>(
-  { services: { options, world }, caller, context }: RouteContext,
+  { services: { broker, options, world }, caller, context }: RouteContext,
   work: (connectors: ConnectorAdmin) => Promise<T>,
 ): Promise<T> {
   if (options.jobs === undefined) throw new Fault("not_found", "This door stands without a node");
   const late = new AbortController();
   const timer = world.setTimer(options.requestTimeoutMs, () => late.abort());
   const signal = AbortSignal.any([late.signal, context.request.signal]);
+  async function transactionalIds(): Promise<Set<string>> {
+    // A node that has not heard of the coordinators' topic would list nothing.
+    granted(await broker.cluster.catchUp());
+    return new Set(granted(await broker.transactions.list()).map((one) => one.transactionalId));
+  }
   try {
     const jobs = await options.jobs();
-    return await work(
-      new ConnectorAdmin({ jobs, caller, signal, isExposed: options.isExposed === true }),
-    );
+    const isExposed = options.isExposed === true;
+    return await work(new ConnectorAdmin({ jobs, transactionalIds, caller, signal, isExposed }));
   } finally {
     timer.cancel();
   }

@@ -24,8 +24,7 @@ export async function offsetsOf(
 export async function alterOffsets(client: Client, asked: Alteration): Promise<void> {
   const stored = new StoredOffsets(client, asked.name);
   await stored.create();
-  const { formerTasksMax = 0 } = asked.spec;
-  await stored.fenceTasks(Math.max(asked.tasks, formerTasksMax, (await stored.read()).tasks.count));
+  await stored.fenceTasks(Math.max(asked.tasks, (await stored.read()).tasks.count));
   await stored.read();
   const all = await offsetsOf(client, asked);
   const wanted = asked.offsets ?? all.map(({ partition }) => ({ partition, offset: null }));

@@ -80,10 +80,11 @@ export class StoredOffsets {
 
   /** Shuts out the tasks below `count` but `except`. */
   async fenceTasks(count: number, except = -1): Promise<void> {
-    for (let task = 0; task < count; task += 1) {
+    const each = Array.from({ length: count }, async (_, task) => {
       const id = fenceIdOf({ kind: "connector", name: this.#name, task });
       if (task !== except) await this.#client.raiseFence(id);
-    }
+    });
+    await Promise.all(each);
   }
 
   #page(waitMs: number) {
