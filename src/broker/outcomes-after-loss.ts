@@ -1,12 +1,15 @@
 // How transactions that a loss left open had ended, as far as the markers in other partitions tell.
 //
-// A marker names a producer and an epoch, but no transaction. It belongs to the open one if it ends records of the same
+// From level 4 on, batches and a coordinator's markers name their transaction by its serial (transaction-rules.ts).
+// Where either does not, the marker belongs to the open one if it ends records of the same
 // epoch and either raises that epoch (KIP-890: an epoch has one transaction) or ends records written during the same time.
 // Otherwise it may be the next transaction's. It then counts only while nothing shows that the producer went on.
 //
 // Promise: an outcome that is not proven says so. Left to others: writing the markers (transactions-after-loss.ts).
 
 import { entryKinds, isCleaned, type LogEntry } from "../journal/journal.ts";
+import { decodeDataMeta, type DataMeta } from "../partition/entry-meta.ts";
+import { noSerial } from "../partition/transaction-rules.ts";
 import { eachBatch } from "../records/batch-layout.ts";
 import { markerAt, type MarkerType } from "../records/control-batch.ts";
 
@@ -18,18 +21,23 @@ interface Part {
   readonly firstTime: number;
   readonly lastTime: number;
   readonly lastOffset: number;
+  /** Of its last batch; noSerial: it names none. */
+  readonly serial: number;
   /** Entries are missing between its first record and its marker, or the log's end. */
   hasHole: boolean;
   readonly marker: {
     readonly type: MarkerType;
     readonly epoch: number;
     readonly time: number;
+    readonly serial: number;
   } | null;
 }
 
 export interface Outcome extends Pick<Part, "logId" | "producerId" | "lastOffset"> {
   readonly type: MarkerType;
   readonly proven: boolean;
+  /** Proven by a serial, and so by no clock: it counts for more than what is left of its coordinator. */
+  readonly isNamed?: boolean;
 }
 
 /** Each log's id and entries, anew at every call. */
@@ -50,20 +58,27 @@ export function outcomesOf(logs: Logs): Outcome[] {
   });
 }
 
+const areNamed = (open: Part, marker: Part["marker"]): boolean =>
+  open.serial !== noSerial && marker !== null && marker.serial !== noSerial;
+
 function mayBeEarlier({ epoch, marker }: Part, open: Part): boolean {
+  if (areNamed(open, marker)) return marker!.serial < open.serial;
   if (epoch !== open.epoch) return epoch < open.epoch;
   if (marker === null || marker.epoch > epoch) return false;
   return !(marker.time > open.firstTime && marker.time >= open.lastTime);
 }
 
 /** `others`: of the same transaction or of later ones. */
-function decide(open: Part, others: readonly Part[]): Pick<Outcome, "type" | "proven"> {
+function decide(open: Part, others: readonly Part[]): Pick<Outcome, "type" | "proven" | "isNamed"> {
+  const proven = !open.hasHole;
+  const own = others.find(({ marker }) => areNamed(open, marker) && marker!.serial === open.serial);
+  if (own !== undefined) return { type: own.marker!.type, proven, isNamed: proven };
   let endTime = Infinity;
   for (const { epoch, marker, firstTime, hasHole } of others) {
-    if (marker === null || epoch !== open.epoch || hasHole) continue;
+    if (marker === null || epoch !== open.epoch || hasHole || areNamed(open, marker)) continue;
     // An abort raises the epoch also where it fences a producer that had many transactions in it.
     const endsEpoch = marker.type === "commit" && marker.epoch === epoch + 1;
-    if (endsEpoch || firstTime < open.lastTime) return { type: marker.type, proven: !open.hasHole };
+    if (endsEpoch || firstTime < open.lastTime) return { type: marker.type, proven };
     endTime = Math.min(endTime, marker.time);
   }
   const isOneCommit = others.every(
@@ -96,16 +111,22 @@ function* follow(open: Map<number, Part>, entry: LogEntry, logId: string): Gener
   const { bytes } = entry.batch;
   const time = isCleaned(entry) ? NaN : entry.time;
   const last = { lastTime: time, lastOffset: entry.baseOffset + entry.offsetCount - 1 };
+  let meta: DataMeta | undefined;
+  let markers = 0;
   for (const header of eachBatch(bytes)) {
     if (!header.ok || !header.transactional) continue;
     const { producerId, producerEpoch: epoch } = header;
     const part = open.get(producerId);
+    if (!isCleaned(entry)) meta ??= decodeDataMeta(entry);
+    const serial =
+      (header.control ? meta?.serials[markers++] : meta?.batchSerials?.get(header.baseOffset)) ??
+      noSerial;
     if (!header.control) {
       const first = { logId, producerId, epoch, firstTime: time, hasHole: false, marker: null };
-      open.set(producerId, { ...(part ?? first), ...last });
+      open.set(producerId, { ...(part ?? first), ...last, serial });
     } else if (part !== undefined) {
       open.delete(producerId);
-      yield { ...part, marker: { type: markerAt(bytes, header.at).type, epoch, time } };
+      yield { ...part, marker: { type: markerAt(bytes, header.at).type, epoch, time, serial } };
     }
   }
 }

@@ -1,5 +1,6 @@
 // Keeps transactions all or nothing after `start --accept-loss`. Runs before the doors open.
 //
+//   open, and named by a commit marker      commits, also if its coordinator has lost that decision
 //   any transactional id                    gets a new producer id: its producer may have written records that are lost
 //   open in a partition, known to nobody    ends as it did in other partitions (outcomes-after-loss.ts), else aborts
 //
@@ -14,10 +15,13 @@ import type { Outcome } from "./outcomes-after-loss.ts";
 import { isInternalId } from "../transactions/internal-ids.ts";
 import { isAtRest } from "../transactions/requests.ts";
 
-/** A transaction that is ended without proof of how it had ended. */
-interface Guess extends TopicPartition, Pick<Outcome, "producerId" | "type"> {
+interface Open {
+  readonly producerId: number;
   readonly fromOffset: number;
 }
+
+/** A transaction that is ended without proof of how it had ended. */
+type Guess = TopicPartition & Open & Pick<Outcome, "type">;
 
 /** Yields the answer to each step. Cost: a write for each transactional id; every partition is opened. */
 export async function* endTransactions(
@@ -25,7 +29,13 @@ export async function* endTransactions(
   outcomes: readonly Outcome[],
   onGuess: (guess: Guess) => void,
 ): AsyncGenerator<Done, void, void> {
-  const { transactions, records } = broker;
+  const { transactions } = broker;
+  // First: a coordinator aborts what it takes for open at a renewal, or as soon as it wakes if the time is up.
+  const commits = outcomes.filter(({ type, isNamed }) => type === "commit" && isNamed === true);
+  const logIds = new Set(commits.map(({ logId }) => logId));
+  for (const place of allPartitions(broker))
+    if (logIds.has(place.logId))
+      yield* endOpen(broker, place, (open) => outcomeOf(commits, place.logId, open)?.type);
   const listed = await transactions.list();
   if ("ok" in listed) {
     yield listed;
@@ -41,25 +51,37 @@ export async function* endTransactions(
     if (renewed.ok) coordinated.delete(producerId);
     yield renewed;
   }
-  for (const { logId, ...place } of allPartitions(broker)) {
-    const found = await records.producers(place.topic, place.partition);
-    yield found;
-    for (const producer of found.ok ? found.producers : []) {
-      const { producerId, epoch, transactionOffset, coordinatorEpoch } = producer;
-      if (transactionOffset < 0 || coordinated.has(producerId)) continue;
-      const { type, proven } = outcomes.find(
-        (one) =>
-          one.logId === logId &&
-          one.producerId === producerId &&
-          one.lastOffset >= transactionOffset,
-      ) ?? { type: "abort", proven: false };
-      if (!proven) onGuess({ ...place, producerId, type, fromOffset: transactionOffset });
-      // The higher epoch shuts its producer out.
-      const marker = { producerId, producerEpoch: epoch + 1, coordinatorEpoch, type } as const;
-      yield transactions.writeMarker(place, marker);
-    }
+  for (const { logId, ...place } of allPartitions(broker))
+    yield* endOpen(broker, place, (open) => {
+      if (coordinated.has(open.producerId)) return undefined;
+      const { type = "abort", proven = false } = outcomeOf(outcomes, logId, open) ?? {};
+      if (!proven) onGuess({ ...place, ...open, type });
+      return type;
+    });
+}
+
+/** `decide` gives undefined for one that stays open. */
+async function* endOpen(
+  { transactions, records }: Broker,
+  place: TopicPartition,
+  decide: (open: Open) => Outcome["type"] | undefined,
+): AsyncGenerator<Done, void, void> {
+  const found = await records.producers(place.topic, place.partition);
+  yield found;
+  for (const producer of found.ok ? found.producers : []) {
+    const { producerId, epoch, transactionOffset: fromOffset, coordinatorEpoch } = producer;
+    const type = fromOffset < 0 ? undefined : decide({ producerId, fromOffset });
+    if (type === undefined) continue;
+    // The higher epoch shuts its producer out.
+    const marker = { producerId, producerEpoch: epoch + 1, coordinatorEpoch, type };
+    yield transactions.writeMarker(place, marker);
   }
 }
+
+const outcomeOf = (outcomes: readonly Outcome[], logId: string, { producerId, fromOffset }: Open) =>
+  outcomes.find(
+    (one) => one.logId === logId && one.producerId === producerId && one.lastOffset >= fromOffset,
+  );
 
 function* allPartitions({ topics }: Broker): Generator<TopicPartition & { logId: string }> {
   const { items } = topics.list({ prefix: "", after: "", limit: Infinity, internal: true });

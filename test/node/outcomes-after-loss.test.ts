@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { outcomesOf } from "../../src/broker/outcomes-after-loss.ts";
 import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
+import { encodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { buildControlBatch, controlBatchBytes } from "../../src/records/control-batch.ts";
 
@@ -16,14 +17,17 @@ function batchOf(type: string, epoch: number): Uint8Array {
   return bytes;
 }
 
-/** Words are `type:time:epoch`; the epoch is 0 unless given. */
+/** Words are `type:time:epoch:serial`; the epoch is 0 unless given. */
 function entriesOf(log: string): LogEntry[] {
   return log.split(" ").flatMap((word, i) => {
-    const [type, time, epoch = 0] = word.split(":");
+    const [type, time, epoch = 0, serial = null] = word.split(":");
     if (type === "hole") return [];
     const batch = type === "other" ? null : { bytes: batchOf(type, Number(epoch)) };
     const place = { index: i + 1, baseOffset: i, offsetCount: 1, time: Number(time) };
-    return { ...place, kind: entryKinds.data, batch } as LogEntry;
+    if (batch !== null) new DataView(batch.bytes.buffer).setUint32(4, i);
+    const names = { serials: [Number(serial)], batchSerials: new Map([[i, Number(serial)]]) };
+    const meta = serial === null ? null : encodeDataMeta({ receipts: [], ...names }, i);
+    return { ...place, kind: entryKinds.data, batch, meta } as LogEntry;
   });
 }
 
@@ -40,6 +44,9 @@ test.each([
   ["after which the producer went on", "data:5", "data:6 commit:7 data:8", "abort?"],
   ["while the open partition has a hole", "data:5 hole other:9", "data:6 commit:7", "abort?"],
   ["behind a hole", "data:5", "data:4 hole commit:9", "abort?"],
+  ["that names it, by a slow clock", "data:5:0:2", "data:1:0:2 commit:2:0:2", "commit"],
+  ["that names the one before, by a fast clock", "data:5:0:2", "data:4:0:1 commit:6:0:1", "abort?"],
+  ["that names the next, by a slow clock", "data:5:0:2", "data:4:0:3 commit:6:0:3", "abort?"],
 ])("a commit marker %s: %s | %s -> %s", (...[, open, other, wanted]) => {
   const logs = { open: entriesOf(open), other: entriesOf(other) };
   const [{ type, proven }] = outcomesOf(() => Object.entries(logs));

@@ -5,7 +5,8 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { transactionsTopic } from "../../src/broker/coordinators.ts";
-import { refuse } from "../../src/errors.ts";
+import { PartitionLog } from "../../src/broker/partition-log.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { finishLoss } from "../../src/node/accept-loss.ts";
 import { lossFile } from "../../src/node/data-folder.ts";
 import { silentLog, type Log } from "../../src/node/logs.ts";
@@ -124,6 +125,32 @@ test("what the coordinator has forgotten ends, as it did in other partitions", a
   });
   expect((await committedValues()).sort()).toEqual(["decided", "decided", "earlier"]);
   expect(lines.filter((line) => line.includes("cannot be known"))).toHaveLength(2);
+});
+
+/** As if the coordinator had decided, written the marker of partition 0, and lost its decision. */
+async function commitInOne(transactionalId: string, version: 1 | 2): Promise<void> {
+  const { transactions } = node.broker;
+  const writer = await writerOf(transactionalId, version);
+  await writer.send(transactionalId, [0, 1]);
+  const place = { topic, partition: 0 };
+  const who = { transactionalId, version, ...writer.producer };
+  const { serial } = granted(await transactions.addPartitions({ ...who, partitions: [place] }));
+  using naming = spyOn(PartitionLog.prototype, "atLeader");
+  naming.mockImplementationOnce(function (this: PartitionLog, verb, marker) {
+    return this.atLeader(verb, { ...marker, serial });
+  });
+  const producerEpoch = who.producerEpoch + version - 1;
+  const marker = { ...writer.producer, producerEpoch, coordinatorEpoch: 1 };
+  granted(await transactions.writeMarker(place, { ...marker, type: "commit" }));
+}
+
+test("a commit marker counts though its coordinator takes the transaction for open", async () => {
+  await commitInOne("one", 1);
+  await commitInOne("two", 2);
+  await stop();
+  rmSync(join(dir, "journal", flatFiles().at(-1)!));
+  await start({ acceptLoss: true });
+  expect((await committedValues()).sort()).toEqual(["one", "one", "two", "two"]);
 });
 
 test("a transaction also ends in a partition that its coordinator has forgotten", async () => {
