@@ -70,18 +70,19 @@ export class S2 {
     const { streams } = this;
     if ((await streams.existing([stream])).length === 0) return await streams.delete(stream);
     const ageMsMin = 1_000 * stream.config.delete_on_empty.min_age_secs;
-    if (ageMsMin === 0) return;
+    // One that was seen empty may be closed already, and would refuse appends for good.
+    if (ageMsMin === 0 && stream.empty === undefined) return;
     const { log, appender } = streams.open(stream);
     const { start, end } = await log.bounds();
     if (this.#broker.isClockOff) return;
     const now = this.#world.now();
-    if (start === end && stream.empty?.end !== end)
+    const mayGo = ageMsMin > 0 && start === end;
+    if (mayGo && stream.empty?.end !== end)
       return await this.catalog.change((table) => {
         const row = rowOf(table, stream);
         return row === undefined ? null : streamRecord(row, { ...row, empty: { since: now, end } });
       });
-    const isDue =
-      start === end && now - stream.empty!.since >= ageMsMin + this.#broker.unconfirmedMs;
+    const isDue = mayGo && now - stream.empty!.since >= ageMsMin + this.#broker.unconfirmedMs;
     // The row is as old as the sweep, which may have waited for many leaders.
     if (isDue && !isDeepStrictEqual(rowOf(await this.catalog.table(), stream), stream)) return;
     // The last word is an append, so that none that is acknowledged meanwhile goes with the stream.

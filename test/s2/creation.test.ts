@@ -86,3 +86,26 @@ test.each([0, 3_600])(
   },
   60_000,
 );
+
+test("a deletion that broke off is finished though delete_on_empty was lifted since", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  const { row } = await cluster.until(other.streams.provision(name, { ...how, config: after(1) }));
+  await cluster.until(slow.sweep());
+  await cluster.world.run(2_000);
+  spyOn(slow.streams, "delete").mockRejectedValueOnce(new Error("No controller"));
+  await cluster.until(slow.sweep());
+  await cluster.until(other.streams.reconfigure(row, after(0)));
+  expect(await cluster.until(other.streams.open(row).log.end())).toMatchObject({ isClosed: true });
+  await cluster.until(slow.sweep());
+  expect(await cluster.until(other.streams.current(name))).toBeNull();
+}, 60_000);
+
+test("a stream that was seen empty stays when delete_on_empty is lifted", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  const { row } = await cluster.until(other.streams.provision(name, { ...how, config: after(1) }));
+  await cluster.until(slow.sweep());
+  await cluster.until(other.streams.reconfigure(row, after(0)));
+  await cluster.world.run(2_000);
+  await cluster.until(slow.sweep());
+  expect(await cluster.until(other.streams.current(name))).not.toBeNull();
+}, 60_000);
