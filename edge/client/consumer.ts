@@ -39,6 +39,8 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   #tails: Tail[];
   /** Partitions that the tails follow together; null while one follows all. */
   #followed: number | null = null;
+  /** The cursor from before tails were added, which holds until they all know theirs. */
+  #before: string | null = null;
   /** Partitions that one tail can follow, as the node said. */
   #width = 200;
   /** Partitions that the topic had when it was last asked. */
@@ -71,7 +73,7 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   /** Behind the last record that was handed out: `from: {cursor}` goes on there. null until the position is known. */
   get cursor(): string | null {
     const cursors = this.#tails.map(({ cursor }) => cursor);
-    if (cursors.includes(null)) return null;
+    if (cursors.includes(null)) return this.#before;
     return this.#followed === null ? cursors[0] : [this.#followed, ...cursors].join("~");
   }
 
@@ -136,6 +138,7 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   async #take(): Promise<ReadRecord | null> {
     if (this.#followed !== null && this.#followed < this.#partitions) {
       const added = upTo(this.#partitions).slice(this.#followed);
+      this.#before = this.cursor;
       this.#followed = this.#partitions;
       await this.#add(added, "earliest");
     }
@@ -172,6 +175,7 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
     follower.close();
     const named = this.#options.partitions ?? upTo(await this.#askPartitions());
     this.#width = width;
+    this.#before = this.cursor;
     this.#tails = [];
     this.#follows(this.#options.partitions ? neverOutgrown : named.length);
     await this.#add(named, start);

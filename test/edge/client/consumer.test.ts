@@ -387,6 +387,20 @@ describe("a topic of more partitions than one tail follows", () => {
     await later.return();
   });
 
+  test("keeps its cursor when the new tails fail", async () => {
+    const refused = { ...overloaded, status: 400, retryable: false };
+    const { client } = scripted([
+      events(recordEvent(0)),
+      problem({ ...refused, partitionsMax: 1 }),
+      json(200, { partitions: 2 }),
+      problem(refused),
+      problem(refused),
+    ]);
+    const consumer = client.consume("t");
+    expect(await take(consumer, 2).catch((thrown: unknown) => thrown)).toBeInstanceOf(RivuletError);
+    expect(consumer.cursor).toBe("after-0");
+  });
+
   test("a cursor of named partitions gains no others", async () => {
     await using broker = await startBroker();
     const client = connect(broker.url);
