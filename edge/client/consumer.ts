@@ -109,11 +109,8 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work).catch((thrown: unknown) => {
-      this.#end();
-      throw thrown;
-    });
-    this.#turn = done.catch(() => undefined);
+    const done = this.#turn.then(work);
+    this.#turn = done.catch(() => this.#end());
     return done;
   }
 
