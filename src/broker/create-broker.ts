@@ -106,6 +106,8 @@ export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   readonly holdsCleanup?: (controller: Controller) => boolean;
   /** The disk has lost writes, and no start has served since: a partition without a log may have had one. */
   readonly mayLackLogs?: boolean;
+  /** Until it resolves, coordinators write no markers: one may have lost a decision to commit (transactions-after-loss.ts). */
+  readonly markerHold?: Promise<void> | undefined;
   readonly tier?: BrokerTier | undefined;
 }
 
@@ -187,6 +189,7 @@ export async function startBroker(
   if (options.mayLackLogs === true) await createLostLogs(controller, needs.host);
   // Coordinators are opened by the logs, to which they write markers.
   const markers = Promise.withResolvers<MarkerParts>();
+  const released = options.markerHold?.then(() => markers.promise) ?? markers.promise;
   const known = new KnownTopics(
     controller,
     markers.promise.then(({ sessions }) => sessions),
@@ -205,7 +208,7 @@ export async function startBroker(
       topics: known,
       passed: () => needs.host.clock.passed(),
       transactionMetrics,
-      writeMarkers: async (task, term) => await writeMarkers(await markers.promise, task, term),
+      writeMarkers: async (task, term) => await writeMarkers(await released, task, term),
     });
   const logs = new PartitionLogs({
     ...needs,

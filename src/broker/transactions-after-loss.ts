@@ -23,11 +23,17 @@ interface Open {
 /** A transaction that is ended without proof of how it had ended. */
 type Guess = TopicPartition & Open & Pick<Outcome, "type">;
 
+interface Hooks {
+  readonly onGuess: (guess: Guess) => void;
+  /** Ends BrokerOptions.markerHold. */
+  readonly releaseMarkers: () => void;
+}
+
 /** Yields the answer to each step. Cost: a write for each transactional id; every partition is opened. */
 export async function* endTransactions(
   broker: Broker,
   outcomes: readonly Outcome[],
-  onGuess: (guess: Guess) => void,
+  { onGuess, releaseMarkers }: Hooks,
 ): AsyncGenerator<Done, void, void> {
   const { transactions } = broker;
   // First: a coordinator aborts what it takes for open at a renewal, or as soon as it wakes if the time is up.
@@ -36,6 +42,7 @@ export async function* endTransactions(
   for (const place of allPartitions(broker))
     if (logIds.has(place.logId))
       yield* endOpen(broker, place, (open) => outcomeOf(commits, place.logId, open)?.type);
+  releaseMarkers();
   const listed = await transactions.list();
   if ("ok" in listed) {
     yield listed;

@@ -353,12 +353,17 @@ function copyOf(dir: string, clusterId: string | null) {
 }
 
 /** When the broker runs, and before clients come. After a refused step the next start does it all again. */
-export async function finishLoss(dir: string, broker: Broker, log: Log): Promise<void> {
+export async function finishLoss(
+  dir: string,
+  broker: Broker,
+  { log, releaseMarkers }: { readonly log: Log; readonly releaseMarkers: () => void },
+): Promise<void> {
   const file = lossFile(dir);
   const outcomes = JSON.parse(readFileSync(file, "utf8")) as Outcome[];
-  const steps = endTransactions(broker, outcomes, (guess) =>
-    log.write("warn", outcomeUnknown, { ...guess }),
-  );
+  const steps = endTransactions(broker, outcomes, {
+    releaseMarkers,
+    onGuess: (guess) => log.write("warn", outcomeUnknown, { ...guess }),
+  });
   let isDone = true;
   for await (const answer of steps) {
     isDone &&= answer.ok;

@@ -35,6 +35,8 @@ export class MetadataLoss {
   readonly #isGivenUp: boolean;
   #hasLostFlushes = false;
   hasPassedOver = false;
+  /** See BrokerOptions; null: no loss has left transactions to end. */
+  readonly markerHold: PromiseWithResolvers<void> | null;
 
   /** Before the journal is opened. Throws as #remember(). */
   constructor(start: Start) {
@@ -43,6 +45,7 @@ export class MetadataLoss {
     const has = (file: typeof holdFile) =>
       opened.dir !== null && readOrNull(file(opened.dir)) !== null;
     this.#wasFound = has(holdFile);
+    this.markerHold = has(lossFile) ? Promise.withResolvers() : null;
     this.#isGivenUp = has(lossFile) || keepsMetadata(order);
     if (this.#isGivenUp) this.#remember();
   }

@@ -57,9 +57,7 @@ import {
   confirmCluster,
   isFounder,
   isMember,
-  lossFile,
   readModelFile,
-  readOrNull,
   type Identity,
 } from "./data-folder.ts";
 import { metadataCopyIn } from "./metadata-copy.ts";
@@ -240,7 +238,7 @@ async function startOnce(
     if (founding === null) await confirmed;
     else
       confirmed.catch((fault) => log.write("error", "Cannot remember who this node is", { fault }));
-    await finishLoss(timed, broker);
+    await finishLoss(timed, core, broker);
     const { openSecurity } = await import("./security.ts");
     const security = await openSecurity({ ...timed, ...core }, broker, core.peers?.calls ?? null);
     // Only now: the damage is what keeps a node that has lost its auth mode from coming up open.
@@ -296,9 +294,10 @@ const isNotGiven = (fault: unknown): fault is Fault =>
 const loadLoss = () => import("./accept-loss.ts");
 
 /** Transactions end also without the option: the start that had it may have crashed. */
-async function finishLoss({ opened: { dir }, options, world, log }: Parts, broker: LocalBroker) {
-  if (dir !== null && readOrNull(lossFile(dir)) !== null)
-    await (await loadLoss()).finishLoss(dir, broker, log);
+async function finishLoss({ opened, options, world, log }: Parts, core: Core, broker: LocalBroker) {
+  const releaseMarkers = core.loss.markerHold?.resolve;
+  if (releaseMarkers !== undefined)
+    await (await loadLoss()).finishLoss(opened.dir!, broker, { log, releaseMarkers });
   if (options.acceptLoss === true)
     await (await import("./table-loss.ts")).giveUpDamagedRows(broker, { world, log });
 }
@@ -445,6 +444,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       settings,
       tier: options.tier,
       holdsCleanup: core.loss.holdsCleanup,
+      markerHold: core.loss.markerHold?.promise,
       mayLackLogs: core.loss.hasFoundLoss,
       ...brokerFiles(opened, identity),
       ...toldOf(parts, core),

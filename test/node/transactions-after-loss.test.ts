@@ -6,11 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { transactionsTopic } from "../../src/broker/coordinators.ts";
 import { PartitionLog } from "../../src/broker/partition-log.ts";
+import * as afterLoss from "../../src/broker/transactions-after-loss.ts";
 import { granted, refuse } from "../../src/errors.ts";
 import { finishLoss } from "../../src/node/accept-loss.ts";
 import { lossFile } from "../../src/node/data-folder.ts";
-import { silentLog, type Log } from "../../src/node/logs.ts";
-import { startNode, type RunningNode } from "../../src/node/node.ts";
+import { silentLog } from "../../src/node/logs.ts";
+import { startNode, type NodeOptions, type RunningNode } from "../../src/node/node.ts";
+import { systemWorld, withWallClock } from "../../src/world.ts";
 import { FolderJournal } from "../journal/folder-journal.ts";
 import { topic, Writer } from "../transactions/writer.ts";
 import { json, until } from "./cluster-processes.ts";
@@ -18,10 +20,11 @@ import { json, until } from "./cluster-processes.ts";
 setDefaultTimeout(120_000);
 
 const ok = { ok: true };
+const unheld = { log: silentLog, releaseMarkers: () => undefined };
 let dir: string;
 let node: RunningNode;
 
-async function start(more: { readonly acceptLoss?: true; readonly log?: Log } = {}): Promise<void> {
+async function start(more: Partial<NodeOptions> = {}): Promise<void> {
   const http = { host: "127.0.0.1", port: 0, loopback: true };
   node = (await startNode({ storage: { dir }, http, version: "0", ...more })) as RunningNode;
 }
@@ -153,6 +156,22 @@ test("a commit marker counts though its coordinator takes the transaction for op
   expect((await committedValues()).sort()).toEqual(["one", "one", "two", "two"]);
 });
 
+test("it counts though its coordinator wakes first, and finds the time up", async () => {
+  await commitInOne("one", 2);
+  await stop();
+  rmSync(join(dir, "journal", flatFiles().at(-1)!));
+  const { endTransactions } = afterLoss;
+  using late = spyOn(afterLoss, "endTransactions");
+  late.mockImplementationOnce(async function* (broker, ...rest) {
+    await until("the timeout", async () =>
+      JSON.stringify(await broker.transactions.list()).includes("Abort"),
+    );
+    yield* endTransactions(broker, ...rest);
+  });
+  await start({ acceptLoss: true, world: withWallClock(systemWorld, () => Date.now() + 1e6) });
+  expect(await committedValues()).toEqual(["one", "one"]);
+});
+
 test("a transaction also ends in a partition that its coordinator has forgotten", async () => {
   const { transactions, records } = node.broker;
   const writer = await writerOf("open", 2);
@@ -163,7 +182,7 @@ test("a transaction also ends in a partition that its coordinator has forgotten"
   spyOn(transactions, "addPartitions").mockResolvedValueOnce(added);
   expect(await writer.send("half", [1])).toMatchObject(ok);
   writeFileSync(lossFile(dir), "[]");
-  await finishLoss(dir, node.broker, silentLog);
+  await finishLoss(dir, node.broker, unheld);
   expect(await records.producers(topic, 1)).toMatchObject({
     producers: [{ transactionOffset: -1 }],
   });
@@ -175,7 +194,7 @@ test("a refused step is done at the next start", async () => {
   await writer.send("half", [0]);
   writeFileSync(lossFile(dir), "[]");
   spyOn(node.broker.transactions, "init").mockResolvedValueOnce(refuse("storage_full", "No room"));
-  await finishLoss(dir, node.broker, silentLog);
+  await finishLoss(dir, node.broker, unheld);
   await stop();
   await start();
   expect(await writer.end("commit")).toMatchObject({ ok: false });

@@ -76,8 +76,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "transactions go on after an accepted loss",
     file: "src/node/node.ts",
-    find: "    await finishLoss(timed, broker);\n",
-    replace: "",
+    find: "    await finishLoss(timed, core, broker);\n",
+    replace: "    core.loss.markerHold?.resolve();\n",
     test: "test/node/transactions-after-loss.test.ts",
   },
   {
