@@ -76,6 +76,16 @@ function versioningTests(subject: Subject): void {
     expect(shapes[0]).toEqual(shapes[2]);
   });
 
+  test("a versioned table is read by its index", async () => {
+    await using trial = await trialOf(subject, versioned("id int PRIMARY KEY, n int"));
+    await trial.run("INSERT INTO items SELECT seq, 0 FROM seq_3_to_500");
+    const sorted = async () =>
+      Number((await trial.run("SHOW GLOBAL STATUS LIKE 'Sort_rows'"))[0].Value);
+    const before = await sorted();
+    await trial.reading.run({ snapshotOnly: true });
+    expect((await sorted()) - before).toBeLessThan(500);
+  });
+
   test.each([[["1"]], [["1", Buffer.from("2038-01-19 03:14:07.999999").toString("hex")]]])(
     "a versioned table's snapshot goes on behind %j",
     async (key) => {

@@ -21,7 +21,7 @@ export function scanOf(context: MysqlContext, scan: Scan): SnapshotTable<Row> {
   const isOrdered = !new KeyOrder(table).columns.some(({ typeName }) =>
     /^(float|double|inet[46])$/.test(typeName),
   );
-  const order = new KeyOrder(isOrdered ? table : { ...table, primaryKey: [] });
+  const order = new KeyOrder({ ...table, primaryKey: isOrdered ? declaredKey(table) : [] });
   const usual = sourceBlock(circumstances, name, 0);
   return {
     id: table.id,
@@ -30,6 +30,13 @@ export function scanOf(context: MysqlContext, scan: Scan): SnapshotTable<Row> {
     add: (batch, row, snapshot) =>
       events.read(batch, row, snapshot === "true" ? usual : { ...usual, snapshot }),
   };
+}
+
+/** Without MariaDB's hidden `row_end`, the only part of a key that is optional. All current rows have the same, and for its sake
+ *  the server would sort the table. */
+function declaredKey({ columns, primaryKey }: Table): readonly string[] {
+  const isHidden = columns.some(({ name, isOptional }) => name === "row_end" && isOptional);
+  return isHidden && primaryKey.at(-1) === "row_end" ? primaryKey.slice(0, -1) : primaryKey;
 }
 
 function selection({ name, table }: Scan, order: KeyOrder, behind: string | null): string {
@@ -45,15 +52,13 @@ function selection({ name, table }: Scan, order: KeyOrder, behind: string | null
       ? { column: value, bound: last[at] }
       : { column: bytes, bound: `X'${last[at]}'` };
   });
-  // Spelled out, since no index is used for a comparison of rows. An older version's offset may lack `row_end`.
-  const conditions = parts
-    .slice(0, last.length)
-    .map(({ column, bound }, at) =>
-      [
-        ...parts.slice(0, at).map((part) => `${part.column} = ${part.bound}`),
-        `${column} > ${bound}`,
-      ].join(" AND "),
-    );
+  // Spelled out, since no index is used for a comparison of rows.
+  const conditions = parts.map(({ column, bound }, at) =>
+    [
+      ...parts.slice(0, at).map((part) => `${part.column} = ${part.bound}`),
+      `${column} > ${bound}`,
+    ].join(" AND "),
+  );
   return `SELECT ${table.columns.map(valueOf).join(", ")} FROM ${quoteTable(name)}
     ${behind === null ? "" : `WHERE ${conditions.join(" OR ")}`}
     ${parts.length === 0 ? "" : `ORDER BY ${parts.map(({ column }) => column).join(", ")}`}`;
