@@ -34,6 +34,11 @@ export class Freshness {
     void this.#ask();
   }
 
+  /** At least once since its start. */
+  get hasCaughtUp(): boolean {
+    return this.#confirmedAt !== -Infinity;
+  }
+
   get isStale(): boolean {
     const { staleMsMax } = this.#parts;
     return staleMsMax !== undefined && this.#ageMs > staleMsMax;

@@ -7,6 +7,7 @@ import { Logins } from "../../src/kafka/sasl/logins.ts";
 import { Session } from "../../src/kafka/sasl/session.ts";
 import { limits } from "../../src/limits.ts";
 import { createToken, liveTokens } from "../../src/security/delegation-tokens.ts";
+import { Freshness } from "../../src/security/freshness.ts";
 import { Security } from "../../src/security/security.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { bearerMessage } from "./sasl-client.ts";
@@ -159,4 +160,23 @@ test("a node that has not heard of a renewal does not remove the delegation toke
   await createToken(security, caller, wanted);
   lag.mockRestore();
   expect(liveTokens(security)).toHaveLength(2);
+});
+
+test("a login that began before the node caught up is not refused for good", async () => {
+  const { world, security, session, send, logIn } = open();
+  const heard = Promise.withResolvers<{ ok: boolean }>();
+  const catchUp = () => heard.promise;
+  security.freshness = new Freshness({ world, isFresh: false, catchUp, onWarning: () => null });
+  expect(await logIn("ann")).toMatchObject({ ok: true });
+  session.handshake("OAUTHBEARER", "wrapped");
+  heard.resolve({ ok: true });
+  await world.run(1);
+  const [early] = await Promise.all([send("wrong").catch(String), world.run(200)]);
+  expect(early).toContain("has not caught up");
+
+  const late = open();
+  late.security.freshness = security.freshness;
+  late.session.handshake("OAUTHBEARER", "wrapped");
+  const [round] = await Promise.all([late.send("wrong"), late.world.run(200)]);
+  expect(round).toMatchObject({ code: "authentication_failed" });
 });

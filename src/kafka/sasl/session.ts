@@ -45,6 +45,8 @@ export class Session {
   #mechanism: SaslMechanism | null = null;
   #login: { readonly mechanism: SaslMechanism; readonly framing: Framing; next: SaslRound } | null =
     null;
+  /** When the login began, the node may have lacked the credentials that were made while it was down. */
+  #wasBehind = false;
   /** These three in monotonic ms. */
   readonly #loginDueAt: number;
   #endsAt = Infinity;
@@ -128,6 +130,7 @@ export class Session {
     if ("ok" in mechanism) return errorCode((this.failure = mechanism));
     if (this.#mechanism !== null)
       this.#renewsAt = Math.max(this.#now, this.#renewsAt + loginIntervalMsMin);
+    this.#wasBehind = this.#logins.security.freshness?.hasCaughtUp === false;
     this.#login = {
       mechanism,
       framing,
@@ -144,6 +147,8 @@ export class Session {
     if (round.ok) return round;
     await this.#until(failAt);
     if (codes[round.code].retryable) throw new ConnectionEnd(round.detail);
+    if (this.#wasBehind && round.code === "authentication_failed")
+      throw new ConnectionEnd(`${round.detail}, but this node has not caught up since its start`);
     return (this.failure = round);
   }
 
