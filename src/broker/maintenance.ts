@@ -11,6 +11,7 @@ import type { MaintenanceStatus } from "../cluster/membership.ts";
 import { unknownNode } from "../cluster/node-registry.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
 import { regionOf } from "../cluster/regions.ts";
+import { awaitedVoters } from "../cluster/voters.ts";
 import { doubted, type Refusal } from "../errors.ts";
 import type { BrokerParts } from "./local-broker.ts";
 
@@ -91,7 +92,8 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
       .map((id) => `node ${id} takes no records`);
     return { topic, partition, kind: "needed" as const, detail: [detail, ...causes].join("; ") };
   });
-  const staying = hindered.map((one) => ({ ...one, kind: "stays" as const }));
+  const vote = view === null ? [] : keptVote(parts, nodeId, new Set([...view.silent, ...unable]));
+  const staying = [...vote, ...hindered].map((one) => ({ ...one, kind: "stays" as const }));
   const alike = Map.groupBy([...staying, ...needed], (one) => `${one.topic?.name}/${one.detail}`);
   return {
     nodeId,
@@ -105,6 +107,18 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
       return { topic: topic?.name ?? null, partitions, kind, detail };
     }),
   };
+}
+
+/** Why a node that is being removed still votes in the controller; none if it does not, or its vote is on its way. */
+function keptVote({ controller }: BrokerParts, nodeId: number, unable: ReadonlySet<number>) {
+  const { state, replica } = controller;
+  if (!state.nodes.get(nodeId)!.draining || !idsOf(replica.members.voters).includes(nodeId))
+    return [];
+  return awaitedVoters(state, replica.members, unable).map((id) => ({
+    topic: null,
+    partition: 0,
+    detail: `its vote waits for node ${id}, which is silent or takes no records; bring that back, add a node in its place, or remove it too, which may leave a single voter`,
+  }));
 }
 
 /** By log id, the voters of a silent node's partitions that may have only one. Their leaders are asked: the metadata also

@@ -178,9 +178,17 @@ export class MemberService {
   }
 
   async #removeNow(nodeId: number): Promise<Removing | Refusal> {
-    // It votes in the controller until the planner has found another.
-    await this.#soon(({ controllerVoters }) => !controllerVoters.includes(nodeId));
-    const removed = await this.#parts.controller.submit({ kind: "removeNode", nodeId });
+    const { controller, reachable, nodeId: here } = this.#parts;
+    // A removed node is heard no more, and the controller's majority may need one that runs.
+    const isVoting = (): boolean =>
+      (nodeId === here || reachable(nodeId)) &&
+      controller.replica.members.voters.some((voter) => voter.nodeId === nodeId);
+    await this.#soon(({ controllerVoters }) => !controllerVoters.includes(nodeId) && !isVoting());
+    if (isVoting()) {
+      const detail = `Cannot remove node ${nodeId} at once: it runs, and no other has taken its vote in the controller yet. Without --force the command says what the removal waits for`;
+      return refuse("policy_violation", detail, { members: { nodeId } });
+    }
+    const removed = await controller.submit({ kind: "removeNode", nodeId });
     return removed.ok ? { ok: true, state: "removed" } : removed;
   }
 

@@ -15,6 +15,7 @@ import type { BrokerSettings } from "./broker-settings.ts";
 import type { Change, ClusterState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
+import { idsOf } from "./layout.ts";
 import { sameNumbers } from "./node-registry.ts";
 import { CopiesUnderWay, movesMax } from "./copies-under-way.ts";
 import { reassignments, type NodesView, type PlacementView } from "./placement.ts";
@@ -132,8 +133,12 @@ export class Planner {
     const { silent, down, unfit, full } = this.#view();
     const verdict = this.#absences.observe(nodes, silent.union(unfit), world.monotonic());
     if (verdict !== null) return verdict;
-    const unfitSpares = unfit.difference(new Set(state.controllerVoters));
-    const voters = votersPlan(state, { down, silent: silent.union(unfitSpares), leader });
+    const unfitSpares = unfit.difference(new Set(idsOf(controller.replica.members.voters)));
+    const voters = votersPlan(state, {
+      down: down.union(unfitSpares),
+      silent: silent.union(unfitSpares),
+      leader,
+    });
     if (voters !== null)
       return { kind: "setControllerVoters", voters, expected: state.controllerVoters };
     const view = {

@@ -9,18 +9,22 @@
 // Silence never costs the survival of a region: a line heals, and another region may burn before it does. With eu cut off,
 // 2 + 2 + 1 keeps one silent voter there rather than become 3 + 2, until eu is drained, removed or absent (absences.ts).
 //
+// Nor does silence leave a single voter: only an operator does, by keeping fewer than three machines. If a voter leaves and too few
+// are heard for three, a silent node is wanted. The one that leaves votes until that has caught up, and its removal waits.
+//
 // Promise: pure; 1, 3 or 5, never 2 or 4 (an even number waits for more nodes and survives no more of them); a voter
-// stays one unless it leaves, is down for long while another could take its place, stands in the wrong region, or fewer are wanted; only nodes that
-// are up become voters, so that one that never came keeps nobody waiting. Left to others: getting there by one joint
-// change (reconciler.ts).
+// stays one unless it leaves, is down for long while another could take its place, stands in the wrong region, or fewer are wanted;
+// except as above, only nodes that are up become voters, so that one that never came keeps nobody waiting. Left to others: getting
+// there by one joint change (reconciler.ts).
 
 import type { Members } from "../consensus/replica.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import { sameNumbers } from "./node-registry.ts";
 import { countIn, hasMajority, idsOf, Layout, machinesIn, type Choice } from "./layout.ts";
+import { includes } from "./topic-state.ts";
 
 export interface VotersView {
-  /** Nodes that have been silent for long. */
+  /** Nodes that have been silent for long, or cannot take the vote that they are to get. */
   readonly down: ReadonlySet<number>;
   /** Nodes that are silent now, however long. */
   readonly silent: ReadonlySet<number>;
@@ -38,10 +42,14 @@ export function votersWanted(machines: number): 1 | 3 | 5 {
 export function votersPlan(state: ClusterState, view: VotersView): readonly number[] | null {
   const current = state.controllerVoters;
   const layout = layoutOf(state);
-  const among = layout.nodes.filter(
+  const allStay = layout.among(current).length === current.length;
+  const ready = layout.nodes.filter(
     ({ nodeId }) => current.includes(nodeId) || !view.silent.has(nodeId),
   );
-  const size = Math.min(controllerSize(state), votersWanted(machinesIn(among)));
+  const needsSilent =
+    !allStay && current.length > 1 && machinesIn(ready) < 3 && layout.machines >= 3;
+  const among = needsSilent ? layout.nodes : ready;
+  const size = needsSilent ? 3 : Math.min(controllerSize(state), votersWanted(machinesIn(ready)));
   const choose = (how: Partial<Choice>) =>
     layout.choose({
       size,
@@ -61,9 +69,8 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
     [size, Math.min(size, 3)].map((size) => choose({ ...how, size })),
   );
   const best = idsOf(choices.find((voters) => layout.fatalRegion(voters) === null) ?? choices[0]);
-  const allStay = layout.among(current).length === current.length;
   // Voters that turn out to share a machine are still better than a single one.
-  if (best.length === 1 && current.length > 1 && (allStay || awaitsSpare(state, view))) return null;
+  if (allStay && best.length === 1 && current.length > 1) return null;
   const isAble = hasMajority(best, view.silent);
   // One that leaves cannot wait: after a recovery most voters are silent for good.
   if (!isAble && allStay) return null;
@@ -71,12 +78,15 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
   return voters.length === 0 || sameNumbers(voters, current) ? null : voters.sort((a, b) => a - b);
 }
 
-/** The voters that leave can vote a while longer, and there are machines for three unless a silent one is given up. */
-function awaitsSpare(state: ClusterState, { silent, down }: VotersView): boolean {
-  const { nodes } = layoutOf(state);
-  const leaving = state.controllerVoters.filter((nodeId) => !idsOf(nodes).includes(nodeId));
-  const expected = nodes.filter(({ nodeId, absent }) => !absent && !down.has(nodeId));
-  return !leaving.some((nodeId) => silent.has(nodeId)) && votersWanted(machinesIn(expected)) > 1;
+/** Which of the `unable` nodes keep the controller's log from getting its wanted voters (reconfiguration-step.ts). */
+export function awaitedVoters(
+  state: ClusterState,
+  { voters }: Members,
+  unable: ReadonlySet<number>,
+): readonly number[] {
+  const missing = state.controllerTarget().voters.filter(({ nodeId }) => unable.has(nodeId));
+  const isAble = hasMajority(state.controllerVoters, unable);
+  return idsOf(missing.filter((replica) => !isAble || !includes(voters, replica)));
 }
 
 /** Whether these members of the controller's log are right, given that all nodes are up. */

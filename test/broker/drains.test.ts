@@ -160,14 +160,14 @@ test.each([
   ["none", 20_000],
   ["drain", 20_000],
 ] as const)(
-  "a removal ends though the only spare has a failed disk: maintenance %s, after %d ms",
+  "a removal empties its node though the only spare has a failed disk: maintenance %s, after %d ms",
   async (mode, waitMs) => {
     const { cluster, verbs, state } = await withBadSpare([1, 2, 4]);
     must(await cluster.until(verbs.setMaintenance(3, mode)));
     await cluster.world.run(waitMs);
     must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
     await cluster.world.run(25_000 - waitMs);
-    expect([[...state.nodes.keys()], state.unsettled]).toEqual([[1, 2, 3], 0]);
+    expect([state.load(4).replicas, state.unsettled]).toEqual([0, 0]);
     expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a"]);
   },
 );
@@ -184,16 +184,69 @@ test.each([
   expect([pending, obstacles[0]?.detail, state.controllerVoters]).toEqual([0, why, [1, 2, 4]]);
 });
 
-test("a removal leaves the controller three voters while the only spare restarts", async () => {
+/** Voter 4 of 1, 2 and 4 is being removed, and has waited for `failed` until that is absent. */
+async function withKeptVote(failed: number, fate: string) {
+  const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "10000" } });
+  const { controller, cluster: verbs } = cluster.node(1).broker;
+  const remove = (nodeId: number, how = { force: false }) =>
+    cluster.until(verbs.removeNode(nodeId, how), 60_000);
+  const voters = () => idsOf(controller.replica.members.voters).sort((a, b) => a - b);
+  if (fate === "hangs") cluster.node(failed).diskMs.append = 600_000;
+  else cluster.node(failed).crash();
+  if (fate === "is renewed") {
+    const incarnation = controller.state.nodes.get(failed)!.controllerIncarnation;
+    must(
+      await cluster.until(
+        controller.submit({ kind: "replaceControllerReplica", nodeId: failed, incarnation }),
+      ),
+    );
+  }
+  if (fate === "is down") await cluster.world.run(2_000);
+  must(await remove(4));
+  await cluster.world.run(32_000);
+  expect(voters()).toEqual([1, 2, 4]);
+  const { obstacles } = granted(await cluster.until(verbs.maintenance(4)));
+  expect(obstacles[0]).toMatchObject({ topic: null, kind: "stays" });
+  expect(obstacles[0].detail).toStartWith(`its vote waits for node ${failed},`);
+  return { cluster, state: controller.state, remove, voters };
+}
+
+test.each([
+  [3, "is down", "return", [1, 2, 3]],
+  [3, "is down", "removal", [1]],
+  [3, "hangs", "successor", [1, 2, 5]],
+  [2, "is renewed", "successor", [1, 3, 5]],
+  [2, "is renewed", "removal", [1]],
+])(
+  "a voter's removal names node %d, which %s, and waits for its %s",
+  async (failed, fate, way, after) => {
+    const { cluster, state, remove, voters } = await withKeptVote(failed, fate);
+    if (way === "return") await cluster.until(cluster.node(failed).start());
+    else if (way === "removal") must(await remove(failed));
+    else await cluster.join();
+    await cluster.eventually("the removal", () => state.removedNodes.has(4));
+    expect(voters()).toEqual(after);
+  },
+);
+
+test("force removes a voter that has no successor only when it is down", async () => {
+  const { cluster, remove, voters } = await withKeptVote(3, "is down");
+  expect(await remove(4, { force: true })).toMatchObject({ code: "policy_violation" });
+  cluster.node(4).crash();
+  must(await remove(4, { force: true }));
+  expect(voters()).toEqual([1, 2, 4]);
+  await cluster.until(cluster.node(3).start());
+  await cluster.eventually("the spare's vote", () => voters().join() === "1,2,3");
+});
+
+test("a spare whose disk hangs before it votes gives way without being absent", async () => {
   const cluster = await BrokerCluster.of(4);
   const { controller, cluster: verbs } = cluster.node(1).broker;
-  cluster.node(3).crash();
-  await cluster.world.run(2_000);
+  cluster.node(3).diskMs.append = 600_000;
   must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
-  expect(controller.state.controllerVoters).toEqual([1, 2, 4]);
-  await cluster.until(cluster.node(3).start());
-  await cluster.eventually("the removal", () => controller.state.removedNodes.has(4));
-  expect(controller.state.controllerVoters).toEqual([1, 2, 3]);
+  await cluster.join();
+  await cluster.eventually("the removal", () => controller.state.removedNodes.has(4), 30_000);
+  expect(controller.state.controllerVoters).toEqual([1, 2, 5]);
 });
 
 test("a drain whose only target dies on the way is given up, and says why", async () => {
@@ -221,7 +274,7 @@ test("a drain whose only target dies on the way is given up, and says why", asyn
 });
 
 test.each([[[1, 2, 4]], [[1, 4]]])(
-  "a removal ends though its target dies on the way: %j",
+  "a removal empties its node though its target dies on the way: %j",
   async (nodes) => {
     const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "10000" } });
     const { topics, controller, cluster: verbs } = cluster.node(1).broker;
@@ -235,10 +288,7 @@ test.each([[[1, 2, 4]], [[1, 4]]])(
     });
     must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
     await cluster.world.run(45_000);
-    expect([[...controller.state.nodes.keys()], controller.state.unsettled]).toEqual([
-      [1, 2, 3],
-      0,
-    ]);
+    expect([controller.state.load(4).replicas, controller.state.unsettled]).toEqual([0, 0]);
     expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a"]);
   },
 );

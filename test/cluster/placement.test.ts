@@ -296,6 +296,7 @@ describe("votersPlan()", () => {
           expect(votersPlan(state, view)).toBeNull();
           const staying = [...state.nodes.values()].filter((node) => !node.draining).length;
           expect([1, 3, 5]).toContain(state.controllerVoters.length);
+          if (expected.length > 1 && staying >= 3) expect(voters.length).toBeGreaterThan(1);
           if (down.size === 0) expect(state.controllerVoters).toHaveLength(votersWanted(staying));
         }
       }),
