@@ -185,7 +185,7 @@ export class MemberService {
       controller.replica.members.voters.some((voter) => voter.nodeId === nodeId);
     await this.#soon(({ controllerVoters }) => !controllerVoters.includes(nodeId) && !isVoting());
     if (isVoting()) {
-      const detail = `Cannot remove node ${nodeId} at once: it runs, and no other has taken its vote in the controller yet. Without --force the command says what the removal waits for`;
+      const detail = `Cannot remove node ${nodeId} at once: it runs, and no other has taken its vote in the controller yet. Its removal has begun: without --force the command says what that waits for. If it must go now, and most voters run without it, stop it or cut it off, and repeat this`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
     const removed = await controller.submit({ kind: "removeNode", nodeId });

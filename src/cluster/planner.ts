@@ -133,10 +133,12 @@ export class Planner {
     const { silent, down, unfit, full } = this.#view();
     const verdict = this.#absences.observe(nodes, silent.union(unfit), world.monotonic());
     if (verdict !== null) return verdict;
-    const unfitSpares = unfit.difference(new Set(idsOf(controller.replica.members.voters)));
+    const voting = new Set(idsOf(controller.replica.members.voters));
+    const unfitSpares = unfit.difference(voting);
     const voters = votersPlan(state, {
       down: down.union(unfitSpares),
       silent: silent.union(unfitSpares),
+      downSpares: down.union(unfit).difference(voting),
       leader,
     });
     if (voters !== null)

@@ -98,7 +98,9 @@ function keepCopies(voters: Replicas, view: ReconfigurationView): Reconfiguratio
   if (view.members.voters.every((replica) => includes(voters, replica))) return null;
   const behind = voters.filter((replica) => {
     const progress = progressOf(view.progress, replica);
-    return progress?.active !== true || progress.matchIndex < view.floor;
+    if (progress?.active !== true || progress.matchIndex < view.floor) return true;
+    // The controller may want an unfit spare (voters.ts), which catches up while the log rests.
+    return !view.oneANode && progress.unfit && !progress.voter;
   });
   if (behind.length * 2 < voters.length) return null;
   const active = behind.some((replica) => progressOf(view.progress, replica)?.active === true);

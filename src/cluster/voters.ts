@@ -28,6 +28,8 @@ export interface VotersView {
   readonly down: ReadonlySet<number>;
   /** Nodes that are silent now, however long. */
   readonly silent: ReadonlySet<number>;
+  /** Those that are down and have no vote: a change that wants one of them waits. */
+  readonly downSpares?: ReadonlySet<number>;
   /** Node id of the controller's leader: it stays when fewer are wanted, so that nothing is handed over. */
   readonly leader: number;
 }
@@ -49,7 +51,10 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
   const needsSilent =
     !allStay && current.length > 1 && machinesIn(ready) < 3 && layout.machines >= 3;
   const among = needsSilent ? layout.nodes : ready;
-  const size = needsSilent ? 3 : Math.min(controllerSize(state), votersWanted(machinesIn(ready)));
+  // A spare that is down is awaited as the third voter, not as the fifth.
+  const atHand = machinesIn(ready.filter(({ nodeId }) => !view.downSpares?.has(nodeId)));
+  const machines = atHand >= 3 ? atHand : machinesIn(ready);
+  const size = needsSilent ? 3 : Math.min(controllerSize(state), votersWanted(machines));
   const choose = (how: Partial<Choice>) =>
     layout.choose({
       size,

@@ -239,6 +239,17 @@ test("force removes a voter that has no successor only when it is down", async (
   await cluster.eventually("the spare's vote", () => voters().join() === "1,2,3");
 });
 
+test("two nodes that join at once do not wait for a dead spare as the fifth voter", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const { controller, cluster: verbs } = cluster.node(1).broker;
+  cluster.node(3).crash();
+  must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
+  await cluster.join();
+  await cluster.join();
+  await cluster.eventually("the removal", () => controller.state.removedNodes.has(4), 40_000);
+  expect(controller.state.controllerVoters).toEqual([1, 2, 5]);
+});
+
 test("a spare whose disk hangs before it votes gives way without being absent", async () => {
   const cluster = await BrokerCluster.of(4);
   const { controller, cluster: verbs } = cluster.node(1).broker;

@@ -23,6 +23,7 @@ function viewOf(of: {
   readonly silent?: string;
   /** Their nodes live, and they take no part. */
   readonly mute?: string;
+  readonly unfit?: string;
   readonly oneANode?: boolean;
 }): ReconfigurationView {
   const voters = all(of.voters);
@@ -38,7 +39,7 @@ function viewOf(of: {
     damaged: false,
     atDamage: false,
     full: false,
-    unfit: false,
+    unfit: includes(all(of.unfit ?? ""), identity),
   }));
   return {
     self: one(of.self ?? of.voters),
@@ -83,6 +84,11 @@ const table: readonly [string, Parameters<typeof viewOf>[0], object][] = [
     "a learner that is silent is not caught up, whatever it had",
     { voters: "1", learners: "2 3", target: "1 2 3", silent: "3" },
     { kind: "wait", behind: all("3"), active: false },
+  ],
+  [
+    "the controller's majority is not left to an unfit spare",
+    { voters: "1 2 4", learners: "3", target: "1 2 3", silent: "2", unfit: "3", oneANode: false },
+    { kind: "wait", behind: all("2 3"), active: true },
   ],
   ["all are promoted at once", { voters: "1", learners: "2 3", target: "1 2 3" }, change("1 2 3")],
   [
