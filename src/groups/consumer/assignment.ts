@@ -11,7 +11,7 @@ import type { ConsumerState, MemberState, TopicPartitions } from "../group-state
 import { groupIds, groupState } from "../group-state.ts";
 import type { GroupRecord } from "../record-types.ts";
 import type { KnownTopic, Topics, Turn } from "../turn.ts";
-import { assignors, defaultAssignor, type Shares } from "./assignors.ts";
+import { assignors, defaultAssignor, uniform, type Shares } from "./assignors.ts";
 import { countAtHome } from "./locality.ts";
 
 /** The group as it stands, when it is a consumer group. */
@@ -134,7 +134,7 @@ function isMisplaced(turn: Turn, group: ConsumerState | null): boolean {
   if (group === null || regionsOf === undefined) return false;
   if (new Set(Array.from(group.members.values(), ({ metadata }) => metadata.rackId)).size < 2)
     return false;
-  const { subscribers, sizes, assignment = new Map() } = assign(turn, group);
+  const { subscribers, sizes, assignment } = assign(turn, group);
   const present = new Map(subscribers.map(({ memberId, had }) => [memberId, had]));
   const gain =
     countAtHome(assignment, subscribers, regionsOf) - countAtHome(present, subscribers, regionsOf);
@@ -163,8 +163,8 @@ function assign(turn: Turn, group: ConsumerState) {
     topics: subscriptionOf(member),
     had: new Map(member.target.map(({ topicId, partitions }) => [topicId, partitions])),
   }));
-  const assignor = assignors.get(assignorOf(group)) ?? assignors.get(defaultAssignor);
-  return { subscribers, sizes, assignment: assignor?.(subscribers, sizes, turn.topics.regionsOf) };
+  const assignor = assignors.get(assignorOf(group)) ?? uniform;
+  return { subscribers, sizes, assignment: assignor(subscribers, sizes, turn.topics.regionsOf) };
 }
 
 function targetRecords(turn: Turn, groupId: string, group: ConsumerState): GroupRecord[] {
@@ -172,7 +172,7 @@ function targetRecords(turn: Turn, groupId: string, group: ConsumerState): Group
   const { assignment } = assign(turn, group);
   const records: GroupRecord[] = [];
   for (const [memberId, { target }] of members) {
-    const shares = assignment?.get(memberId) ?? new Map();
+    const shares = assignment.get(memberId) ?? new Map();
     if (isSame(target, shares)) continue;
     const topicPartitions = Array.from(shares, ([topicId, partitions]) => ({
       topicId,
