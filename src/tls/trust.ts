@@ -15,7 +15,7 @@ const answerCharsMax = 16_384;
 const answerMsMax = 10_000;
 
 /** A fetch that trusts only `authority`: a PEM text, a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a bad file.
- *  Deno's cannot be told to forget the public authorities. */
+ *  Deno's cannot be told to forget the public authorities; Node's takes none but by NODE_EXTRA_CA_CERTS. */
 export function fetchTrusting(authority: string): Fetch {
   let trust = authority.startsWith("sha256:") ? null : fetchOptions(readAuthority(authority));
   return async (url, init) => {
@@ -52,7 +52,8 @@ export async function fetchAuthority(
   const pem = firstCertificate(text);
   const found = pem === null ? "no certificate" : fingerprintOf(pem);
   if (pem !== null && digitsOf(found) === digitsOf(fingerprint)) return pem;
-  const detail = `Cannot trust ${origin}: its authority must be ${fingerprint}, got ${found}`;
+  // By the word "certificate" the SDK knows a mistake of setup, which it does not try again in silence.
+  const detail = `Cannot trust ${origin}: its certificate authority must be ${fingerprint}, got ${found}`;
   throw new Fault("invalid_config", detail);
 }
 

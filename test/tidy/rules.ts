@@ -129,6 +129,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/streams": [
+    "src/tls",
     "src/dataflow",
     "src/views",
     "src/jobs",

@@ -4,6 +4,7 @@ import { connect } from "../../edge/client/client.ts";
 import { parseAddress } from "../../src/address.ts";
 import { openNodeKey } from "../../src/node/key-file.ts";
 import { silentLog } from "../../src/node/logs.ts";
+import { app, string } from "../../src/streams/index.ts";
 import { parseInvitation } from "../../src/tls/invitation.ts";
 import { askToJoin } from "../../src/transport/ask-to-join.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -37,6 +38,26 @@ const untilWhole = (node: SecureMember) =>
     return nodes.every(({ state }) => state === "up") && counts.every((count) => count === 3);
   });
 
+/** What a Streams app says first, with these variables: "started", or why it does not trust the node. */
+async function firstWordOfApp(stateFolder: string, env: Record<string, string>): Promise<unknown> {
+  const copy = app("copy");
+  copy.stream("t", { value: string() }).to("u");
+  const stop = new AbortController();
+  const before = process.env;
+  process.env = { ...before, ...env };
+  try {
+    await copy.run({
+      stateFolder,
+      signal: stop.signal,
+      report: () => stop.abort("started"),
+      log: (_, message) => /trust|certificate/.test(message) && stop.abort(message),
+    });
+    return stop.signal.reason;
+  } finally {
+    process.env = before;
+  }
+}
+
 test("--secure: the owner and a colleague get in, a stranger does not, and a restart keeps it so", async () => {
   await using node = new SecureMember();
   await node.start("--secure");
@@ -57,6 +78,10 @@ test("--secure: the owner and a colleague get in, a stranger does not, and a res
   expect((await colleague("topics list", node.file("local.key"))).err).toContain("no certificate");
   expect(await connect(url).consume("t").open().catch(String)).toContain("certificate");
   const { out: ca } = await colleague("cluster ca", fingerprint);
+  const exported = { RIVULET_URL: url, RIVULET_CA: fingerprint, RIVULET_TOKEN: key };
+  expect(await firstWordOfApp(node.file("app"), exported)).toBe("started");
+  const another = { ...exported, RIVULET_CA: "sha256:00" };
+  expect(await firstWordOfApp(node.file("app"), another)).toContain("Cannot trust");
 
   expect(await node.cli("status")).not.toContain("ca.key");
   await node.process.killHard();

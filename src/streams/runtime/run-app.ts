@@ -7,6 +7,7 @@ import process from "node:process";
 import { connect, type Client } from "../../../edge/client/client.ts";
 import type { Graph } from "../../dataflow/graph.ts";
 import { lockFolder, type FolderLock } from "../../journal/folder-lock.ts";
+import { fetchTrusting } from "../../tls/trust.ts";
 import { keepProcessAlive, pause, systemWorld } from "../../world.ts";
 import { openChangelog } from "./changelog.ts";
 import { messageOf } from "./epochs.ts";
@@ -138,11 +139,12 @@ class Roles {
 }
 
 function clientOf({ client, url, token }: RunOptions): Client {
-  const key = token ?? process.env["RIVULET_TOKEN"];
-  return (
-    client ??
-    connect(url ?? process.env["RIVULET_URL"] ?? "http://127.0.0.1:7480", key ? { token: key } : {})
-  );
+  if (client !== undefined) return client;
+  const { RIVULET_URL = "http://127.0.0.1:7480", RIVULET_TOKEN, RIVULET_CA } = process.env;
+  return connect(url ?? RIVULET_URL, {
+    token: (token ?? RIVULET_TOKEN) || undefined,
+    ...(RIVULET_CA && { fetch: fetchTrusting(RIVULET_CA) }),
+  });
 }
 
 /** Processes that were started in one place get a folder each, and after a restart one that is there. */
