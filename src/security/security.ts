@@ -26,6 +26,7 @@ import { Audit, changesSomething, type AuditSink, type FailedLogin } from "./aud
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts";
 import { FailedLogins, type Attempt } from "./failed-logins.ts";
 import type { Freshness } from "./freshness.ts";
+import { wrongToken } from "./jwt.ts";
 import { localUser, theNode } from "./principals.ts";
 import { quotaTable, withOurSpellings, type Quota } from "./quota-table.ts";
 import { Quotas } from "./quotas.ts";
@@ -154,10 +155,12 @@ export class Security {
     use: TokenUse = "bearer",
   ): Authenticated | Promise<Authenticated> {
     const isKey = use === "bearer" && text.startsWith(apiKeyPrefix);
+    // Clients give up at a 401. An expired token still gets one, to be renewed, and so does a cookie, for the login.
+    const mayBeNew = use === "bearer" && this.freshness?.hasCaughtUp === false;
     const noted = (outcome: Authenticated): Authenticated => {
       if ("ok" in outcome && outcome.code === "authentication_failed")
         this.loginFailed({ host, mechanism: isKey ? "api_key" : "token", request });
-      return outcome;
+      return mayBeNew && outcome === wrongToken ? unknownYet : outcome;
     };
     const checked = isKey ? this.#checkKey(text, host) : this.checkToken(text, host, use);
     return checked instanceof Promise ? checked.then(noted) : noted(checked);
@@ -177,7 +180,7 @@ export class Security {
 
   /** What is no API key. Failures are not counted here. */
   checkToken(text: string, host: string, use: TokenUse): Authenticated | Promise<Authenticated> {
-    return this.tokens?.check(text, host, use) ?? wrongCredential;
+    return this.tokens?.check(text, host, use) ?? wrongToken;
   }
 
   loggedIn(caller: Caller): void {
@@ -295,7 +298,7 @@ export class Security {
     const digest = digestOf(key);
     if (digest === this.#localDigest) return localCredential;
     const found = this.#granted.get(digest) ?? checkApiKey(this, key, digest);
-    return found ?? this.failures.refusal(host) ?? wrongCredential;
+    return found ?? this.failures.refusal(host) ?? wrongToken;
   }
 
   #decide(
@@ -327,9 +330,10 @@ const auditLogStays = denial("nobody changes the audit log");
 
 const localCredential: Credential = { ...theNode, clientId: "local", mechanism: "local_key" };
 
-const wrongCredential = refuse(
-  "authentication_failed",
-  "The credential is unknown, wrong, expired or revoked",
+const unknownYet = refuse(
+  "security_metadata_stale",
+  "The credential is wrong, or too new for this node, which has not heard the controller since its start. Ask another node",
+  { retryAfterMs: 1_000 },
 );
 const expired = refuse("authentication_failed", "The credential has expired");
 const revoked = refuse("authentication_failed", "The credential was revoked");

@@ -14,6 +14,7 @@ import {
 import { connect, renewing } from "../../edge/client/client.ts";
 import { anonymous } from "../../src/authorize.ts";
 import { newNodeKey } from "../../src/node-key.ts";
+import { Freshness } from "../../src/security/freshness.ts";
 import { TokenCache } from "../../src/security/token-cache.ts";
 import { Tokens } from "../../src/security/tokens.ts";
 import { systemWorld, withWallClock } from "../../src/world.ts";
@@ -280,4 +281,27 @@ test("a denial says when the token, not an ACL, is the reason", async () => {
   await using own = await startShop();
   const answer = await own.send(await own.tokenOf("c-1"), "GET /v1/topics/other/records");
   expect(await answer.text()).toContain("the token's rights do not cover it");
+});
+
+test("a node that has not caught up does not refuse an unknown key or signer for good", async () => {
+  const { security } = shop;
+  const { world, audit } = security;
+  const heard = Promise.withResolvers<{ ok: boolean }>();
+  const catchUp = () => heard.promise;
+  security.freshness = new Freshness({ world, isFresh: false, catchUp, onWarning: () => null });
+  const known = await shop.tokenOf("ann");
+  const statuses = () =>
+    Promise.all(["rv_new", "a.b.c", known].map((one) => shop.status(one, read)));
+  expect(await statuses()).toEqual([503, 503, 200]);
+  expect(audit.counts.failedLogins).toBe(2);
+
+  const cookie = await cookieOf(known);
+  expect(await withCookie(`${cookie}x`)).toBe(401);
+  aheadMs = 3_600_000;
+  expect(await statuses()).toEqual([503, 503, 401]);
+
+  const early = security.authenticate("a.b.c", "");
+  heard.resolve({ ok: true });
+  expect(await early).toMatchObject({ code: "security_metadata_stale" });
+  expect(await statuses()).toEqual([401, 401, 401]);
 });
