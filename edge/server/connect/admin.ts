@@ -12,15 +12,17 @@ export async function withConnectors<T>(
   const late = new AbortController();
   const timer = world.setTimer(options.requestTimeoutMs, () => late.abort());
   const signal = AbortSignal.any([late.signal, context.request.signal]);
-  async function transactionalIds(): Promise<Set<string>> {
-    // A node that has not heard of the coordinators' topic would list nothing.
+  async function areRaised(ids: readonly string[]): Promise<boolean[]> {
+    // A node that has not heard of the coordinators' topic would find none.
     granted(await broker.cluster.catchUp());
-    return new Set(granted(await broker.transactions.list()).map((one) => one.transactionalId));
+    const found = await Promise.all(ids.map((id) => broker.transactions.describe(id)));
+    for (const one of found) if (!one.ok && one.code !== "transactional_id_not_found") granted(one);
+    return found.map(({ ok }) => ok);
   }
   try {
     const jobs = await options.jobs();
     const isExposed = options.isExposed === true;
-    return await work(new ConnectorAdmin({ jobs, transactionalIds, caller, signal, isExposed }));
+    return await work(new ConnectorAdmin({ jobs, areRaised, caller, signal, isExposed }));
   } finally {
     timer.cancel();
   }
