@@ -31,8 +31,8 @@ export class Outbox {
     this.#owner = owner;
   }
 
-  /** `bytes`: its length as UTF-8, where that is no ASCII text. Bytes are borrowed until they are sent. */
-  write(data: string | Uint8Array, bytes = data.length): void {
+  /** `bytes`: its length as UTF-8, where that is known. Bytes are borrowed until they are sent. */
+  write(data: string | Uint8Array, bytes = Buffer.byteLength(data)): void {
     if (this.#isClosed) return;
     const taken = this.unsentBytes > 0 ? 0 : Math.max(0, this.#wire.write(data));
     if (taken === bytes) return;
@@ -46,10 +46,11 @@ export class Outbox {
     this.#owner.stalled();
   }
 
-  /** An ASCII head, and a body of so many bytes. */
+  /** A head, which may echo more than ASCII, and a body of so many bytes. */
   writeAnswer(head: string, body: string | Uint8Array, bytes: number): void {
     const isText = typeof body === "string";
-    if (isText && bytes <= joinedMax.text) return this.write(head + body, head.length + bytes);
+    if (isText && bytes <= joinedMax.text)
+      return this.write(head + body, Buffer.byteLength(head) + bytes);
     const encoded = isText ? Buffer.from(body) : body;
     this.write(head);
     this.write(encoded);

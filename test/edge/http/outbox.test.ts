@@ -31,3 +31,16 @@ test.each(["drain", "close"] as const)(
     expect([written[0].length, written[1].length]).toEqual([400_000, 0]);
   },
 );
+
+test("a head that echoes more than ASCII is counted in bytes: nothing of it is kept or lost", () => {
+  for (let room = 0; room <= 6; room++) {
+    let stalls = 0;
+    const outboxOf = () =>
+      new Outbox({ write: () => room } as unknown as Wire, { stalled: () => void stalls++ });
+    const [bare, whole] = [outboxOf(), outboxOf()];
+    bare.write("äää");
+    whole.writeAnswer("ää", "no", 2);
+    expect([bare.unsentBytes, whole.unsentBytes]).toEqual([6 - room, 6 - room]);
+    expect(stalls).toBe(room < 6 ? 2 : 0);
+  }
+});
