@@ -282,7 +282,7 @@ export class Connection implements Member {
   #finish(): void {
     if (this.#state === "closed") return;
     this.counted();
-    const maySend = (this.#body?.left ?? 0) > 0 || this.#live?.receive !== undefined;
+    const maySend = this.#body?.isWhole === false || this.#live?.receive !== undefined;
     const lingers = maySend && !this.#isHalfClosed;
     // Under TLS and on Deno the runtime may still hold the end of the answer. It closes the socket when that is sent.
     this.dueAt = this.#parts.now() + (lingers ? waits.lingerMs : waits.unreadMs);
@@ -344,10 +344,10 @@ export class Connection implements Member {
     return taken >= 0;
   }
 
-  /** Begins the next request, if its head is here. */
+  /** Begins the next request, if its head is here. The last one's body is whole (#isKept). */
   #next(): void {
-    if (this.#body?.isWhole === true) this.#body = null;
-    const head = this.#body === null ? this.#takeHead() : null;
+    this.#body = null;
+    const head = this.#takeHead();
     if (head === null) return this.#isHalfClosed ? this.close() : undefined;
     if ("status" in head) this.#refuse(head);
     else this.#begin(head);

@@ -61,10 +61,9 @@ export class IncomingBody implements HttpBody {
     return this.#waitingBytes + this.#keptBytes;
   }
 
-  /** Bytes that would have to be read before another request can come; Infinity where nobody knows. */
+  /** Bytes that have yet to come; Infinity where nobody knows. */
   get left(): number {
     if (this.#state === "whole") return 0;
-    if (this.#isUnwanted) return Infinity;
     return this.#chunks === null ? this.#left : Infinity;
   }
 

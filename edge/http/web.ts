@@ -30,20 +30,18 @@ export function requestOf(request: Request): HttpRequest {
   };
 }
 
-/** The answer; it closes the connection where a long body was left unread. */
+/** The answer; it closes the connection where a body was left unread, as connection.ts does. */
 export async function responseOf(request: HttpRequest, answering: Answering): Promise<Response> {
   const { status, headers, body } = await answering;
   if (status === 101) return new Response("WebSockets need the node's own port\n", { status: 501 });
   const length = Number(request.headers["content-length"] ?? Infinity);
-  const isLeft = request.body instanceof WebBody && !request.body.isOver && length > drainBytesMax;
+  const isLeft = request.body instanceof WebBody && !request.body.isOver && length > 0;
   const sent = request.method === "HEAD" ? await unread(body) : sendable(body);
   return new Response(sent as BodyInit | null, {
     status,
     headers: (isLeft ? { ...headers, connection: "close" } : headers) as Record<string, string>,
   });
 }
-
-const drainBytesMax = 65_536;
 
 /** A live body as a stream that has room for one piece. */
 export function sendable(body: HttpAnswer["body"]): Exclude<HttpAnswer["body"], LiveBody> {

@@ -70,7 +70,7 @@ describe("Origin", () => {
     const door = await open();
     for (const origin of ["https://evil.example", "null", "http://127.0.0.1:8000"]) {
       const response = await door.send(write, {
-        headers: { origin, "content-type": "application/json" },
+        headers: { origin, "content-type": "application/json", "content-length": "1" },
         body: unread(),
       });
       expect(response.status).toBe(403);
