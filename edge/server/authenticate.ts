@@ -9,11 +9,13 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { certificateCredential } from "../../src/security/principals.ts";
 import type { Authenticated } from "../../src/security/security.ts";
 import type { TokenUse } from "../../src/security/tokens.ts";
+import { tooMuchUnderWay } from "./body.ts";
 import { cookieOf } from "./cookies.ts";
 import { isOfSender, isOwnPage } from "./gate.ts";
 import type { Route } from "./route.ts";
 import { traceparentOf, type RequestContext } from "./request-context.ts";
 import type { Services } from "./services.ts";
+import { isProxied } from "./streamed.ts";
 
 /** Sets context.caller. null: the request may go on. No promise for a credential that was seen before. */
 export function authenticate(
@@ -28,8 +30,11 @@ export function authenticate(
   const admit = (found: Authenticated): Refusal | null => {
     if ("ok" in found && services.security.mode === "on") return found;
     context.caller = callerOf("ok" in found ? anonymous : found, context.request.ip, request);
-    if (context.caller.principal !== anonymous.principal) context.request.loggedIn?.();
-    return null;
+    if (context.caller.principal === anonymous.principal) return null;
+    context.request.loggedIn?.();
+    // A proxy's connection vouches for nobody, so each of its requests begins among the strangers'.
+    const hasRoom = !isProxied(context.headers) || context.place.moveTo(services.underWay.users);
+    return hasRoom ? null : tooMuchUnderWay;
   };
   const found = credentialOf(services, context, { route, request });
   return found instanceof Promise ? found.then(admit) : admit(found);

@@ -80,7 +80,7 @@ export class UnderWay {
 export class Place implements Asker {
   readonly address: string;
   readonly target: string;
-  readonly #underWay: UnderWay;
+  #underWay: UnderWay;
   #bytes = 0;
   #state: "counted" | "aside" | "ended" = "counted";
 
@@ -104,6 +104,17 @@ export class Place implements Asker {
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#state === "counted") this.#underWay.count(this, bytes);
+  }
+
+  /** It counts there from now on. false: there is no room, and nothing has changed. */
+  moveTo(underWay: UnderWay): boolean {
+    if (underWay !== this.#underWay && this.#state === "counted" && this.#bytes > 0) {
+      if (!underWay.hasRoom(this, this.#bytes)) return false;
+      this.#underWay.count(this, -this.#bytes);
+      underWay.count(this, this.#bytes);
+    }
+    this.#underWay = underWay;
+    return true;
   }
 
   /** For a part of its work that ends by itself, before the handler or after it. */

@@ -1,9 +1,14 @@
 // A crowd without keys, each from an address of its own, beside one user who takes more than any of them. The bounds are made small.
 
 import { describe, expect, test } from "bun:test";
+import { Buffer } from "node:buffer";
+import { behindProxies } from "../../edge/http/forwarded.ts";
+import { IncomingBody } from "../../edge/http/incoming-body.ts";
+import { requestOf } from "../../edge/http/web.ts";
 import { serve, type ServeOptions } from "../../edge/serve.ts";
 import { createDoor } from "../../edge/server/door.ts";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { limits } from "../../src/limits.ts";
 import { systemWorld as world } from "../../src/world.ts";
 import { Line } from "../edge/line.ts";
 import { until } from "../world/real-time.ts";
@@ -67,4 +72,30 @@ describe.if(process.platform === "linux")("strangers from many addresses", () =>
     await upload.until(() => upload.closed || upload.text.includes(" 200 "));
     expect(upload.text).toContain(" 200 ");
   });
+});
+
+test("behind a proxy, strangers with much under way leave users their room, and no more", async () => {
+  await using secure = await startSecureNode({ kafka: null });
+  const { broker, security } = secure.node;
+  const { underWayBytesMax } = limits;
+  Object.assign(limits, { underWayBytesMax: 1_000_000 });
+  const door = createDoor({ broker, slabs: createSlabPool(), world, options: { security } });
+  Object.assign(limits, { underWayBytesMax });
+  const answer = behindProxies(["10.0.0.1"], (request) => door.answer(request));
+  await secure.send(secure.admin, "POST /v1/topics", { name: "t" });
+  await secure.allow("ANONYMOUS", "write", "topic", "t");
+  async function write(from: string, more = {}): Promise<number> {
+    const headers = { "x-forwarded-for": from, "content-type": "text/plain", ...more };
+    const request = requestOf(new Request("http://h/v1/topics/t/records", { headers }));
+    const body = new IncomingBody(40_000, { wanted: () => undefined, counted: () => undefined });
+    body.fill(Buffer.alloc(40_000));
+    return (await answer({ ...request, method: "POST", ip: "10.0.0.1", body })).status;
+  }
+  const key = { authorization: `Bearer ${secure.admin}` };
+  const strangers = Array.from({ length: 30 }, (_, i) => write(`10.1.0.${i}`));
+  const users = await Promise.all(Array.from({ length: 30 }, () => write("10.2.0.1", key)));
+  expect(await Promise.all(strangers)).toContain(503);
+  expect(users.filter((status) => status === 200)).toHaveLength(8);
+  expect(await write("10.2.0.1", key)).toBe(200);
+  door.close();
 });
