@@ -396,8 +396,10 @@ class LaneCalls implements RpcChannel {
       return this.#sendFault(from, id, fault);
     }
     const message: CallMessage = { kind: "answer", id, verb: "", headLength: headBytes.length };
-    // An answer that cannot leave is lost: the asker is told as soon as something can.
-    if (!this.#send(from, message, { body: [headBytes, ...body], release })) this.#untold.add(from);
+    if (this.#send(from, message, { body: [headBytes, ...body], release })) return;
+    // A few large pages fill the queue, and "lost" would fail every call. At this code a reader pauses and asks again.
+    const detail = `Cannot answer with ${bytes} bytes: the queue of node ${this.#nodeId} is full`;
+    this.#sendFault(from, id, new Fault("node_unreachable", detail, { sideEffects: "unknown" }));
   }
 
   #refuse({ from }: InPacket, id: number, fault: Fault): void {

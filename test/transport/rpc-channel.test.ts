@@ -315,6 +315,26 @@ describe("calls", () => {
     expect(released).toBe(1);
   });
 
+  test("an answer that finds the lane's queue full fails its own call at once, and no other", async () => {
+    const { network, a, b } = await pair();
+    const held = holding(b, "hold");
+    const body = [new Uint8Array(limits.laneQueueBytesMax / 4)];
+    b.serve("read", () => Promise.resolve({ head: "page", body }));
+    network.clog(2, 1);
+    const write = outcome(a.call(ask("hold")));
+    const reads: unknown[] = [];
+    for (let n = 0; n < 4; n += 1) void outcome(a.call(ask("read"))).then((end) => reads.push(end));
+    await settle();
+    network.unclog(2, 1);
+    await settle();
+    const endedBefore = reads.length;
+    held[0].answer("written");
+    expect([await write, endedBefore]).toEqual(["written", 4]);
+    expect(reads.filter((end) => end !== "page")).toEqual([
+      "node_unreachable, side effects unknown",
+    ]);
+  });
+
   test("packets that are no calls are passed over", async () => {
     const { a, b } = await pair();
     b.serve("ping", () => Promise.resolve({ head: "pong" }));
