@@ -43,6 +43,7 @@ for (const [name, find, start] of kinds) {
     charsetTest(subjectOf(server));
     signTests(subjectOf(server));
     limitTest(server);
+    keyTests(subjectOf(server));
     if (name === "MariaDB") versioningTests(subjectOf(server));
   });
 }
@@ -58,6 +59,32 @@ function subjectOf(server: MysqlServer): Subject {
   };
 }
 
+function keyTests(subject: Subject): void {
+  test.each([
+    "UNIQUE (t(3))",
+    "UNIQUE z (t, id), UNIQUE a (id)",
+    "UNIQUE z (t, id), UNIQUE a (id, t)",
+    `d decimal(6,2) ZEROFILL DEFAULT 1.5 PRIMARY KEY, e decimal(65,30) DEFAULT -${"9".repeat(35)}.${"9".repeat(30)}`,
+  ])("a row has the same key and values in snapshot and log: %s", async (rest) => {
+    await using trial = await trialOf(
+      subject,
+      `CREATE TABLE items (id int NOT NULL, t varchar(9) NOT NULL, ${rest}); INSERT INTO items (id, t) VALUES (1, 'text')`,
+    );
+    const reading = await trial.reading.start();
+    await trial.run("DELETE FROM items");
+    await reading.until(() => story(reading).length === 2);
+    const [read, deleted] = reading
+      .events()
+      .map(({ before, after }, at) => JSON.stringify([reading.records[at].key, after ?? before]));
+    expect(read).toBe(deleted);
+  });
+}
+
+const withoutOverlaps = `id int, n int, a date DEFAULT '2020-01-01', b date DEFAULT '2021-01-01', PERIOD FOR p (a, b),
+  PRIMARY KEY (id, p WITHOUT OVERLAPS)`;
+
+const hex = (text: string): string => Buffer.from(text).toString("hex");
+
 const versioned = (columns: string): string =>
   `CREATE TABLE items (${columns}) WITH SYSTEM VERSIONING; INSERT INTO items (id, n) VALUES (1, 0), (2, 0)`;
 
@@ -66,6 +93,7 @@ function versioningTests(subject: Subject): void {
     "id int PRIMARY KEY, n int",
     "id int NOT NULL UNIQUE, n int",
     "id int, n int",
+    withoutOverlaps,
     "id int PRIMARY KEY, n int, s timestamp(6) AS ROW START, e timestamp(6) AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)",
   ])("a versioned row has the same key and schemas in snapshot and log: %s", async (columns) => {
     await using trial = await trialOf(subject, versioned(columns));
@@ -86,23 +114,24 @@ function versioningTests(subject: Subject): void {
     expect((await sorted()) - before).toBeLessThan(500);
   });
 
-  test.each([[["1"]], [["1", Buffer.from("2038-01-19 03:14:07.999999").toString("hex")]]])(
-    "a versioned table's snapshot goes on behind %j",
-    async (key) => {
-      await using trial = await trialOf(subject, versioned("id int PRIMARY KEY, n int"));
-      const { reading, run } = trial;
-      await (await reading.start()).stop();
-      const [{ id }] = await run("SELECT CONCAT(DATABASE(), '.items') AS id");
-      reading.offset = {
-        ...reading.offset,
-        snapshotTable: String(id),
-        snapshotKey: JSON.stringify(key),
-      };
-      await run("UPDATE items SET n = 1");
-      await (await reading.start()).until(() => story(reading).length >= 5);
-      expect(story(reading).slice(2)).toEqual(["u1", "c1", "r2"]);
-    },
-  );
+  test.each([
+    [["1"], "id int PRIMARY KEY, n int"],
+    [["1", hex("2038-01-19 03:14:07.999999")], "id int PRIMARY KEY, n int"],
+    [["1", hex("2021-01-01"), hex("2020-01-01")], withoutOverlaps],
+  ])("a versioned table's snapshot goes on behind %j", async (key, columns) => {
+    await using trial = await trialOf(subject, versioned(columns));
+    const { reading, run } = trial;
+    await (await reading.start()).stop();
+    const [{ id }] = await run("SELECT CONCAT(DATABASE(), '.items') AS id");
+    reading.offset = {
+      ...reading.offset,
+      snapshotTable: String(id),
+      snapshotKey: JSON.stringify(key),
+    };
+    await run("UPDATE items SET n = 1");
+    await (await reading.start()).until(() => story(reading).includes("r2", 2));
+    expect(story(reading).slice(2)).toEqual(["u1", "c1", "r2"]);
+  });
 }
 
 function logSuite(subject: Subject): void {

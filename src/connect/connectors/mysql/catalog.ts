@@ -8,7 +8,7 @@ import { DataError } from "../../data.ts";
 import type { ColumnType } from "../capture/column-type.ts";
 import type { Column, Row, Table } from "../capture/table-events.ts";
 import { decoderOf, type Decode } from "./charset.ts";
-import type { Connection } from "./connection.ts";
+import { quoteTable, type Connection } from "./connection.ts";
 import { tableFilter, type MysqlConfig, type TableName } from "./settings.ts";
 import { columnType, parseType, withZeroDates, type MysqlType } from "./types.ts";
 
@@ -30,6 +30,7 @@ interface ColumnRow {
   readonly nullable: "YES" | "NO";
   readonly initial: string | null;
   readonly extra: string;
+  readonly role: "PRI" | "UNI" | "MUL" | "";
 }
 
 /** What MariaDB adds to a system-versioned table that names no period. The log has both, and `row_end` in the key; the catalogue
@@ -56,24 +57,28 @@ export class Catalog {
     return tables.filter(tableFilter(this.#config));
   }
 
-  /** As it is now. */
-  async ofTable(table: TableName): Promise<Table> {
+  /** As it is now. Only for its key must it still be there. */
+  async ofTable(table: TableName, { withKey } = { withKey: true }): Promise<Table> {
     const columns = await this.#columns(table);
-    const indexes = await this.#connection.query(
-      `SELECT index_name AS \`index\`, column_name AS name, nullable AS nullable FROM information_schema.statistics
-       WHERE table_schema = ? AND table_name = ? AND non_unique = 0 ORDER BY seq_in_index`,
-      [table.database, table.name],
-    );
-    // Without a primary key, the server and its log take the first unique one whose columns are all required.
-    const usable = [...Map.groupBy(indexes, ({ index }) => index).values()].filter((parts) =>
-      parts.every(({ name, nullable }) => name !== null && nullable !== "YES"),
-    );
-    const key = usable.find(([{ index }]) => index === "PRIMARY") ?? usable[0] ?? [];
-    const primaryKey = new Set(key.map(({ name }) => name));
+    const key = withKey ? await this.#key(table, columns) : [];
     const period = (await this.#hidesPeriod(table)) ? hiddenPeriod : [];
-    if (period.length > 0 && primaryKey.size > 0) primaryKey.add("row_end");
-    const layout = { ...table, columns: [...columns, ...period], primaryKey: [...primaryKey] };
-    return this.#describe(layout, columns);
+    const primaryKey = key.map((part) => part.Column_name);
+    // The hidden part is the last, unless it has left a gap: before a period WITHOUT OVERLAPS.
+    const hiddenAt = key.filter((part, at) => Number(part.Seq_in_index) === at + 1).length;
+    if (period.length > 0 && key.length > 0 && !primaryKey.includes("row_end"))
+      primaryKey.splice(hiddenAt, 0, "row_end");
+    return this.#describe({ ...table, columns: [...columns, ...period], primaryKey }, columns);
+  }
+
+  /** Without a primary key, the log has the first unique one that the server finds fit, and whose columns it marks alike.
+   *  Only SHOW has them in the server's order. */
+  async #key(table: TableName, columns: readonly ColumnRow[]): Promise<Record<string, string>[]> {
+    const rows = await this.#connection.query(
+      `SHOW KEYS FROM ${quoteTable(table)} WHERE Non_unique = 0`,
+    );
+    const marked = columns.filter(({ role }) => role === "PRI").map(({ name }) => name);
+    const indexes = Map.groupBy(rows, (part) => part.Key_name).values();
+    return indexes.find((parts) => parts.every((part) => marked.includes(part.Column_name))) ?? [];
   }
 
   async #hidesPeriod({ database, name }: TableName): Promise<boolean> {
@@ -160,7 +165,7 @@ export class Catalog {
   #columns({ database, name }: TableName): Promise<ColumnRow[]> {
     return this.#connection.query(
       `SELECT column_name AS name, CONVERT(column_type USING utf8mb4) AS type, is_nullable AS nullable,
-         CONVERT(column_default USING utf8mb4) AS initial, extra AS extra
+         CONVERT(column_default USING utf8mb4) AS initial, extra AS extra, column_key AS role
        FROM information_schema.columns WHERE table_schema = ? AND table_name = ? ORDER BY ordinal_position`,
       [database, name],
     );

@@ -10,6 +10,7 @@ import { TransactionEvents } from "../capture/transaction.ts";
 import type { Entry } from "./binlog.ts";
 import type { Catalog, Layout } from "./catalog.ts";
 import type { Offset } from "./offset.ts";
+import { asScanned } from "./scan.ts";
 import type { Server } from "./server.ts";
 import { tableFilter, type MysqlContext, type TableName } from "./settings.ts";
 import { sourceBlock, sourceSchemas, type Circumstances } from "./source-block.ts";
@@ -188,7 +189,8 @@ export class Changes {
 
   async #truncate(entry: Entry, name: TableName): Promise<void> {
     if (!tableFilter(this.#context.config)(name)) return;
-    const { events } = this.#captured(name, await this.#options.catalog.ofTable(name));
+    const table = await this.#options.catalog.ofTable(name, { withKey: false });
+    const { events } = this.#captured(name, table);
     const source = sourceBlock(this.#circumstances(entry), name, 0);
     events.change(this.batch, { op: "t", before: null, after: null, source, transaction: null });
   }
@@ -227,7 +229,8 @@ export class Changes {
     return {
       name,
       events,
-      isCovered: progress === null ? undefined : coverage(this.#context.config, progress, table),
+      isCovered:
+        progress === null ? undefined : coverage(this.#context.config, progress, asScanned(table)),
     };
   }
 

@@ -17,11 +17,7 @@ export interface Scan {
 export function scanOf(context: MysqlContext, scan: Scan): SnapshotTable<Row> {
   const { connection, circumstances, name, table } = scan;
   const events = new TableEvents(context, table, sourceSchemas[circumstances.flavor]);
-  // The server and JavaScript print floating point differently, so such a key has no order that both know.
-  const isOrdered = !new KeyOrder(table).columns.some(({ typeName }) =>
-    /^(float|double|inet[46])$/.test(typeName),
-  );
-  const order = new KeyOrder({ ...table, primaryKey: isOrdered ? declaredKey(table) : [] });
+  const order = new KeyOrder(asScanned(table));
   const usual = sourceBlock(circumstances, name, 0);
   return {
     id: table.id,
@@ -32,11 +28,14 @@ export function scanOf(context: MysqlContext, scan: Scan): SnapshotTable<Row> {
   };
 }
 
-/** Without MariaDB's hidden `row_end`, the only part of a key that is optional. All current rows have the same, and for its sake
- *  the server would sort the table. */
-function declaredKey({ columns, primaryKey }: Table): readonly string[] {
-  const isHidden = columns.some(({ name, isOptional }) => name === "row_end" && isOptional);
-  return isHidden && primaryKey.at(-1) === "row_end" ? primaryKey.slice(0, -1) : primaryKey;
+/** With the key by which a snapshot reads it, and by which the log's rows are compared with its offset. */
+export function asScanned(table: Table): Table {
+  const key = new KeyOrder(table).columns.map(({ index }) => table.columns[index]);
+  // The server and JavaScript print floating point differently, so such a key has no order that both know.
+  const isOrdered = !key.some(({ typeName }) => /^(float|double|inet[46])$/.test(typeName));
+  // All current rows have the same hidden `row_end`, and for its sake MariaDB would sort the table.
+  const declared = key.filter(({ name, isOptional }) => name !== "row_end" || !isOptional);
+  return { ...table, primaryKey: isOrdered ? declared.map(({ name }) => name) : [] };
 }
 
 function selection({ name, table }: Scan, order: KeyOrder, behind: string | null): string {
@@ -60,7 +59,7 @@ function selection({ name, table }: Scan, order: KeyOrder, behind: string | null
     ].join(" AND "),
   );
   return `SELECT ${table.columns.map(valueOf).join(", ")} FROM ${quoteTable(name)}
-    ${behind === null ? "" : `WHERE ${conditions.join(" OR ")}`}
+    ${behind === null || parts.length === 0 ? "" : `WHERE ${conditions.join(" OR ")}`}
     ${parts.length === 0 ? "" : `ORDER BY ${parts.map(({ column }) => column).join(", ")}`}`;
 }
 
@@ -70,5 +69,7 @@ function valueOf({ name, typeName, type }: Column): string {
   if (type === null) return "NULL";
   // By itself the server prints six digits of it.
   if (typeName === "float") return `${column} + 0e0`;
+  // Without the zeros of ZEROFILL.
+  if (typeName === "decimal") return `${column} + 0`;
   return typeName === "uuid" ? `UNHEX(REPLACE(${column}, '-', ''))` : column;
 }
