@@ -202,6 +202,19 @@ test("a key that the log does not tell is not made up", async () => {
   expect(reading.warnings.get("key of public.items")).toContain("REPLICA IDENTITY FULL");
 });
 
+test("a part of a key is no key, and a deferrable one is warned of", async () => {
+  await using trial = await trialOf(
+    subject,
+    `CREATE TABLE items (id int, n int, g int GENERATED ALWAYS AS (n + 1) STORED, PRIMARY KEY (id, g));
+     INSERT INTO items VALUES (1, 1); CREATE TABLE late (id int PRIMARY KEY DEFERRABLE)`,
+  );
+  const reading = await trial.reading.start();
+  await trial.run("INSERT INTO items VALUES (1, 2)");
+  await reading.until(() => story(reading).includes("c1"));
+  expect(reading.records.map(({ key }) => key)).toEqual([null, null]);
+  expect(reading.warnings.get("unidentified")).toContain("public.late");
+});
+
 test("a role with the documented rights is enough, and one with fewer is told the cure", async () => {
   await using trial = await trialOf(subject, `${items}; CREATE ROLE reader LOGIN REPLICATION`, {
     "database.user": "reader",

@@ -63,7 +63,7 @@ export class Catalog {
     return this.#json<CatalogTable>(`
       SELECT c.oid::int8, n.nspname AS schema, c.relname AS name, c.relkind = 'p' AS "isPartitioned",
         c.relispartition AS "isPartition", to_json(p) AS published,
-        c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid
+        c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indimmediate
           AND (i.indisreplident OR i.indisprimary AND c.relreplident = 'd')) AS "isIdentified"
       FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
       LEFT JOIN pg_publication_tables p ON (p.pubname, p.schemaname, p.tablename)
@@ -191,7 +191,12 @@ function primaryKeyOf({ identity, columns }: Relation, attributes: readonly Attr
     .filter(({ identifies }) => identity !== "d" || identifies)
     .map(({ name }) => name);
   const stillHolds = present.every((name) => told.includes(name));
-  if (identity !== "d") return stillHolds ? present : [];
+  // By the rest of a key whose generated part is not sent, different rows would be one.
+  const lacksPart = attributes.some(
+    ({ name, isGenerated }) =>
+      isGenerated && present.includes(name) && !columns.some((sent) => sent.name === name),
+  );
+  if (identity !== "d" || lacksPart) return stillHolds ? present : [];
   return stillHolds && present.length === told.length ? present : told;
 }
 
