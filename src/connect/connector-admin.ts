@@ -19,8 +19,8 @@ type Holder = Pick<NewJob, "principal" | "narrowed"> & { readonly host?: string 
 
 export interface AdminParts {
   readonly jobs: Jobs;
-  /** For each fence, whether its coordinator has it now. */
-  readonly areRaised: (ids: readonly string[]) => Promise<readonly boolean[]>;
+  /** Whether its coordinator has it now. */
+  readonly isRaised: (fenceId: string) => Promise<boolean>;
   readonly caller: Pick<Caller, "principal" | "narrowed" | "host">;
   /** The caller has left, or has waited too long. */
   readonly signal: AbortSignal;
@@ -178,10 +178,10 @@ export class ConnectorAdmin {
    *  raises it only now will not use it (jobs/fence.ts). A source counts its former tasks itself. */
   async #tasksToFence({ name, config, tasks }: StoredConnector): Promise<number> {
     if (config.type === "source") return tasks;
-    const ids = Array.from({ length: jobLimits.tasksMax }, (_, task) =>
-      fenceIdOf({ kind, name, task }),
+    const raised = Array.from({ length: jobLimits.tasksMax }, (_, task) =>
+      this.#parts.isRaised(fenceIdOf({ kind, name, task })),
     );
-    return Math.max(tasks, 1 + (await this.#parts.areRaised(ids)).lastIndexOf(true));
+    return Math.max(tasks, 1 + (await Promise.all(raised)).lastIndexOf(true));
   }
 
   /** In a Worker of its own, with the rights of `as`. */

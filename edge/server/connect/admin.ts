@@ -12,17 +12,15 @@ export async function withConnectors<T>(
   const late = new AbortController();
   const timer = world.setTimer(options.requestTimeoutMs, () => late.abort());
   const signal = AbortSignal.any([late.signal, context.request.signal]);
-  async function areRaised(ids: readonly string[]): Promise<boolean[]> {
-    // A node that has not heard of the coordinators' topic would find none.
-    granted(await broker.cluster.catchUp());
-    const found = await Promise.all(ids.map((id) => broker.transactions.describe(id)));
-    for (const one of found) if (!one.ok && one.code !== "transactional_id_not_found") granted(one);
-    return found.map(({ ok }) => ok);
+  async function isRaised(fenceId: string): Promise<boolean> {
+    const found = await broker.transactions.describe(fenceId);
+    if (!found.ok && found.code === "transactional_id_not_found") return false;
+    return granted(found).ok;
   }
   try {
     const jobs = await options.jobs();
     const isExposed = options.isExposed === true;
-    return await work(new ConnectorAdmin({ jobs, areRaised, caller, signal, isExposed }));
+    return await work(new ConnectorAdmin({ jobs, isRaised, caller, signal, isExposed }));
   } finally {
     timer.cancel();
   }
