@@ -213,6 +213,19 @@ test("a part of a key is no key, and a deferrable one is warned of", async () =>
   await reading.until(() => story(reading).includes("c1"));
   expect(reading.records.map(({ key }) => key)).toEqual([null, null]);
   expect(reading.warnings.get("unidentified")).toContain("public.late");
+  expect(reading.warnings.get("generated key of public.items")).toContain("message.key.columns");
+});
+
+test("a key does without a part that is generated from its rest", async () => {
+  await using trial = await trialOf(
+    subject,
+    `CREATE TABLE items (n int, id int, g int GENERATED ALWAYS AS (id % 4) STORED, PRIMARY KEY (g, id));
+     INSERT INTO items VALUES (0, 1)`,
+  );
+  const reading = await trial.reading.start();
+  await trial.run("INSERT INTO items VALUES (0, 2)");
+  await reading.until(() => story(reading).includes("c2"));
+  expect(reading.records.map(({ key }) => key)).toEqual([{ id: 1 }, { id: 2 }]);
 });
 
 test("a role with the documented rights is enough, and one with fewer is told the cure", async () => {

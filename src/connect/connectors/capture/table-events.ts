@@ -48,6 +48,8 @@ export interface Table {
   readonly id: string;
   readonly columns: readonly Column[];
   readonly primaryKey: readonly string[];
+  /** A generated column for lack of which `primaryKey` is empty. */
+  readonly unsentKeyPart?: string;
 }
 
 /** A large value that an update did not touch, which the log does not repeat. */
@@ -113,6 +115,12 @@ export class TableEvents {
     this.#lenientSchemas = schemasOf(config, parts, ({ type }) => optional(type.schema));
     this.#frameBytes = 3_000 + 400 * this.#members.length;
     warnOfUnknownTypes(context, table.id, table.columns.filter(isWanted));
+    context.warn(
+      `generated key of ${table.id}`,
+      table.unsentKeyPart === undefined || this.#keyMembers.length > 0
+        ? null
+        : `Events of ${table.id} have no key, for the log lacks its generated part ${table.unsentKeyPart}. Set message.key.columns`,
+    );
   }
 
   /** Adds the event of a row that a snapshot has read. */

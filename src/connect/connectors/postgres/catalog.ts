@@ -28,6 +28,8 @@ export interface CatalogTable extends TableName {
 interface Attribute extends Omit<RelationColumn, "identifies"> {
   readonly isRequired: boolean;
   readonly isGenerated: boolean;
+  /** Its expression reads no column outside the primary key. */
+  readonly followsKey: boolean;
   /** SQL. */
   readonly expression: string | null;
   /** Its place in the primary key. */
@@ -113,7 +115,7 @@ export class Catalog {
     return {
       id: `${relation.schema}.${relation.name}`,
       columns,
-      primaryKey: primaryKeyOf(relation, attributes),
+      ...keyOf(relation, attributes),
     };
   }
 
@@ -140,8 +142,10 @@ export class Catalog {
       SELECT a.attname AS name, a.atttypid::int8 AS "typeOid", a.atttypmod AS modifier,
         a.attnotnull OR t.typnotnull AS "isRequired", a.attgenerated <> '' AS "isGenerated",
         pg_get_expr(d.adbin, d.adrelid) AS expression,
-        (SELECT array_position(k.conkey, a.attnum) FROM pg_constraint k WHERE k.conrelid = a.attrelid AND k.contype = 'p') AS "keyPlace"
+        array_position(k.conkey, a.attnum) AS "keyPlace",
+        (ARRAY(SELECT (regexp_matches(d.adbin::text, ':varattno (-?[0-9]+)', 'g'))[1]::int2) <@ k.conkey) IS TRUE AS "followsKey"
       FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+      LEFT JOIN pg_constraint k ON k.conrelid = a.attrelid AND k.contype = 'p'
       LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (a.attrelid, a.attnum)
       WHERE a.attrelid = ${oid} AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`);
   }
@@ -181,9 +185,19 @@ function typeOf(
   };
 }
 
-function primaryKeyOf({ identity, columns }: Relation, attributes: readonly Attribute[]): string[] {
-  const present = attributes
-    .filter(({ keyPlace }) => keyPlace !== null)
+function keyOf(
+  { identity, columns }: Relation,
+  attributes: readonly Attribute[],
+): Pick<Table, "primaryKey" | "unsentKeyPart"> {
+  const parts = attributes.filter(({ keyPlace }) => keyPlace !== null);
+  const unsent = parts.filter(
+    ({ name, isGenerated }) => isGenerated && !columns.some((sent) => sent.name === name),
+  );
+  // By the rest of the key, different rows would be one.
+  const needed = unsent.find(({ followsKey }) => !followsKey);
+  if (needed !== undefined) return { primaryKey: [], unsentKeyPart: needed.name };
+  const present = parts
+    .filter((part) => !unsent.includes(part))
     .sort((one, other) => one.keyPlace! - other.keyPlace!)
     .map(({ name }) => name);
   // With the default identity, the log itself tells which columns were the key.
@@ -191,13 +205,8 @@ function primaryKeyOf({ identity, columns }: Relation, attributes: readonly Attr
     .filter(({ identifies }) => identity !== "d" || identifies)
     .map(({ name }) => name);
   const stillHolds = present.every((name) => told.includes(name));
-  // By the rest of a key whose generated part is not sent, different rows would be one.
-  const lacksPart = attributes.some(
-    ({ name, isGenerated }) =>
-      isGenerated && present.includes(name) && !columns.some((sent) => sent.name === name),
-  );
-  if (identity !== "d" || lacksPart) return stillHolds ? present : [];
-  return stillHolds && present.length === told.length ? present : told;
+  if (identity !== "d") return { primaryKey: stillHolds ? present : [] };
+  return { primaryKey: stillHolds && present.length === told.length ? present : told };
 }
 
 /** Types whose defaults Debezium puts into schemas, besides enums, with what stands for one that a function makes. */
