@@ -100,7 +100,7 @@ test("a search by time opens no segment that is too old", () => {
   const found = new SegmentReading(files, catalogue).find(kept, wanted);
   db.rollBack();
   expect(found).toEqual({ index: 250, offset: 249 });
-  expect(new Set(open.mock.calls.flat())).toEqual(new Set([segments[0], segments[2]]));
+  expect([...new Set(open.mock.calls.flat())]).toEqual([segments[0], segments[2]]);
 });
 
 test("a bit that flips while the node runs does not move a cut forward", () => {
