@@ -397,8 +397,9 @@ export class ClusterState {
 
   /** topic_already_exists, or invalid_topic_exception for a name that collides; null when the name is free. */
   nameTaken(name: string): Refusal | null {
+    // Kafka's words, to the full stop: Wolverine, MassTransit and many applications look for them instead of the code.
     if (this.#byName.has(name))
-      return refuse("topic_already_exists", `Cannot create topic ${name}: it is already there`);
+      return refuse("topic_already_exists", `Topic '${name}' already exists.`);
     const other = this.collision(name);
     if (other === null) return null;
     const detail = `Cannot create topic ${name}: it collides with ${other}, "." and "_" count as the same`;

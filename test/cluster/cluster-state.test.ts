@@ -29,7 +29,10 @@ test("a created topic is found by name and by id", () => {
 test("a name can be taken once, and never by a name that collides with it", () => {
   const state = new ClusterState();
   state.apply(create("a.b", 1), 0);
-  expect(state.apply(create("a.b", 2), 0)).toMatchObject({ code: "topic_already_exists" });
+  expect(state.apply(create("a.b", 2), 0)).toMatchObject({
+    code: "topic_already_exists",
+    detail: "Topic 'a.b' already exists.",
+  });
   expect(state.apply(create("a_b", 2), 0)).toMatchObject({ code: "invalid_topic_exception" });
   state.apply({ kind: "deleteTopic", topicId: id(1) }, 0);
   expect(state.apply(create("a_b", 2), 0)).toMatchObject({ ok: true });
