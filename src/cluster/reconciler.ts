@@ -15,6 +15,7 @@
 
 import { unreachable } from "../assert.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
+import { flushMsMax } from "../consensus/liveness/node-health.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import { sleep, type World, type Timer } from "../world.ts";
@@ -29,6 +30,7 @@ import {
   caughtUpMsMax,
   nextStep,
   progressOf,
+  reliesOnNewVoters,
   type ReconfigurationStep,
   type ReconfigurationView,
 } from "./reconfiguration-step.ts";
@@ -308,6 +310,7 @@ export class Reconciler {
     const silenceEnd = world.monotonic() + (isController ? newcomerMsMax : 0);
     let pause: number = lookMs.first;
     let [floor, floorAt] = [replica.commitIndex, world.monotonic()];
+    let probedAt = -Infinity;
     while (!this.#closed && replica.ready && world.monotonic() < end) {
       const goal = this.#goal(replica.logId);
       if (goal === null) return;
@@ -324,6 +327,12 @@ export class Reconciler {
         if (!step.active && world.monotonic() > silenceEnd) return;
         await sleep(this.#parts.world, pause);
         pause = Math.min(pause * 1.5, lookMs.max);
+        continue;
+      }
+      const isProbed = world.monotonic() - probedAt <= flushMsMax;
+      if (isController && !isProbed && reliesOnNewVoters(step, view)) {
+        await this.#probeDisks();
+        [floor, probedAt] = [replica.commitIndex, world.monotonic()];
         continue;
       }
       if (step.kind === "change" && !this.#isInformed(replica)) {
@@ -345,6 +354,14 @@ export class Reconciler {
       if (!goesOn) return;
       pause = lookMs.first;
     }
+  }
+
+  /** Writes a command that changes nothing, for new voters to store in time: while the log rests, the slowest disk catches up
+   *  and looks fit. A timeout is passed over: the slow disk may be that of the voter that leaves. */
+  async #probeDisks(): Promise<void> {
+    const { controller } = this.#parts;
+    const voters = controller.state.controllerVoters;
+    await controller.submit({ kind: "setControllerVoters", voters, expected: voters });
   }
 
   #viewOf(

@@ -78,6 +78,15 @@ export function nextStep(given: ReconfigurationView): ReconfigurationStep {
   return keepCopies(step.target.voters, view) ?? oneLearner(step.target, view) ?? step;
 }
 
+/** Whether the step takes a vote away, and leaves no majority but with those that get theirs by it. */
+export function reliesOnNewVoters(step: ReconfigurationStep, view: ReconfigurationView): boolean {
+  if (step.kind !== "change") return false;
+  const { voters } = step.target;
+  const staying = view.members.voters.filter((one) => includes(voters, one));
+  const heard = staying.filter((one) => progressOf(view.progress, one)?.active === true);
+  return staying.length < view.members.voters.length && heard.length * 2 <= voters.length;
+}
+
 /** A partition's sole voter changes one learner at a time. More would take a joint configuration, in which it still commits alone,
  *  but would not go on after a lost write as a sole voter does (consensus/lost-tail.ts). */
 function oneLearner(

@@ -260,6 +260,18 @@ test("a spare whose disk hangs before it votes gives way without being absent", 
   expect(controller.state.controllerVoters).toEqual([1, 2, 5]);
 });
 
+test("beside a dead voter, a spare gets the vote only once its disk is fast enough", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const { controller, cluster: verbs } = cluster.node(1).broker;
+  cluster.node(2).crash();
+  cluster.node(3).diskMs.append = 11_000;
+  must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
+  await cluster.world.run(45_000);
+  expect(idsOf(controller.replica.members.voters)).toEqual([1, 2, 4]);
+  cluster.node(3).diskMs.append = 2_000;
+  await cluster.eventually("the removal", () => controller.state.removedNodes.has(4), 40_000);
+});
+
 test("a drain whose only target dies on the way is given up, and says why", async () => {
   const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "10000" } });
   const { topics, controller, cluster: verbs } = cluster.node(1).broker;
