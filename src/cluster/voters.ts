@@ -45,42 +45,52 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
   const current = state.controllerVoters;
   const layout = layoutOf(state);
   const allStay = layout.among(current).length === current.length;
-  const ready = layout.nodes.filter(
-    ({ nodeId }) => current.includes(nodeId) || !view.silent.has(nodeId),
-  );
-  const needsSilent =
-    !allStay && current.length > 1 && machinesIn(ready) < 3 && layout.machines >= 3;
-  const among = needsSilent ? layout.nodes : ready;
-  // A spare that is down is awaited as the third voter, not as the fifth.
-  const atHand = machinesIn(ready.filter(({ nodeId }) => !view.downSpares?.has(nodeId)));
-  const machines = atHand >= 3 ? atHand : machinesIn(ready);
-  const size = needsSilent ? 3 : Math.min(controllerSize(state), votersWanted(machines));
-  const choose = (how: Partial<Choice>) =>
-    layout.choose({
-      size,
-      current,
-      among,
-      weight: ({ nodeId, region }, others) => [
-        Number(nodeId !== view.leader),
-        Number(view.silent.has(nodeId)),
-        others.filter((other) => other.region === region).length,
-      ],
-      ...how,
-    });
-  const withoutDown = { avoid: view.down };
-  const downWhereNeeded = { current: current.filter((nodeId) => !view.down.has(nodeId)) };
-  // The best first. Three that run survive as many further deaths as five of which one is down.
-  const choices = [withoutDown, downWhereNeeded].flatMap((how) =>
-    [size, Math.min(size, 3)].map((size) => choose({ ...how, size })),
-  );
-  const best = idsOf(choices.find((voters) => layout.fatalRegion(voters) === null) ?? choices[0]);
+  const choice: Choice = {
+    ...candidatesOf(state, view, { keepsThree: !allStay && current.length > 1 }),
+    current,
+    weight: ({ nodeId, region }, others) => [
+      Number(nodeId !== view.leader),
+      Number(view.silent.has(nodeId)),
+      others.filter((other) => other.region === region).length,
+    ],
+  };
+  const best = bestVoters(layout, choice, view.down);
   // Voters that turn out to share a machine are still better than a single one.
   if (allStay && best.length === 1 && current.length > 1) return null;
   const isAble = hasMajority(best, view.silent);
   // One that leaves cannot wait: after a recovery most voters are silent for good.
   if (!isAble && allStay) return null;
-  const voters = isAble ? best : idsOf(choose({ avoid: view.silent }));
+  const voters = isAble ? best : idsOf(layout.choose({ ...choice, avoid: view.silent }));
   return voters.length === 0 || sameNumbers(voters, current) ? null : voters.sort((a, b) => a - b);
+}
+
+/** How many shall vote, and who may: those that are heard or wanted already; silent ones too if only that `keepsThree`. */
+function candidatesOf(
+  state: ClusterState,
+  { silent, downSpares }: VotersView,
+  { keepsThree }: { readonly keepsThree: boolean },
+): Pick<Choice, "size" | "among"> {
+  const { nodes, machines } = layoutOf(state);
+  const ready = nodes.filter(
+    ({ nodeId }) => state.controllerVoters.includes(nodeId) || !silent.has(nodeId),
+  );
+  // A spare that is down is awaited as the third voter, not as the fifth.
+  const atHand = ready.filter(({ nodeId }) => !downSpares?.has(nodeId));
+  if (machinesIn(atHand) >= 5) return { size: controllerSize(state), among: ready };
+  if (machinesIn(ready) >= 3) return { size: 3, among: ready };
+  if (keepsThree && machines >= 3) return { size: 3, among: nodes };
+  return { size: 1, among: ready };
+}
+
+/** Without those that are down, unless the loss of a region is survived only with them. */
+function bestVoters(layout: Layout, choice: Choice, down: ReadonlySet<number>): number[] {
+  const withoutDown = { ...choice, avoid: down };
+  const downWhereNeeded = { ...choice, current: choice.current.filter((id) => !down.has(id)) };
+  // The best first. Three that run survive as many further deaths as five of which one is down.
+  const choices = [withoutDown, downWhereNeeded].flatMap((how) =>
+    [how.size, Math.min(how.size, 3)].map((size) => layout.choose({ ...how, size })),
+  );
+  return idsOf(choices.find((voters) => layout.fatalRegion(voters) === null) ?? choices[0]);
 }
 
 /** Which of the `unable` nodes keep the controller's log from getting its wanted voters (reconfiguration-step.ts). */

@@ -268,6 +268,14 @@ describe("votersPlan()", () => {
     expect(votersPlan(state, { down: nobody, silent, leader: 1 })).toEqual([1, 2, 3]);
   });
 
+  test("of three spares that are down only one is awaited", () => {
+    const state = clusterOf([null, null, null, null, null]);
+    do_(state, { kind: "setControllerVoters", voters: [1, 2, 3, 4, 5], expected: [1] });
+    const down = new Set([3, 4, 5]);
+    const view = { down, silent: down, downSpares: down, leader: 1 };
+    expect(votersPlan(state, view)).toEqual([1, 2, 3]);
+  });
+
   test("voters come from different zones", () => {
     const state = clusterOf(["eu/a", "eu/a", "eu/a", "eu/b"]);
     expect(votersPlan(state, { down: nobody, silent: nobody, leader: 1 })).toEqual([1, 2, 4]);
