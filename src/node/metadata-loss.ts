@@ -45,8 +45,9 @@ export class MetadataLoss {
     const has = (file: typeof holdFile) =>
       opened.dir !== null && readOrNull(file(opened.dir)) !== null;
     this.#wasFound = has(holdFile);
-    this.markerHold = has(lossFile) ? Promise.withResolvers() : null;
-    this.#isGivenUp = has(lossFile) || keepsMetadata(order);
+    const hasLossFile = has(lossFile);
+    this.markerHold = hasLossFile ? Promise.withResolvers() : null;
+    this.#isGivenUp = hasLossFile || keepsMetadata(order);
     if (this.#isGivenUp) this.#remember();
   }
 

@@ -265,8 +265,8 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
   {
     id: "a recovered cluster deletes by configs that may be outdated",
     file: "src/node/metadata-loss.ts",
-    find: "has(lossFile) || keepsMetadata(order)",
-    replace: "has(lossFile)",
+    find: "hasLossFile || keepsMetadata(order)",
+    replace: "hasLossFile",
     test: recovered,
   },
   {
