@@ -11,7 +11,7 @@ import type { ConsumerState, MemberState, TopicPartitions } from "../group-state
 import { groupIds, groupState } from "../group-state.ts";
 import type { GroupRecord } from "../record-types.ts";
 import type { KnownTopic, Topics, Turn } from "../turn.ts";
-import { assignors, defaultAssignor, uniform, type Shares } from "./assignors.ts";
+import { assignors, defaultAssignor, type Shares } from "./assignors.ts";
 import { countAtHome } from "./locality.ts";
 
 /** The group as it stands, when it is a consumer group. */
@@ -163,7 +163,7 @@ function assign(turn: Turn, group: ConsumerState) {
     topics: subscriptionOf(member),
     had: new Map(member.target.map(({ topicId, partitions }) => [topicId, partitions])),
   }));
-  const assignor = assignors.get(assignorOf(group)) ?? uniform;
+  const assignor = assignors.get(assignorOf(group)) ?? assignors.get(defaultAssignor)!;
   return { subscribers, sizes, assignment: assignor(subscribers, sizes, turn.topics.regionsOf) };
 }
 
