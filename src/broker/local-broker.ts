@@ -194,7 +194,7 @@ export class LocalBroker implements Broker {
     return appendAudit(this.#parts, events);
   }
 
-  /** One round of retention now; settles when it is done. For tests and operators. */
+  /** For tests: one round of retention now; settles when it is done. */
   runRetention(): Promise<void> {
     return this.#parts.retention.run();
   }
