@@ -148,6 +148,8 @@ interface Needs {
   readonly onAbortedAtLoss?: OnAbortedAtLoss;
   /** For the records that a recovery goes on without. */
   readonly keep?: KeepBatches | undefined;
+  /** For tests: in place of those in the journal. */
+  readonly partitions?: Partitions;
 }
 
 /** The broker over an open journal and host, both of which it closes at the end. Without `access` this node is alone: a
@@ -156,26 +158,11 @@ interface Needs {
 export async function createBroker(
   needs: Needs & { readonly slabs: SlabPool; readonly access?: PeerAccess },
 ): Promise<LocalBroker> {
-  const { replicaLagMsMax: lagMsMax, producerIdsMax } = settingsOrFault(
-    needs.options.settings ?? {},
-  );
-  const large = new LargeBatches(needs.world);
-  const partitions = new Partitions({ ...needs, lagMsMax, producerIdsMax, large });
-  return await startBroker({ ...needs, partitions, large });
-}
-
-/** createBroker() over other partitions, for tests. */
-export async function startBroker(
-  needs: Needs & {
-    readonly slabs: SlabPool;
-    readonly access?: PeerAccess;
-    readonly partitions: Partitions;
-    readonly large?: LargeBatches;
-  },
-): Promise<LocalBroker> {
-  const { world, slabs, options, partitions, access = null } = needs;
-  const { large = new LargeBatches(world) } = needs;
+  const { world, slabs, options, access = null } = needs;
   const settings = settingsOrFault(options.settings ?? {});
+  const { replicaLagMsMax: lagMsMax, producerIdsMax } = settings;
+  const large = new LargeBatches(world);
+  const { partitions = new Partitions({ ...needs, lagMsMax, producerIdsMax, large }) } = needs;
   const { nodeId } = options;
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
@@ -214,6 +201,7 @@ export async function startBroker(
     ...needs,
     ...starting,
     ...metadata,
+    partitions,
     reachable,
     recordMachine,
     settings,
@@ -224,6 +212,7 @@ export async function startBroker(
     ...needs,
     settings,
     defaults,
+    partitions,
     logs,
     server,
     tellHold,

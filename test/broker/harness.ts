@@ -1,7 +1,7 @@
 // A broker for tests, over scripted parts.
 
 import type { TopicDescription } from "../../src/broker/broker.ts";
-import { startBroker, type BrokerOptions } from "../../src/broker/create-broker.ts";
+import { createBroker, type BrokerOptions } from "../../src/broker/create-broker.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import type { Refusal } from "../../src/errors.ts";
 import type { Partitions } from "../../src/partition/partitions.ts";
@@ -40,7 +40,7 @@ export async function scriptedBroker(
   const host = new ScriptedHost(from.host?.logs);
   host.now = () => world.now();
   const logs = from.logs ?? new ScriptedPartitions();
-  const broker = await startBroker({
+  const broker = await createBroker({
     world,
     journal: scriptedJournal(logs),
     host,
