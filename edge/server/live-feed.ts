@@ -44,6 +44,9 @@ const sentBytesMax = 2 * 1_048_576;
 /** Bytes of chunks kept for subscribers that are a little behind, of all feeds. */
 const chunkBytesKept = 4 * 1_048_576;
 
+/** With its objects: a comment has 13 bytes. */
+const weightOf = ({ bytes, id }: Chunk): number => 256 + bytes.length + id.length;
+
 const ofFeed = { kind: "feed" } as const;
 
 /** The feeds of a door, by what they show. */
@@ -76,7 +79,11 @@ export class LiveFeeds {
     const key = `${topicId} ${subject.isListed} ${form} ${decode} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
     const known = this.#feeds.get(key);
     if (known !== undefined) return known;
-    const feed = new LiveFeed(services, subject, () => void this.#feeds.delete(key));
+    const feed = new LiveFeed(services, subject, () => {
+      this.#feeds.delete(key);
+      // One chunk would keep all of it alive, with its filter and its caller.
+      for (const chunk of feed.chunks.values()) this.#drop(chunk);
+    });
     this.#feeds.set(key, feed);
     return feed;
   }
@@ -123,8 +130,10 @@ export class LiveFeeds {
   }
 
   keep(chunk: Chunk): void {
+    // Its feed may have ended while it was sent.
+    if (!chunk.feed.chunks.has(chunk.number)) return;
     this.#chunks.add(chunk);
-    this.#chunkBytes += chunk.bytes.length;
+    this.#chunkBytes += weightOf(chunk);
     if (this.#chunkBytes > chunkBytesKept) this.forget(chunkBytesKept);
   }
 
@@ -132,10 +141,13 @@ export class LiveFeeds {
   forget(bytesKept: number): void {
     for (const oldest of this.#chunks) {
       if (this.#chunkBytes <= bytesKept) return;
-      this.#chunks.delete(oldest);
-      this.#chunkBytes -= oldest.bytes.length;
-      oldest.feed.chunks.delete(oldest.number);
+      this.#drop(oldest);
     }
+  }
+
+  #drop(chunk: Chunk): void {
+    if (this.#chunks.delete(chunk)) this.#chunkBytes -= weightOf(chunk);
+    chunk.feed.chunks.delete(chunk.number);
   }
 
   /** For a tail that may have no feed: `end` is called when the door closes, unless the answer was called before. */

@@ -1,6 +1,7 @@
 // Subscribers of one live feed fall behind and come back: whatever each reads and when, it gets every record once.
 
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
+import { LiveFeeds } from "../../edge/server/live-feed.ts";
 import { Steps } from "../../edge/server/steps.ts";
 import { EventReader } from "./events.ts";
 import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
@@ -318,4 +319,24 @@ test("reads that wait for a lost leader do not hold up the other tails of their 
   node.world.advance(1_000);
   expect((await other.record()).json["value"]).toBe("v");
   leader.resolve();
+});
+
+test("comments are kept by what they weigh, and no chunk outlives its feed", async () => {
+  using keep = spyOn(LiveFeeds.prototype, "keep");
+  const events = await tail();
+  // The first may be read before the feed has begun.
+  while (keep.mock.calls.length === 0) {
+    await write(0, "v");
+    await events.record();
+  }
+  const [[{ feed }]] = keep.mock.calls;
+  const [bytes, id] = [new Uint8Array(13), "of 200 partitions".padEnd(1_000)];
+  for (let number = 100; number < 5_000; number++) {
+    const comment = { feed, number, bytes, id, records: 0 };
+    feed.chunks.set(number, comment);
+    (keep.mock.contexts[0] as LiveFeeds).keep(comment);
+  }
+  expect(feed.chunks.size).toBeWithin(1, 4_000);
+  await events.cancel();
+  expect(feed.chunks.size).toBe(0);
 });
