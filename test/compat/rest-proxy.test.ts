@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import * as fc from "fast-check";
 import { JsonObjects } from "../../edge/server/compat/rest-proxy/v3/json-objects.ts";
 import { RecordWriter } from "../../edge/server/compat/rest-proxy/v3/record-writer.ts";
+import { RouteContext } from "../../edge/server/route-context.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { proxyAt, typeOf, type Told } from "./rest.ts";
 
@@ -350,4 +351,13 @@ test("v3 works on a stream that came as a whole in parts", async () => {
   const reports = await reportsOf("parts", records);
   expect(reports.map(({ offset }) => offset)).toEqual([...records.keys()]);
   expect(write.mock.calls.map(([sent]) => sent.length)).toEqual([12, 12, 6]);
+});
+
+test("v3 looks for a schema's name in a step each, and in none that is too long to register", async () => {
+  const byName = { type: "AVRO", subject_name_strategy: "RECORD_NAME" };
+  using step = spyOn(RouteContext.prototype, "step");
+  await writeBatch(...Array.from({ length: 20 }, () => ({ ...byName, schema: "{}" })));
+  expect(step.mock.calls.length).toBeGreaterThanOrEqual(20);
+  const { body } = await writeBatch({ ...byName, schema: "{}".padEnd(2_000_001) });
+  expect(body.failures).toMatchObject([{ message: expect.stringContaining("may have 2000000") }]);
 });

@@ -13,6 +13,7 @@ import type { Datum } from "../../../../src/registry/codec-port.ts";
 import type { Version } from "../../../../src/registry/content.ts";
 import { RegistryError } from "../../../../src/registry/errors.ts";
 import type { SchemaSource } from "../../../../src/registry/format.ts";
+import { registryLimits } from "../../../../src/registry/limits.ts";
 import { inRestProxyForm, type FoundSchema } from "../../../../src/registry/lookup.ts";
 import { resolveAlias } from "../../../../src/registry/scopes.ts";
 import type { RegistryState } from "../../../../src/registry/state.ts";
@@ -27,6 +28,9 @@ import { fail } from "./errors.ts";
 
 /** The registry's names for the proxy's formats. */
 export const schemaTypes = { AVRO: "AVRO", JSONSCHEMA: "JSON", PROTOBUF: "PROTOBUF" } as const;
+
+/** Of a schema whose name is read on this thread. The registry's own API takes no longer one. */
+const namedCharsMax = 2 * registryLimits.recordBytesMax;
 
 export interface WantedSchema {
   readonly part: RecordPart;
@@ -100,6 +104,10 @@ async function subjectBy(http: RouteContext, view: TopicView, wanted: WantedSche
   const shows = (subject: string): boolean => http.may("describe", resourceOf(subject));
   const registry = await http.services.broker.schemas();
   const source = id === undefined ? wanted.source : (await registry.byId(id, "", shows))?.source;
+  if (source && source.text.length > namedCharsMax)
+    fail("invalid_schema", `Invalid schema: it may have ${namedCharsMax} characters`);
+  // Each of a batch's records may ask, and what fails is not remembered.
+  await http.step();
   const name = source && recordNameOf(source);
   if (!name) fail("invalid_schema", `${strategy} needs a schema, or the id of one, with a name`);
   return strategy === "RECORD_NAME" ? name : `${view.name}-${name}`;
