@@ -15,6 +15,7 @@ import type { NewRecord, RecordHeader } from "../../src/records/batch-builder.ts
 import { shapes } from "../contract/schemas.ts";
 import { commitFields } from "../contract/transaction-schemas.ts";
 import { JsonFault, JsonReader, TooLong } from "./json-reader.ts";
+import { valuesAtOnce } from "./json-values.ts";
 import type { InputError } from "./problem.ts";
 import { clipped, unknownName } from "./validate.ts";
 
@@ -445,13 +446,11 @@ function readHeaders(reader: JsonReader, record: RecordInput): string | null {
   const headers: RecordHeader[] = [];
   let fault: string | null = null;
   reader.open("list");
-  for (let first = true; reader.more("list", first); first = false) {
+  for (let read = 0; reader.more("list", read === 0); read++) {
+    if (read === limits.headersPerRecordMax) reader.fail(`at most ${read} headers`);
     const header = headerOf(reader.raw());
     if (typeof header === "string") fault ??= header;
     else headers.push(header);
-    if (headers.length > limits.headersPerRecordMax) {
-      reader.fail(`at most ${limits.headersPerRecordMax} headers`);
-    }
   }
   record.headers = headers;
   return fault;
@@ -461,7 +460,7 @@ const wantedHeaders = 'must be a list of [name, text | null | {"base64": "..."}]
 
 /** One header out of its JSON text, or what is wrong with it. */
 function headerOf(text: string): RecordHeader | string {
-  const pair: unknown = parseKnownNames(text);
+  const pair: unknown = isCheapToParse(text) ? parseKnownNames(text) : null;
   if (!Array.isArray(pair) || pair.length !== 2 || typeof pair[0] !== "string")
     return wantedHeaders;
   const [name, value] = pair as [string, unknown];
@@ -474,6 +473,16 @@ function headerOf(text: string): RecordHeader | string {
     return wantedHeaders;
   const bytes = decodeBase64(base64);
   return bytes === null ? "hold a value that is not base64 (RFC 4648, padded)" : [name, bytes];
+}
+
+/** Short, or with no more values than a header has: a megabyte of `{},` takes 100 ms. */
+function isCheapToParse(json: string): boolean {
+  try {
+    if (json.length > 256) valuesAtOnce(json, { valuesMax: 4 });
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** The headers of a raw record: the same JSON list, from the request's own header. */

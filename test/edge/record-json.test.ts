@@ -219,3 +219,18 @@ test("the schema of the document takes and refuses what the parser does", () => 
     expect([sample, parse(text).ok]).toEqual([sample, bySchema(JSON.parse(text))]);
   }
 });
+
+test("faulty headers count towards the bound too: millions of them would be read in one turn", () => {
+  const headers = Array.from({ length: limits.headersPerRecordMax + 1 }, () => 0);
+  expect(parseRecord(JSON.stringify({ value: "a", headers }), 1_000)).toMatchObject({
+    detail: expect.stringContaining("at most 1000 headers"),
+  });
+});
+
+test.each([
+  [true, `"${"A".repeat(400)}"`],
+  [false, `[${"{},".repeat(100)}0],"base64":""`],
+])("a long header is parsed only if it has few values: %p", (ok, base64) => {
+  const line = `{"value":"a","headers":[["a",{"base64":${base64}}]]}`;
+  expect(parseRecord(line, 1_000).ok).toBe(ok);
+});
