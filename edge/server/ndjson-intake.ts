@@ -150,7 +150,7 @@ export class LineIntake {
       if (encoding !== null) await this.#nextStep("decoding");
       if (this.#over !== "no") return;
       for await (const chunk of this.#chunks) {
-        if (this.#leaving.signal.aborted) return;
+        if (this.#over !== "no") return;
         deadlines.remove(this.#silence);
         this.#newest = chunk.buffer;
         inStep += encoding === null ? 0 : chunk.length;
@@ -240,8 +240,9 @@ export class LineIntake {
     this.#body?.keep(lines + this.#heldBytes + decoder);
   }
 
-  /** The begun line will never be whole. */
+  /** The begun line will never be whole. Nothing more is read: its end would look like a line. */
   #dropRest(reason: Refusal): Refusal {
+    this.#end(reason);
     this.#rest.splice(0).forEach(freeBytes);
     return reason;
   }

@@ -6,6 +6,7 @@ import { LineIntake } from "../../edge/server/ndjson-intake.ts";
 import { parseJsonLine, LineRecords } from "../../edge/server/ndjson-records.ts";
 import type { RouteContext } from "../../edge/server/route-context.ts";
 import type { Services } from "../../edge/server/services.ts";
+import { limits } from "../../src/limits.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
@@ -143,4 +144,17 @@ test("the last chunk of a caller that is gone is not kept, though its writer may
   Bun.gc(true);
   expect(chunks.filter((one) => one.deref() !== undefined).length).toBeLessThan(intakes.length / 2);
   for (const { intake } of intakes) expect(await intake.next()).toMatchObject({ ok: false });
+});
+
+test("the end of a line that was too long is no line for who asks again", async () => {
+  const world = new StillWorld();
+  const steps = { next: () => Promise.resolve() };
+  const services = { world, steps, deadlines: new Deadlines(world) } as unknown as Services;
+  const body = new IncomingBody(1e8, { wanted: () => undefined, counted: () => undefined });
+  const intake = new LineIntake(services, { address: "a", body }, null);
+  for (const chunk of [Buffer.alloc(limits.requestBodyBytesMax + 1), Buffer.from("its end\n")]) {
+    body.fill(chunk);
+    await nextTurn(systemWorld);
+    expect(await intake.next()).toMatchObject({ code: "body_too_large" });
+  }
 });
