@@ -12,13 +12,14 @@
 import type { Done, Refusal } from "../errors.ts";
 import type { ShareConfigs } from "../groups/share/share-configs.ts";
 import type { ReadRecord } from "../records/record-iterator.ts";
+import type { LeaseOrder } from "../shares/acquisition.ts";
 import type { Place, StartOffset } from "../shares/state-machine.ts";
 import type { Where } from "./broker.ts";
 import type { Acquired } from "./shares/acquiring.ts";
 import type { PartitionAcks } from "./shares/share-calls.ts";
 
 export { deadLetterConfig, makesCopies, startConfig } from "../groups/share/share-configs.ts";
-export type { Acquired, PartitionAcks, Place, ShareConfigs };
+export type { Acquired, LeaseOrder, PartitionAcks, Place, ShareConfigs };
 
 /** Bounds of one request, inclusive; beyond them it is `invalid_request`. */
 export const leaseLimits = {
@@ -32,10 +33,6 @@ export const leaseLimits = {
   /** What is longer of a reason is cut off, in characters. */
   reasonLengthMax: 1_000,
 } as const;
-
-/** "key": no record is leased while an earlier one of its key is not done; those without a key have no order. "partition":
- *  one caller at a time has the partition's oldest records that are not done, in order. All of a group should ask alike. */
-export type LeaseOrder = "none" | "key" | "partition";
 
 /** What becomes of the records of one request, in place of the group's configs. */
 export interface GivingUp {

@@ -7,6 +7,8 @@
 
 import type { SharePartition, Slot, Terms } from "./share-partition.ts";
 
+/** "key": no record is leased while an earlier one of its key is not done; those without a key have no order. "partition":
+ *  one caller at a time has the partition's oldest records that are not done, in order. All of a group should ask alike. */
 export type LeaseOrder = "none" | "key" | "partition";
 
 export interface Wish extends Terms {
