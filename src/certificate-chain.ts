@@ -28,6 +28,24 @@ function leafOf(chain: X509Certificate[], ca: string, now: number): X509Certific
   return at === 0 ? leaf : `the certificate of ${leaf.subject} is of another authority`;
 }
 
+/** When the first of a leaf and its issuers in `cert` and `ca` ends (ms). Of a renewed issuer the later one counts.
+ *  Verifies no signature, and throws only about a leaf that cannot be read. */
+export function chainEnd({ cert, ca }: { readonly cert: string; readonly ca?: string }): number {
+  const links = new Set([new X509Certificate(cert)]);
+  try {
+    const known = [...certificatesIn(cert), ...(ca ? authoritiesIn(ca) : [])];
+    for (const link of links) {
+      const issuers = known.filter((one) => link.checkIssued(one));
+      if (issuers.length > 0) links.add(issuers.sort((a, b) => endOf(b) - endOf(a))[0]);
+    }
+  } catch {
+    // A damaged issuer must not cost the node its metrics.
+  }
+  return Math.min(...[...links].map(endOf));
+}
+
+const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+
 /** Any stranger has it looked at, and parsing a system's 120 authorities takes 3 ms. */
 let lastBundle = { pem: "", authorities: [] as readonly X509Certificate[] };
 

@@ -55,7 +55,8 @@ export async function startTls(
     clusterTls,
     tls: doors ?? clusterTls,
     peer: peer && { ...peer, ...invited, fetch, tls: peers ?? clusterTls ?? null },
-    reload: files.length === 0 ? undefined : () => files.forEach((one) => one.reload(log)),
+    reload:
+      files.length === 0 ? undefined : () => files.forEach((one) => one.reload(world.now(), log)),
   };
 }
 

@@ -2,9 +2,9 @@
 
 import { notSecure, type DoorTls } from "../../edge/server/joining.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
+import { chainEnd } from "../certificate-chain.ts";
 import { refuse } from "../errors.ts";
 import type { NodeKey } from "../node-key.ts";
-import { validityOf } from "../tls/certificate.ts";
 import { invitationMs, invitationSecret, invitationText } from "../tls/invitation.ts";
 import type { World } from "../world.ts";
 import type { NodeOptions } from "./node.ts";
@@ -20,8 +20,8 @@ export function doorTls({ options, world, key }: Parts, broker: LocalBroker): Do
   return {
     authority: clusterTls?.ca ?? null,
     expiresAt() {
-      const used = [tls?.cert, peer?.tls?.cert, clusterTls?.ca].filter((pem) => pem !== undefined);
-      return Math.min(...used.map((pem) => validityOf(pem).to));
+      const used = [tls, peer?.tls, clusterTls && { cert: clusterTls.ca }];
+      return Math.min(...used.map((one) => (one ? chainEnd(one) : Infinity)));
     },
     invite() {
       if (clusterTls === undefined || key === null) return notSecure;

@@ -6,6 +6,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
+import { chainEnd } from "../certificate-chain.ts";
 import { Fault } from "../errors.ts";
 import { contextOf, type ServerTls } from "../sockets/tls.ts";
 import type { PeerTls } from "../transport/peer-auth.ts";
@@ -61,17 +62,18 @@ export class CertificateFiles implements PeerTls {
 
   /** For the life of the process. */
   watch(world: World, log: PeerLog): void {
-    this.reload(log);
+    this.reload(world.now(), log);
     this.#warnOfExpiry(world.now(), log);
     world.setTimer(pollMs, () => this.watch(world, log));
   }
 
   /** Never throws. */
-  reload(log: PeerLog): void {
+  reload(now: number, log: PeerLog): void {
     try {
       const texts = this.#read();
       if (JSON.stringify(texts) !== JSON.stringify(this.#texts)) {
         this.guard(this.#checked(texts));
+        this.#refuseWorse(texts, now);
         this.#texts = texts;
         for (const listener of this.#listeners) listener();
         log.write("info", "New TLS files are in use", { files: this.#names });
@@ -84,12 +86,22 @@ export class CertificateFiles implements PeerTls {
     }
   }
 
+  /** Not at a start: there is nothing better then, and the clock may be what is wrong. */
+  #refuseWorse({ cert }: Texts, now: number): void {
+    const why = cert === undefined ? null : whyClientsRefuse(cert, now);
+    if (why !== null && whyClientsRefuse(this.cert, now) === null)
+      throw new Fault("invalid_config", `Cannot use ${this.#paths.cert}: ${why}`);
+  }
+
   #warnOfExpiry(now: number, log: PeerLog): void {
     if (this.#texts.cert === undefined || now - this.#warnedAt < dayMs) return;
     this.#warnedAt = now;
-    const daysLeft = Math.floor((validityOf(this.cert).to - now) / dayMs);
+    const daysLeft = Math.floor((chainEnd(this) - now) / dayMs);
     if (daysLeft < warningDays)
-      log.write("warn", "The certificate must be renewed", { file: this.#paths.cert, daysLeft });
+      log.write("warn", "The certificate or one of its issuers must be renewed", {
+        file: this.#paths.cert,
+        daysLeft,
+      });
   }
 
   get #names(): string {
@@ -118,6 +130,14 @@ function faultIn({ cert, key = "", ca, clientCa }: Texts): string | null {
   } catch (fault) {
     return `a certificate cannot be read (${(fault as Error).message})`;
   }
+}
+
+function whyClientsRefuse(cert: string, now: number): string | null {
+  const { from, to } = validityOf(cert);
+  if (now < from) return `it is not valid before ${new Date(from).toISOString()}`;
+  if (now > to) return `it has expired at ${new Date(to).toISOString()}`;
+  // Deno would serve the part before the cut.
+  return cert.lastIndexOf("-----BEGIN") > cert.lastIndexOf("-----END") ? "it is cut short" : null;
 }
 
 /** Throws Fault invalid_config. */

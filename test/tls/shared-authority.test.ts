@@ -24,7 +24,8 @@ function started(secret: string | null) {
   const { doors, peers } = filesOf(options as Options, { secret });
   const levels: string[] = [];
   const reload = () => {
-    for (const one of [doors, peers]) one?.reload({ write: (level) => void levels.push(level) });
+    for (const one of [doors, peers])
+      one?.reload(Date.now(), { write: (level) => void levels.push(level) });
     return { clients: doors?.clientCa, nodes: peers?.ca };
   };
   return { dir, write, reload, levels, [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };

@@ -37,9 +37,13 @@ export function tlsOf(authority: string): PeerTls {
 export function chainedTls({
   link,
   rootDays,
+  linkDays,
+  days,
 }: {
   readonly link: "authority" | "node" | "for clients" | "for both" | "for any";
   readonly rootDays?: number;
+  readonly linkDays?: number;
+  readonly days?: number;
 }): PeerTls & { readonly linkCert: string } {
   const [root, middle, node] = [0, 1, 2].map(() =>
     generateKeyPairSync("ec", { namedCurve: "P-256" }),
@@ -55,12 +59,13 @@ export function chainedTls({
   };
   const own = { subject: "node", publicKey: node.publicKey, issuer: middleIssuer };
   const chain = [
-    certificate({ ...own, extensions: nodeNames }),
+    certificate({ ...own, extensions: nodeNames, days }),
     certificate({
       subject: "link",
       publicKey: middle.publicKey,
       issuer: rootIssuer,
       extensions: names[link],
+      days: linkDays,
     }),
   ];
   return {
