@@ -60,6 +60,24 @@ function subjectOf(server: MysqlServer): Subject {
 }
 
 function keyTests(subject: Subject): void {
+  test.each(["PRIMARY KEY (h)", "UNIQUE (id, h)"])(
+    "a grant that hides %s is refused",
+    async (key) => {
+      await using trial = await trialOf(
+        subject,
+        `CREATE TABLE items (id int NOT NULL, h int NOT NULL, ${key})`,
+      );
+      const { reading, run, database } = trial;
+      const user = `${database}@localhost`;
+      await run(`CREATE USER ${user}; GRANT SELECT (id) ON items TO ${user};
+      GRANT RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO ${user}`);
+      reading.raw = { ...reading.raw, "database.user": database };
+      expect(await failureOf(reading.run({ snapshotOnly: true }))).toContain("Grant SELECT");
+      reading.raw = { ...reading.raw, "message.key.columns": ".*:id" };
+      await reading.start();
+    },
+  );
+
   test.each([
     "UNIQUE (t(3))",
     "UNIQUE z (t, id), UNIQUE a (id)",
@@ -93,6 +111,7 @@ function versioningTests(subject: Subject): void {
     "id int PRIMARY KEY, n int",
     "id int NOT NULL UNIQUE, n int",
     "id int, n int",
+    "id int PRIMARY KEY, n int, t text UNIQUE",
     withoutOverlaps,
     "id int PRIMARY KEY, n int, s timestamp(6) AS ROW START, e timestamp(6) AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)",
   ])("a versioned row has the same key and schemas in snapshot and log: %s", async (columns) => {
@@ -102,6 +121,13 @@ function versioningTests(subject: Subject): void {
     await reading.until(() => story(reading).length === 4);
     const shapes = reading.records.map((one) => [one.key, one.keySchema, one.valueSchema]);
     expect(shapes[0]).toEqual(shapes[2]);
+  });
+
+  test("a table that is versioned by transaction ids is refused", async () => {
+    const period =
+      "s bigint unsigned AS ROW START, e bigint unsigned AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)";
+    await using trial = await trialOf(subject, versioned(`id int, n int, ${period}`));
+    expect(await failureOf(trial.reading.run({ snapshotOnly: true }))).toContain("transaction ids");
   });
 
   test("a versioned table is read by its index", async () => {
@@ -193,9 +219,10 @@ function logSuite(subject: Subject): void {
   test("a log that lacks columns or their names is told the cure", async () => {
     await using trial = await trialOf(subject, items);
     const { reading, run } = trial;
-    await run("SET GLOBAL binlog_row_metadata = MINIMAL");
-    expect(await failureOf(reading.run())).toContain("SET GLOBAL binlog_row_metadata = 'FULL'");
-    await run("SET GLOBAL binlog_row_metadata = FULL");
+    await run("SET GLOBAL binlog_row_metadata = MINIMAL, binlog_row_image = MINIMAL");
+    const failure = await failureOf(reading.run());
+    await run("SET GLOBAL binlog_row_metadata = FULL, binlog_row_image = FULL");
+    expect(failure).toMatch(/binlog_row_image = 'FULL'.*SET GLOBAL binlog_row_metadata = 'FULL'/);
     await reading.start();
     await run("SET binlog_row_image = MINIMAL; UPDATE items SET version = 1");
     expect(await failureOf(reading.until(() => false))).toContain("binlog_row_image");

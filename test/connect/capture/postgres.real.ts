@@ -216,6 +216,22 @@ test("a part of a key is no key, and a deferrable one is warned of", async () =>
   expect(reading.warnings.get("generated key of public.items")).toContain("message.key.columns");
 });
 
+test("a column list with a part of the key is refused, but a connector that has begun goes on", async () => {
+  await using trial = await trialOf(
+    subject,
+    "CREATE TABLE items (id int, n int, PRIMARY KEY (id, n)); CREATE PUBLICATION dbz_publication FOR TABLE items (id)",
+  );
+  const { reading } = trial;
+  const { raw } = reading;
+  expect(await failureOf(reading.run({ snapshotOnly: true }))).toContain("public.items.n");
+  reading.raw = { ...raw, "message.key.columns": ".*:id" };
+  await reading.run({ snapshotOnly: true });
+  reading.raw = raw;
+  await trial.run("INSERT INTO items VALUES (1, 1)");
+  await reading.run({ batches: 1 });
+  expect(reading.warnings.get("column lists")).toContain("public.items.n");
+});
+
 test("a key does without a part that is generated from its rest", async () => {
   await using trial = await trialOf(
     subject,

@@ -45,6 +45,17 @@ export interface Database {
   close(): void;
 }
 
+/** Of a table that cannot be captured rightly: a new connector is refused, and one that has begun goes on with a warning. */
+export function refuseOrWarn(
+  context: SourceContext<CaptureConfig>,
+  name: string,
+  fault: string | null,
+): void {
+  if (fault !== null && context.offset({ server: context.config["topic.prefix"] }) === null)
+    throw new Error(fault);
+  context.warn(name, fault);
+}
+
 /** A source's read(). */
 export async function* capture(
   context: SourceContext<CaptureConfig>,

@@ -288,11 +288,17 @@ function membersOf(config: TableConfig, { columns }: Table): Member[] {
 
 /** The names of the columns of a record's key. */
 function keyOf(config: TableConfig, { id, columns, primaryKey }: Table): readonly string[] {
-  const chosen = keyRules(config["message.key.columns"] ?? "")
-    .filter(([table]) => nameFilter([table])(id))
-    .flatMap(([, names]) => names)
-    .flatMap((pattern) => columns.map(({ name }) => name).filter(nameFilter([pattern])));
+  const chosen = chosenKey(config, id).flatMap((pattern) =>
+    columns.map(({ name }) => name).filter(nameFilter([pattern])),
+  );
   return chosen.length > 0 ? [...new Set(chosen)] : primaryKey;
+}
+
+/** The patterns that message.key.columns has for a table. */
+export function chosenKey(config: TableConfig, id: string): string[] {
+  return keyRules(config["message.key.columns"] ?? "")
+    .filter(([table]) => nameFilter([table])(id))
+    .flatMap(([, names]) => names);
 }
 
 interface Schemas {

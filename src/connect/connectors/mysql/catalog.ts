@@ -30,6 +30,7 @@ interface ColumnRow {
   readonly nullable: "YES" | "NO";
   readonly initial: string | null;
   readonly extra: string;
+  readonly expression: string | null;
   readonly role: "PRI" | "UNI" | "MUL" | "";
 }
 
@@ -50,11 +51,37 @@ export class Catalog {
   }
 
   /** Those that are captured. */
-  async tables(): Promise<TableName[]> {
+  async tables(types = ["BASE TABLE", "SYSTEM VERSIONED"]): Promise<TableName[]> {
     const tables = await this.#connection.query<TableName>(`
       SELECT table_schema AS \`database\`, table_name AS name FROM information_schema.tables
-      WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')`);
+      WHERE table_type IN ('${types.join("', '")}')`);
     return tables.filter(tableFilter(this.#config));
+  }
+
+  /** The captured tables that MariaDB versions by transaction ids, and whose changes it therefore logs as statements. */
+  async versionedByIds(): Promise<string[]> {
+    if (this.#flavor === "mysql") return [];
+    const found = [];
+    for (const table of await this.tables(["SYSTEM VERSIONED"]))
+      if (
+        (await this.#columns(table)).some(
+          ({ type, expression }) => expression === "ROW END" && type.startsWith("bigint"),
+        )
+      )
+        found.push(`${table.database}.${table.name}`);
+    return found;
+  }
+
+  /** Of a table in which ofTable() finds no key: it has one, of which the user does not see each column. */
+  async hidesKey(table: TableName): Promise<boolean> {
+    if ((await this.#columns(table)).some(({ role }) => role === "PRI")) return true;
+    return await this.#connection
+      .query(`SELECT 1 FROM ${quoteTable(table)} USE INDEX (PRIMARY) LIMIT 0`)
+      .then(
+        () => true,
+        (error: { code: string }) =>
+          error.code === "ER_KEY_DOES_NOT_EXITS" ? false : Promise.reject(error),
+      );
   }
 
   /** As it is now. Only for its key must it still be there. */
@@ -105,8 +132,16 @@ export class Catalog {
     }));
     const decode = (row: Row): Row =>
       row.map((cell, at) => (typeof cell === "string" ? (decoders[at]?.(cell) ?? cell) : cell));
+    const present = await this.#columns(layout);
+    // MariaDB logs a hidden last column for each UNIQUE over long text.
+    const last = columns.findLastIndex(
+      ({ name }) =>
+        !/^DB_ROW_HASH_\d+$/.test(name) ||
+        layout.primaryKey.includes(name) ||
+        present.some((row) => row.name === name),
+    );
     return {
-      table: this.#describe({ ...layout, columns }, await this.#columns(layout)),
+      table: this.#describe({ ...layout, columns: columns.slice(0, last + 1) }, present),
       decode: decoders.some(Boolean) ? decode : (row) => row,
     };
   }
@@ -165,7 +200,7 @@ export class Catalog {
   #columns({ database, name }: TableName): Promise<ColumnRow[]> {
     return this.#connection.query(
       `SELECT column_name AS name, CONVERT(column_type USING utf8mb4) AS type, is_nullable AS nullable,
-         CONVERT(column_default USING utf8mb4) AS initial, extra AS extra, column_key AS role
+         CONVERT(column_default USING utf8mb4) AS initial, extra AS extra, column_key AS role, generation_expression AS expression
        FROM information_schema.columns WHERE table_schema = ? AND table_name = ? ORDER BY ordinal_position`,
       [database, name],
     );

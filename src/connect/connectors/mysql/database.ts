@@ -1,8 +1,10 @@
 // MySQL or MariaDB as a database whose changes are captured: views at a point of the binary log, and the stream.
 
 import type { Position, SourceBatch } from "../../plugin.ts";
-import type { CatchUp, Database, View } from "../capture/capture.ts";
+import { refuseOrWarn, type CatchUp, type Database, type View } from "../capture/capture.ts";
 import { momentOf } from "../capture/envelope.ts";
+import { nameFilter } from "../capture/settings.ts";
+import { chosenKey } from "../capture/table-events.ts";
 import { Binlog } from "./binlog.ts";
 import { Catalog } from "./catalog.ts";
 import { Changes } from "./changes.ts";
@@ -10,7 +12,7 @@ import { Connection, quoteTable } from "./connection.ts";
 import { isBefore, offsetOf } from "./offset.ts";
 import { scanOf } from "./scan.ts";
 import { beginReading, Server } from "./server.ts";
-import type { MysqlContext } from "./settings.ts";
+import type { MysqlContext, TableName } from "./settings.ts";
 import { loadZongji } from "./zongji.ts";
 
 /** How often the offset moves while only other tables change, so that it does not fall behind the oldest log. */
@@ -44,6 +46,9 @@ export class MysqlDatabase implements Database {
         ? "Changes that this server replicates from another make no events: start it with --log-slave-updates"
         : null,
     );
+    const versioned = (await catalog.versionedByIds()).slice(0, 10).join(", ");
+    const fault = `No changes come from tables that are versioned by transaction ids: ${versioned}. Version them by time, or leave them out of the captured tables`;
+    refuseOrWarn(this.#context, "versioned", versioned === "" ? null : fault);
     this.#joined = { connection, server };
     if (from === null) return await server.end();
     await server.checkOffset(offsetOf(from));
@@ -80,14 +85,10 @@ export class MysqlDatabase implements Database {
     for (const name of await catalog.tables()) {
       // From now on its columns cannot change until the transaction ends.
       await connection.query(`SELECT 1 FROM ${quoteTable(name)} LIMIT 1`);
-      tables.push(
-        scanOf(this.#context, {
-          connection,
-          circumstances,
-          name,
-          table: await catalog.ofTable(name),
-        }),
-      );
+      const table = await catalog.ofTable(name);
+      if (offset !== undefined && table.primaryKey.length === 0)
+        await this.#checkKeyless(catalog, name);
+      tables.push(scanOf(this.#context, { connection, circumstances, name, table }));
     }
     return { position: offset ?? {}, tables, close: () => connection.close() };
   }
@@ -132,6 +133,20 @@ export class MysqlDatabase implements Database {
 
   close(): void {
     for (const opened of this.#opened.splice(0)) opened.close();
+  }
+
+  /** The log has the key whatever the user may see, so no change would replace a snapshot's row. */
+  async #checkKeyless(catalog: Catalog, table: TableName): Promise<void> {
+    const { config } = this.#context;
+    const id = `${table.database}.${table.name}`;
+    const isRead = nameFilter(config["snapshot.include.collection.list"])(id);
+    if (!isRead || chosenKey(config, id).length > 0) return;
+    const fault = `A snapshot of ${id} lacks the key that its changes have, for the user does not see all of it. Grant SELECT on its columns (a generated one needs show_gipk_in_create_table_and_information_schema), or set message.key.columns`;
+    refuseOrWarn(
+      this.#context,
+      `hidden key of ${id}`,
+      (await catalog.hidesKey(table)) ? fault : null,
+    );
   }
 
   async #open(): Promise<Connection> {

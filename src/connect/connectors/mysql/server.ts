@@ -56,14 +56,14 @@ export class Server {
       throw new Error(
         `Cannot capture changes: the server must be MySQL 8 or MariaDB 10.5 or newer, got ${this.#variables.get("version")}`,
       );
-    for (const [name, value, cure] of needs) {
+    const faults = needs.flatMap(([name, value, cure]) => {
       const found = this.#variables.get(name) ?? value;
       const setting = `Run SET GLOBAL ${name} = '${value}', and put it into the server's configuration`;
-      if (found !== value)
-        throw new Error(
-          `Cannot capture changes: ${name} must be '${value}', got '${found}'. ${cure ?? setting}`,
-        );
-    }
+      return found === value
+        ? []
+        : `${name} must be '${value}', got '${found}'. ${cure ?? setting}`;
+    });
+    if (faults.length > 0) throw new Error(`Cannot capture changes: ${faults.join(". ")}`);
   }
 
   /** Throws GapError if the offset is not of this server's history. That its log is purged shows when it is asked for. */

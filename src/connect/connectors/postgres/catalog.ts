@@ -18,6 +18,8 @@ export interface CatalogTable extends TableName {
   readonly isPartition: boolean;
   /** It has a replica identity, without which PostgreSQL refuses to update or delete its rows once it is published. */
   readonly isIdentified: boolean;
+  /** The columns of its primary key that are not generated, if that is its replica identity. */
+  readonly keyNames: readonly string[];
   /** Its row of pg_publication_tables, whose last two columns came with PostgreSQL 15. */
   readonly published: {
     readonly attnames?: readonly string[] | null;
@@ -28,7 +30,7 @@ export interface CatalogTable extends TableName {
 interface Attribute extends Omit<RelationColumn, "identifies"> {
   readonly isRequired: boolean;
   readonly isGenerated: boolean;
-  /** Its expression reads no column outside the primary key. */
+  /** Its expression reads no column outside the primary key. Before PostgreSQL 15, pg_depend tells that of the column. */
   readonly followsKey: boolean;
   /** SQL. */
   readonly expression: string | null;
@@ -65,6 +67,8 @@ export class Catalog {
     return this.#json<CatalogTable>(`
       SELECT c.oid::int8, n.nspname AS schema, c.relname AS name, c.relkind = 'p' AS "isPartitioned",
         c.relispartition AS "isPartition", to_json(p) AS published,
+        ARRAY(SELECT a.attname FROM pg_constraint k JOIN pg_attribute a ON a.attrelid = k.conrelid AND a.attnum = ANY (k.conkey)
+          WHERE k.conrelid = c.oid AND k.contype = 'p' AND c.relreplident = 'd' AND a.attgenerated = '') AS "keyNames",
         c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indimmediate
           AND (i.indisreplident OR i.indisprimary AND c.relreplident = 'd')) AS "isIdentified"
       FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -143,7 +147,8 @@ export class Catalog {
         a.attnotnull OR t.typnotnull AS "isRequired", a.attgenerated <> '' AS "isGenerated",
         pg_get_expr(d.adbin, d.adrelid) AS expression,
         array_position(k.conkey, a.attnum) AS "keyPlace",
-        (ARRAY(SELECT (regexp_matches(d.adbin::text, ':varattno (-?[0-9]+)', 'g'))[1]::int2) <@ k.conkey) IS TRUE AS "followsKey"
+        NOT EXISTS (SELECT FROM pg_depend WHERE refobjid = a.attrelid AND refobjsubid <> ALL (k.conkey) AND refobjsubid <> 0
+          AND (classid, objid, objsubid) IN ((d.tableoid, d.oid, 0), ('pg_class'::regclass, a.attrelid, a.attnum))) AS "followsKey"
       FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
       LEFT JOIN pg_constraint k ON k.conrelid = a.attrelid AND k.contype = 'p'
       LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (a.attrelid, a.attnum)

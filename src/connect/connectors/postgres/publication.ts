@@ -1,5 +1,7 @@
 // The publication, which says of which tables PostgreSQL sends changes.
 
+import { refuseOrWarn } from "../capture/capture.ts";
+import { chosenKey } from "../capture/table-events.ts";
 import type { Catalog, CatalogTable } from "./catalog.ts";
 import { quoteName, quoteTable, quoteText, type Connection } from "./connection.ts";
 import { isCaptured, type PostgresContext, type TableName } from "./settings.ts";
@@ -41,11 +43,9 @@ export async function preparePublication(
     if (members.length !== wanted.length || wanted.some(({ published }) => published === null))
       await connection.query(`ALTER PUBLICATION ${quoteName(name)} SET ${tables}`);
   }
-  warnOfTables(
-    context,
-    (await catalog.allTables()).filter((table) => isSent(table, { viaRoot })),
-    await catalog.unlogged(),
-  );
+  const sent = (await catalog.allTables()).filter((table) => isSent(table, { viaRoot }));
+  checkColumnLists(context, sent);
+  warnOfTables(context, sent, await catalog.unlogged());
   const lacking = Object.entries(operations)
     .filter(
       ([op, word]) => found?.[`pub${word}`] === "f" && !config["skipped.operations"].includes(op),
@@ -62,6 +62,21 @@ export async function preparePublication(
 /** Changes come under the name of a partition, or of its root. */
 export function isSent(table: CatalogTable, { viaRoot }: { readonly viaRoot: boolean }): boolean {
   return viaRoot ? !table.isPartition : !table.isPartitioned;
+}
+
+/** The log marks the part of a key that a list holds as if it were the whole. */
+function checkColumnLists(context: PostgresContext, tables: readonly CatalogTable[]): void {
+  const { config } = context;
+  const lacking = tables
+    .filter((table) => isCaptured(config, table))
+    .flatMap(({ schema, name, keyNames, published }) => {
+      const id = `${schema}.${name}`;
+      const unsent = keyNames.filter((part) => published?.attnames?.includes(part) === false);
+      const isHarmless = unsent.length === keyNames.length || chosenKey(config, id).length > 0;
+      return isHarmless ? [] : unsent.map((part) => `${id}.${part}`);
+    });
+  const fault = `Different rows get one key, for the publication lacks a part of it: ${lacking.slice(0, 10).join(", ")}. Add that to its column list, or set message.key.columns`;
+  refuseOrWarn(context, "column lists", lacking.length === 0 ? null : fault);
 }
 
 /** Of all tables: a publication also hurts those that are not captured. */
