@@ -44,6 +44,7 @@ for (const [name, find, start] of kinds) {
     signTests(subjectOf(server));
     limitTest(server);
     keyTests(subjectOf(server));
+    if (name !== "MySQL without GTIDs") gtidTest(subjectOf(server));
     if (name === "MariaDB") versioningTests(subjectOf(server));
   });
 }
@@ -252,6 +253,21 @@ function logSuite(subject: Subject): void {
       t6: -1_000_001,
     });
     expect(logged).toEqual({ ...read, id: 2 });
+  });
+}
+
+function gtidTest(subject: Subject): void {
+  test("the GTIDs do not make up for a file that is cut, or for a lost transaction that was sent in part", async () => {
+    await using trial = await trialOf(subject, items);
+    const { reading, run } = trial;
+    await reading.run({ snapshotOnly: true });
+    await run("INSERT INTO items VALUES (2, 0)");
+    const offset = reading.offset!;
+    const transaction = `${offset.gtids}000`.replace(":1-", ":");
+    for (const lost of [{ pos: 2 ** 31 }, { transaction, rows: 1 }]) {
+      reading.offset = Object.assign({}, offset, lost);
+      expect(await failureOf(reading.run({ batches: 1 }))).toContain("restored backup");
+    }
   });
 }
 

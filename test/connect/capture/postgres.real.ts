@@ -167,6 +167,32 @@ test.each([
   expect([story(reading).slice(0, 3), reading.offset?.timeline]).toEqual([["r1", "c2", "c3"], 2]);
 });
 
+const [{ server_version_num: version }] = await server.query("SHOW server_version_num");
+
+test.if(Number(version) >= 160_000)(
+  "a standby that is promoted while it is read is no gap",
+  async () => {
+    await using primary = await startPostgres(programs);
+    await using trial = await trialOf(subjectOf(primary), items);
+    const { reading, database } = trial;
+    await reading.run({ snapshotOnly: true });
+    const place = await newPlace("postgres");
+    await primary.kill();
+    await $`cp -a ${primary.folder}/data ${place.folder} && touch ${place.folder}/data/standby.signal`;
+    await using standby = await new PostgresServer(programs, place).start();
+    reading.raw = postgresConfig(standby, database);
+    await reading.start();
+    await reading.until(
+      async () => (await standby.query("SELECT FROM pg_replication_slots WHERE active")).length > 0,
+    );
+    await standby.query("SELECT pg_promote()");
+    await standby.query("INSERT INTO items VALUES (2, 0)", database);
+    expect(await failureOf(reading.until(() => story(reading).length > 1))).toContain("timeline 2");
+    await reading.run({ batches: 1 });
+    expect(story(reading)).toEqual(["r1", "c2"]);
+  },
+);
+
 test("a filtered publication holds the captured tables alone, partitions under their root's name", async () => {
   await using trial = await trialOf(
     subject,

@@ -57,6 +57,9 @@ export function tableSuite(subject: Subject): void {
   test("a reader that is held up holds a huge table and a huge transaction back at the server", () =>
     heldUp(subject));
 
+  test("a restored server is a gap, also when it has written past the offset", () =>
+    restored(subject));
+
   test("no batch has more topics than a commit takes", async () => {
     const names = Array.from({ length: 30 }, (_, at) => `t${at}`);
     await using trial = await trialOf(
@@ -254,4 +257,22 @@ async function heldUp(subject: Subject): Promise<void> {
   await trial.run("UPDATE items SET t0 = repeat('z', 60000), t1 = repeat('w', 60000)");
   await trial.reading.until(() => taken === 2 * count);
   expect(grownMax).toBeLessThan(25 * 2 ** 20);
+}
+
+async function restored(subject: Subject): Promise<void> {
+  await using trial = await trialOf(subject, items);
+  const reading = await trial.reading.start();
+  const restore = await subject.server.backUp();
+  const fill = (from: number) =>
+    trial.run(`INSERT INTO items SELECT n + ${from}, 0 FROM ${subject.numbers(900)}`);
+  for (const from of [1_000, 2_000]) await fill(from);
+  await reading.until(() => story(reading).length === 1_801);
+  await reading.stop();
+  await restore();
+  expect(await failureOf(reading.run())).toContain("restored backup");
+  for (const from of [3_000, 4_000, 5_000, 6_000]) await fill(from);
+  expect(await failureOf(reading.run({ batches: 1 }))).toContain("restored backup");
+  reading.raw = { ...reading.raw, "snapshot.mode": "when_needed" };
+  await reading.run({ batches: 1 });
+  expect(reading.offset).not.toHaveProperty("gap");
 }

@@ -97,6 +97,20 @@ export class ServerProcess implements AsyncDisposable {
     this.#signal("SIGCONT");
   }
 
+  /** Copies its folder, as a disk's snapshot does. The result puts that back and starts it again. */
+  async backUp(): Promise<() => Promise<this>> {
+    const copy = `${this.folder}.copy`;
+    process.once("exit", () => rmSync(copy, { recursive: true, force: true }));
+    this.pause();
+    await $`cp -a ${this.folder} ${copy}`;
+    this.resume();
+    return async () => {
+      await this.stop();
+      await $`mv ${copy} ${this.folder}`;
+      return await this.start();
+    };
+  }
+
   /** Ends it and removes its folder. */
   async stop(): Promise<void> {
     await this.kill();

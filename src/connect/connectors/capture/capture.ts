@@ -19,6 +19,10 @@ export class GapError extends Error {
   override readonly name = "GapError";
 }
 
+/** The server has gone back in its own log, and gives the offset's positions to other changes. Once it has written enough it
+ *  looks whole again, so this is written into the offset, as `gap`. */
+export class RewindError extends GapError {}
+
 /** The tables as they were at one point of the log. */
 export interface View {
   readonly position: Position;
@@ -125,7 +129,7 @@ async function* follow(
   offset: Position | null,
 ): AsyncGenerator<SourceBatch> {
   const mode = context.config["snapshot.mode"];
-  let position = await database.join(offset);
+  let position = yield* join(database, offset);
   const unfinished = offset === null ? null : progressOf(offset);
   const isDue =
     mode === "always" || (offset === null && (mode === "initial" || mode === "when_needed"));
@@ -147,6 +151,20 @@ async function* follow(
     view.close();
   } else if (offset === null) yield { records: [], offset: position };
   yield* withHeartbeats(context, database, database.stream(position, null));
+}
+
+async function* join(
+  database: Database,
+  offset: Position | null,
+): AsyncGenerator<SourceBatch, Position> {
+  if (typeof offset?.gap === "string") throw new GapError(offset.gap);
+  try {
+    return await database.join(offset);
+  } catch (error) {
+    if (error instanceof RewindError)
+      yield { records: [], offset: { ...offset, gap: error.message } };
+    throw error;
+  }
 }
 
 async function viewOf(context: SourceContext<CaptureConfig>, database: Database): Promise<View> {

@@ -6,7 +6,7 @@ import type { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import type ZongJi from "@vlasky/zongji";
 import type { AnyBinlogEvent, BinlogEventByTypeName, TableMapEntry } from "@vlasky/zongji";
-import type { ConnectionOptions } from "mysql2";
+import type { ConnectionOptions, RowDataPacket } from "mysql2";
 import { quotedEnd } from "../../../bytes/quoted.ts";
 import { GapError } from "../capture/capture.ts";
 import { Inbox } from "../capture/inbox.ts";
@@ -40,6 +40,8 @@ export type Entry = { readonly pos: number; readonly end: number; readonly timeM
       readonly rows: readonly RowChange[];
     }
   | { readonly kind: "commit" }
+  /** Comes first: whose log this is. */
+  | { readonly kind: "server"; readonly id: number }
   /** A new file, or a sign of life: the server has sent all before `end` of `file`. */
   | { readonly kind: "place"; readonly file: string }
 );
@@ -86,6 +88,10 @@ export class Binlog {
       `SET @master_heartbeat_period = ${heartbeatNs}, @source_heartbeat_period = ${heartbeatNs}, ${patience}`,
       (error) => error && fail(error),
     );
+    reader.connection.query<RowDataPacket[]>("SELECT @@server_id AS id", (error, rows) => {
+      if (error) return fail(error);
+      this.entries.push({ kind: "server", id: Number(rows[0].id), pos: 0, end: 0, timeMs: 0 }, 100);
+    });
     // The library's second connection is idle, and its end would be told as the stream's.
     reader.ctrlConnection?.query("SET wait_timeout = 2147483", () => {});
     reader.on("error", fail);

@@ -115,12 +115,23 @@ export class Changes {
           this.#layouts.get(key) ?? (await this.#learn(key, entry.layout)),
         );
       } else if (entry.kind === "statement") await this.#statement(entry);
+      else if (entry.kind === "server") this.#meet(entry);
       else if (entry.kind === "begin") this.#begin(entry);
       else if (entry.kind === "commit") this.#commit(entry);
       else if (this.#transaction === null)
         this.#offset = { ...this.#offset, file: entry.file, pos: entry.end };
       if (this.batch.isFull) yield;
     }
+  }
+
+  /** A name may lead to another server by now, in whose files the offset and a view's place mean nothing. */
+  #meet({ id }: EntryOf<"server">): void {
+    const { server, progress } = this.#options;
+    if (id !== server.id && (this.#gtids === null || progress !== null))
+      throw new Error(
+        `Cannot follow the binary log: the server must be ${server.id}, as when the task began, got ${id}`,
+      );
+    this.#offset = { ...this.#offset, serverId: id };
   }
 
   #begin({ gtid, serverId, isStandalone, pos, timeMs }: EntryOf<"begin">): void {

@@ -1,8 +1,8 @@
 // What a MySQL or MariaDB server says of itself and of its binary log.
 
-import { GapError } from "../capture/capture.ts";
+import { GapError, RewindError } from "../capture/capture.ts";
 import { quoteTable, type Connection } from "./connection.ts";
-import type { Offset } from "./offset.ts";
+import { isBefore, type Offset } from "./offset.ts";
 import type { TableName } from "./settings.ts";
 
 /** A variable, the value that it must have where the server knows it, and the cure. */
@@ -32,6 +32,8 @@ export class Server {
     const names = [
       "version",
       "server_id",
+      "server_uuid",
+      "wsrep_on",
       "gtid_mode",
       "gtid_slave_pos",
       "log_replica_updates",
@@ -67,27 +69,73 @@ export class Server {
   }
 
   /** Throws GapError if the offset is not of this server's history. That its log is purged shows when it is asked for. */
-  async checkOffset({ gtids, serverId, file, pos }: Offset): Promise<void> {
+  async checkOffset(offset: Offset): Promise<void> {
+    const { gtids, serverId, transaction } = offset;
     if (gtids === null) {
       if (serverId !== null && serverId !== this.id)
         throw new GapError(
           `The offset is a place in the log of server ${serverId}, and this is server ${this.id}: only with gtid_mode=ON does an offset outlive a failover`,
         );
-      const logs = await this.#connection.query("SHOW BINARY LOGS");
-      if (!logs.some((log) => log.Log_name === file && Number(log.File_size) >= pos))
-        throw new GapError(
-          `The server no longer has ${file} up to ${pos}: see binlog_expire_logs_seconds`,
-        );
-    } else if (this.flavor === "mysql") {
-      const [{ lacking }] = await this.#connection.query(
-        "SELECT CONVERT(GTID_SUBTRACT(?, @@GLOBAL.gtid_executed) USING utf8mb4) AS lacking",
-        [gtids],
-      );
-      if (lacking !== "")
-        throw new GapError(
-          `The server lacks the transactions ${lacking}, which are in the topics: a failover or a restored backup has lost them`,
-        );
+      return await this.#checkPlace(offset);
     }
+    const sent = [gtids, transaction].filter((part) => part && !part.startsWith("file=")).join();
+    const lacking = await (this.flavor === "mysql"
+      ? this.#lackingInMysql(sent)
+      : this.#lackingInMariadb(sent));
+    if (lacking !== "") {
+      const message = `The server lacks the transactions ${lacking}, which are in the topics: a failover or a restored backup has lost them`;
+      // Those of another server may still come.
+      throw this.#madeSomeOf(lacking) ? new RewindError(message) : new GapError(message);
+    }
+    // A restored server may have given these GTIDs to other transactions by now.
+    if (serverId === this.id && this.#madeSomeOf(sent)) await this.#checkPlace(offset);
+  }
+
+  async #checkPlace({ gtids, file, pos }: Offset): Promise<void> {
+    const ends = (await this.#connection.query("SHOW BINARY LOGS"))
+      .map((log) => ({ file: log.Log_name, pos: Number(log.File_size) }))
+      .filter((end) => end.file.startsWith(file.replace(/\d+$/, "")));
+    if (ends.some((end) => end.file === file && end.pos >= pos)) return;
+    const message = `The server no longer has ${file} up to ${pos}`;
+    // A purge takes whole files, the oldest first.
+    if (ends.some((end) => isBefore(end, { file, pos })))
+      throw new RewindError(`${message}: a restored backup, a crash or a reset has cut its log`);
+    if (gtids === null) throw new GapError(`${message}: see binlog_expire_logs_seconds`);
+  }
+
+  async #lackingInMysql(gtids: string): Promise<string> {
+    // A transaction is sent before it counts as executed: long before, while it waits for a replica's answer.
+    const [{ owned }] = await this.#connection.query("SELECT @@GLOBAL.gtid_owned AS owned");
+    const [{ lacking }] = await this.#connection.query(
+      "SELECT CONVERT(GTID_SUBTRACT(GTID_SUBTRACT(?, ?), @@GLOBAL.gtid_executed) USING utf8mb4) AS lacking",
+      [gtids, owned.replaceAll(/#\d+/g, "")],
+    );
+    return lacking;
+  }
+
+  /** Like the server, it passes over a domain that the log does not know: one may be deleted. */
+  async #lackingInMariadb(gtids: string): Promise<string> {
+    const [state] = await this.#connection.query(
+      "SELECT @@gtid_binlog_state AS logged, @@gtid_slave_pos AS applied",
+    );
+    const logged = mariadbGtids(state.logged);
+    const had = [...logged, ...mariadbGtids(state.applied)];
+    return mariadbGtids(gtids)
+      .filter(({ domain }) => logged.some((one) => one.domain === domain))
+      .filter(
+        ({ domain, server, number }) =>
+          !had.some(
+            (one) => one.domain === domain && one.server === server && one.number >= number,
+          ),
+      )
+      .map(({ text }) => text)
+      .join();
+  }
+
+  /** The nodes of Galera may share an id. */
+  #madeSomeOf(gtids: string): boolean {
+    if (this.flavor === "mysql") return gtids.includes(this.#variables.get("server_uuid")!);
+    return gtids.includes(`-${this.id}-`) && this.#variables.get("wsrep_on") !== "ON";
   }
 
   /** Opens on `reader` a transaction that sees exactly the commits before the offset. `lockSeconds`: how long to wait for the lock. */
@@ -186,3 +234,11 @@ export async function beginReading(reader: Connection): Promise<void> {
   await reader.query("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   await reader.query("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
 }
+
+const mariadbGtids = (list: string) =>
+  [...list.matchAll(/(\d+)-(\d+)-(\d+)/g)].map(([text, domain, server, number]) => ({
+    text,
+    domain,
+    server,
+    number: BigInt(number),
+  }));

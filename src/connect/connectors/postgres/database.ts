@@ -7,7 +7,7 @@ import { momentOf } from "../capture/envelope.ts";
 import { Catalog } from "./catalog.ts";
 import { Changes } from "./changes.ts";
 import { Connection, quoteTable, quoteText } from "./connection.ts";
-import { historyOf, type History } from "./history.ts";
+import { historyOf, isStandby, type History } from "./history.ts";
 import { offsetOf, positionOf, type Offset } from "./offset.ts";
 import { lsnOf, type Message } from "./pgoutput.ts";
 import { isSent, preparePublication } from "./publication.ts";
@@ -101,9 +101,11 @@ export class PostgresDatabase implements Database {
 
   async *stream(from: Position, catchUp: CatchUp | null): AsyncGenerator<SourceBatch> {
     const { config, world } = this.#context;
-    const { catalog, slot } = this.#joined!;
+    const { connection, catalog, slot } = this.#joined!;
     const endLsn = catchUp === null ? Infinity : offsetOf(catchUp.end).lsn;
     const changes = new Changes(this.#context, offsetOf(from), catchUp?.progress ?? null);
+    // A standby's stream goes on into a new timeline without a word, and the offset would name the old one.
+    const standby = (await isStandby(connection)) ? await this.#open("replication") : null;
     const replication = await this.#replicate(changes.offset);
     let [sentLsn, sentMs, watchedMs] = [0, -Infinity, -Infinity];
     const flush = (): SourceBatch => {
@@ -114,6 +116,7 @@ export class PostgresDatabase implements Database {
     };
     try {
       for await (const messages of replication.messages) {
+        if (standby !== null && messages.length > 0) await this.#checkTimeline(standby, null);
         let isAsked = false;
         for (const message of messages) {
           if (isBeyond(message, endLsn)) {
@@ -143,6 +146,7 @@ export class PostgresDatabase implements Database {
         await slot.watch();
       }
     } finally {
+      standby?.close();
       replication.close();
     }
   }
@@ -172,14 +176,18 @@ export class PostgresDatabase implements Database {
   }
 
   async #replicate(offset: Offset): Promise<Replication> {
-    const { slot, version, history } = this.#joined!;
+    const { slot, version } = this.#joined!;
     const connection = await this.#open("replication");
     // Again, for a snapshot may have taken hours, and a name may lead to another server by now.
-    const { timeline } = await historyOf(connection, offset);
-    if (timeline !== history.timeline)
-      throw new Error("PostgreSQL has failed over while the task began");
+    await this.#checkTimeline(connection, offset);
     await slot.check(offset);
     return new Replication(this.#context, connection, { lsn: offset.lsn, version });
+  }
+
+  async #checkTimeline(replication: Connection, offset: Offset | null): Promise<void> {
+    const { timeline } = await historyOf(replication, offset);
+    if (timeline !== this.#joined!.history.timeline)
+      throw new Error(`PostgreSQL has failed over to timeline ${timeline}: the task begins again`);
   }
 
   async #open(kind: "queries" | "replication"): Promise<Connection> {

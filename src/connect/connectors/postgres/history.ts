@@ -3,7 +3,7 @@
 // A promoted standby begins a new timeline where its copy of the log ended. If that is before our offset, it lacks
 // changes that are in the topics, and gives their LSNs to others.
 
-import { GapError } from "../capture/capture.ts";
+import { GapError, RewindError } from "../capture/capture.ts";
 import type { Connection } from "./connection.ts";
 import type { Offset } from "./offset.ts";
 import { lsnOf, lsnText } from "./pgoutput.ts";
@@ -15,6 +15,7 @@ export interface History {
 
 /** The server's. Throws GapError unless it holds all up to `offset`. */
 export async function historyOf(replication: Connection, offset: Offset | null): Promise<History> {
+  const wasStandby = offset !== null && (await isStandby(replication));
   const [server] = await replication.query("IDENTIFY_SYSTEM");
   const history = { systemId: server.systemid, timeline: Number(server.timeline) };
   if (offset === null) return history;
@@ -29,9 +30,15 @@ export async function historyOf(replication: Connection, offset: Offset | null):
     ? lsnOf(server.xlogpos)
     : await branchPoint(replication, { from: offset.timeline, to: history.timeline });
   if (end >= needed) return history;
-  throw new GapError(
-    `The server, on timeline ${history.timeline}, has timeline ${offset.timeline ?? history.timeline} up to ${lsnText(end)}, but the topics have it up to ${lsnText(needed)}: a failover or a restored backup has lost changes that were sent`,
-  );
+  const message = `The server, on timeline ${history.timeline}, has timeline ${offset.timeline ?? history.timeline} up to ${lsnText(end)}, but the topics have it up to ${lsnText(needed)}: a failover or a restored backup has lost changes that were sent`;
+  // A standby may only be late.
+  const isRewound = offset.timeline === history.timeline && !wasStandby;
+  throw isRewound ? new RewindError(message) : new GapError(message);
+}
+
+export async function isStandby(connection: Connection): Promise<boolean> {
+  const [{ standby }] = await connection.query("SELECT pg_is_in_recovery() AS standby");
+  return standby === "t";
 }
 
 /** Where the server's history left the timeline `from`; 0: it never was on it. */

@@ -6,6 +6,7 @@
 import { pause } from "../../plugin.ts";
 import { GapError } from "../capture/capture.ts";
 import { applicationName, quoteName, quoteText, type Connection } from "./connection.ts";
+import { isStandby } from "./history.ts";
 import type { Offset } from "./offset.ts";
 import { lsnOf, lsnText } from "./pgoutput.ts";
 import type { PostgresContext } from "./settings.ts";
@@ -41,9 +42,10 @@ export class Slot {
     if (found !== undefined && !isLost(found)) return lsnOf(found.confirmed_flush_lsn!);
     if (found !== undefined)
       await replication.query(`DROP_REPLICATION_SLOT ${quoteName(this.#name)}`);
-    const [{ standby }] = await this.#connection.query("SELECT pg_is_in_recovery() AS standby");
     const failsOver =
-      this.#context.config["slot.failover"] && version >= 170_000 && standby === "f";
+      this.#context.config["slot.failover"] &&
+      version >= 170_000 &&
+      !(await isStandby(this.#connection));
     const options = failsOver ? "(SNAPSHOT 'nothing', FAILOVER)" : "NOEXPORT_SNAPSHOT";
     this.#context.log(
       "info",
