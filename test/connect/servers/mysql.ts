@@ -90,6 +90,8 @@ export async function startMariadb(
 const shared = (folder: string): string[] => [
   "--no-defaults",
   `--datadir=${folder}/data`,
+  // A server that starts deletes the temporary tables that it finds, also those of another.
+  `--tmpdir=${folder}`,
   "--innodb-flush-log-at-trx-commit=2",
 ];
 
