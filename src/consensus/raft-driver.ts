@@ -315,9 +315,13 @@ export class RaftDriver {
       return context.counters.snapshotsUnderWay < snapshotsMax ? source.take() : "unavailable";
     const wanted = {
       isHeard: () => context.liveness?.live(nodeOf(to)) !== false,
-      isUnderWay: () => this.node?.core.tracker.progress(to)?.state === "snapshot",
+      isUnderWay: () => this.#awaitsSnapshot(to),
     };
     return context.catchUp.urgentSnapshots.take(wanted, () => source.take());
+  }
+
+  #awaitsSnapshot(to: number): boolean {
+    return this.node?.core.tracker.progress(to)?.state === "snapshot";
   }
 
   /** It votes in a half of the configuration that has no majority to commit with until a follower has caught up. */
@@ -467,6 +471,7 @@ export class RaftDriver {
       awaited: this.#awaited,
       learnersOfSoleVoter: () => (log.isSoleVoter ? log.configurations.state.learners : null),
       isThrottled: (to) => this.#isThrottled(to),
+      isAwaited: (to) => this.#awaitsSnapshot(to),
       logId,
       onEnd: (to, outcome) => this.inTurn((node) => node.reportSnapshot(to, outcome)),
     });

@@ -30,7 +30,8 @@ import { encodeBlocks } from "./wire/block-pages.ts";
 const windowParts = 2;
 /** Of 1 MiB, shared by the copies that leave this node: with one, a copy moves a page a trip. */
 const windowPages = 8;
-/** A follower whose disk hangs may take this long for a part. */
+/** A follower whose disk hangs may take this long for a part that has left. The wait in the lane does not count, which has a
+ *  watchdog of its own: on a slow line each new attempt would stand behind the parts of the last, and none would ever end. */
 const silenceMsMax = 10_000;
 
 /** The data of a snapshot as a leader's core carries it. */
@@ -48,7 +49,9 @@ interface Sending {
   next: NumberedPart;
   /** The follower has all parts below. */
   taken: number;
-  timer: Timer | null;
+  /** Its packets that wait in the lane. */
+  queued: number;
+  timer?: Timer;
   /** Of the copy, once the follower has its head. */
   pages?: Pages;
 }
@@ -71,6 +74,8 @@ export interface StateSendingsParts {
   /** Raft ids of a sole voter's learners; null: others vote, and have what is lost here. */
   readonly learnersOfSoleVoter: () => readonly number[] | null;
   readonly isThrottled: (to: number) => boolean;
+  /** The core leads, and waits for a snapshot to reach that follower. */
+  readonly isAwaited: (to: number) => boolean;
   readonly onEnd: (to: number, outcome: "finished" | "failed") => void;
 }
 
@@ -101,11 +106,11 @@ export class StateSendings {
     const transfer = counters.snapshotsSent;
     const next = state.parts.next().value!;
     const copy = state.hasCopy === true ? journal.copies.send(this.#parts.replica) : null;
-    const sending = { message, snapshot, state, transfer, copy, next, taken: 0, timer: null };
+    const sending = { message, snapshot, state, transfer, copy, next, taken: 0, queued: 0 };
     this.#underWay.set(message.to, sending);
     if (state.hasCopy !== true) this.#goOn(sending);
     else if (copy?.head.cleaned.index !== snapshot.index) this.#end(sending, "failed");
-    else this.#sendPage(sending, 0, packCopy(copy.version, copy.head));
+    else this.#send(sending, { of: "copy", number: 0 }, packCopy(copy.version, copy.head));
   }
 
   /** A follower says which part it wants next; 0 when it has lost what it had. */
@@ -113,6 +118,11 @@ export class StateSendings {
     const { of, from, transfer, number } = mark;
     const sending = this.#underWay.get(from);
     if (sending?.transfer !== transfer) return;
+    // The next probe may pass a snapshot and be refused, which begins a second one just before the first arrives.
+    if (!this.#parts.isAwaited(from)) {
+      this.#copied.delete(from);
+      return void this.#forget(sending);
+    }
     if (of === "copy" && number > 0) return this.#copyWanted(sending, mark);
     if (number <= sending.taken) {
       this.#end(sending, "failed");
@@ -156,20 +166,19 @@ export class StateSendings {
   async #sendPages(sending: Sending, pages: Pages): Promise<void> {
     const { context, logId } = this.#parts;
     const { copy, snapshot, message } = sending;
-    const isOver = (): boolean => this.#underWay.get(message.to) !== sending;
     const hasRoom = (): boolean =>
       pages.sent - pages.stored < windowPages / context.counters.snapshotsUnderWay;
     if (copy === null) return;
     try {
       pages.isReading = true;
-      while (!isOver() && pages.index <= snapshot.index && hasRoom()) {
+      while (!this.#isOver(sending) && pages.index <= snapshot.index && hasRoom()) {
         const read = copy.read(pages.index, { lost: this.#maySkip(pages) ? "skip" : "fail" });
         const blocks = await this.#parts.awaited.of(pages.index, read);
-        if (isOver() || blocks.length === 0) return this.#end(sending, "failed");
+        if (this.#isOver(sending) || blocks.length === 0) return this.#end(sending, "failed");
         pages.index = blocks.at(-1)!.lastIndex + 1;
         const page = encodeBlocks(logId, blocks);
         const waitMs = this.#charge(message.to, page.length);
-        this.#sendPage(sending, ++pages.sent, page);
+        this.#send(sending, { of: "copy", number: ++pages.sent }, page);
         if (waitMs > 0) await sleep(context.world, waitMs);
       }
       pages.isReading = false;
@@ -195,42 +204,27 @@ export class StateSendings {
     return Math.min(catchUp.throttle.charge(bytes) - world.monotonic(), silenceMsMax / 2);
   }
 
-  #sendPage(sending: Sending, number: number, bytes: Uint8Array): void {
+  #send(sending: Sending, part: Pick<StateMark, "of" | "number">, bytes: Uint8Array): void {
     const { context, logId } = this.#parts;
-    const { from, to } = sending.message;
-    const mark = {
-      of: "copy",
-      logId,
-      from,
-      to,
-      transfer: sending.transfer,
-      index: 0,
-      number,
-    } as const;
-    this.#awaitAnswer(sending);
-    if (!context.sender.sendState(to, encodeStatePacket(mark, bytes))) this.#end(sending, "failed");
+    const { message, state, transfer } = sending;
+    const { from, to } = message;
+    const index = part.of === "state" ? state.stateIndex : 0;
+    const packet = encodeStatePacket({ ...part, logId, from, to, transfer, index }, bytes);
+    const release = (): void => {
+      sending.queued -= 1;
+      this.#awaitAnswer(sending);
+    };
+    sending.queued += 1;
+    sending.timer?.cancel();
+    if (!context.sender.sendState(to, { ...packet, release })) this.#end(sending, "failed");
   }
 
   #goOn(sending: Sending): void {
-    const { context, logId } = this.#parts;
-    const { message, state, transfer, taken } = sending;
-    const { from, to } = message;
+    const { state, taken } = sending;
     sending.timer?.cancel();
     while (!sending.next.last && sending.next.number < taken + windowParts) {
-      const { number, bytes } = sending.next;
-      const mark: StateMark = {
-        of: "state",
-        logId,
-        from,
-        to,
-        transfer,
-        index: state.stateIndex,
-        number,
-      };
-      if (!context.sender.sendState(to, encodeStatePacket(mark, bytes))) {
-        this.#end(sending, "failed");
-        return;
-      }
+      this.#send(sending, { of: "state", number: sending.next.number }, sending.next.bytes);
+      if (this.#isOver(sending)) return;
       sending.next = state.parts.next().value!;
     }
     if (sending.next.last && sending.next.number === taken) this.#finish(sending);
@@ -239,6 +233,7 @@ export class StateSendings {
 
   #awaitAnswer(sending: Sending): void {
     sending.timer?.cancel();
+    if (sending.queued > 0 || this.#isOver(sending)) return;
     sending.timer = this.#parts.context.world.setTimer(silenceMsMax, () =>
       this.#end(sending, "failed"),
     );
@@ -268,12 +263,15 @@ export class StateSendings {
 
   /** False: it was over. */
   #forget(sending: Sending): boolean {
-    const { to } = sending.message;
-    if (this.#underWay.get(to) !== sending) return false;
-    this.#underWay.delete(to);
+    if (this.#isOver(sending)) return false;
+    this.#underWay.delete(sending.message.to);
     sending.copy?.release();
     sending.timer?.cancel();
     this.#parts.context.counters.snapshotsUnderWay -= 1;
     return true;
+  }
+
+  #isOver(sending: Sending): boolean {
+    return this.#underWay.get(sending.message.to) !== sending;
   }
 }

@@ -66,6 +66,24 @@ test("a state of 70 MiB arrives, a part or two at a time", async () => {
   expect(arriving).toBeLessThan(3 * MiB);
 }, 60_000);
 
+test("a state whose end is passed by a probe does not travel twice", async () => {
+  const { transport } = await farBehind(8);
+  const send = transport.send.bind(transport);
+  let count = 0;
+  transport.send = (to, lane, packet) => {
+    if (lane !== "bulk") return send(to, lane, packet);
+    const copy = { head: packet.head, body: packet.body.map((piece) => piece.slice()) };
+    count += 1;
+    packet.release?.();
+    cluster.world.setTimer(500, () => void send(to, lane, copy));
+    return true;
+  };
+  await cluster.node(3).start();
+  await cluster.heard(said);
+  await cluster.world.run(3_000);
+  expect(count).toBeLessThan(13);
+}, 30_000);
+
 test("a connection that breaks on the way: it begins anew", async () => {
   await farBehind(100);
   await cluster.node(3).start();

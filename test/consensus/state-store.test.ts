@@ -11,6 +11,7 @@ import { encodeSnapshotData } from "../../src/consensus/partition-snapshot.ts";
 import type { Payload } from "../../src/consensus/payload.ts";
 import type { ReplicaContext } from "../../src/consensus/replica-context.ts";
 import type { NumberedPart } from "../../src/consensus/state-parts.ts";
+import type { OutPacket } from "../../src/transport/transport.ts";
 import { StateSendings, type OutgoingState } from "../../src/consensus/state-sending.ts";
 import { StateStore } from "../../src/consensus/state-store.ts";
 import { decodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
@@ -192,7 +193,9 @@ test("a part that finds no room, on the disk or in memory, is not waited for", a
 test("a follower that falls silent, or has lost what it had, is given up and told to the core", async () => {
   const world = new StillWorld();
   const counters = { snapshotsSent: 0, snapshotsUnderWay: 0 };
-  const sender = { sendState: () => true };
+  const lane: OutPacket[] = [];
+  const sender = { sendState: (_: number, packet: OutPacket) => lane.push(packet) > 0 };
+  const leave = (): void => lane.splice(0).forEach((packet) => packet.release?.());
   const ended: string[] = [];
   const sendings = new StateSendings({
     context: { world, counters, sender } as unknown as ReplicaContext,
@@ -200,6 +203,7 @@ test("a follower that falls silent, or has lost what it had, is given up and tol
     replica: localReplicaId(1),
     awaited: new AwaitedReads(world),
     learnersOfSoleVoter: () => null,
+    isAwaited: () => true,
     isThrottled: () => false,
     onEnd: (to, outcome) => void ended.push(`${to} ${outcome}`),
   });
@@ -219,9 +223,15 @@ test("a follower that falls silent, or has lost what it had, is given up and tol
       number,
     });
   begin();
+  // The wait in a slow lane is no silence.
+  world.advance(60_000);
+  leave();
   wanted(1, 1);
+  world.advance(60_000);
+  leave();
   world.advance(9_000);
   wanted(1, 2);
+  leave();
   world.advance(9_000);
   expect([ended, counters.snapshotsUnderWay]).toEqual([[], 1]);
   world.advance(1_000);
