@@ -39,7 +39,7 @@ export async function askToJoin(question: JoinQuestion): Promise<unknown> {
   } finally {
     wire.close();
   }
-  const other = new Http1Wire(target);
+  const other = new Http1Wire(target, world);
   try {
     return await ask(other, target, question);
   } finally {

@@ -1,6 +1,6 @@
 // A connection to a peer port over HTTP/1.1, for where HTTP/2 does not get through (a proxy between).
 //
-//   lane   POST /peer/v1/batches/{lane}  all bytes that wait  ->  the answer is the acknowledgement  -> the next POST
+//   lane   POST /peer/v1/batches/{lane}  bytes that wait  ->  the answer is the acknowledgement  -> the next POST
 //
 // Promise: peer-client.ts. One request of a lane is under way at a time, over connections that are kept alive: correct,
 // and slower by a round trip a batch. The peer notices the end of this process only by its silence, or when another takes its place.
@@ -10,8 +10,10 @@ import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { lengthOf } from "../bytes/join.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
+import type { World } from "../world.ts";
 import { unpackFromPeer } from "../bytes/message-pack.ts";
 import { faultIn } from "./handshake-client.ts";
+import { chunkBytes } from "./chunk-pool.ts";
 import { clientTls } from "./client-tls.ts";
 import {
   answeredFault,
@@ -27,17 +29,22 @@ import type { Lane } from "./transport.ts";
 type Headers = Readonly<Record<string, string>>;
 
 const batchBytesMax = 1024 * 1024;
+/** Nothing of a batch is acknowledged before its end, so a long one on a slow line would count as a stall, each time. It has what
+ *  the last one would have carried in `batchMs`, and grows by steps: a line may let a first burst pass. */
+const [batchMs, growthMax] = [1_000, 4];
 
 export class Http1Wire implements PeerClient {
   readonly protocol = "HTTP/1.1";
   readonly #target: WireTarget;
+  readonly #world: World;
   readonly #agent: HttpAgent | HttpsAgent;
   readonly #requests = new Set<ClientRequest>();
   readonly #lanes = new Set<(why: Fault) => void>();
   #closed = false;
   #reached = false;
 
-  constructor(target: WireTarget) {
+  constructor(target: WireTarget, world: World) {
+    this.#world = world;
     this.#target = target;
     this.#agent =
       target.tls === null
@@ -54,7 +61,7 @@ export class Http1Wire implements PeerClient {
   }
 
   async openLane(lane: Lane, headers: Headers, events: LaneEvents): Promise<LaneWire> {
-    const batches = new Batches((parts) => this.#batch(lane, headers, parts), events);
+    const batches = new Batches((parts) => this.#batch(lane, headers, parts), events, this.#world);
     await this.#batch(lane, headers, []);
     this.#lanes.add((why) => batches.end(why));
     return batches;
@@ -116,11 +123,18 @@ export class Http1Wire implements PeerClient {
 class Batches implements LaneWire {
   readonly #send: (parts: readonly Uint8Array[]) => Promise<number>;
   readonly #events: LaneEvents;
+  readonly #world: World;
+  #batchBytes = chunkBytes;
   #waiting: Uint8Array[] = [];
   #busy = false;
   #ended = false;
 
-  constructor(send: (parts: readonly Uint8Array[]) => Promise<number>, events: LaneEvents) {
+  constructor(
+    send: (parts: readonly Uint8Array[]) => Promise<number>,
+    events: LaneEvents,
+    world: World,
+  ) {
+    this.#world = world;
     this.#send = send;
     this.#events = events;
   }
@@ -141,7 +155,10 @@ class Batches implements LaneWire {
   async #run(): Promise<void> {
     this.#busy = true;
     while (this.#waiting.length > 0 && !this.#ended) {
-      const taken = await this.#send(this.#nextBatch()).catch((thrown: unknown) => faultIn(thrown));
+      const [batch, began] = [this.#nextBatch(), this.#world.monotonic()];
+      const taken = await this.#send(batch).catch((thrown: unknown) => faultIn(thrown));
+      const growth = Math.min(batchMs / (this.#world.monotonic() - began), growthMax);
+      this.#batchBytes = Math.min(Math.max(growth * lengthOf(batch), chunkBytes), batchBytesMax);
       if (taken instanceof Fault) this.end(taken);
       else if (!this.#ended) this.#events.onAck(taken);
     }
@@ -150,7 +167,7 @@ class Batches implements LaneWire {
 
   #nextBatch(): Uint8Array[] {
     const batch: Uint8Array[] = [];
-    for (let bytes = 0; bytes < batchBytesMax && this.#waiting.length > 0;) {
+    for (let bytes = 0; bytes < this.#batchBytes && this.#waiting.length > 0;) {
       const [part] = this.#waiting.splice(0, 1);
       batch.push(part);
       bytes += part.length;

@@ -234,7 +234,7 @@ export class PeerConnection {
     const http1 =
       protocol === "http1" || (protocol === "auto" && this.#http2Failures >= http2FailuresMax);
     return http1
-      ? new Http1Wire(this.#target)
+      ? new Http1Wire(this.#target, world)
       : new Http2Wire(this.#target, (fn) => world.defer(fn));
   }
 
