@@ -8,7 +8,7 @@
 import { pack } from "msgpackr/pack";
 
 import { codes, Fault, type Refusal } from "../errors.ts";
-import { unpackFromPeer } from "../bytes/message-pack.ts";
+import { unpackFromPeer, unpackFromStranger } from "../bytes/message-pack.ts";
 
 const callKinds = ["question", "answer", "fault", "cancel", "lost"] as const;
 
@@ -50,9 +50,9 @@ export function decodeFault(bytes: Uint8Array): Fault {
   return readFault(bytes) ?? new Fault("unknown_server_error", detail, { sideEffects: "unknown" });
 }
 
-/** Null when the bytes are no fault. */
+/** Null when the bytes are no fault. Whoever listens at a peer's address can answer a hello with one. */
 export function readFault(bytes: Uint8Array): Fault | null {
-  const read = unpackFromPeer(bytes);
+  const read = unpackFromStranger(bytes);
   if (!read.ok || !Array.isArray(read.value)) return null;
   const [code, detail, sideEffects, members] = read.value as unknown[];
   if (typeof code !== "string" || !Object.hasOwn(codes, code) || typeof detail !== "string")

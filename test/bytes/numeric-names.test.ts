@@ -16,6 +16,7 @@ import { fromPlain, mapShape } from "../../src/sql/formats/shape.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
 import { INTEGER } from "../../src/sql/types.ts";
 import { parseJson as parseAppJson } from "../../src/streams/serde.ts";
+import { readFault } from "../../src/transport/call-message.ts";
 
 /** Each lies just behind the array that those before it have made. */
 const names = [999, 1003, 1506, 2260, 3391, 5088, 7633, 11451, 17178, 25768, 38653, 57981, 86973];
@@ -55,6 +56,10 @@ test.each<[string, () => unknown]>([
   ["strict JSON", () => parseStrictJson(json)],
   ["JSON in steps", () => valuesAtOnce(json, { valuesMax: 100 })],
   ["MessagePack", () => unpackFromStranger(pack(new Map(names.map((name) => [name, 0]))))],
+  [
+    "the refusal of a hello",
+    () => readFault(pack(["wrong_node", "", "none", new Map(names.map((name) => [name, 0]))])),
+  ],
   ["headers", () => parseHead(`GET / HTTP/1.0${names.map((name) => `\r\n${name}: a`).join("")}`)],
   [
     "SQL",
