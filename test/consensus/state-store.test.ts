@@ -11,7 +11,6 @@ import { encodeSnapshotData } from "../../src/consensus/partition-snapshot.ts";
 import type { Payload } from "../../src/consensus/payload.ts";
 import type { ReplicaContext } from "../../src/consensus/replica-context.ts";
 import type { NumberedPart } from "../../src/consensus/state-parts.ts";
-import type { OutPacket } from "../../src/transport/transport.ts";
 import { StateSendings, type OutgoingState } from "../../src/consensus/state-sending.ts";
 import { StateStore } from "../../src/consensus/state-store.ts";
 import { decodeStatePacket } from "../../src/consensus/wire/state-packets.ts";

@@ -12,7 +12,7 @@ test.each([
   [3_000, 1],
 ])("where a chunk takes %d ms, a batch grows to %d of them", async (chunkMs, wanted) => {
   let [total, longest] = [0, 0];
-  await using server = Bun.serve({
+  using server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {
