@@ -17,7 +17,7 @@ import { entriesIn, type Block } from "../journal/block.ts";
 import type { IndexRange, Journal, LogEntry } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
-import { raftIdOf } from "./identity.ts";
+import { nodeOf, raftIdOf } from "./identity.ts";
 import { hasLostVote } from "./recollection.ts";
 import { damageOf, type FoundDamage } from "./replica-faults.ts";
 import type { Replica } from "./replica.ts";
@@ -26,7 +26,8 @@ import { decodeBlocks, encodeBlocks } from "./wire/block-pages.ts";
 import type { MessageSender } from "./wire/message-sender.ts";
 import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
 
-const answerMsMax = 2_000;
+/** For an answer. Each one that comes too late doubles it for its node: on a slow line no page would ever count. */
+const patienceMs = { first: 2_000, max: 16_000 } as const;
 /** How often a silent peer is asked for one page: after a start it may not be connected yet. */
 const roundsMax = 3;
 /** Before the last resort, and between its attempts. A whole replica that runs has led or asked for votes by then. */
@@ -69,6 +70,8 @@ export class Mending {
   readonly #noted = new WeakSet<OpenLog>();
   /** By the number of their question. */
   readonly #waiting = new Map<number, (page: Uint8Array | null) => void>();
+  /** By node id. */
+  readonly #patienceMs = new Map<number, number>();
   /** Not from 0: an answer to the process before must fit no question of this one. */
   #questions: number;
 
@@ -131,8 +134,10 @@ export class Mending {
   }
 
   /** A peer's answer; the bytes are borrowed. */
-  take({ transfer }: StateMark, page: Uint8Array): void {
-    this.#waiting.get(transfer)?.(new Uint8Array(page));
+  take({ from, transfer }: StateMark, page: Uint8Array): void {
+    const resolve = this.#waiting.get(transfer);
+    if (resolve === undefined) this.#noteAnswer(from, this.#patienceWith(from));
+    else resolve(new Uint8Array(page));
   }
 
   /** Answers a peer's question, also for a log that is not open here; with no blocks if this node lacks them. The peer may
@@ -223,12 +228,22 @@ export class Mending {
   async #ask(question: StateMark): Promise<Uint8Array | null> {
     const { world, sender } = this.#parts;
     const { promise, resolve } = Promise.withResolvers<Uint8Array | null>();
-    const timer = world.setTimer(answerMsMax, () => resolve(null));
+    const began = world.monotonic();
+    const timer = world.setTimer(this.#patienceWith(question.to), () => resolve(null));
     this.#waiting.set(question.transfer, resolve);
     sender.sendAnswer(question.to, encodeStatePacket(question, null));
     const page = await promise;
     timer.cancel();
     this.#waiting.delete(question.transfer);
+    if (page !== null) this.#noteAnswer(question.to, world.monotonic() - began);
     return page;
+  }
+
+  #patienceWith(peer: number): number {
+    return Math.max(this.#patienceMs.get(nodeOf(peer)) ?? 0, patienceMs.first);
+  }
+
+  #noteAnswer(peer: number, tookMs: number): void {
+    this.#patienceMs.set(nodeOf(peer), Math.min(2 * tookMs, patienceMs.max));
   }
 }

@@ -249,3 +249,23 @@ test.each(["is down", "has lost its vote"])(
     expect(ends).toEqual([lastIndex, lastIndex]);
   },
 );
+
+test("two that are damaged mend each other over a line on which a page takes seconds", async () => {
+  const cluster = await TestCluster.of(2);
+  cluster.group("g");
+  cluster.wake();
+  for (const word of ["a", "b", "c"]) await write(cluster, word);
+  for (const node of cluster.nodes) node.crash();
+  for (const node of cluster.nodes) {
+    expect(node.store.flip(node.store.entries()[node.nodeId])).toBe(true);
+    await node.start();
+    const send = node.transport.send.bind(node.transport);
+    node.transport.send = (to, lane, packet) => {
+      if (lane !== "bulk") return send(to, lane, packet);
+      cluster.world.setTimer(3_000, () => void send(to, lane, packet));
+      return true;
+    };
+  }
+  cluster.wake();
+  await cluster.heard(["a", "b", "c"], [await cluster.leader("g", 60_000)]);
+});
