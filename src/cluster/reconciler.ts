@@ -28,9 +28,9 @@ import { downMs } from "./planner.ts";
 import {
   allOf,
   caughtUpMsMax,
+  newVotersNeeded,
   nextStep,
   progressOf,
-  reliesOnNewVoters,
   type ReconfigurationStep,
   type ReconfigurationView,
 } from "./reconfiguration-step.ts";
@@ -42,6 +42,7 @@ import {
   isSame,
   mayStay,
   replicasOf,
+  sameSet,
   withLeaving,
   type Reassignment,
   type TopicState,
@@ -310,7 +311,6 @@ export class Reconciler {
     const silenceEnd = world.monotonic() + (isController ? newcomerMsMax : 0);
     let pause: number = lookMs.first;
     let [floor, floorAt] = [replica.commitIndex, world.monotonic()];
-    let probedAt = -Infinity;
     while (!this.#closed && replica.ready && world.monotonic() < end) {
       const goal = this.#goal(replica.logId);
       if (goal === null) return;
@@ -329,11 +329,9 @@ export class Reconciler {
         pause = Math.min(pause * 1.5, lookMs.max);
         continue;
       }
-      const isProbed = world.monotonic() - probedAt <= flushMsMax;
-      if (isController && !isProbed && reliesOnNewVoters(step, view)) {
-        await this.#probeDisks();
-        [floor, probedAt] = [replica.commitIndex, world.monotonic()];
-        continue;
+      if (isController && step.kind === "change") {
+        const needed = newVotersNeeded(step.target.voters, view);
+        if (needed > 0 && !(await this.#probeDisks(replica, step.target.voters, needed))) continue;
       }
       if (step.kind === "change" && !this.#isInformed(replica)) {
         if (await this.#inform(replica)) continue;
@@ -356,12 +354,23 @@ export class Reconciler {
     }
   }
 
-  /** Writes a command that changes nothing, for new voters to store in time: while the log rests, the slowest disk catches up
-   *  and looks fit. A timeout is passed over: the slow disk may be that of the voter that leaves. */
-  async #probeDisks(): Promise<void> {
-    const { controller } = this.#parts;
+  /** Whether these voters are still wanted, and enough new ones have stored a command that changes nothing in time: while the
+   *  log rests, the slowest disk catches up and looks fit. */
+  async #probeDisks(replica: Replica, next: Assignment, needed: number): Promise<boolean> {
+    const { controller, world } = this.#parts;
+    const { term } = replica.role;
     const voters = controller.state.controllerVoters;
+    // A timeout is passed over: the slow disk may be that of the voter that leaves.
     await controller.submit({ kind: "setControllerVoters", voters, expected: voters });
+    const [index, end] = [replica.lastIndex, world.monotonic() + flushMsMax];
+    while (world.monotonic() < end) {
+      await sleep(world, lookMs.first);
+      if (this.#closed || !replica.ready || replica.role.term !== term) return false;
+      const coming = replica.progress().filter((one) => !one.voter && includes(next, one.identity));
+      if (coming.filter(({ matchIndex }) => matchIndex >= index).length >= needed)
+        return sameSet(next, controller.state.controllerTarget().voters);
+    }
+    return false;
   }
 
   #viewOf(

@@ -78,13 +78,14 @@ export function nextStep(given: ReconfigurationView): ReconfigurationStep {
   return keepCopies(step.target.voters, view) ?? oneLearner(step.target, view) ?? step;
 }
 
-/** Whether the step takes a vote away, and leaves no majority but with those that get theirs by it. */
-export function reliesOnNewVoters(step: ReconfigurationStep, view: ReconfigurationView): boolean {
-  if (step.kind !== "change") return false;
-  const { voters } = step.target;
+/** How many of those that get a vote are needed for a majority of the next `voters`; 0 too if nobody loses one. */
+export function newVotersNeeded(voters: Replicas, view: ReconfigurationView): number {
   const staying = view.members.voters.filter((one) => includes(voters, one));
-  const heard = staying.filter((one) => progressOf(view.progress, one)?.active === true);
-  return staying.length < view.members.voters.length && heard.length * 2 <= voters.length;
+  if (staying.length === view.members.voters.length) return 0;
+  const able = view.progress.filter(
+    (one) => includes(staying, one.identity) && one.active && one.matchIndex >= view.floor,
+  );
+  return Math.max(0, Math.floor(voters.length / 2) + 1 - able.length);
 }
 
 /** A partition's sole voter changes one learner at a time. More would take a joint configuration, in which it still commits alone,

@@ -260,16 +260,26 @@ test("a spare whose disk hangs before it votes gives way without being absent", 
   expect(controller.state.controllerVoters).toEqual([1, 2, 5]);
 });
 
-test("beside a dead voter, a spare gets the vote only once its disk is fast enough", async () => {
+test.each(["dead", "hung"])("beside a %s voter, a slow spare gets no vote", async (fate) => {
   const cluster = await BrokerCluster.of(4);
   const { controller, cluster: verbs } = cluster.node(1).broker;
-  cluster.node(2).crash();
+  if (fate === "dead") cluster.node(2).crash();
+  else cluster.node(2).diskMs.append = 600_000;
   cluster.node(3).diskMs.append = 11_000;
   must(await cluster.until(verbs.removeNode(4, { force: false }), 60_000));
   await cluster.world.run(45_000);
   expect(idsOf(controller.replica.members.voters)).toEqual([1, 2, 4]);
   cluster.node(3).diskMs.append = 2_000;
   await cluster.eventually("the removal", () => controller.state.removedNodes.has(4), 40_000);
+});
+
+test("a slow spare that the next majority does not need holds up no removal", async () => {
+  const cluster = await BrokerCluster.of(8);
+  const { controller, cluster: verbs } = cluster.node(6).broker;
+  cluster.node(5).diskMs.append = 6_000;
+  expect(controller.state.controllerVoters).toEqual([1, 2, 3, 4, 7]);
+  for (const id of controller.state.controllerVoters) void verbs.removeNode(id, { force: false });
+  await cluster.eventually("the removals", () => controller.state.nodes.size === 3, 30_000);
 });
 
 test("a drain whose only target dies on the way is given up, and says why", async () => {
