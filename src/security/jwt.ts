@@ -31,6 +31,11 @@ export const wrongToken = refuse(
   "authentication_failed",
   "The credential is unknown, wrong, expired or revoked",
 );
+export const keyUnknownYet = refuse(
+  "identity_provider_unavailable",
+  "The token's key is wrong, or newer than those that this node could fetch from the provider. Try again",
+  { retryAfterMs: 5_000 },
+);
 export const badToken = (why: string): Refusal =>
   refuse("authentication_failed", `The token is refused: ${why}`);
 
@@ -43,13 +48,18 @@ const asymmetric = [
 export const jwkOf = (x: string): JWK => ({ kty: "OKP", crv: "Ed25519", x });
 
 /** What finds the key; not verified. Empty for what is no JWT. */
-export function peekJwt(text: string): { readonly issuer?: string; readonly keyId?: unknown } {
+export function peekJwt(text: string): {
+  readonly issuer?: string;
+  readonly keyId?: unknown;
+  readonly issuedAt?: number;
+} {
   const parts = text.split(".", 2).map((part) => Buffer.from(part, "base64url").toString());
   // jose parses the header before it checks the signature.
   if (hasNumericNames(parts[0])) return {};
   try {
-    const [{ kid }, { iss }] = parts.map(parseKnownNames) as Record<string, unknown>[];
-    return typeof iss === "string" ? { issuer: iss, keyId: kid } : {};
+    const [{ kid }, { iss, iat }] = parts.map(parseKnownNames) as Record<string, unknown>[];
+    const issuedAt = typeof iat === "number" ? iat * 1_000 : 0;
+    return typeof iss === "string" ? { issuer: iss, keyId: kid, issuedAt } : {};
   } catch {
     return {};
   }

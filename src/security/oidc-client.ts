@@ -25,6 +25,8 @@ export interface Discovered {
   /** The id of each key, by its id and public numbers. */
   readonly keyIds: ReadonlyMap<string, unknown>;
   readonly keys: JWTVerifyGetKey;
+  /** Ms since the Unix epoch. */
+  readonly fetchedAt: number;
 }
 
 type Json = Readonly<Record<string, unknown>>;
@@ -46,8 +48,7 @@ export class OidcClient {
   async discover(keyId?: unknown): Promise<Discovered | Refusal> {
     const now = this.#world.monotonic();
     const known = now - this.#knownAt < freshMs ? this.#known : null;
-    if (known !== null && (keyId === undefined || [...known.keyIds.values()].includes(keyId)))
-      return known;
+    if (known !== null && !lacksKey(known, keyId)) return known;
     if (this.#asked === null || now - this.#askedAt >= refreshMsMin) {
       this.#askedAt = now;
       this.#asked = this.#refresh().catch((thrown: unknown) => this.#known ?? this.#failed(thrown));
@@ -94,6 +95,7 @@ export class OidcClient {
       tokenUrl: safeUrl(about["token_endpoint"]),
       keys: (await import("jose")).createLocalJWKSet(set),
       keyIds: new Map(set.keys.map(({ kid, n, x }) => [`${kid} ${n ?? x}`, kid])),
+      fetchedAt: this.#world.now(),
     };
     this.#knownAt = this.#world.monotonic();
     return this.#known;
@@ -130,6 +132,10 @@ export class OidcClient {
     );
   }
 }
+
+/** Whether a token names a key that is not among these. */
+export const lacksKey = ({ keyIds }: Discovered, keyId: unknown): boolean =>
+  keyId !== undefined && ![...keyIds.values()].includes(keyId);
 
 /** The URL if it is https, or on this machine; else null. */
 export function safeUrl(text: unknown): string | null {

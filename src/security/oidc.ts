@@ -6,8 +6,8 @@
 import { hash } from "node:crypto";
 import { refuse, type Refusal } from "../errors.ts";
 import { tokenTimes } from "../token-times.ts";
-import { badToken, peekJwt, verifyJwt, wrongToken, type Verified } from "./jwt.ts";
-import { OidcClient } from "./oidc-client.ts";
+import { badToken, keyUnknownYet, peekJwt, verifyJwt, wrongToken, type Verified } from "./jwt.ts";
+import { lacksKey, OidcClient } from "./oidc-client.ts";
 import { revocationCheck } from "./origins.ts";
 import { isSubject } from "./principals.ts";
 import { providers, type Provider } from "./providers.ts";
@@ -100,9 +100,12 @@ export class Oidc {
     audience: string,
   ): Promise<(Verified & { readonly isWithdrawn: () => boolean }) | Refusal> {
     const client = this.#clientOf(provider);
-    const { keyId } = peekJwt(text);
+    const { keyId, issuedAt = 0 } = peekJwt(text);
     const found = await client.discover(keyId);
     if (!found.ok) return found;
+    // Clients give up at a failed login. A token of a withdrawn key is older, and gets one, to be renewed.
+    if (lacksKey(found, keyId) && issuedAt + tokenTimes.skewMs > found.fetchedAt)
+      return keyUnknownYet;
     const times = { ttlMsMax: tokenTimes.ttlMsMax, now: this.#security.world.now() };
     const verified = await verifyJwt(text, {
       key: found.keys,

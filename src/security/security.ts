@@ -26,7 +26,7 @@ import { Audit, changesSomething, type AuditSink, type FailedLogin } from "./aud
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts";
 import { FailedLogins, type Attempt } from "./failed-logins.ts";
 import type { Freshness } from "./freshness.ts";
-import { wrongToken } from "./jwt.ts";
+import { keyUnknownYet, wrongToken } from "./jwt.ts";
 import { localUser, theNode } from "./principals.ts";
 import { quotaTable, withOurSpellings, type Quota } from "./quota-table.ts";
 import { Quotas } from "./quotas.ts";
@@ -158,7 +158,10 @@ export class Security {
     // Clients give up at a 401. An expired token still gets one, to be renewed, and so does a cookie, for the login.
     const mayBeNew = use === "bearer" && this.freshness?.hasCaughtUp === false;
     const noted = (outcome: Authenticated): Authenticated => {
-      if ("ok" in outcome && outcome.code === "authentication_failed")
+      if (
+        outcome === keyUnknownYet ||
+        ("ok" in outcome && outcome.code === "authentication_failed")
+      )
         this.loginFailed({ host, mechanism: isKey ? "api_key" : "token", request });
       return mayBeNew && outcome === wrongToken ? unknownYet : outcome;
     };

@@ -75,6 +75,22 @@ test("a token that was seen before ends when the provider withdraws its key", as
   while (!("ok" in (await check()))) await Bun.sleep(1);
 }, 30_000);
 
+test("a token of an unknown key may be tried again, until keys are fetched that are newer than it", async () => {
+  await trust({ audience: "rivulet" });
+  const old = await provider.sign({});
+  expect(await whoIs(old)).toBe("User:admin@corp");
+  await provider.rotate();
+  const [fresh, forged] = [await provider.sign({}), await provider.sign({}, "nobody's")];
+  expect([await whoIs(fresh), await whoIs(forged)]).toEqual([503, 503]);
+  const { world, audit } = shop.security;
+  expect(audit.counts.failedLogins).toBe(2);
+  const [monotonic, now] = [world.monotonic.bind(world), world.now.bind(world)];
+  using _later = spyOn(world, "monotonic").mockImplementation(() => monotonic() + 31_000);
+  using _laterDate = spyOn(world, "now").mockImplementation(() => now() + 31_000);
+  expect(await whoIs(fresh)).toBe("User:admin@corp");
+  expect([await whoIs(old), await whoIs(forged)]).toEqual([401, 401]);
+});
+
 test("an email names a user only when it is verified", async () => {
   await trust({ audience: "rivulet", claim: "email" });
   expect(await whoIs(await provider.sign({ email: "a@b.example" }))).toBe(401);
