@@ -250,20 +250,30 @@ async function fetchSparingly(
 
 type Fetched = FetchResponse | Refusal;
 
+interface Begun {
+  readonly fetch: Fetch;
+  readonly first: Fetched | Promise<Fetched>;
+  /** Of the same page, in the turn that the request has. */
+  readonly bytesBefore?: number;
+}
+
 /** What was fetched first, if that is small or has a turn at once. */
 async function keepInTurn(
   services: Services,
   context: PageRequest["context"],
-  { fetch, first }: { readonly fetch: Fetch; readonly first: Fetched | Promise<Fetched> },
+  { fetch, first, bytesBefore = 0 }: Begun,
 ): Promise<FetchResponse | Refusal> {
   const { steps, pageTurns } = services;
   const { address } = context.request;
   const fetched = await first;
   const bytes = "ok" in fetched ? 0 : storedBytes(fetched);
   if ("ok" in fetched || bytes <= stepBytesMin) return fetched;
-  // A request has one turn at a time: an earlier one that was overwritten would never be given back.
-  endTurn(context);
-  context.turn = pageTurns.now(address, bytes);
+  if (bytesBefore > 0 && bytes < largeBytesMin) context.turn?.weigh?.(bytesBefore + bytes);
+  else {
+    // A request has one turn at a time: an earlier one that was overwritten would never be given back.
+    endTurn(context);
+    context.turn = pageTurns.now(address, bytes);
+  }
   if (context.turn !== null) {
     await stepOfPage(steps, context, bytes);
     return fetched;
@@ -279,13 +289,20 @@ export async function readInTurn<T>(
   { services, context }: { readonly services: Services; readonly context: PageRequest["context"] },
   read: (records: Pick<RecordVerbs, "fetch">) => Promise<T>,
 ): Promise<T> {
+  /** Stored bytes that were fetched in the turn that it has. */
+  let bytes = 0;
   const fetch: RecordVerbs["fetch"] = async (request) => {
-    const fetched = await fetchInTurn(services, context, {
-      fetch: (again) =>
-        services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request),
-      minBytes: request.minBytes,
-    });
-    if ("ok" in fetched || context.turn !== null) return fetched;
+    const { turn } = context;
+    const once: Fetch = (again) =>
+      services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request);
+    // Else all of a crowd would stand in line with half a page, which nobody counts: a thousand took 900 MB.
+    const goesOn = turn !== null && bytes > 0 && bytes < largeBytesMin;
+    const fetched = await (goesOn
+      ? keepInTurn(services, context, { fetch: once, first: once(false), bytesBefore: bytes })
+      : fetchInTurn(services, context, { fetch: once, minBytes: request.minBytes }));
+    if ("ok" in fetched) return fetched;
+    bytes = (context.turn === turn ? bytes : 0) + storedBytes(fetched);
+    if (context.turn !== null) return fetched;
     // One small append may wake thousands.
     const cost = costOf(fetched, { maxRecords: Infinity, filter: null });
     await services.pageBudget.take(context.request.address, cost);

@@ -183,3 +183,24 @@ test.each<[string, (call: RouteContext) => Promise<unknown>]>([
   for (const turn of turns) turn();
   await Promise.all(reads);
 });
+
+test("a page of several fetches keeps its turn, so a crowd does not wait with half-made pages", async () => {
+  const partitions = [{ ok: true, batches: [new Uint8Array(100_000)] }];
+  const pageTurns = new Turns(400_000);
+  const services = {
+    pageTurns,
+    largeReads: new LargeReads(new StillWorld(), pageTurns),
+    steps: { next: () => nextTurn(systemWorld) },
+    broker: { records: { fetch: async () => ({ partitions, release() {} }) } },
+  };
+  let [begun, begunMax] = [0, 0];
+  const read = () =>
+    readInTurn({ services, context: contextOf("/a") } as never, async (records) => {
+      await records.fetch({} as never);
+      begunMax = Math.max(begunMax, ++begun);
+      for (let i = 0; i < 3; i++) await records.fetch({} as never);
+      begun -= 1;
+    });
+  await Promise.all(Array.from({ length: 20 }, read));
+  expect(begunMax).toBe(2);
+});
