@@ -66,7 +66,7 @@ export const waits = {
 
 const headBytesMax = limits.headerBytesMax + limits.urlBytesMax;
 /** Ten thousand connections may each keep one. */
-const smallHeadBytes = 2_048;
+export const smallHeadBytes = 2_048;
 /** Before a request, in one read. More are a malformed head. */
 const emptyLineBytesMax = 256;
 

@@ -12,7 +12,7 @@ import { Duplex } from "node:stream";
 import { freeBytes } from "../../src/bytes/free.ts";
 import { objectFrom } from "../../src/bytes/numeric-names.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
-import { waits, type Connection, type ConnectionParts } from "./connection.ts";
+import { smallHeadBytes, waits, type Connection, type ConnectionParts } from "./connection.ts";
 import type { HeaderTable, HttpAnswer, HttpBody, HttpRequest } from "./message.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import { budgetOfRead, smallBytesMax } from "./pacing.ts";
@@ -118,13 +118,12 @@ class Exchange implements HttpRequest, HttpBody, Member {
   readonly ip: string;
   readonly address: string;
   readonly secured: HttpRequest["secured"];
-  readonly loggedIn: () => void;
   readonly #connection: Connection;
   readonly #stream: ServerHttp2Stream;
   readonly #parts: ConnectionParts;
   readonly #left = new AbortController();
   #unread: Buffer[] = [];
-  readonly #held = { unread: 0, kept: 0, unsent: 0 };
+  readonly #held = { head: 0, unread: 0, kept: 0, unsent: 0 };
   #state: "open" | "whole" | "broken" = "open";
   /** A read() waits for more of the body, or a write for the caller. */
   #wakeReader = (): void => undefined;
@@ -140,12 +139,20 @@ class Exchange implements HttpRequest, HttpBody, Member {
     this.ip = connection.ip;
     this.address = connection.address;
     this.secured = connection.secured;
-    this.loggedIn = connection.loggedIn;
     this.#connection = connection;
     stream.on("data", (bytes: Buffer) => this.#receive(bytes));
     stream.on("end", () => this.#settle(stream.aborted || stream.rstCode ? "broken" : "whole"));
     stream.on("close", () => this.#leave());
+    // A stream costs what a connection of HTTP/1.1 does, and HPACK makes a head of 64 KB from 20 bytes.
+    parts.crowd.take(this);
+    const headBytes = Object.entries(headers).join().length;
+    if (headBytes > smallHeadBytes) this.#hold("head", headBytes);
   }
+
+  readonly loggedIn = (): void => {
+    this.#connection.loggedIn();
+    if (!this.signal.aborted) this.#parts.crowd.take(this);
+  };
 
   get isLoggedIn(): boolean {
     return this.#connection.isLoggedIn;
@@ -251,15 +258,17 @@ class Exchange implements HttpRequest, HttpBody, Member {
   #leave(): void {
     this.#settle("broken");
     this.#left.abort();
+    this.#parts.crowd.leave(this);
     this.#parts.held.leave(this);
     this.#wakeWriter();
   }
 
-  #hold(what: "unread" | "kept" | "unsent", bytes: number): void {
+  #hold(what: "head" | "unread" | "kept" | "unsent", bytes: number): void {
     this.#held[what] = bytes;
-    const { unread, kept, unsent } = this.#held;
-    if (unread + kept + unsent === 0 || this.signal.aborted) this.#parts.held.leave(this);
-    else this.#parts.held.take(this, unread + kept + unsent);
+    const { head, unread, kept, unsent } = this.#held;
+    const all = head + unread + kept + unsent;
+    if (all === 0 || this.signal.aborted) this.#parts.held.leave(this);
+    else this.#parts.held.take(this, all);
   }
 }
 

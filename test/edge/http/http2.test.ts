@@ -112,3 +112,29 @@ test("the pieces of an answer arrive whole, and are freed", async () => {
   await server.stop(1_000);
   expect([got.equals(sent), pieces.some(({ length }) => length > 0)]).toEqual([true, false]);
 });
+
+test.each([
+  ["places", { connectionsMax: 4, heldBytesMax: 1e9 }],
+  ["bytes of heads", { connectionsMax: 100, heldBytesMax: 35_000 }],
+])("streams that wait make room as connections do: %s", async (_, room) => {
+  const signals: AbortSignal[] = [];
+  const server = new HttpServer({
+    listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
+    world: systemWorld,
+    ...room,
+    speakHttp2,
+    answer({ signal }) {
+      signals.push(signal);
+      return { status: 200, headers: {}, body: new ReadableStream() };
+    },
+  });
+  const session = connect(`http://127.0.0.1:${server.port}`);
+  for (let i = 0; i < 8; i++) {
+    const stream = session.request({ ":path": "/", long: "a".repeat(8_000) });
+    await new Promise((resolve) => stream.on("response", resolve).on("error", resolve));
+  }
+  const open = signals.filter(({ aborted }) => !aborted).length;
+  session.destroy();
+  await server.stop(0);
+  expect([signals.length, open]).toEqual([8, 3]);
+});
