@@ -10,7 +10,7 @@
 import { codes, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
 import type { Place } from "../../shares/state-machine.ts";
-import type { Timer, World } from "../../world.ts";
+import { nextTurn, type Timer, type World } from "../../world.ts";
 import type { Where } from "../broker.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { leaderIn } from "../partition-verbs.ts";
@@ -32,6 +32,8 @@ const electionMs = 1_000;
 const laterMs = 500;
 /** Rounds that follow at once where leaders were elsewhere. */
 const movesMax = 3;
+/** So long a request goes on over aborted records, though it does not wait, ms. */
+const passingMs = 1_000;
 
 export interface AcquiringParts {
   readonly world: World;
@@ -77,6 +79,8 @@ export class Acquiring {
   readonly #wanted: Wanted;
   readonly #sources: Source[] = [];
   readonly #partitions: Acquired["partitions"][number][] = [];
+  /** Those whose leader had more to read when it answered. */
+  readonly #cutShort = new Set<Source>();
   /** null: it does not wait, or not yet. */
   #waiter: Waiter | null = null;
   #later: Timer | null = null;
@@ -95,7 +99,7 @@ export class Acquiring {
   /** `wait`: called when there is nothing at once; null: no wait is wanted. The caller makes the waiter leave. */
   async run(wait: () => Waiter | Refusal | null): Promise<Acquired | Refusal> {
     try {
-      const refusal = await this.#rounds();
+      const refusal = await this.#look();
       const waiter = this.#isAnswered(refusal) ? null : wait();
       if (waiter !== null && "ok" in waiter) return waiter;
       const last = waiter === null ? refusal : await this.#wait(waiter);
@@ -127,6 +131,19 @@ export class Acquiring {
   #isAnswered(refusal: Refusal | null): boolean {
     if (this.#partitions.length > 0 || this.#parts.shutdown.isOver) return true;
     return refusal !== null && !codes[refusal.code].retryable;
+  }
+
+  async #look(): Promise<Refusal | null> {
+    const { world } = this.#parts;
+    let refusal = await this.#rounds();
+    const until = world.monotonic() + passingMs;
+    while (this.#cutShort.size > 0 && !this.#isAnswered(refusal) && world.monotonic() < until) {
+      for (const source of this.#cutShort) source.wake();
+      this.#cutShort.clear();
+      await nextTurn(world);
+      refusal = await this.#rounds();
+    }
+    return refusal;
   }
 
   /** The first round has asked no leader to tell: under load, when nobody waits, they need not. */
@@ -248,6 +265,7 @@ export class Acquiring {
 
   #took(source: Source, taken: Taken): void {
     source.trouble = null;
+    if (taken.isCutShort) this.#cutShort.add(source);
     if (taken.acquired.length > 0) this.#partitions.push({ ...source.place, outcome: taken });
     else if (source.state === "asked") source.state = "quiet";
     this.#records += countOf(taken);

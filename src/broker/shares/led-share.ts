@@ -197,7 +197,7 @@ export class LedShare {
     );
     const taken = await taking.run();
     if (!this.#isInUse()) return notLed;
-    if (taking.isCutShort) this.#tellAll();
+    if (taken.ok && taken.isCutShort) this.#tellAll();
     void this.#follow();
     return taken;
   }

@@ -31,6 +31,8 @@ export interface Taken {
   /** Owned by the garbage collector. */
   readonly batches: readonly Uint8Array[];
   readonly acquired: readonly AcquiredRecords[];
+  /** It stopped before it had looked at all that there is. Older nodes do not say. */
+  readonly isCutShort?: boolean;
 }
 
 export interface PartitionAcks extends Place {

@@ -41,8 +41,6 @@ export interface TakingParts {
 }
 
 export class Taking {
-  /** It stopped before it had looked at all that there is. */
-  isCutShort = false;
   readonly #parts: TakingParts;
   readonly #demand: Demand;
   readonly #partition: SharePartition;
@@ -51,6 +49,7 @@ export class Taking {
   #timer: Timer | null = null;
   #walk: Acquisition;
   #bytes = 0;
+  #isCutShort = false;
   /** null: it has no turn. */
   #endTurn: (() => void) | null = null;
 
@@ -69,14 +68,15 @@ export class Taking {
     const refusal = await Promise.race([this.#readAll(), this.#late.promise]);
     this.#timer?.cancel();
     this.#walk.end();
-    return refusal ?? { ok: true, batches: this.#batches, acquired: this.#walk.acquired };
+    const { acquired } = this.#walk;
+    return refusal ?? { ok: true, batches: this.#batches, acquired, isCutShort: this.#isCutShort };
   }
 
   async #readAll(): Promise<Refusal | null> {
     try {
       let reads = 0;
       while (reads < readsMax && ((await this.#readOn()) || (await this.#beginsAnew()))) reads += 1;
-      this.isCutShort = reads === readsMax;
+      this.#isCutShort = reads === readsMax;
     } catch (thrown) {
       if (this.#walk.count === 0) return refusalOf(thrown);
     } finally {
