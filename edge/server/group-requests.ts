@@ -1,6 +1,7 @@
 // What the routes of groups have in common: asking the coordinator, and who speaks.
 
 import type { AnswerOf, OfTopic, RequestKind, RequestOf } from "../../src/broker/groups.ts";
+import { ownText } from "../../src/bytes/unicode.ts";
 import { codes, doubted, refuse, type Refusal } from "../../src/errors.ts";
 import { hasCallerLeft } from "../../src/leaving.ts";
 import { pause } from "../../src/world.ts";
@@ -51,7 +52,7 @@ function isPassing({ code }: Refusal): boolean {
 
 /** As the group's members show who they are. */
 export function clientOf({ context }: RouteContext) {
-  const clientId = (context.headers["user-agent"] ?? "fetch").slice(0, 80);
+  const clientId = ownText((context.headers["user-agent"] ?? "fetch").slice(0, 80));
   return { clientId, clientHost: `/${context.request.ip}` };
 }
 

@@ -5,6 +5,7 @@
 // once; malformed text ends in one JsonFault that names line and column. Left to others: what the values mean.
 
 import { setMember } from "../../src/bytes/numeric-names.ts";
+import { ownText } from "../../src/bytes/unicode.ts";
 
 /** The text is not JSON, or nests too deep. Thrown by the reader, caught where the reading began. */
 export class JsonFault extends Error {
@@ -292,9 +293,12 @@ export class JsonReader {
     this.at = this.#endOfString() + 1;
   }
 
-  /** A text, number, boolean or null as its value; numbers become doubles. */
+  /** A text, number, boolean or null as its value; numbers become doubles. It does not keep the whole text alive. */
   scalar(kind: "text" | "number" | "null" | "boolean"): string | number | boolean | null {
-    if (kind === "text") return this.string();
+    if (kind === "text") {
+      const text = this.string();
+      return this.escaped ? text : ownText(text);
+    }
     if (kind === "number") return Number(this.number());
     if (kind === "null") {
       this.literal("null");

@@ -36,7 +36,7 @@ import { takeObjectTurn, weightOfValue } from "./object-turn.ts";
 import { problemResponse } from "./problem.ts";
 import type { Fields, Parsed, Route } from "./route.ts";
 import type { Services } from "./services.ts";
-import { decodeUtf8 } from "../../src/bytes/unicode.ts";
+import { decodeUtf8, ownText } from "../../src/bytes/unicode.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
 
 /** Parameters of the path; "" and -1 where the route has none. */
@@ -487,9 +487,9 @@ export function parsePath(
   const segment = segments[isFence ? 4 : 3];
   const name = decodeSegment(segment);
   if (name === null) return badPath(`"${clipped(segment)}" is not percent-encoded UTF-8`);
-  if (isFence) return { ...noPath, transactionalId: name };
+  if (isFence) return { ...noPath, transactionalId: ownText(name) };
   if (route.path.includes("{name}")) return { ...noPath, name };
-  if (route.path.includes("{group}")) return { ...noPath, group: name };
+  if (route.path.includes("{group}")) return { ...noPath, group: ownText(name) };
   let [topic, topicId] = [name, ""];
   if (route.path.startsWith("/v1/topic-ids/")) {
     const view = services.broker.topics.withId(name.toLowerCase());

@@ -7,6 +7,7 @@
 // principal names one. Cost of a cached answer: three map look-ups. Left to others: making a new matcher when ACLs change.
 
 import { anonymous, type Action, type Caller, type ResourceType } from "../authorize.ts";
+import { ownText } from "../bytes/unicode.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isInternalId } from "../transactions/internal-ids.ts";
 import { aclText, clusterName, type Acl } from "./acls.ts";
@@ -137,7 +138,7 @@ export class AclMatcher {
       byHost: new Map<string, Map<string, Answer[]>>(),
     }));
     const byName = entry(byHost, namesHost ? host : "", () => new Map<string, Answer[]>());
-    entry(byName, name, () => []).push(answer);
+    entry(byName, ownText(name), () => []).push(answer);
   }
 }
 

@@ -12,6 +12,7 @@
 // the envelope, the queue and the topic (audit-queue.ts).
 
 import { anonymous, type Action, type Caller } from "../authorize.ts";
+import { ownText } from "../bytes/unicode.ts";
 import type { Timer, World } from "../world.ts";
 import type { Decision, Target } from "./acl-matcher.ts";
 import { canonicalHost } from "../hosts.ts";
@@ -103,7 +104,7 @@ export class Audit {
 
   decided(caller: Caller, { action, resource, enforced }: Question, decision: Decision): void {
     const { allowed, rule } = decision;
-    const name = resource.name?.slice(0, textCharsMax);
+    const name = resource.name && ownText(resource.name.slice(0, textCharsMax));
     const subject = name === undefined ? resource.type : `${resource.type}/${name}`;
     const data = { action, resource: { type: resource.type, name }, allowed, enforced, rule };
     const event = eventOf(caller, { type: "authorization", subject, data });

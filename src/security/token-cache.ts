@@ -2,8 +2,8 @@
 //
 // Promise: bounded in number and size; what has expired or was revoked is never given.
 
-import { Buffer } from "node:buffer";
 import type { Credential } from "../authorize.ts";
+import { ownText } from "../bytes/unicode.ts";
 
 const tokensMax = 100_000;
 const charsMax = 32 * 1_048_576;
@@ -25,8 +25,7 @@ export class TokenCache {
   add(text: string, credential: Credential, now: number): void {
     if (this.#known.has(text)) return;
     if (this.#fill >= 1 || now - this.#sweptAt > sweepMs) this.#sweep(now);
-    // A copy: a slice would keep the whole head of its request alive.
-    this.#known.set(Buffer.from(text).toString(), credential);
+    this.#known.set(ownText(text), credential);
     this.#chars += text.length;
   }
 
