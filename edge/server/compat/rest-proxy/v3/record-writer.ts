@@ -3,7 +3,7 @@
 // Promise: one that cannot be written does not keep the others from it.
 
 import type { TopicView } from "../../../../../src/broker/broker.ts";
-import { encodeUtf8 } from "../../../../../src/bytes/unicode.ts";
+import { encodeUtf8, ownText } from "../../../../../src/bytes/unicode.ts";
 import { faultOf } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { recordParts, type RecordPart } from "../../../../../src/records/schema-id.ts";
@@ -29,6 +29,8 @@ export const rawMembers = ["data"];
 
 /** Schemas that one request remembers, by what its records said. */
 const schemasMax = 32;
+/** Each of 500 reports may quote a stored schema's name: that made an answer of 225 MB. */
+const messageCharsMax = 4_000;
 /** The last moment that a Date can hold. */
 const timeMax = 8.64e15;
 
@@ -72,7 +74,8 @@ export interface Report {
 
 export function failureOf(thrown: unknown): Report & { readonly message: string } {
   const { error_code, message } = errorOf(thrown, "v3");
-  return { error_code, message };
+  if (message.length <= messageCharsMax) return { error_code, message };
+  return { error_code, message: ownText(`${message.slice(0, messageCharsMax).toWellFormed()}...`) };
 }
 
 export class RecordWriter {
