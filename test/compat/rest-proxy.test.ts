@@ -361,3 +361,14 @@ test("v3 looks for a schema's name in a step each, and in none that is too long 
   const { body } = await writeBatch({ ...byName, schema: "{}".padEnd(2_000_001) });
   expect(body.failures).toMatchObject([{ message: expect.stringContaining("may have 2000000") }]);
 });
+
+test("a refusal has the words that programs look for instead of its code", async () => {
+  await instance("words", { name: "one" });
+  const exists =
+    "Consumer with specified consumer ID already exists in the specified consumer group";
+  for (const [request, body, words] of [
+    [`DELETE ${v3}/topics/none`, undefined, "This server does not host this topic"],
+    ["POST /consumers/words", { name: "one" }, exists],
+  ] as const)
+    expect((await ask(request, body)).body["message"]).toContain(words);
+});

@@ -29,7 +29,9 @@ export async function topicNamed(
   granted(await catchUpWith(broker, [{ topic: name, partition }]));
   const view = broker.topics.named(name);
   if (view !== null) return view;
-  throw new Fault("unknown_topic_or_partition", `Topic ${clipped(name)} not found`);
+  // With Kafka's words: Klaw takes a topic for deleted already by them.
+  const detail = `Topic ${clipped(name)} not found. This server does not host this topic-partition.`;
+  throw new Fault("unknown_topic_or_partition", detail);
 }
 
 /** The places with their topics' ids, if the caller has the right on them and they are there. */

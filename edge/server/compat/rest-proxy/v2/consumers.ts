@@ -98,8 +98,11 @@ async function createInstance({ http }: RestCall) {
     minBytes: config["fetch.min.bytes"],
     waitMs: config["consumer.request.timeout.ms"],
   };
-  if (!(await new Consumer(http, "rest-proxy", name).create(settings, { kind: "nothing" })))
-    fail("instance_exists", `You have an instance ${name} in group ${http.group} already`);
+  if (!(await new Consumer(http, "rest-proxy", name).create(settings, { kind: "nothing" }))) {
+    // Confluent's words: scripts look for them instead of the code.
+    const detail = `Consumer with specified consumer ID already exists in the specified consumer group. You have ${name} in ${http.group}`;
+    fail("instance_exists", detail);
+  }
   const uri = linkTo(http.context, ["consumers", http.group, "instances", name]);
   return reply(http, { instance_id: name, base_uri: uri });
 }
