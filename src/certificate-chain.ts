@@ -28,15 +28,16 @@ function leafOf(chain: X509Certificate[], ca: string, now: number): X509Certific
   return at === 0 ? leaf : `the certificate of ${leaf.subject} is of another authority`;
 }
 
-/** When the first of a leaf and its issuers in `cert` and `ca` ends (ms). Of a renewed issuer the later one counts.
- *  Verifies no signature, and throws only about a leaf that cannot be read. */
+/** When the first of a leaf and its issuers in `cert` and `ca` ends (ms). As for whoever verifies, an issuer in `ca`
+ *  goes before one in `cert`. Verifies no signature, and throws only about a leaf that cannot be read. */
 export function chainEnd({ cert, ca }: { readonly cert: string; readonly ca?: string }): number {
   const links = new Set([new X509Certificate(cert)]);
   try {
-    const known = [...certificatesIn(cert), ...(ca ? authoritiesIn(ca) : [])];
+    const [shown, trusted] = [certificatesIn(cert), ca ? authoritiesIn(ca) : []];
     for (const link of links) {
-      const issuers = known.filter((one) => link.checkIssued(one));
-      if (issuers.length > 0) links.add(issuers.sort((a, b) => endOf(b) - endOf(a))[0]);
+      const isIssuer = (one: X509Certificate): boolean => link.checkIssued(one);
+      const latestFirst = trusted.filter(isIssuer).sort((a, b) => endOf(b) - endOf(a));
+      links.add(latestFirst.at(0) ?? shown.find(isIssuer) ?? link);
     }
   } catch {
     // A damaged issuer must not cost the node its metrics.

@@ -137,7 +137,8 @@ function whyClientsRefuse(cert: string, now: number): string | null {
   if (now < from) return `it is not valid before ${new Date(from).toISOString()}`;
   if (now > to) return `it has expired at ${new Date(to).toISOString()}`;
   // Deno would serve the part before the cut.
-  return cert.lastIndexOf("-----BEGIN") > cert.lastIndexOf("-----END") ? "it is cut short" : null;
+  const last = cert.slice(cert.lastIndexOf("-----BEGIN"));
+  return /-----END [^-]+-----/.test(last) ? null : "it is cut short";
 }
 
 /** Throws Fault invalid_config. */

@@ -9,7 +9,7 @@ import { silentLog } from "../../src/node/logs.ts";
 import { CertificateFiles } from "../../src/tls/certificate-files.ts";
 import type { PeerTls } from "../../src/transport/peer-auth.ts";
 import { systemWorld } from "../../src/world.ts";
-import { chainedTls, tlsOf } from "../transport/certificates.ts";
+import { chainedTls, crossSigned, tlsOf } from "../transport/certificates.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "rivulet-own-certificates-"));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -30,20 +30,50 @@ test("the time left is that of the issuer that ends first, and of no other autho
   ]).toEqual([2, 3, 30, 30]);
 });
 
-test("an expired certificate replaces only one that has expired too", () => {
-  const paths = { cert: join(dir, "cert"), key: join(dir, "key") };
-  const write = ({ cert, key }: PeerTls): void => {
-    writeFileSync(paths.cert, cert);
-    writeFileSync(paths.key, key);
-  };
-  const [long, short] = [30, 2].map((days) => chainedTls({ link, days }));
-  write(long);
+test("of a renewed or cross-signed root, the certificate that the nodes trust counts", () => {
+  const { leaf, root, cross, back, old } = crossSigned();
+  const left = [
+    { cert: leaf + root(50), ca: root(3) },
+    { cert: leaf + cross, ca: root(3) },
+    { cert: leaf + cross, ca: old + root(50) },
+    { cert: leaf + cross, ca: old },
+    { cert: leaf + root(3), ca: root(3) + root(50) },
+    { cert: leaf + cross + back },
+  ].map((tls) => daysLeft({ peer: { tls } }));
+  expect(left).toEqual([3, 3, 30, 2, 30, 30]);
+});
+
+const paths = { cert: join(dir, "cert"), key: join(dir, "key") };
+
+function write({ cert, key }: PeerTls): void {
+  writeFileSync(paths.cert, cert);
+  writeFileSync(paths.key, key);
+}
+
+/** Whether `next` has replaced a certificate for 30 days, after each of these days. */
+function replacesAfter(next: PeerTls, days: readonly number[]): readonly boolean[] {
+  write(tlsOf("first"));
   const files = new CertificateFiles(paths);
-  write(short);
-  const isReplacedAfter = (days: number): boolean => {
-    const now = () => Date.now() + days * dayMs;
+  write(next);
+  return days.map((day) => {
+    const now = () => Date.now() + day * dayMs;
     files.watch({ ...systemWorld, now, setTimer: () => ({ cancel() {} }) }, silentLog);
-    return files.cert === short.cert;
-  };
-  expect([3, 31].map(isReplacedAfter)).toEqual([false, true]);
+    return files.cert === next.cert;
+  });
+}
+
+test("an expired certificate replaces only one that has expired too", () => {
+  expect(replacesAfter(chainedTls({ link, days: 2 }), [3, 31])).toEqual([false, true]);
+});
+
+test("a certificate that is not valid yet is taken when its time has come", () => {
+  expect(replacesAfter(chainedTls({ link, fromDays: 2 }), [1, 3])).toEqual([false, true]);
+});
+
+test("a file that is cut within its issuer replaces nothing", () => {
+  const next = chainedTls({ link });
+  const issuerAt = next.cert.indexOf(next.linkCert);
+  const cuts = [issuerAt + 12, issuerAt + 100, -10].map((end) => next.cert.slice(0, end));
+  const taken = cuts.flatMap((cert) => replacesAfter({ ...next, cert }, [0]));
+  expect(taken).toEqual([false, false, false]);
 });

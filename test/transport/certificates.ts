@@ -39,11 +39,13 @@ export function chainedTls({
   rootDays,
   linkDays,
   days,
+  fromDays,
 }: {
   readonly link: "authority" | "node" | "for clients" | "for both" | "for any";
   readonly rootDays?: number;
   readonly linkDays?: number;
   readonly days?: number;
+  readonly fromDays?: number;
 }): PeerTls & { readonly linkCert: string } {
   const [root, middle, node] = [0, 1, 2].map(() =>
     generateKeyPairSync("ec", { namedCurve: "P-256" }),
@@ -59,7 +61,7 @@ export function chainedTls({
   };
   const own = { subject: "node", publicKey: node.publicKey, issuer: middleIssuer };
   const chain = [
-    certificate({ ...own, extensions: nodeNames, days }),
+    certificate({ ...own, extensions: nodeNames, days, fromDays }),
     certificate({
       subject: "link",
       publicKey: middle.publicKey,
@@ -88,6 +90,21 @@ export function renewedAuthority(): readonly string[] {
   const issuer = { name: "root", key: privateKey };
   const root = { subject: issuer.name, publicKey, issuer, extensions: isAuthority };
   return [certificate(root), certificate(root)];
+}
+
+/** A leaf for 30 days, and certificates of its root's key: by itself, and for 60 days by an older root that has 2 left. */
+export function crossSigned() {
+  const [root, old, node] = ["root", "old", "node"].map((name) => {
+    const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+    return { name, subject: name, publicKey, key: privateKey, extensions: isAuthority };
+  });
+  return {
+    leaf: certificate({ ...node, issuer: root, extensions: nodeNames }),
+    root: (days: number) => certificate({ ...root, issuer: root, days }),
+    cross: certificate({ ...root, issuer: old, days: 60 }),
+    back: certificate({ ...old, issuer: root, days: 60 }),
+    old: certificate({ ...old, issuer: old, days: 2 }),
+  };
 }
 
 /** An X.509 version 1 certificate for localhost that names that authority as its issuer, and is signed by its own key. */
@@ -155,8 +172,9 @@ function certificate(options: {
   readonly issuer: { readonly name: string; readonly key: KeyObject };
   readonly extensions: readonly Uint8Array[];
   readonly days?: number | undefined;
+  readonly fromDays?: number | undefined;
 }): string {
-  const { subject, publicKey, issuer, extensions, days = 30 } = options;
+  const { subject, publicKey, issuer, extensions, days = 30, fromDays = -1 } = options;
   const day = 86_400_000;
   const ofVersion3 = (part: Buffer) => (extensions.length === 0 ? Buffer.of() : part);
   const toBeSigned = sequence(
@@ -165,7 +183,7 @@ function certificate(options: {
     der(0x02, Buffer.of(1), randomBytes(15)),
     ecdsaWithSha256,
     nameOf(issuer.name),
-    sequence(timeOf(Date.now() - day), timeOf(Date.now() + days * day)),
+    sequence(timeOf(Date.now() + fromDays * day), timeOf(Date.now() + days * day)),
     nameOf(subject),
     publicKey.export({ type: "spki", format: "der" }),
     ofVersion3(der(0xa3, sequence(...extensions))),

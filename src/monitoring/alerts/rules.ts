@@ -294,7 +294,7 @@ export const rules: readonly Rule[] = [
     summary: "A certificate of {instance} ends within a week",
     meaning: "From then on clients and other nodes refuse to connect to it.",
     steps: [
-      "Certificates of your own: replace the files. The node reads them again without a restart.",
+      "Certificates of your own: replace the files. It may be an issuer in them or in `--peer-tls-ca` that ends. The node reads the files again without a restart.",
       "Those of `--secure` renew themselves: the node's log says why this one does not.",
     ],
   },
