@@ -107,7 +107,8 @@ async function checkAlerts(target: Target): Promise<readonly CheckResult[]> {
 async function checkNode(target: Target | null): Promise<readonly CheckResult[]> {
   const [ready, page] = await Promise.all([askAt(target, "/readyz"), askAt(target, "/metrics")]);
   if (!ready.ok) {
-    const advice = "Start it. If it runs, look at its firewall and its --advertise-http";
+    const advice =
+      "Start it. If it runs, look at its firewall and its --advertise-http, which with TLS needs a name in its certificate";
     return [resultOf({ check: "ready", found: ready.why.split("\n")[0] }, ["fail", advice])];
   }
   const { reason } = JSON.parse(ready.text) as { readonly reason: string | null };

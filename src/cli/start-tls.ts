@@ -2,6 +2,7 @@
 //
 // Promise: nothing is written; a node that joins knows the cluster's authority before it says anything secret.
 
+import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { addressText, isWildcard, parseAddress } from "../address.ts";
 import { ClusterTls } from "../node/cluster-tls.ts";
@@ -9,10 +10,10 @@ import { authorityFile, readOrNull } from "../node/data-folder.ts";
 import { findAuthority, withPatience, type Joining } from "../node/joining.ts";
 import type { Log } from "../node/logs.ts";
 import type { NodeOptions } from "../node/node.ts";
-import type { PeerOptions } from "../node/peering.ts";
+import { advertisedHttp, type PeerOptions } from "../node/peering.ts";
 import type { Options } from "../options/table.ts";
 import { CertificateFiles } from "../tls/certificate-files.ts";
-import { fingerprintOf, mayShareAuthority } from "../tls/certificate.ts";
+import { fingerprintOf, hasNames, mayShareAuthority } from "../tls/certificate.ts";
 import { parseInvitation, type Invitation } from "../tls/invitation.ts";
 import { fetchAuthority, fetchTrusting } from "../tls/trust.ts";
 import { systemWorld as world } from "../world.ts";
@@ -50,6 +51,9 @@ export async function startTls(
   const { doors, peers } = filesOf(options, peer, clusterTls);
   const files = [doors, peers].filter((one) => one !== null);
   for (const one of files) one.watch(world, log);
+  const use = doors && options.tlsCert !== null ? namingOptions(doors.cert, options, peer) : [];
+  if (use.length > 0)
+    log.write("warn", "Clients are sent to an address that --tls-cert does not name", { use });
   const invited = isSecure ? { invitation } : {};
   return {
     clusterTls,
@@ -58,6 +62,30 @@ export async function startTls(
     reload:
       files.length === 0 ? undefined : () => files.forEach((one) => one.reload(world.now(), log)),
   };
+}
+
+/** Those that are missing for the doors' certificate. What the operator advertises is believed: a proxy may end TLS there. */
+export function namingOptions(
+  cert: string,
+  options: Pick<Options, "http" | "kafka" | "kafkaAdvertise" | "kafkaGateway">,
+  peer: Pick<PeerOptions, "listen" | "advertisePeer" | "advertiseHttp"> | null,
+): readonly string[] {
+  const [http, kafka] = [parseAddress(options.http), parseAddress(options.kafka)];
+  const isNamed = (host: string): boolean => hasNames(cert, [host.replace(/^\[(.*)\]$/, "$1")]);
+  const use: string[] = [];
+  if (kafka !== null && (options.kafkaAdvertise ?? options.kafkaGateway) === null) {
+    // A client is told the IP address at which it came in, even if --kafka has a name.
+    const any = kafka.loopback ? ["127.0.0.1", "::1"] : machineAddresses();
+    const told = isIP(kafka.host) === 0 || isWildcard(kafka.host) ? any : [kafka.host];
+    if (!told.some(isNamed)) use.push(`--kafka-advertise NAME:${kafka.port}`);
+  }
+  if (http !== null && peer?.advertiseHttp === null) {
+    const url = URL.parse(
+      advertisedHttp(peer, http, (peer.advertisePeer ?? peer.listen).host) ?? "",
+    );
+    if (url && !isNamed(url.hostname)) use.push(`--advertise-http https://NAME:${http.port}`);
+  }
+  return use;
 }
 
 /** The operator's own files. Throws Fault invalid_config, and WrongUsage. */

@@ -1,9 +1,11 @@
-// The dates of the operator's certificates.
+// The dates and names of the operator's certificates.
 
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseAddress } from "../../src/address.ts";
+import { namingOptions } from "../../src/cli/start-tls.ts";
 import { doorTls } from "../../src/node/door-tls.ts";
 import { silentLog } from "../../src/node/logs.ts";
 import { CertificateFiles } from "../../src/tls/certificate-files.ts";
@@ -76,4 +78,19 @@ test("a file that is cut within its issuer replaces nothing", () => {
   const cuts = [issuerAt + 12, issuerAt + 100, -10].map((end) => next.cert.slice(0, end));
   const taken = cuts.flatMap((cert) => replacesAfter({ ...next, cert }, [0]));
   expect(taken).toEqual([false, false, false]);
+});
+
+const askedAt = (host: string, given = {}) => {
+  const ports = { http: "0.0.0.0:1", kafka: `${host}:2`, listen: parseAddress(`${host}:3`)! };
+  const kafka = { kafkaAdvertise: null, kafkaGateway: null };
+  const all = { ...ports, ...kafka, advertisePeer: null, advertiseHttp: null, ...given };
+  return namingOptions(tlsOf("first").cert, all, all).join(" ");
+};
+
+test("an option is asked for where a client is sent to an address that the certificate lacks", () => {
+  for (const host of ["10.0.0.1", "[fd00::1]"])
+    expect(askedAt(host)).toBe("--kafka-advertise NAME:2 --advertise-http https://NAME:1");
+  expect(askedAt("127.0.0.1")).toBe("");
+  for (const kafka of [{ kafka: "off" }, { kafkaAdvertise: "a:2" }, { kafkaGateway: "a:2" }])
+    expect(askedAt("10.0.0.1", { ...kafka, advertiseHttp: "https://a" })).toBe("");
 });
