@@ -81,6 +81,7 @@ function keyTests(subject: Subject): void {
 
   test.each([
     "UNIQUE (t(3))",
+    "KEY Primary_t (t)",
     "UNIQUE z (t, id), UNIQUE a (id)",
     "UNIQUE z (t, id), UNIQUE a (id, t)",
     `d decimal(6,2) ZEROFILL DEFAULT 1.5 PRIMARY KEY, e decimal(65,30) DEFAULT -${"9".repeat(35)}.${"9".repeat(30)}`,

@@ -63,18 +63,16 @@ export class Catalog {
     if (this.#flavor === "mysql") return [];
     const found = [];
     for (const table of await this.tables(["SYSTEM VERSIONED"]))
-      if (
-        (await this.#columns(table)).some(
-          ({ type, expression }) => expression === "ROW END" && type.startsWith("bigint"),
-        )
-      )
-        found.push(`${table.database}.${table.name}`);
+      if ((await this.#columns(table)).some(isEndId)) found.push(`${table.database}.${table.name}`);
     return found;
   }
 
   /** Of a table in which ofTable() finds no key: it has one, of which the user does not see each column. */
   async hidesKey(table: TableName): Promise<boolean> {
     if ((await this.#columns(table)).some(({ role }) => role === "PRI")) return true;
+    // A hint also finds an index by the start of its name.
+    const alike = `SHOW KEYS FROM ${quoteTable(table)} WHERE LOWER(Key_name) LIKE 'primary_%'`;
+    if ((await this.#connection.query(alike)).length > 0) return false;
     return await this.#connection
       .query(`SELECT 1 FROM ${quoteTable(table)} USE INDEX (PRIMARY) LIMIT 0`)
       .then(
@@ -206,3 +204,5 @@ export class Catalog {
     );
   }
 }
+
+const isEndId = (row: ColumnRow) => row.expression === "ROW END" && row.type.startsWith("bigint");

@@ -142,11 +142,8 @@ export class MysqlDatabase implements Database {
     const isRead = nameFilter(config["snapshot.include.collection.list"])(id);
     if (!isRead || chosenKey(config, id).length > 0) return;
     const fault = `A snapshot of ${id} lacks the key that its changes have, for the user does not see all of it. Grant SELECT on its columns (a generated one needs show_gipk_in_create_table_and_information_schema), or set message.key.columns`;
-    refuseOrWarn(
-      this.#context,
-      `hidden key of ${id}`,
-      (await catalog.hidesKey(table)) ? fault : null,
-    );
+    const isHidden = await catalog.hidesKey(table);
+    refuseOrWarn(this.#context, `hidden key of ${id}`, isHidden ? fault : null);
   }
 
   async #open(): Promise<Connection> {
