@@ -118,18 +118,11 @@ export class Server {
     const [state] = await this.#connection.query(
       "SELECT @@gtid_binlog_state AS logged, @@gtid_slave_pos AS applied",
     );
-    const logged = mariadbGtids(state.logged);
-    const had = [...logged, ...mariadbGtids(state.applied)];
-    return mariadbGtids(gtids)
-      .filter(({ domain }) => logged.some((one) => one.domain === domain))
-      .filter(
-        ({ domain, server, number }) =>
-          !had.some(
-            (one) => one.domain === domain && one.server === server && one.number >= number,
-          ),
-      )
-      .map(({ text }) => text)
-      .join();
+    const had = `${state.logged},${state.applied}`.split(",").map((gtid) => gtid.split("-"));
+    const isLacking = ([domain, server, number]: string[]): boolean =>
+      `,${state.logged}`.includes(`,${domain}-`) &&
+      !had.some(([d, s, last]) => d === domain && s === server && BigInt(last) >= BigInt(number));
+    return (gtids.match(/\d+-\d+-\d+/g) ?? []).filter((gtid) => isLacking(gtid.split("-"))).join();
   }
 
   /** The nodes of Galera may share an id. */
@@ -234,11 +227,3 @@ export async function beginReading(reader: Connection): Promise<void> {
   await reader.query("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   await reader.query("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
 }
-
-const mariadbGtids = (list: string) =>
-  [...list.matchAll(/(\d+)-(\d+)-(\d+)/g)].map(([text, domain, server, number]) => ({
-    text,
-    domain,
-    server,
-    number: BigInt(number),
-  }));
