@@ -271,7 +271,7 @@ async function restored(subject: Subject): Promise<void> {
   await restore();
   expect(await failureOf(reading.run())).toContain("restored backup");
   for (const from of [3_000, 4_000, 5_000, 6_000]) await fill(from);
-  expect(await failureOf(reading.run({ batches: 1 }))).toContain("restored backup");
+  expect(await failureOf(reading.run({ batches: 1 }))).toMatch(/restored backup.*without "gap"/);
   reading.raw = { ...reading.raw, "snapshot.mode": "when_needed" };
   await reading.run({ batches: 1 });
   expect(reading.offset).not.toHaveProperty("gap");

@@ -90,6 +90,7 @@ async function* withoutGap(
     return;
   }
   try {
+    if (typeof offset?.gap === "string") throw new RewindError(offset.gap);
     if (offset?.snapshotOnly === true)
       throw new GapError(
         "The snapshot was taken with snapshot.mode=initial_only, which follows no changes",
@@ -98,8 +99,9 @@ async function* withoutGap(
   } catch (cause) {
     if (!(cause instanceof GapError)) throw cause;
     if (mode !== "when_needed") {
-      const cure =
-        "To read the tables anew, set snapshot.mode=when_needed, or stop the connector, delete its offsets and resume it";
+      const doubt =
+        'If that was the wrong server, stop the connector and PATCH its offsets without "gap". ';
+      const cure = `${cause instanceof RewindError ? doubt : ""}To read the tables anew, set snapshot.mode=when_needed, or stop the connector, delete its offsets and resume it`;
       throw new Error(`${cause.message}. ${cure}; rows that were deleted meanwhile get no event`, {
         cause,
       });
@@ -129,7 +131,14 @@ async function* follow(
   offset: Position | null,
 ): AsyncGenerator<SourceBatch> {
   const mode = context.config["snapshot.mode"];
-  let position = yield* join(database, offset);
+  let position: Position;
+  try {
+    position = await database.join(offset);
+  } catch (error) {
+    if (error instanceof RewindError)
+      yield { records: [], offset: { ...offset, gap: error.message } };
+    throw error;
+  }
   const unfinished = offset === null ? null : progressOf(offset);
   const isDue =
     mode === "always" || (offset === null && (mode === "initial" || mode === "when_needed"));
@@ -151,20 +160,6 @@ async function* follow(
     view.close();
   } else if (offset === null) yield { records: [], offset: position };
   yield* withHeartbeats(context, database, database.stream(position, null));
-}
-
-async function* join(
-  database: Database,
-  offset: Position | null,
-): AsyncGenerator<SourceBatch, Position> {
-  if (typeof offset?.gap === "string") throw new GapError(offset.gap);
-  try {
-    return await database.join(offset);
-  } catch (error) {
-    if (error instanceof RewindError)
-      yield { records: [], offset: { ...offset, gap: error.message } };
-    throw error;
-  }
 }
 
 async function viewOf(context: SourceContext<CaptureConfig>, database: Database): Promise<View> {
