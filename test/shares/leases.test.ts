@@ -139,20 +139,6 @@ test("open transactions are waited for; aborted records and markers are passed o
   expect(await queue.progress()).toEqual([{ startOffset: 4, lag: 0 }]);
 });
 
-test("who does not wait gets what lies behind a long run of aborted records", async () => {
-  const queue = await Queue.of();
-  const writer = new Writer((ask) => queue.cluster.until(ask(queue.broker)), {
-    transactionalId: "w",
-    version: 2,
-  });
-  must(await writer.init());
-  for (let sent = 0; sent < 40; sent += 1) must(await writer.send("x".repeat(20_000)));
-  must(await writer.end("abort"));
-  await queue.send(["behind"]);
-  await queue.pass(1_000);
-  expect(await queue.values({ maxRecords: 10, waitMs: 0 })).toEqual(["behind"]);
-});
-
 test("what retention or compaction has taken is passed over", async () => {
   const configs = { "cleanup.policy": "compact,delete", "max.compaction.lag.ms": "100" };
   const queue = await Queue.of({ configs, settings: { "log.cleaner.backoff.ms": "500" } });

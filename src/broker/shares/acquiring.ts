@@ -51,6 +51,7 @@ export interface Wanted {
   readonly where: Where;
   readonly places: readonly Place[];
   readonly from?: LeaseRequest["from"];
+  readonly signal?: LeaseRequest["signal"];
   /** What is asked for, by the group's configs as they are. */
   readonly demand: (configs: ShareConfigs) => Demand;
 }
@@ -99,10 +100,10 @@ export class Acquiring {
   /** `wait`: called when there is nothing at once; null: no wait is wanted. The caller makes the waiter leave. */
   async run(wait: () => Waiter | Refusal | null): Promise<Acquired | Refusal> {
     try {
-      const refusal = await this.#look();
+      const refusal = await this.#rounds();
       const waiter = this.#isAnswered(refusal) ? null : wait();
       if (waiter !== null && "ok" in waiter) return waiter;
-      const last = waiter === null ? refusal : await this.#wait(waiter);
+      const last = await (waiter === null ? this.#passOn(refusal) : this.#wait(waiter));
       if (this.#partitions.length === 0 && last !== null) return last;
       return { ok: true, partitions: this.#partitions, leaseMs: this.#leaseMs };
     } finally {
@@ -133,11 +134,13 @@ export class Acquiring {
     return refusal !== null && !codes[refusal.code].retryable;
   }
 
-  async #look(): Promise<Refusal | null> {
+  /** Who waits is told by the leader to go on, and hears of the other partitions meanwhile. */
+  async #passOn(first: Refusal | null): Promise<Refusal | null> {
     const { world } = this.#parts;
-    let refusal = await this.#rounds();
+    let refusal = first;
     const until = world.monotonic() + passingMs;
     while (this.#cutShort.size > 0 && !this.#isAnswered(refusal) && world.monotonic() < until) {
+      if (this.#wanted.signal?.aborted) break;
       for (const source of this.#cutShort) source.wake();
       this.#cutShort.clear();
       await nextTurn(world);

@@ -238,7 +238,7 @@ export class ShareService implements ShareVerbs {
     const places = topics.flatMap(placesOf);
     const names = new Map(topics.map(({ state }) => [state.topicId, state.name]));
     const acquired = await this.#acquire(
-      { groupId, where: "anywhere", places, from, demand },
+      { groupId, where: "anywhere", places, from, demand, signal },
       request,
     );
     if (!acquired.ok) return acquired;
