@@ -293,11 +293,11 @@ export class JsonReader {
     this.at = this.#endOfString() + 1;
   }
 
-  /** A text, number, boolean or null as its value; numbers become doubles. It does not keep the whole text alive. */
+  /** A text, number, boolean or null as its value; numbers become doubles. A text keeps at most twice its length alive. */
   scalar(kind: "text" | "number" | "null" | "boolean"): string | number | boolean | null {
     if (kind === "text") {
       const text = this.string();
-      return this.escaped ? text : ownText(text);
+      return this.escaped || 2 * text.length > this.text.length ? text : ownText(text);
     }
     if (kind === "number") return Number(this.number());
     if (kind === "null") {

@@ -41,15 +41,13 @@ export function valuesAtOnce(text: string, wanted: ValuesWanted): unknown {
     if (next.done === true) return next.value;
 }
 
-/** JSON.parse() where the text is too short to be dear. Throws JsonFault, SyntaxError or TooMuch. */
+/** JSON.parse(), whatever is wanted, where the text is too short to be dear. Throws JsonFault, SyntaxError or TooMuch. */
 export async function parseInSteps(
   text: string,
-  valuesMax: number,
+  wanted: ValuesWanted,
   step: () => Promise<void>,
 ): Promise<unknown> {
-  return text.length <= 2 * stepChars
-    ? parseAnyNames(text)
-    : valuesInSteps(text, { valuesMax }, step);
+  return text.length <= 2 * stepChars ? parseAnyNames(text) : valuesInSteps(text, wanted, step);
 }
 
 interface Open {

@@ -133,7 +133,7 @@ export class RegistryCall {
     const { http } = this;
     granted(await takeObjectTurn(http, bytes));
     try {
-      return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
+      return await parseInSteps(decodeUtf8(bytes) ?? "", { valuesMax }, () => http.step());
     } catch (thrown) {
       if (thrown instanceof TooMuch) fail("too_large", `The body is too large: ${thrown.message}`);
       return fail("bad_request", "The body is not JSON in UTF-8");

@@ -11,7 +11,7 @@ import { s2Error } from "../../../../src/s2/errors.ts";
 import { topicOf } from "../../../../src/s2/names.ts";
 import type { S2 } from "../../../../src/s2/s2.ts";
 import type { Schema } from "../../../contract/json-schema.ts";
-import { parseInSteps, TooMuch } from "../../json-values.ts";
+import { parseInSteps, TooMuch, type ValuesWanted } from "../../json-values.ts";
 import { takeObjectTurn } from "../../object-turn.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { throttle } from "../../throttling.ts";
@@ -70,14 +70,18 @@ export async function jsonOf(call: Call, schema: Schema): Promise<object> {
   throw s2Error("invalid", fault);
 }
 
-/** Enough for a batch with all the records and headers that it may have. */
-const valuesMax = 100_000;
+const wanted: ValuesWanted = {
+  // Enough for a batch with all the records and headers that it may have.
+  valuesMax: 100_000,
+  // A record's body is not kept as text, so it needs no copy.
+  own: (reader, name, kind) => (name === "body" && kind === "text" ? reader.string() : undefined),
+};
 
 async function parsed({ http }: Call, bytes: Uint8Array): Promise<unknown> {
   if (bytes.length === 0) return null;
   granted(await takeObjectTurn(http, bytes));
   try {
-    return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
+    return await parseInSteps(decodeUtf8(bytes) ?? "", wanted, () => http.step());
   } catch (thrown) {
     if (thrown instanceof TooMuch)
       throw s2Error("invalid", `The body is too large: ${thrown.message}`);
