@@ -5,6 +5,7 @@
 // caller, so a request in which they differ is refused.
 
 import { BlockList, isIP } from "node:net";
+import { ownText } from "../../src/bytes/unicode.ts";
 import { networkOf } from "../../src/hosts.ts";
 import { changed } from "./changed-request.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "./message.ts";
@@ -29,7 +30,7 @@ export function behindProxies(proxies: readonly string[], answer: Answer): Answe
     const usual = callerIn(headers["x-forwarded-for"]?.split(",").map(addressIn));
     if (standard !== undefined && usual !== undefined && standard !== usual) return ambiguous;
     const protocols = [parameterIn(elements?.at(-1) ?? "", "proto"), headers["x-forwarded-proto"]];
-    const ip = standard ?? usual ?? request.ip;
+    const ip = ownText(standard ?? usual ?? request.ip);
     const isPlain = protocols.some((one = "") => /^(http|ws)\b/i.test(one));
     // A certificate on this connection is the proxy's, and an earlier login on it may be another caller's.
     const secured = isPlain ? undefined : { subject: null };

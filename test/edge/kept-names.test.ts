@@ -2,6 +2,7 @@
 
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
+import { behindProxies } from "../../edge/http/forwarded.ts";
 import { parseStrictJson } from "../../edge/server/json-reader.ts";
 import { valuesAtOnce } from "../../edge/server/json-values.ts";
 import { parsePath } from "../../edge/server/route-context.ts";
@@ -9,6 +10,7 @@ import { anonymous } from "../../src/authorize.ts";
 import { AclMatcher } from "../../src/security/acl-matcher.ts";
 import { Audit } from "../../src/security/audit.ts";
 import { systemWorld } from "../../src/world.ts";
+import { Club } from "../groups/club.ts";
 
 const [texts, textChars] = [16, 4_000_000];
 const topicIn = (text: string) => ({ type: "topic", name: text.slice(2, 60) }) as const;
@@ -18,6 +20,17 @@ const keepers: Record<string, (text: string) => unknown> = {
   "a value of another product's API": (text) => valuesAtOnce(text, { valuesMax: 2 }),
   "a group in the path": (text) =>
     parsePath(null!, { path: text.slice(2, 60) } as never, { path: "/v1/groups/{group}" } as never),
+  "an address that a proxy names"(text) {
+    const headers = { "x-forwarded-for": "2001:db8::1234:5678".padStart(text.length) };
+    const answer = behindProxies(["::1"], ({ ip }) => ({ status: 200, headers: {}, body: ip }));
+    return answer({ ip: "::1", headers } as never);
+  },
+  "why a member joined"(reason) {
+    const club = new Club();
+    club.ask("joinGroup", { newMemberId: "ana", reason });
+    club.trial.pass(1_000);
+    return club;
+  },
   "a cached decision"(text) {
     const matcher = new AclMatcher([]);
     matcher.decide(anonymous, "write", topicIn(text));

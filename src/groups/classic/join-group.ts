@@ -12,6 +12,7 @@
 // Left to others: the rebalance itself (rebalance.ts).
 
 import { Buffer } from "node:buffer";
+import { ownText } from "../../bytes/unicode.ts";
 import type { Ticket } from "../../coordinator/machine.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
@@ -215,5 +216,7 @@ function hasSameProtocols(a: readonly ClassicProtocol[], b: readonly ClassicProt
 }
 
 function because(what: string, reason: string | null): string {
-  return reason === null || reason === "" ? what : `${what}: ${reason.slice(0, reasonCharsMax)}`;
+  return reason === null || reason === ""
+    ? what
+    : `${what}: ${ownText(reason.slice(0, reasonCharsMax))}`;
 }
