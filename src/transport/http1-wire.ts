@@ -30,7 +30,7 @@ type Headers = Readonly<Record<string, string>>;
 
 const batchBytesMax = 1024 * 1024;
 /** Nothing of a batch is acknowledged before its end, so a long one on a slow line would count as a stall, each time. It has what
- *  the last one would have carried in `batchMs`, and grows by steps: a line may let a first burst pass. */
+ *  the last one would have carried in `batchMs` and a round trip, and grows by steps: a line may let a first burst pass. */
 const [batchMs, growthMax] = [1_000, 4];
 
 export class Http1Wire implements PeerClient {
@@ -62,7 +62,7 @@ export class Http1Wire implements PeerClient {
 
   async openLane(lane: Lane, headers: Headers, events: LaneEvents): Promise<LaneWire> {
     const batches = new Batches((parts) => this.#batch(lane, headers, parts), events, this.#world);
-    await this.#batch(lane, headers, []);
+    await batches.open();
     this.#lanes.add((why) => batches.end(why));
     return batches;
   }
@@ -125,6 +125,7 @@ class Batches implements LaneWire {
   readonly #events: LaneEvents;
   readonly #world: World;
   #batchBytes = chunkBytes;
+  #tripMs = 0;
   #waiting: Uint8Array[] = [];
   #busy = false;
   #ended = false;
@@ -137,6 +138,12 @@ class Batches implements LaneWire {
     this.#world = world;
     this.#send = send;
     this.#events = events;
+  }
+
+  async open(): Promise<void> {
+    const began = this.#world.monotonic();
+    await this.#send([]);
+    this.#tripMs = Math.min(this.#world.monotonic() - began, batchMs);
   }
 
   write(bytes: Uint8Array): void {
@@ -157,12 +164,18 @@ class Batches implements LaneWire {
     while (this.#waiting.length > 0 && !this.#ended) {
       const [batch, began] = [this.#nextBatch(), this.#world.monotonic()];
       const taken = await this.#send(batch).catch((thrown: unknown) => faultIn(thrown));
-      const growth = Math.min(batchMs / (this.#world.monotonic() - began), growthMax);
-      this.#batchBytes = Math.min(Math.max(growth * lengthOf(batch), chunkBytes), batchBytesMax);
+      this.#resize(lengthOf(batch), this.#world.monotonic() - began);
       if (taken instanceof Fault) this.end(taken);
       else if (!this.#ended) this.#events.onAck(taken);
     }
     this.#busy = false;
+  }
+
+  /** Only a late batch shortens the next: the first of every burst is short, and says nothing of the line. */
+  #resize(bytes: number, tookMs: number): void {
+    const growth = Math.min((batchMs + this.#tripMs) / tookMs, growthMax);
+    const least = growth < 1 ? chunkBytes : this.#batchBytes;
+    this.#batchBytes = Math.min(Math.max(growth * bytes, least), batchBytesMax);
   }
 
   #nextBatch(): Uint8Array[] {

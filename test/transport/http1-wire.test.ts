@@ -6,27 +6,44 @@ import { chunkBytes } from "../../src/transport/chunk-pool.ts";
 import { Http1Wire } from "../../src/transport/http1-wire.ts";
 import { systemWorld } from "../../src/world.ts";
 
-test.each([
-  [1, 16],
-  [500, 2],
-  [3_000, 1],
-])("where a chunk takes %d ms, a batch grows to %d of them", async (chunkMs, wanted) => {
-  let [total, longest] = [0, 0];
+/** The chunks of each batch. A burst is written when the one before it is acknowledged. */
+async function batchesOf(bursts: number[], { chunkMs = 1, tripMs = 0 }): Promise<number[]> {
+  const batches: number[] = [];
+  let [written, total] = [0, 0];
   using server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {
       const chunks = (await request.arrayBuffer()).byteLength / chunkBytes;
-      [total, longest] = [total + chunks, Math.max(longest, chunks)];
+      batches.push(chunks);
+      total += chunks;
       return new Response(new Uint8Array(encodeHead(total * chunkBytes)));
     },
   });
-  const world = { ...systemWorld, monotonic: () => total * chunkMs };
+  const world = { ...systemWorld, monotonic: () => total * chunkMs + batches.length * tripMs };
   const wire = new Http1Wire({ host: "127.0.0.1", port: server.port!, tls: null }, world);
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const onAck = () => void (total === 40 && resolve());
-  const lane = await wire.openLane("bulk", {}, { onAck, onEnd: reject });
-  for (let i = 0; i < 40; i += 1) lane.write(new Uint8Array(chunkBytes));
-  await promise.finally(() => wire.close());
-  expect(longest).toBe(wanted);
+  let taken = Promise.withResolvers<void>();
+  const onAck = () => void (total === written && taken.resolve());
+  const lane = await wire.openLane("bulk", {}, { onAck, onEnd: (why) => taken.reject(why) });
+  for (const chunks of bursts) {
+    taken = Promise.withResolvers<void>();
+    written += chunks;
+    for (let i = 0; i < chunks; i += 1) lane.write(new Uint8Array(chunkBytes));
+    await taken.promise;
+  }
+  wire.close();
+  return batches;
+}
+
+test.each([
+  [1, 0, 16],
+  [500, 0, 2],
+  [3_000, 0, 1],
+  [1, 1_100, 16],
+])("at %d ms a chunk and %d a trip, a batch grows to %d", async (chunkMs, tripMs, wanted) => {
+  expect(Math.max(...(await batchesOf([50], { chunkMs, tripMs })))).toBe(wanted);
+});
+
+test("a batch that is short for want of bytes does not shorten the next", async () => {
+  expect((await batchesOf([21, 17], { tripMs: 200 })).slice(-2)).toEqual([1, 16]);
 });
