@@ -2,7 +2,7 @@
 //
 //   its node fetches them from the others --> what is still missing, each of the others sets aside --> they may be replaced
 //
-// It is the mending of consensus/mending.ts, but by calls: that gives a page two seconds, as it can fall back on a whole copy, and
+// It is the mending of consensus/mending.ts, but by calls: that gives a page little time, as it can fall back on a whole copy, and
 // here a page that is late refuses the recovery. Promise: only damaged entries change, so it does no harm where the recovery does
 // not take place; nothing comes in that was not committed. Left to others: which entries can be mended (journal/log-copies.ts).
 

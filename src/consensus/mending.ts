@@ -162,9 +162,13 @@ export class Mending {
     const { journal, onEnd } = this.#parts;
     const { logId, from } = this.#nameOf(replica);
     const asker = { logId, from, peers: log.configurations.peersOf(from) };
+    // No search for a peer that fits a guess: what a deposed leader never committed might.
+    const hasGuessedTerms = hasLostVote(journal.state(replica));
     this.#attempts.set(log, "under way");
     try {
-      await journal.copies.mend(replica, (range) => this.#fetch(asker, range));
+      await journal.copies.mend(replica, (range, fits) =>
+        this.#fetch(asker, range, hasGuessedTerms ? () => true : fits),
+      );
       this.#attempts.delete(log);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
@@ -195,8 +199,8 @@ export class Mending {
     return { logId, from: raftIdOf({ nodeId, incarnation }) };
   }
 
-  async #fetch(asker: Asker, range: IndexRange): Promise<Block[]> {
-    const blocks = await this.#askInTurn(asker, range, () => true);
+  async #fetch(asker: Asker, range: IndexRange, fits: (block: Block) => boolean): Promise<Block[]> {
+    const blocks = await this.#askInTurn(asker, range, (page) => page.every(fits));
     if (blocks !== null && blocks.length > 0) return blocks;
     const detail = `Cannot mend ${asker.logId}: no peer gives entry ${range.index}`;
     throw new Fault("storage_damaged", detail);

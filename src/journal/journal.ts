@@ -303,10 +303,10 @@ export interface Copies {
   /** All its damaged entries, or those of one hole, are committed and not cleaned. */
   isMendable(replica: LocalReplicaId, only?: IndexRange): boolean;
   /** Puts what `fetch` brings, a peer's readRange(), in the place of the damaged entries. Where it brings nothing, the hole stays
-   *  from there on, and that rejects too. Rejects with a Fault. */
+   *  from there on, and that rejects too, as does a block that `fits` refuses. Rejects with a Fault. */
   mend(
     replica: LocalReplicaId,
-    fetch: (range: IndexRange) => Promise<readonly Block[]>,
+    fetch: (range: IndexRange, fits: (block: Block) => boolean) => Promise<readonly Block[]>,
     only?: IndexRange,
   ): Promise<void>;
   /** As mend(), of a log without other replicas: what cannot be read becomes empty. `inPlaceOf` gives the entries for that

@@ -128,7 +128,7 @@ export class LogCopies implements Copies {
     if (log.rows.first <= lastIndex) throw misfit(log, "its damaged entries cannot be sealed");
     let rest = range;
     for (let index = Math.max(firstIndex, log.logStart.index); index < endIndex;) {
-      const page = await fetch({ index, endIndex });
+      const page = await fetch({ index, endIndex }, (block) => fits(log, block));
       for (const block of page) {
         if (block.firstIndex !== index || block.lastIndex > lastIndex || !fits(log, block))
           throw misfit(log, `a peer has other entries at ${index}`);

@@ -269,3 +269,25 @@ test("two that are damaged mend each other over a line on which a page takes sec
   cluster.wake();
   await cluster.heard(["a", "b", "c"], [await cluster.leader("g", 60_000)]);
 });
+
+test("two that are damaged mend each other past a deposed leader that has other entries there", async () => {
+  const cluster = await TestCluster.of(3);
+  const [deposed, ...damaged] = cluster.nodes;
+  cluster.group("g");
+  await cluster.until(cluster.on(1).replica.lead());
+  await write(cluster, "a");
+  cluster.network.isolate(1);
+  for (let i = 0; i < 4; i += 1) await write(cluster, "never committed");
+  deposed.crash();
+  // A whole one would ask for votes, and a stand-in would cut its log.
+  expect(deposed.store.flip(deposed.store.entries().at(-1)!)).toBe(true);
+  cluster.network.heal();
+  cluster.wake();
+  for (const word of ["b", "c", "d", "e"]) await write(cluster, word);
+  for (const node of damaged) node.crash();
+  for (const { store, nodeId } of damaged)
+    expect(store.flip(store.entries().at(-1 - nodeId)!)).toBe(true);
+  for (const node of cluster.nodes) await node.start();
+  cluster.wake();
+  await cluster.heard(["a", "b", "c", "d", "e"], [await cluster.leader("g", 120_000)]);
+});
