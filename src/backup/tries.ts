@@ -14,8 +14,10 @@ export interface Patience {
 const triesMax = 12;
 /** Longer than an election. */
 const quietMs = 5_000;
-/** An object of 12 MiB needs 100 KB/s. */
-const requestMsMax = 120_000;
+/** After a try that was late there is more time: the lanes share one line, and with objects of 12 MiB they then need 105 KB/s. */
+const requestMs = { first: 120_000, afterLate: 480_000 };
+/** For a peer that is silent: 26 minutes. */
+const lateTriesMax = 4;
 /** Each holds an object and a page, twice while they are copied: this bounds the memory. */
 const lanes = 4;
 
@@ -26,14 +28,16 @@ export async function tryPatiently<T>(
   mayPass: (thrown: unknown, tries: number) => boolean,
 ): Promise<T> {
   let sayAt = world.monotonic() + quietMs;
-  for (let tries = 1; ; tries += 1) {
+  for (let tries = 1, lateTries = 0; ; tries += 1) {
+    const ms = lateTries === 0 ? requestMs.first : requestMs.afterLate;
     const abort = new AbortController();
-    const late = () => abort.abort(new Error(`no answer within ${requestMsMax} ms`));
-    const timer = world.setTimer(requestMsMax, late);
+    const late = () => abort.abort(new Error(`no answer within ${ms} ms`));
+    const timer = world.setTimer(ms, late);
     try {
       return await request(abort.signal);
     } catch (thrown) {
-      if (tries === triesMax || !mayPass(thrown, tries)) throw thrown;
+      if (abort.signal.aborted) lateTries += 1;
+      if (tries === triesMax || lateTries === lateTriesMax || !mayPass(thrown, tries)) throw thrown;
       if (world.monotonic() >= sayAt) {
         say?.(`Still trying: ${reasonOf(thrown)}`);
         sayAt = Infinity;

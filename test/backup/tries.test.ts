@@ -16,3 +16,19 @@ test.each([
   await tryPatiently(patience, request, () => true).catch(() => null);
   expect(said).toEqual(wanted);
 });
+
+test.each([
+  ["a request that needs five minutes gets them", 300_000, { isDone: true, tries: 2 }],
+  ["one that is never answered is given up", 3_600_000, { isDone: false, tries: 4 }],
+])("%s", async (_, tryMs, wanted) => {
+  const world = new StillWorld();
+  let tries = 0;
+  const request = (signal: AbortSignal) => {
+    tries += 1;
+    world.advance(tryMs);
+    return signal.aborted ? Promise.reject(new Error("late")) : Promise.resolve(true);
+  };
+  const patience = { world, pause: async () => {} };
+  const isDone = await tryPatiently(patience, request, () => true).catch(() => false);
+  expect({ isDone, tries }).toEqual(wanted);
+});
