@@ -13,8 +13,10 @@
 // is refused with unknown_topic_or_partition, and whoever waited is woken. Nothing here rejects.
 // Left to others: what the leader decides (src/partition), topics, waiting.
 
+import { lengthOf } from "../bytes/join.ts";
 import { doubted, refusalOf, type Refusal } from "../errors.ts";
 import { givenUp, hasCallerLeft } from "../leaving.ts";
+import { PageSize } from "../page-size.ts";
 import {
   emptyBounds,
   readEnd,
@@ -64,6 +66,7 @@ export class PartitionLog {
   /** Made when first needed: most partitions have a replica here, or nobody who waits. */
   #watch: AdvanceWatch | null = null;
   #neighbour: Neighbour | null = null;
+  #pageSize: PageSize | null = null;
   readonly #wakes = new Set<() => void>();
   /** It was opened, also by a peer. Until then nobody is asked for advances: thousands of partitions may have no reader. */
   #isUsed = false;
@@ -452,12 +455,17 @@ export class PartitionLog {
   }
 
   #fetchLed(from: LogFetch): Promise<Read> {
-    const { offset, maxBytes, isolation, skipsOffline } = from;
+    const { offset, isolation, skipsOffline } = from;
+    const { world } = this.#parts;
+    const size = (this.#pageSize ??= new PageSize({ min: 256 * 1024, max: Infinity }));
     return askLeader(from, async (consistency) => {
+      const askedAt = world.monotonic();
+      const maxBytes = Math.min(from.maxBytes, size.bytes);
       const question = { offset, maxBytes, isolation, consistency };
       const ask = () =>
         this.#atLeader(verbs.fetch, question, { timeoutMs: requestMs, skipsOffline });
       const read = await this.#unlessCutOff(ask, "none");
+      size.fit({ bytes: read.ok ? lengthOf(read.batches) : 0, ms: world.monotonic() - askedAt });
       if (read.ok && !this.isLedHere) this.#heard(read.bounds);
       return read;
     });

@@ -31,15 +31,18 @@ const confirmed = { ...bounds, highWatermark: 5, logEndOffset: 5, leaderEpoch: 2
 function damagedFollower(boundsHere = bounds): {
   readonly log: PartitionLog;
   readonly asked: string[];
+  readonly questions: unknown[];
   readonly world: VirtualWorld;
 } {
   const world = new VirtualWorld(1);
   const asked: string[] = [];
+  const questions: unknown[] = [];
   const { bytes } = batchOf("whole");
   const calls: Calls = {
     serve: () => undefined,
     call: ({ verb, head: question }) => {
       asked.push(verb);
+      questions.push(question);
       const { consistency } = question as { consistency?: string };
       const head = { ok: true, bounds: consistency === "linearizable" ? confirmed : bounds };
       if (verb !== "fetch") return Promise.resolve({ head, body: new Uint8Array(0) });
@@ -62,7 +65,7 @@ function damagedFollower(boundsHere = bounds): {
     onAdvance: () => () => undefined,
   };
   log.host(hosted as unknown as Partition);
-  return { log, asked, world };
+  return { log, asked, questions, world };
 }
 
 test.each(["leader", "local"] as const)(
@@ -162,3 +165,9 @@ test.each(["leader", "local"] as const)(
     expect(read).toMatchObject({ bounds: confirmed });
   },
 );
+
+test("a leader is asked for no more than its line has shown to carry", async () => {
+  const { log, questions, world } = damagedFollower();
+  await world.until(Promise.resolve(log.fetch({ offset: 0, maxBytes: 4 * 2 ** 20 })));
+  expect(questions.at(-1)).toMatchObject({ maxBytes: 256 * 1024 });
+});
