@@ -15,14 +15,16 @@ import type {
 } from "../../../edge/client/client.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
+import { PageSize } from "../../page-size.ts";
 import { CursorWriter } from "../../records/cursor.ts";
+import type { World } from "../../world.ts";
 import {
   defaultDeleteRetentionMs,
   namesOf,
   trustMsOf,
   type ChangelogRecord,
 } from "./changelog-format.ts";
-import { hasCode } from "./input-topic.ts";
+import { hasCode, pageBytes } from "./input-topic.ts";
 
 export interface ChangelogPage {
   readonly records: readonly ChangelogRecord[];
@@ -46,6 +48,7 @@ export class Changelog {
   readonly trustMs: number;
   readonly #client: Client;
   readonly #fenceId: string;
+  readonly #size = new PageSize(pageBytes);
   #fence: Fence | null = null;
 
   constructor(client: Client, { app, shard }: Shard, topic: Topic) {
@@ -75,11 +78,15 @@ export class Changelog {
   }
 
   /** Pages from the offset to the end; the next is on its way while one is used. */
-  async *read(offset: number, signal: AbortSignal): AsyncGenerator<ChangelogPage, void> {
-    for (let coming = this.#page(offset, signal); ;) {
+  async *read(
+    world: World,
+    offset: number,
+    signal: AbortSignal,
+  ): AsyncGenerator<ChangelogPage, void> {
+    for (let coming = this.#page(world, offset, signal); ;) {
       const page = await coming;
       if (page.isLast) return yield page;
-      coming = this.#page(page.nextOffset, signal);
+      coming = this.#page(world, page.nextOffset, signal);
       coming.catch(() => undefined);
       yield page;
     }
@@ -102,23 +109,23 @@ export class Changelog {
     return receipts.at(-1)!.offset + 1;
   }
 
-  async #page(offset: number, signal: AbortSignal): Promise<ChangelogPage> {
+  async #page(world: World, offset: number, signal: AbortSignal): Promise<ChangelogPage> {
     const cursor = new CursorWriter(this.topicId, "some").write([
       { partition: this.partition, offset },
     ]);
+    const askedAt = world.monotonic();
+    const { bytes } = this.#size;
     const page = await this.#client.read(this.topic, {
       from: { cursor },
       maxRecords: limits.recordsPerRequestMax,
-      maxBytes: 4 * 1024 * 1024,
+      maxBytes: bytes,
       consistency: "linearizable",
       signal,
     });
     const [{ nextOffset, highWatermark, lastStableOffset = highWatermark }] = page.partitions;
-    return {
-      records: page.records.map(recordOf),
-      nextOffset,
-      isLast: nextOffset >= lastStableOffset,
-    };
+    const isLast = nextOffset >= lastStableOffset;
+    if (!isLast) this.#size.fit({ bytes, ms: world.monotonic() - askedAt });
+    return { records: page.records.map(recordOf), nextOffset, isLast };
   }
 }
 

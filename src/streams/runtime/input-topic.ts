@@ -14,6 +14,7 @@ import {
 } from "../../../edge/client/client.ts";
 import type { InputRecord } from "../../dataflow/ports.ts";
 import { Fault } from "../../errors.ts";
+import { PageSize } from "../../page-size.ts";
 import { CursorWriter } from "../../records/cursor.ts";
 import { pause, type World } from "../../world.ts";
 import { withDeadline } from "./waiting.ts";
@@ -113,11 +114,12 @@ export interface TopicChoice {
 }
 
 const pageRecords = 10_000;
-const pageBytes = 4 * 1024 * 1024;
+export const pageBytes = { min: 64 * 1024, max: 4 * 1024 * 1024 };
 /** New partitions are noticed within so long. */
 const waitMs = 20_000;
-/** A partition that has not answered for so long beyond its wait is out of reach. */
-const patienceMs = 5_000;
+/** A partition that has not answered for so long beyond its wait is out of reach. Then the time doubles: its next record may
+ *  be too large for the line. */
+const patienceMs = { first: 5_000, max: 30_000 };
 const againMs = 500;
 
 export class InputTopic {
@@ -125,6 +127,7 @@ export class InputTopic {
   readonly partitions: InputPartition[] = [];
   readonly #choice: TopicChoice;
   readonly #around: Surroundings;
+  readonly #size = new PageSize(pageBytes);
   #topicId: string | null = null;
   /** The others' too. */
   #partitionCount = 0;
@@ -246,9 +249,9 @@ export class InputTopic {
     const { signal, world } = this.#around;
     const name = `partition ${this.name}-${one.partition}`;
     [one.isOutOfReach, one.quietSince] = [true, Infinity];
-    while (!signal.aborted) {
+    for (let ms = patienceMs.first; !signal.aborted; ms = Math.min(2 * ms, patienceMs.max)) {
       try {
-        await this.#page([one], { waitMs: 0, signal });
+        await this.#page([one], { waitMs: 0, signal }, ms);
         break;
       } catch (error) {
         this.#throwIfLasting(error);
@@ -269,10 +272,12 @@ export class InputTopic {
     if (error instanceof RivuletError && [401, 403].includes(error.status)) throw error;
   }
 
-  async #page(wanted: readonly InputPartition[], how: How): Promise<void> {
+  async #page(wanted: readonly InputPartition[], how: How, ms = patienceMs.first): Promise<void> {
     const { client, world } = this.#around;
     const share = wanted.length / this.partitions.length;
     const askedTick = this.#around.tick();
+    const askedAt = world.monotonic();
+    const { bytes } = this.#size;
     const positions = wanted.map(({ partition, readOffset }) => ({
       partition,
       offset: Math.max(0, readOffset),
@@ -280,20 +285,23 @@ export class InputTopic {
     try {
       const page = await withDeadline(
         world,
-        { ms: how.waitMs + patienceMs, signal: how.signal },
+        { ms: how.waitMs + ms, signal: how.signal },
         (signal) =>
           client.read(this.name, {
             from: { cursor: new CursorWriter(this.#topicId!, "some").write(positions) },
             maxRecords: Math.max(1_000, Math.floor(pageRecords * share)),
-            maxBytes: Math.max(pageBytes / 16, Math.floor(pageBytes * share)),
+            maxBytes: Math.floor(bytes * Math.max(1 / 16, share)),
             waitMs: how.waitMs,
             signal,
           }),
       );
+      if (how.waitMs === 0 && !page.partitions.every(isAtEnd))
+        this.#size.fit({ bytes, ms: world.monotonic() - askedAt });
       const records = page.records.map((record) => timedOf(this.name, record));
       if (records.length > 0) await this.#choice.prepare(records);
       this.#take({ records, partitions: page.partitions }, { wanted, askedTick });
     } catch (error) {
+      if (hasCode(error, "attempt_timed_out")) this.#size.fit({ bytes: 0, ms });
       if (!hasCode(error, "offset_out_of_range")) throw error;
       this.#goOnAtStart(error as RivuletError);
     }
@@ -361,3 +369,6 @@ interface How {
 
 export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
   error instanceof RivuletError && codes.includes(error.code);
+
+const isAtEnd = (one: Page["partitions"][number]): boolean =>
+  one.nextOffset >= (one.lastStableOffset ?? one.highWatermark);

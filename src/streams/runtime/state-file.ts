@@ -178,7 +178,8 @@ export class StateFile {
       endSeenAt: this.#world.now(),
     };
     let count = 0;
-    for await (const { records, nextOffset, isLast } of changelog.read(reach.offset, signal)) {
+    const pages = changelog.read(this.#world, reach.offset, signal);
+    for await (const { records, nextOffset, isLast } of pages) {
       for (const { key, value } of records) {
         if (key[0] === tags.state) restoreRow(this.#store, { key: key.subarray(1), value });
         else if (key[0] !== tags.view) this.#own.set(fromArray(key), value ?? undefined);

@@ -381,3 +381,24 @@ test("positions from before a reset delete nothing from the new repartition topi
   expect(await startAfter(former.topicId)).toBe(0);
   expect(await startAfter(present.topicId)).toBe(1);
 });
+
+test("pages of the input and of the changelog fit a slow line", async () => {
+  await using rig = await Rig.start();
+  const keys = Array.from({ length: 90 }, (_, at) => String(at).padEnd(10_000, "k"));
+  await rig.broker.send("in", keyed(...keys));
+  let lineMs = 0;
+  const world = { ...systemWorld, monotonic: () => systemWorld.monotonic() + lineMs };
+  const late = new Set<string>();
+  const network: Network = async (step, send) => {
+    const response = await send();
+    const ms = (await response.clone().bytes()).length / 150;
+    lineMs += ms;
+    if (ms > 5_000) late.add(step);
+    return response;
+  };
+  const first = rig.run({ graph: counts, world, network });
+  await dealtWith(first, keys.length);
+  await first.stop();
+  await dealtWith(rig.run({ graph: counts, world, network, folder: "b" }), 0);
+  expect([...late]).toEqual([]);
+});
