@@ -40,6 +40,8 @@ import type { TurnBudget } from "../../src/turn-budget.ts";
 export interface ConnectionParts extends PacingParts {
   readonly answer: (request: HttpRequest) => Answering;
   readonly crowd: Crowd;
+  /** Of HTTP/2. They take memory as connections do, but no descriptors, of which a port may have very few. */
+  readonly streams: Crowd;
   readonly uploads: UploadQueue;
   /** Monotonic ms. */
   readonly now: () => number;

@@ -143,15 +143,15 @@ class Exchange implements HttpRequest, HttpBody, Member {
     stream.on("data", (bytes: Buffer) => this.#receive(bytes));
     stream.on("end", () => this.#settle(stream.aborted || stream.rstCode ? "broken" : "whole"));
     stream.on("close", () => this.#leave());
-    // A stream costs what a connection of HTTP/1.1 does, and HPACK makes a head of 64 KB from 20 bytes.
-    parts.crowd.take(this);
+    parts.streams.take(this);
+    // HPACK makes a head of 64 KB from 20 bytes.
     const headBytes = Object.entries(headers).join().length;
     if (headBytes > smallHeadBytes) this.#hold("head", headBytes);
   }
 
   readonly loggedIn = (): void => {
     this.#connection.loggedIn();
-    if (!this.signal.aborted) this.#parts.crowd.take(this);
+    if (!this.signal.aborted) this.#parts.streams.take(this);
   };
 
   get isLoggedIn(): boolean {
@@ -258,7 +258,7 @@ class Exchange implements HttpRequest, HttpBody, Member {
   #leave(): void {
     this.#settle("broken");
     this.#left.abort();
-    this.#parts.crowd.leave(this);
+    this.#parts.streams.leave(this);
     this.#parts.held.leave(this);
     this.#wakeWriter();
   }

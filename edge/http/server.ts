@@ -8,6 +8,7 @@
 // Promise: stop() lets answers under way finish. Left to others: what is answered (../server/door.ts), how many connections
 // there may be and for how long (src/sockets/connection-table.ts).
 
+import { limits } from "../../src/limits.ts";
 import type { World } from "../../src/world.ts";
 import { DateText } from "./answer-head.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
@@ -27,6 +28,8 @@ export interface HttpServerOptions {
   readonly listen: Listen;
   readonly world: World;
   readonly connectionsMax: number;
+  /** Of HTTP/2, on all connections; left out: limits.waitersMax. */
+  readonly streamsMax?: number;
   /** Bytes that wait for callers, of all of them. */
   readonly heldBytesMax: number | (() => number);
   /** Never throws, never rejects. */
@@ -61,6 +64,7 @@ export class HttpServer {
       onKafkaClient: options.onKafkaClient,
       speakHttp2: options.speakHttp2,
       crowd: table.crowd,
+      streams: new Crowd(options.streamsMax ?? limits.waitersMax),
       held,
       now: () => world.monotonic(),
       defer,

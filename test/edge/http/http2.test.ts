@@ -114,13 +114,14 @@ test("the pieces of an answer arrive whole, and are freed", async () => {
 });
 
 test.each([
-  ["places", { connectionsMax: 4, heldBytesMax: 1e9 }],
-  ["bytes of heads", { connectionsMax: 100, heldBytesMax: 35_000 }],
-])("streams that wait make room as connections do: %s", async (_, room) => {
+  ["places", { streamsMax: 3, heldBytesMax: 1e9 }],
+  ["bytes of heads", { heldBytesMax: 35_000 }],
+])("streams that wait make room, but take no connection's place: %s", async (_, room) => {
   const signals: AbortSignal[] = [];
   const server = new HttpServer({
     listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
     world: systemWorld,
+    connectionsMax: 2,
     ...room,
     speakHttp2,
     answer({ signal }) {
