@@ -19,7 +19,7 @@ import {
   type RecordText,
   type RegistryRecord,
 } from "./records.ts";
-import { contextOf, defaultContext, isWithin, qualify } from "./subject-names.ts";
+import { contextOf, defaultContext, globalContext, isWithin, qualify } from "./subject-names.ts";
 
 export class RegistryState {
   /** By subject or context. Only apply() changes these. */
@@ -123,10 +123,14 @@ export class RegistryState {
     this.#apply(record);
   }
 
-  /** Each lost record may have given an id, in any context. */
+  /** Each lost record may have given an id, in any context: also in one of which nothing is left. */
   passOver(offsetCount: number): void {
     const { idsSkipped, numberMax } = registryLimits;
-    for (const [context, id] of new Map([[defaultContext, 0], ...this.maxIds])) {
+    for (const [context, id] of new Map([
+      [globalContext, 0],
+      [defaultContext, 0],
+      ...this.maxIds,
+    ])) {
       this.maxIds.set(context, Math.min(id + Math.min(offsetCount, idsSkipped), numberMax));
       this.#skipped.add(context);
     }

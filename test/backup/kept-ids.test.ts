@@ -122,6 +122,23 @@ test("with --jump-offsets a cursor beyond the backup skips no new record", async
   });
 });
 
+test("with --jump-offsets a context that began after the backup gives no schema id again", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const ask = async (site: typeof a, line: string, body?: object): Promise<unknown> =>
+    await (await site.send(site.admin, line, body)).json();
+  const register = (site: typeof a, subject: string, type: string) =>
+    ask(site, `POST /compat/registry/subjects/${subject}/versions`, { schema: `"${type}"` });
+  await register(a, "kept", "int");
+  await a.backUp(folder);
+  expect(await register(a, ":.eu:lost", "int")).toMatchObject({ id: 1 });
+  await b.run(`restore ${folder.path} --yes --keep-id --jump-offsets`);
+  expect(await register(b, "new", "long")).toMatchObject({ id: 1_000_002 });
+  expect(await register(b, ":.eu:new", "long")).toMatchObject({ id: 1_000_001 });
+  expect(await ask(b, "GET /compat/registry/contexts")).toEqual([".", ".eu"]);
+});
+
 test("a restore that is run again says where --jump-offsets is missing, or comes too late", async () => {
   using folder = newFolder();
   await using a = await startSite();
