@@ -14,7 +14,7 @@ import { decodeIndex, encodeIndex, objectName, parseKey } from "./object-format.
 import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.ts";
 import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
 
-/** A read ends before the call of the node that asked for it does. */
+/** A read ends before the call of the node that asked for it does. An upload of 16 MiB needs 140 KB/s. */
 const timeoutsMs = {
   read: 4_000,
   write: 120_000,
@@ -22,10 +22,6 @@ const timeoutsMs = {
   list: 30_000,
   delete: 30_000,
 } as const;
-/** What a request gets of a line of 150 KB/s, which four partitions share. */
-const slowBytesPerMs = 30;
-/** A line that is so much faster carries four uploads of 16 MiB, and reads them back, in the usual time. */
-const quickFactor = 40;
 /** Of one listing: a store that never ends it must not hold up the rounds for ever. */
 const pagesMax = 10_000;
 /** Far more than any has: a block takes about 100 bytes. */
@@ -65,8 +61,6 @@ export class Buckets {
   readonly #underWay = new Set<(why: string) => void>();
   /** By region. */
   readonly #claims: ReadonlyMap<string, Claim>;
-  /** Regions where an upload was late. Only there the time goes by the size: a request that hangs holds up a round. */
-  readonly #slow = new Set<string>();
   #isClosed = false;
 
   constructor(parts: BucketsParts) {
@@ -93,24 +87,15 @@ export class Buckets {
     at: ListedObject,
     { log, blocks }: ObjectContent,
   ): Promise<TierObject> {
-    const { world } = this.#parts;
     const index = encodeIndex(blocks);
     const object = objectOf(at, index);
     for (const [suffix, bytes] of Object.entries({ log, index })) {
       const key = `${this.#prefixOf(logId)}${object.name}.${suffix}`;
-      const [{ region }, began] = [at, world.monotonic()];
-      const slowMs = (2 * bytes.length) / slowBytesPerMs;
-      const msMin = this.#slow.has(region) ? slowMs : 0;
-      const onLate = () => void this.#slow.add(region);
-      await this.#request(
-        { action: "write", region, key, msMin, onLate },
-        async (store, signal) => {
-          await store.put(key, bytes, signal);
-          const found = await store.get(key, { position: 0, bytes: bytes.length }, signal);
-          if (Buffer.compare(found, bytes) !== 0) throw new Error("it reads back as other bytes");
-        },
-      );
-      if (world.monotonic() - began < slowMs / quickFactor) this.#slow.delete(region);
+      await this.#request({ action: "write", region: at.region, key }, async (store, signal) => {
+        await store.put(key, bytes, signal);
+        const found = await store.get(key, { position: 0, bytes: bytes.length }, signal);
+        if (Buffer.compare(found, bytes) !== 0) throw new Error("it reads back as other bytes");
+      });
       this.counters.uploadedBytes += bytes.length;
     }
     return object;
@@ -159,9 +144,7 @@ export class Buckets {
 
   /** Rejects unless both of its keys can still be read. Cost: the index and the last block. */
   async verify(logId: string, object: TierObject): Promise<void> {
-    const last = decodeIndex(await this.index(logId, object)).at(-1)!;
-    const range = { ...last, msMin: last.bytes / slowBytesPerMs };
-    await this.#read(object, `${this.#prefixOf(logId)}${object.name}.log`, range);
+    await this.block(logId, object, decodeIndex(await this.index(logId, object)).at(-1)!);
   }
 
   /** Deletes the objects of a log, or of a topic by its id, that `isDead` names. A bucket that fails does not hold up the others.
@@ -254,9 +237,9 @@ export class Buckets {
   #read(
     { region }: TierObject,
     key: string,
-    { msMin, ...range }: ByteRange & { readonly sum: number; readonly msMin?: number },
+    range: ByteRange & { readonly sum: number },
   ): Promise<Uint8Array> {
-    return this.#request({ action: "read", region, key, msMin }, async (store, signal) => {
+    return this.#request({ action: "read", region, key }, async (store, signal) => {
       const bytes = await store.get(key, range, signal);
       this.counters.downloadedBytes += bytes.length;
       if (bytes.length === range.bytes && crc32c(bytes) === range.sum) return bytes;
@@ -265,7 +248,7 @@ export class Buckets {
   }
 
   async #request<T>(
-    { action, region, key, msMin = 0, onLate }: BucketRequest,
+    { action, region, key }: BucketRequest,
     send: (store: ObjectStore, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const store = this.#parts.stores.get(region);
@@ -275,11 +258,8 @@ export class Buckets {
       givenUp.reject(new Error(why));
       abort.abort();
     };
-    const ms = Math.max(timeoutsMs[action], Math.ceil(msMin));
-    const timer = this.#parts.world.setTimer(ms, () => {
-      onLate?.();
-      giveUp(`no answer within ${ms} ms`);
-    });
+    const ms = timeoutsMs[action];
+    const timer = this.#parts.world.setTimer(ms, () => giveUp(`no answer within ${ms} ms`));
     this.#underWay.add(giveUp);
     try {
       if (this.#isClosed) throw new Error("the node stops");
@@ -323,7 +303,4 @@ type KeyPlace = Readonly<Record<"region" | "key", string>>;
 
 interface BucketRequest extends KeyPlace {
   readonly action: keyof typeof timeoutsMs;
-  /** Counts where it is longer than the action's time. */
-  readonly msMin?: number | undefined;
-  readonly onLate?: () => void;
 }

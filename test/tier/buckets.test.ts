@@ -2,9 +2,8 @@
 
 import { expect, test } from "bun:test";
 import { Buckets } from "../../src/tier/buckets.ts";
-import { contentOf, objectName } from "../../src/tier/object-format.ts";
+import { objectName } from "../../src/tier/object-format.ts";
 import { sleep } from "../../src/world.ts";
-import { batchOf } from "../broker/batches.ts";
 import { Stream } from "../world/random.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { SimulatedBucket } from "./simulated-bucket.ts";
@@ -37,23 +36,4 @@ test("a sweep that is under way deletes nothing once a copy of the node is notic
   expect(faults.at(-1)).toContain("neither deletes objects");
   isDead.resolve(true);
   expect([await world.until(swept), bucket.objects.size]).toEqual([false, 1]);
-});
-
-test("an upload that was late gets the time of a slow line, until one is quick", async () => {
-  const world = new VirtualWorld();
-  const bucket = new SimulatedBucket({ sleep: (ms) => sleep(world, ms) }, new Stream(1));
-  const get = bucket.get.bind(bucket);
-  let bytesPerMs = 32;
-  bucket.get = (key, range) => sleep(world, range.bytes / bytesPerMs).then(() => get(key, range));
-  const stores = new Map([["", bucket]]);
-  const buckets = Buckets.unclaimed({ world, stores, clusterId: () => "c" });
-  const content = contentOf([batchOf("v".repeat(4_000_000)).bytes], 0);
-  const at = { region: "", firstOffset: 0, term: 1, writer: "0".repeat(16), serial: 1 };
-  const upload = () => world.until(buckets.upload("t/0", at, content), 600_000);
-  expect(await upload().catch(String)).toContain("within 120000 ms");
-  await world.until(buckets.verify("t/0", await upload()), 600_000);
-  bytesPerMs = 10_000;
-  await upload();
-  bytesPerMs = 1;
-  expect(await upload().catch(String)).toContain("within 120000 ms");
 });
