@@ -1,13 +1,15 @@
 // How many bytes a reader asks for at once: what its line carries in two seconds. A page of a fixed size that is too late once
 // is too late at every attempt.
 
-const aimMs = 2_000;
+/** Where even the least page is slow, the aim is half as long again: the time may go into a bucket, or a whole batch from afar. */
+const aimMs = { min: 2_000, max: 4_000 };
 /** From one page to the next: a short burst says little about a line. */
 const growthMax = 8;
 
 export class PageSize {
   readonly #bytesMin: number;
   readonly #bytesMax: number;
+  #aimMs = aimMs.min;
   /** It begins at the least. */
   bytes: number;
 
@@ -17,8 +19,10 @@ export class PageSize {
 
   /** After a read that brought so many bytes, 0 if it failed. A quick one never lessens the size: there may have been no more. */
   fit({ bytes, ms }: { readonly bytes: number; readonly ms: number }): void {
-    const carried = Math.floor(bytes * Math.min(growthMax, aimMs / Math.max(ms, 1)));
-    const least = ms > aimMs ? this.#bytesMin : this.bytes;
+    if (this.bytes === this.#bytesMin && bytes > 0)
+      this.#aimMs = Math.min(Math.max(1.5 * ms, aimMs.min), aimMs.max);
+    const carried = Math.floor(bytes * Math.min(growthMax, this.#aimMs / Math.max(ms, 1)));
+    const least = ms > this.#aimMs ? this.#bytesMin : this.bytes;
     this.bytes = Math.min(Math.max(carried, least), this.#bytesMax);
   }
 }

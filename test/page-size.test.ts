@@ -15,3 +15,12 @@ test("a page size grows with quick pages, falls with slow ones, and keeps its bo
     expect(size.bytes).toBe(wanted);
   }
 });
+
+test.each([
+  ["grows where small pages take as long as large ones", () => 2_500, 500],
+  ["stays small where the line is slow", (bytes: number) => 250 * bytes, 15],
+])("a page size %s", (_, msOf, wanted) => {
+  const size = new PageSize({ min: 10, max: 500 });
+  for (let page = 0; page < 12; page++) size.fit({ bytes: size.bytes, ms: msOf(size.bytes) });
+  expect(size.bytes).toBe(wanted);
+});
