@@ -44,6 +44,8 @@ export class InputPartition {
   /** Since when nothing has come though the end was reached; monotonic ms. */
   quietSince = Infinity;
   isOutOfReach = false;
+  /** Since when records of other topics wait for it to come into reach; monotonic ms. */
+  awaitedSince: number | null = null;
   /** Where committed records ended at the last answer; -1: none has come. */
   endOffset = -1;
   /** The highest time of a record that was taken, ms; -1: none was. */
@@ -261,7 +263,7 @@ export class InputTopic {
         await pause(world, againMs, signal);
       }
     }
-    one.isOutOfReach = false;
+    [one.isOutOfReach, one.awaitedSince] = [false, null];
     this.#around.warn(name, null);
     this.read();
   }

@@ -2,7 +2,7 @@
 //
 // Promise: a record waits until every other partition has one to compare with, or has been seen at its end; for other topics,
 // seen after the record came. So what was written to one topic before a record of another is never overtaken by it. Only
-// a partition out of reach is passed over, and that holds up stream time.
+// a partition out of reach is passed over, by other topics after a wait, and that holds up stream time.
 
 import type { Client } from "../../../edge/client/client.ts";
 import type { Graph } from "../../dataflow/graph.ts";
@@ -41,6 +41,8 @@ export interface InputsOptions {
 
 /** A partition that has been at its end for so long does not hold up stream time. */
 const idleMs = 1_000;
+/** For a partition out of reach: longer than a failover or a late page, which must not cost a join its rows. */
+const awaitMsMax = 30_000;
 /** A time further ahead of the clock is a mistake, and would close every window. */
 export const aheadMsMax = 3_600_000;
 
@@ -95,9 +97,9 @@ export class Inputs {
     this.#isHeldUp = false;
     for (const topic of this.#topics) {
       const doubtTick = first === null || first.topic === topic ? 0 : first.arrivedTick;
-      const isOpen = topic.partitions.some(
-        (one) => one.head === undefined && !one.isOutOfReach && one.endSeenTick < doubtTick,
-      );
+      let isOpen = false;
+      // All are asked, so that the waits for them run side by side.
+      for (const one of topic.partitions) if (this.#waitsFor(one, doubtTick)) isOpen = true;
       if (isOpen) topic.read(doubtTick);
       this.#isHeldUp ||= isOpen;
     }
@@ -125,6 +127,15 @@ export class Inputs {
           isIdle: head === undefined && now - quietSince >= idleMs,
         });
     return lowestOf(marks);
+  }
+
+  #waitsFor(one: InputPartition, doubtTick: number): boolean {
+    if (one.head !== undefined || one.endSeenTick >= doubtTick) return false;
+    if (!one.isOutOfReach) return true;
+    if (doubtTick === 0) return false;
+    const now = this.#options.world.monotonic();
+    one.awaitedSince ??= now;
+    return now - one.awaitedSince < awaitMsMax;
   }
 
   #first(): InputPartition | null {

@@ -203,6 +203,11 @@ for (const [step, lostAt] of [
     );
   }, 30_000);
 
+const named = graphOf<number>((input) => {
+  const names = toTable(jsonSource<string>(input.graph, "names"));
+  jsonSink(lookup(input, names, { type: "left", join: (left, right) => right ?? left }), "out");
+});
+
 /** The answers to waits for `names` never come. */
 const deaf: Network = (_, send, url) =>
   url.pathname.includes("/names/") && url.searchParams.has("waitMs")
@@ -213,15 +218,6 @@ test("records are taken by their time over partitions, and a table's row is neve
   await using rig = await Rig.start();
   await rig.broker.createTopic("in", { partitions: 3 });
   await rig.broker.createTopic("names");
-  const graph = new Graph();
-  const names = toTable(jsonSource<string>(graph, "names"));
-  jsonSink(
-    lookup(jsonSource<number>(graph, "in"), names, {
-      type: "left",
-      join: (left, right) => right ?? left,
-    }),
-    "out",
-  );
   const times = [5, 1, 3, 6, 2, 4];
   await rig.broker.send(
     "in",
@@ -235,12 +231,30 @@ test("records are taken by their time over partitions, and a table's row is neve
       })),
   );
 
-  const task = rig.run({ graph, network: deaf });
+  const task = rig.run({ graph: named, network: deaf });
   await dealtWith(task, 6);
   await rig.broker.send("names", { key: "k", value: '"Kim"', timestamp: 7 });
   await rig.broker.send("in", { key: "k", value: 8, timestamp: 8 });
   await dealtWith(task, 8);
   expect(await valuesOf(rig, "out")).toEqual([1, 2, 3, 4, 5, 6, "Kim"]);
+});
+
+test.each([
+  ["is waited for", { failures: 2, failureMs: 0 }, "Kim"],
+  ["is passed over in the end", { failures: Infinity, failureMs: 30_000 }, 8],
+])("a table whose reads fail %s", async (_, { failures, failureMs }, wanted) => {
+  await using rig = await Rig.start();
+  await rig.broker.send("names", { key: "k", value: '"Kim"', timestamp: 7 });
+  await rig.broker.send("in", { key: "k", value: 8, timestamp: 8 });
+  let failed = 0;
+  const world = { ...systemWorld, monotonic: () => systemWorld.monotonic() + failed * failureMs };
+  const network: Network = (step, send, { pathname }) =>
+    step === "input" && pathname.includes("/names/") && failed++ < failures
+      ? Promise.reject(new TypeError("The link is cut"))
+      : send();
+  rig.run({ graph: named, world, network });
+  await until("the result", async () => (await valuesOf(rig, "out")).length > 0);
+  expect(await valuesOf(rig, "out")).toEqual([wanted]);
 });
 
 const perSecond = graphOf((input) => {
