@@ -1,6 +1,6 @@
 // What one set of ACLs allows. The order is that of Kafka's StandardAuthorizer: a super user, any DENY, any ALLOW, else no.
 //
-// It differs from Kafka's in two ways: User:* does not include User:ANONYMOUS, and the node's own topics and
+// It differs from Kafka's in two ways: an ALLOW for User:* does not include User:ANONYMOUS, and the node's own topics and
 // transactional ids are allowed only by their literal name.
 //
 // Promise: pure; answers are cached, bounded, by principal, action and resource, and by host where a rule of the
@@ -124,11 +124,13 @@ export class AclMatcher {
   }
 
   #rulesOf(principal: string): readonly Rules[] {
-    const names = principal === anonymous.principal ? [principal] : [principal, everyUser];
+    const common = this.#rules.get(everyUser);
     return [
-      ...names.flatMap((name) => this.#rules.get(name) ?? []),
-      ...this.#denied.of(principal).flatMap((name) => this.#rules.get(name)?.denials ?? []),
-    ];
+      this.#rules.get(principal),
+      // Nobody escapes a DENY for all by leaving the credential out.
+      principal === anonymous.principal ? common?.denials : common,
+      ...this.#denied.of(principal).map((name) => this.#rules.get(name)?.denials),
+    ].filter((rules) => rules !== undefined);
   }
 
   #remember({ principal, host }: Who, name: string, answer: Answer): void {

@@ -94,6 +94,11 @@ const cases: readonly (readonly [title: string, acls: string, answers: string])[
     "deny ANONYMOUS read a, allow ANONYMOUS read b",
   ],
   [
+    "what is denied to everybody is denied to strangers",
+    "allow ANONYMOUS read a*, deny * read ab, deny * all * 10.0.0.1",
+    "allow ANONYMOUS read a, deny ANONYMOUS read ab, deny ANONYMOUS read a 10.0.0.1",
+  ],
+  [
     "internal names must be named",
     "allow bob all *, allow bob all _*, allow bob all transactional_id:*, allow eve read __audit_log",
     `deny bob read __audit_log, deny bob describe __consumer_offsets, allow bob read __mine,
@@ -134,7 +139,7 @@ function naive(acls: readonly Acl[], asked: Acl): boolean {
       }) &&
       ["*", asked.host].includes(acl.host) &&
       (acl.principal === "User:*"
-        ? asked.principal !== "User:ANONYMOUS"
+        ? asked.principal !== "User:ANONYMOUS" || acl.permission === "deny"
         : acl.principal === asked.principal),
   );
   const has = (permission: string, operations: readonly string[]) =>
