@@ -200,6 +200,19 @@ describe("static members", () => {
     ).toBe("fenced_instance_id");
   });
 
+  test.each(["stays", "moves"])("may leave while they revoke (the leader %s)", (leader) => {
+    const club = new Club();
+    join(club, "a-1", { instanceId, rebalanceTimeoutMs: 10_000 });
+    join(club, "ben");
+    club.trial.pass(1_000);
+    beat(club, "a-1", 1);
+    beat(club, "a-1", -2, { instanceId });
+    if (leader === "moves") club.trial.moveLeader();
+    club.trial.pass(20_000);
+    expect(beat(club, "ben", 1).assignment).toEqual(owned(2, 3));
+    expect(join(club, "a-2", { instanceId }).assignment).toEqual(owned(0, 1));
+  });
+
   // https://github.com/apache/kafka/pull/23542
   test("are not replaced by another member, whose own partitions nobody would get", () => {
     const club = new Club();

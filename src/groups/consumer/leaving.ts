@@ -6,6 +6,7 @@ import type { Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh } from "./assignment.ts";
 import { canBecomeClassic, convertToClassic } from "./conversion.ts";
 import { epochs, memberOf, tombstonesOf } from "./consumer-heartbeat.ts";
+import { memberStates } from "./reconciliation.ts";
 
 /** A heartbeat with a negative epoch. */
 export function leaveConsumerGroup(
@@ -27,9 +28,11 @@ export function leaveConsumerGroup(
       memberEpoch,
       // Or a delayed heartbeat would pass for a repeat, and take the place again.
       previousMemberEpoch: memberEpoch,
+      state: memberStates.stable,
       assignedPartitions,
       partitionsPendingRevocation: [],
     };
+    turn.remind("revoke", groupId, memberId, null);
     turn.write([{ type: "memberAssignment", key: { groupId, memberId }, value }]);
   } else removeMembers(turn, groupId, [memberId], `${instanceId ?? memberId} left`);
   return { ok: true, memberId, memberEpoch, heartbeatIntervalMs: 0, assignment: null };
