@@ -10,6 +10,7 @@ import { systemWorld } from "../../src/world.ts";
 import { must } from "../broker/harness.ts";
 import { openDoor } from "../edge/harness.ts";
 import { answerOf, requestBytes, type Asked } from "../kafka/wire-client.ts";
+import { batchOf } from "../partition/batches.ts";
 import { stubSecurity } from "../security/stub-security.ts";
 import { topic, transactionalBatch, Writer } from "./writer.ts";
 import { Logins } from "../../src/kafka/sasl/logins.ts";
@@ -98,4 +99,14 @@ test.each<[keyof typeof requests, string, string]>([
   const before = await stored();
   expect(await ask({ name, version, body }, denied)).toContain(wanted);
   expect(await stored()).toEqual(before);
+});
+
+test("an empty transactional id is none: plain batches need no right for it", async () => {
+  const write = (batch: Uint8Array) => {
+    const topicData = [{ name: topic, partitionData: [{ index: 0, records: [batch] }] }];
+    const body = { transactionalId: "", acks: 1, topicData };
+    return ask({ name: "Produce", version: 9, body }, "write transactional_id");
+  };
+  expect(await write(batchOf({ values: ["a"] }).bytes)).toContain('"errorCode":0');
+  expect(await write(partitionData[0].records[0])).toContain("without a transactional id");
 });

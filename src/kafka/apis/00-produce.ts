@@ -71,6 +71,7 @@ export const produce = api({
 });
 
 interface Request {
+  /** An empty one is none: Kafka does not look at it for plain batches. */
   readonly transactionalId: string | null;
   readonly acks: number;
   readonly timeoutMs: number;
@@ -110,7 +111,7 @@ const leaderTimeoutMsMin = 2_000;
 /** One for each batch, in the order of the request. */
 async function judgeAll({ transactionalId, acks, topicData }: Request, call: Call) {
   const acknowledged = acksOf.get(acks);
-  const denied = transactionalId === null ? null : denial(transactionalId, acknowledged, call);
+  const denied = transactionalId ? denial(transactionalId, acknowledged, call) : null;
   const judged: (Append | Denied)[] = [];
   for (const topic of topicData) {
     if (judged.length + topic.partitionData.length > limits.partitionsPerNodeMax)
@@ -155,7 +156,7 @@ async function write(
           appends,
           sender: call.connection,
           caller: call.address,
-          transaction: transactionalId === null ? undefined : { transactionalId, version },
+          transaction: transactionalId ? { transactionalId, version } : undefined,
         },
         where,
       ),
