@@ -8,6 +8,7 @@
 import { isDeepStrictEqual as isEqual } from "node:util";
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, noRoomToSearch, tooMuchSaid, tooMuchWanted } from "../bounds.ts";
+import { notMember } from "../classic/join-group.ts";
 import { settingsOf } from "../group-configs.ts";
 import {
   blankConsumer,
@@ -284,7 +285,7 @@ export function memberOf(
     return refuse("fenced_instance_id", detail);
   }
   const member = instanceId === null ? group.members.get(memberId) : instance;
-  return member ?? refuse("unknown_member_id", `Group ${groupId} has no member ${memberId}`);
+  return member ?? notMember(groupId, memberId);
 }
 
 function speaking(group: ConsumerState, request: Heartbeat): MemberState | Refusal {
