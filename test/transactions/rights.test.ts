@@ -101,12 +101,11 @@ test.each<[keyof typeof requests, string, string]>([
   expect(await stored()).toEqual(before);
 });
 
-test("an empty transactional id is none: plain batches need no right for it", async () => {
-  const write = (batch: Uint8Array) => {
-    const topicData = [{ name: topic, partitionData: [{ index: 0, records: [batch] }] }];
-    const body = { transactionalId: "", acks: 1, topicData };
-    return ask({ name: "Produce", version: 9, body }, "write transactional_id");
-  };
-  expect(await write(batchOf({ values: ["a"] }).bytes)).toContain('"errorCode":0');
-  expect(await write(partitionData[0].records[0])).toContain("without a transactional id");
+test.each([
+  ["plain", batchOf({ values: ["a"] }).bytes, '"errorCode":0'],
+  ["transactional", partitionData[0].records[0], "without a transactional id"],
+])("an empty transactional id is none for a %s batch", async (_, batch, wanted) => {
+  const topicData = [{ name: topic, partitionData: [{ index: 0, records: [batch] }] }];
+  const asked = { name: "Produce", version: 9, body: { transactionalId: "", acks: 1, topicData } };
+  expect(await ask(asked, "write transactional_id")).toContain(wanted);
 });
