@@ -71,7 +71,8 @@ export const accessCommands: readonly Command[] = [
     summary: "Allow or deny a principal something",
     about:
       "Adds an ACL of User:NAME for each operation on each resource. What no ACL allows is denied.\n" +
-      "The name * is everybody who has logged in; callers without a credential are ANONYMOUS.",
+      "The name * is everybody who has logged in; callers without a credential are ANONYMOUS.\n" +
+      "A denial for * holds for them too.",
     options: aclOptions,
     examples: [
       ["rivulet acl add billing --allow read --topic orders --group billing", "a consumer"],

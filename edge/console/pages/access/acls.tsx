@@ -20,10 +20,12 @@ const operations: Readonly<Record<string, string>> = {
 
 const words = (name: string): string => name.replaceAll("_", " ");
 const choices = (names: readonly string[]) => names.map((name) => [name, words(name)] as const);
-const crowds: Readonly<Record<string, string>> = {
-  "User:*": "Everybody who is logged in",
-  "User:ANONYMOUS": "Anybody without a credential",
-};
+
+function crowdOf({ principal, permission }: Acl): string | null {
+  if (principal === "User:ANONYMOUS") return "Anybody without a credential";
+  if (principal !== "User:*") return null;
+  return permission === "allow" ? "Everybody who is logged in" : "Everybody";
+}
 
 function resourceText({ resourceType, patternType, name, host }: Acl): string {
   const type = words(resourceType);
@@ -39,14 +41,14 @@ function resourceText({ resourceType, patternType, name, host }: Acl): string {
 export function aclText(acl: Acl): string {
   const verb = acl.permission === "allow" ? "is allowed" : "is denied";
   const what = acl.operation === "all" ? "every operation" : words(acl.operation).toUpperCase();
-  return `${crowds[acl.principal] ?? acl.principal} ${verb} ${what} on ${resourceText(acl)}.`;
+  return `${crowdOf(acl) ?? acl.principal} ${verb} ${what} on ${resourceText(acl)}.`;
 }
 
 export const aclColumns: readonly Column<Acl>[] = [
   {
     title: "User",
     class: "name wraps",
-    cell: ({ principal }) => crowds[principal] ?? userName(principal),
+    cell: (acl) => crowdOf(acl) ?? userName(acl.principal),
   },
   {
     title: "Operation",
@@ -106,7 +108,7 @@ function AddAcl() {
       effect={
         isComplete
           ? aclText(acl)
-          : "The user * is everybody who is logged in; ANONYMOUS is anybody else."
+          : "The user * is everybody who is logged in; ANONYMOUS is anybody else. A denial for * holds for both."
       }
       request={isComplete ? { method: "POST", path: v1(["acls"]), body: { acls: [acl] } } : null}
       done={changed("The ACL is added.")}
