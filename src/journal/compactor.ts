@@ -9,7 +9,7 @@
 // (full-files.ts).
 
 import { Fault } from "../errors.ts";
-import { nextTurn, type World } from "../world.ts";
+import { nextTurn, type Timer, type World } from "../world.ts";
 import type { Wal } from "./wal.ts";
 import type { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
@@ -57,6 +57,7 @@ export class Compactor {
   #turnedAway = false;
   readonly #dead = new Map<number, ReplicaLog>();
   #trouble: Fault | null = null;
+  #retry: Timer | null = null;
   #running: Promise<void> | null = null;
   /** Ends the rest of a job. */
   readonly #resting = new Set<() => void>();
@@ -214,7 +215,8 @@ export class Compactor {
       for (const resolve of this.#waiting.splice(0)) resolve(false);
       // Whoever woke it meanwhile waits for the next try too: a Worker that has died refuses at once, again and again.
       this.#woken = false;
-      if (!this.#closed) this.#parts.world.setTimer(retryMs, () => this.wake());
+      this.#retry?.cancel();
+      if (!this.#closed) this.#retry = this.#parts.world.setTimer(retryMs, () => this.wake());
     }
   }
 

@@ -34,4 +34,12 @@ test("segments that cannot be opened are tried again every five seconds", async 
   await world.run(12_000);
   expect(opened).toBe(3);
   expect(compactor.troubles()).toEqual(["The Worker has failed"]);
+  // Each saved state and each cut wakes it: none may begin a round of tries of its own.
+  for (let i = 0; i < 10; i++) {
+    compactor.wake();
+    await world.run(100);
+  }
+  opened = 0;
+  await world.run(12_000);
+  expect(opened).toBe(2);
 });
