@@ -339,9 +339,9 @@ function dueFiles(
     const due = fitting(group.slice(0, count));
     if (group.length >= count && due.length > 1) return due;
   }
-  return fitting(
-    files.filter(
-      ({ bytes, livingBytes }) => bytes >= mostlyDeadBytesMin && livingBytes < bytes / 2,
-    ),
+  const mostlyDead = files.filter(
+    ({ bytes, livingBytes }) => bytes >= mostlyDeadBytesMin && livingBytes < bytes / 2,
   );
+  // On a full disk, one that is too large must not hold up those that would make room for it.
+  return fitting(mostlyDead.filter(({ livingBytes }) => livingBytes <= bytesMax));
 }

@@ -243,6 +243,22 @@ for (const [form, make] of [
       expect(read.map(plain)).toEqual(entriesFrom(1, 100, 5_000).map(plain));
     });
 
+    test("a mostly dead file that has no room holds up no later one", async () => {
+      const bench = await opened();
+      for (const [i, size] of [100_000, 1_000].entries()) {
+        const index = i + 1;
+        const rows = [
+          ...rowsOf(3, entriesFrom(index, index, 300_000)),
+          ...rowsOf(4, entriesFrom(index, index, size)),
+        ];
+        await seal(bench, [rows], [range(orders, index, index), range(clicks, index, index)]);
+      }
+      await bench.segments.drop([{ log: 3, firstIndex: Infinity, stateIndex: 0 }]);
+      expect(await bench.segments.merge(50_000, go)).toBe(true);
+      expect(bench.files()).toEqual(["0000000001-0", "0000000003-0"]);
+      expect(await readAll(bench.segments, clicks, { end: 3 })).toHaveLength(2);
+    });
+
     test("a start finds what was sealed, with the catalogue or without", async () => {
       const bench = await opened();
       await seal(bench, [rowsOf(3, entriesFrom(1, 50))], [range(orders, 1, 50)]);
