@@ -64,6 +64,8 @@ export class Compactor {
   /** Something may have become due since it looked. */
   #woken = false;
   #merging: Promise<void> = Promise.resolve();
+  /** At the last look that found the disk full. */
+  #lastFreeBytes = Infinity;
   /** A lone full file waits. */
   #early = false;
   #rolled = false;
@@ -114,6 +116,13 @@ export class Compactor {
   died(log: ReplicaLog): void {
     this.#dead.set(log.replica, log);
     this.wake();
+  }
+
+  /** The disk is full, so no seal will ask again for a merge that had no room. */
+  mergeIfRoomGrew(): void {
+    const before = this.#lastFreeBytes;
+    this.#lastFreeBytes = this.#parts.freeBytes();
+    if (this.#lastFreeBytes > before) this.#merge();
   }
 
   /** Resolves with true when the writer may leave one more full file behind; with false when full files cannot be sealed

@@ -242,6 +242,7 @@ class OpenJournal implements Journal {
   /** Deleted entries give their room back when their file is sealed, and a node that refuses records never fills the active one.
    *  Not where what lives in it has no room for its segments. */
   #freeDeleted(): void {
+    this.#compactor.mergeIfRoomGrew();
     const isWorthIt = this.#writer.deletedBytesMax >= this.#settings.fileBytesMax * freedShareMin;
     if (!isWorthIt || this.#files.full().length > 0) return;
     const livingBytes = this.#table.logs.values().reduce((sum, { rows }) => sum + rows.bytes, 0);
