@@ -227,6 +227,9 @@ export class Fault extends Error {
 
 export const stoppingFault = (): Fault => new Fault("shutting_down", "The node is stopping");
 
+export const isDamaged = (thrown: unknown): thrown is Fault & { code: "storage_damaged" } =>
+  thrown instanceof Fault && thrown.code === "storage_damaged";
+
 let report: ((thrown: unknown) => void) | null = null;
 
 /** Who hears, in this process, of each thrown value that refusalOf() hides from a caller. */

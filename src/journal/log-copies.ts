@@ -8,7 +8,7 @@
 // tombstone. The receiver's log is untouched until that write, which leaves its term and vote alone. What a crash leaves
 // under a reserved number belongs to no log, and goes at the next start. Left to others: the wire (consensus/state-sending.ts).
 
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import { batchBytesOf, blocksOfEntries, entriesOf, isCleanedBlock, type Block } from "./block.ts";
 import { roomFor } from "./compactor.ts";
@@ -91,7 +91,7 @@ export class LogCopies implements Copies {
     // More may be noted than is lost.
     const fetch: Fetch = (range) =>
       this.#read(log, range).catch(async (error: unknown) => {
-        if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
+        if (!isDamaged(error)) throw error;
         if (range.index > log.cleaned.index) return blocksOfEntries(await inPlaceOf(range));
         return [emptyCleanedPart(log, log.damageAt(range.index)!, log)];
       });

@@ -7,7 +7,7 @@
 // whole the journal refuses to open as before, so a crash means no more than doing it again. Votes and configurations are
 // gone. Left to others: whether it is wanted (node/accept-loss.ts), keeping such a log from its former peers (node/salvaged-member.ts).
 
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import { localReplicaId, logIndex, offset, term, termsBehindLoss } from "../quantities.ts";
 import type { LogIndex } from "../quantities.ts";
 import type { Outcomes } from "../records/loss-batch.ts";
@@ -500,9 +500,6 @@ async function receiversState(
   }
   return null;
 }
-
-const isDamaged = (error: unknown): boolean =>
-  error instanceof Fault && error.code === "storage_damaged";
 
 /** Each from the newest file that has it, as readers take it. Null: one is lost. */
 function wholeParts(

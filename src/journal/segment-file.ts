@@ -9,7 +9,7 @@
 // compare. Left to others: what goes into which file (segment-job.ts), where it lies
 // (segment-folder.ts), where it is in use (catalogue.ts).
 
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import { createSchema, checkVersion } from "./schema.ts";
 import type { Connection, SqlRow, SqlValue } from "./sqlite.ts";
 import { crc32c } from "../bytes/crc32c.ts";
@@ -241,7 +241,7 @@ export function sqlReader(db: Queries, name: string): SegmentReader {
         return firstId(byTimeAgain, [span, ...values]) === id ? id : null;
       } catch (error) {
         // The damage lies elsewhere than in the index that has answered, and a reading of all blocks would end at it.
-        if (error instanceof Fault && error.code === "storage_damaged") return id;
+        if (isDamaged(error)) return id;
         throw error;
       }
     },
@@ -297,7 +297,7 @@ export const damagedSegment = (file: string, what: string): Fault =>
 
 /** libSQL calls a failed read corruption. Of a file that is only being made, that must not be taken for the loss of records. */
 export const faultOfNewFile = (cause: unknown): unknown =>
-  cause instanceof Fault && cause.code === "storage_damaged" && "sqlite" in cause.members
+  isDamaged(cause) && "sqlite" in cause.members
     ? new Fault("storage_failed", cause.message, { cause })
     : cause;
 

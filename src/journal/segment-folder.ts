@@ -6,7 +6,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { Bug } from "../assert.ts";
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import { systemWorld, type World } from "../world.ts";
 import { failsAtRandom, isIoError, SectorProbe } from "./bad-sectors.ts";
 import { errnoOf } from "./disk.ts";
@@ -191,7 +191,7 @@ function openSegment(
       try {
         return bySql.head();
       } catch (error) {
-        if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
+        if (!isDamaged(error)) throw error;
       }
       // A head costs the whole file, and a long one meets failures too rare for the probe: so it gets a second round of tries.
       return judged(() => {
@@ -241,7 +241,7 @@ function opening<T>(path: string, open: () => T): T {
   try {
     return open();
   } catch (cause) {
-    if (cause instanceof Fault && cause.code === "storage_damaged") throw cause;
+    if (isDamaged(cause)) throw cause;
     throw new Unreadable("storage_failed", `Cannot open ${path}: ${String(cause)}`, { cause });
   }
 }

@@ -12,7 +12,7 @@
 // no new record gets an index that a copy has seen; an older one goes
 // when the newer is durable. Left to others: which logs need one (consensus/state-store.ts), what the bytes mean.
 
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId, type LogIndex } from "../quantities.ts";
 import { isIoError } from "./bad-sectors.ts";
@@ -109,9 +109,8 @@ export class StateFiles {
         for await (const part of this.read(log, index)) bytes += part.bytes.length;
         return { index, isGivenUp: bytes === 0 };
       } catch (error) {
-        const isDamaged = error instanceof Fault && error.code === "storage_damaged";
         // The device may come back: giveUp() must not replace a copy for one failed read.
-        if (!isDamaged && !(isIoError(error) && this.lost.has(log.replica))) throw error;
+        if (!isDamaged(error) && !(isIoError(error) && this.lost.has(log.replica))) throw error;
       }
     }
     return null;
