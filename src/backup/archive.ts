@@ -5,7 +5,7 @@
 // Left to others: the layout (manifest.ts).
 
 import { crc32c } from "../bytes/crc32c.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, granted, isDamaged } from "../errors.ts";
 import { checkBatch, splitBatches } from "../records/batch-layout.ts";
 import { parseKey } from "../tier/object-format.ts";
 import type { CreatingStore, KeyPage } from "../tier/object-store.ts";
@@ -208,7 +208,7 @@ export class Archive {
 
 /** For catch(): the Fault if it tells of damage; anything else is thrown on. */
 export function damageOf(thrown: unknown): Fault {
-  if (thrown instanceof Fault && thrown.code === "storage_damaged") return thrown;
+  if (isDamaged(thrown)) return thrown;
   throw thrown;
 }
 

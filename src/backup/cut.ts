@@ -15,7 +15,7 @@ import { durableStreamsTopic, isInternalTopic, s2Topic } from "../cluster/topic-
 import { isBeingRestored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, granted, isDamaged } from "../errors.ts";
 import { clusterIdOf, mapBounded } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
 import { schemasTopic } from "../registry/topic.ts";
@@ -60,9 +60,8 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
   const isWhole = question.topics.length === 0;
   // Nothing mends a catalog's only replica, and the records need a way out of that node.
   const without = (catalog: string) => (thrown: unknown) => {
-    const isDamage = thrown instanceof Fault && thrown.code === "storage_damaged";
     const table = broker.controller.state.topic(catalog);
-    if (isWhole || !isDamage || !table || !isSoleTable(table)) throw thrown;
+    if (isWhole || !isDamaged(thrown) || !table || !isSoleTable(table)) throw thrown;
     notes.push(`${catalog} is damaged: its streams are saved as plain topics`);
     return [];
   };

@@ -2,7 +2,7 @@
 
 import type { SavedState } from "../cluster/sole-survivor.ts";
 import { openFirst, whole } from "../consensus/state-parts.ts";
-import { Fault } from "../errors.ts";
+import { isDamaged } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import { lostMarkers, markerEntries } from "../partition/lost-markers.ts";
@@ -27,7 +27,7 @@ export async function savedStateOf(journal: Journal, replica: LocalReplicaId): P
     }
     sink.end();
   } catch (error) {
-    if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
+    if (!isDamaged(error)) throw error;
   }
   // A coordinator goes by its state, where a marker would commit the offsets of a transaction that is still open.
   const markers = isCoordinator ? [] : lostMarkers(state, nextOffset);

@@ -5,7 +5,7 @@
 
 import { asSoleVoter } from "../consensus/configurations.ts";
 import type { CopiedState, Replica } from "../consensus/replica.ts";
-import { Fault, refusalOf, type Done } from "../errors.ts";
+import { Fault, isDamaged, refusalOf, type Done } from "../errors.ts";
 import type { Journal, LogStart, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
 
@@ -50,7 +50,7 @@ export function withLastResort(
   own: ReplicaState | undefined,
   nodeId: number,
 ): unknown {
-  if (!(thrown instanceof Fault) || thrown.code !== "storage_damaged" || !own) return thrown;
+  if (!isDamaged(thrown) || !own) return thrown;
   const learners = asSoleVoter(own, nodeId)?.members.learners;
   if (learners === undefined) return thrown;
   const advise = (advice: string, more = {}): Fault => {

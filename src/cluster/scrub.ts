@@ -8,7 +8,7 @@
 // The metadata is whole in memory, so it is saved rather than read. Left to others: the reading (read-through.ts).
 
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import { firstWholeIndex, type Journal, type ReplicaState } from "../journal/journal.ts";
 import type { Calls } from "../transport/calls.ts";
 import { within } from "../world.ts";
@@ -162,7 +162,7 @@ async function hasState(journal: Journal, log: ReplicaState): Promise<boolean> {
       if (part === null || part.last) return true;
     }
   } catch (thrown) {
-    if (!(thrown instanceof Fault) || thrown.code !== "storage_damaged") throw thrown;
+    if (!isDamaged(thrown)) throw thrown;
     return log.snapshotIndex !== index;
   }
 }

@@ -8,7 +8,7 @@
 // Left to others: what is committed (hosted-replica).
 
 import { assert } from "../assert.ts";
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import {
   entryKinds,
   firstWholeIndex,
@@ -161,8 +161,7 @@ export class Applier {
     } catch (error) {
       // A replica that was removed meanwhile is no longer in the journal.
       if (this.#stopped !== null) throw error;
-      const damaged = error instanceof Fault && error.code === "storage_damaged";
-      if (!damaged || this.#applied > 0) throw error;
+      if (!isDamaged(error) || this.#applied > 0) throw error;
       if (await this.#restoreCopy()) return;
       if (!alone()) throw error;
       if (firstWholeIndex(journal.state(replica)) === 1) return this.#restoredTo(logIndex(0));
@@ -347,6 +346,5 @@ export class Applier {
 }
 
 function isDamagedEntry(error: unknown): boolean {
-  const isDamage = error instanceof Fault && error.code === "storage_damaged";
-  return isDamage && typeof error.members["index"] === "number";
+  return isDamaged(error) && typeof error.members["index"] === "number";
 }

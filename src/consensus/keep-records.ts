@@ -3,7 +3,7 @@
 // Promise: a damaged entry costs only its own records. Left to others: the place (node/set-aside.ts), and when records are kept
 // (damage-reports.ts, cluster/holes.ts).
 
-import { Fault } from "../errors.ts";
+import { isDamaged } from "../errors.ts";
 import type { IndexRange, Journal, ReadResult, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
 
@@ -67,7 +67,7 @@ export async function pageAt(
   try {
     return await journal.read({ replica, ...range, maxBytes: pageBytesMax, dataOnly: false });
   } catch (thrown) {
-    if (thrown instanceof Fault && thrown.code === "storage_damaged") return null;
+    if (isDamaged(thrown)) return null;
     throw thrown;
   }
 }

@@ -25,7 +25,7 @@ import { isInternalTopic } from "../cluster/topic-names.ts";
 import { committedIn, endsBeforeCommit } from "../consensus/committed-index.ts";
 import { encodeConfiguration, nobody } from "../consensus/configuration.ts";
 import { partsOf, partsToStore } from "../consensus/state-parts.ts";
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import { openCatalogue } from "../journal/catalogue.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
 import { offsetsSkipped, type Journal } from "../journal/journal.ts";
@@ -116,7 +116,7 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
   if (identity === null && (needs.peer?.replaces ?? null) !== null)
     return log.write("warn", soleReplicasGivenUp);
   const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => thrown);
-  const isLost = dir !== null && found instanceof Fault && found.code === "storage_damaged";
+  const isLost = dir !== null && isDamaged(found);
   if (identity !== null && isMember(identity) && isLost)
     return await salvageMember({ ...opened, dir, identity }, needs);
   if (identity !== null && (isMember(identity) || notGiven !== null))
@@ -187,7 +187,7 @@ export async function forgetBrokenSalvage(
 ): Promise<void> {
   if (dir === null || (identity?.recovery ?? 0) >= readOrder(dir)!.recovery) return;
   const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => {
-    if (thrown instanceof Fault && thrown.code === "storage_damaged") return null;
+    if (isDamaged(thrown)) return null;
     throw thrown;
   });
   const own = [...(found?.table.logs.values() ?? [])].findLast(isMetadata);
@@ -202,7 +202,7 @@ const isMetadata = ({ logId }: { readonly logId: string }): boolean => logId ===
 /** Makes the journal of a folder that was set aside readable, if it has lost its newest flat file. Rejects as salvage() does. */
 export async function salvageForReading(folder: Folder, world: World): Promise<void> {
   const found = await recover(folder.store.disk, world.monotonic()).catch((thrown) => thrown);
-  if (!(found instanceof Fault) || found.code !== "storage_damaged") return;
+  if (!isDamaged(found)) return;
   writeRefusal(folder.dir, new Fault("policy_violation", onlyForReading));
   await salvageFolder(folder, { world, log: silentLog, skipped: offsetsSkipped });
 }

@@ -8,7 +8,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { closeStore, type Store } from "../journal/store.ts";
 import type { FolderLock, LockOwner } from "../journal/folder-lock.ts";
 import { lockFile } from "../journal/lock-file.ts";
-import { Fault } from "../errors.ts";
+import { isDamaged, type Fault } from "../errors.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
 import {
@@ -69,7 +69,7 @@ function who(dir: string): Pick<Opened, "identity" | "peers" | "damage" | "hasUn
   try {
     return { identity: readIdentity(dir), peers, damage: null };
   } catch (fault) {
-    if (!(fault instanceof Fault) || fault.code !== "storage_damaged") throw fault;
+    if (!isDamaged(fault)) throw fault;
     return { identity: null, peers, damage: fault };
   }
 }

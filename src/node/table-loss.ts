@@ -14,7 +14,7 @@ import { durableStreamsTopic, s2Topic } from "../cluster/topic-names.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { CatalogTable, rows, type Stream } from "../durable-streams/catalog-table.ts";
 import { deadlineOf } from "../durable-streams/lifetimes.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, granted, isDamaged } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { inPlaceOfLost } from "../journal/lost-entries.ts";
 import { logIndex } from "../quantities.ts";
@@ -97,7 +97,7 @@ async function readAround(journal: Journal, stored: ReplicaState, table: Table):
       page.release();
     } catch (fault) {
       const hole = holesIn(stored).find((one) => one.index <= index && index < one.endIndex);
-      if (!(fault instanceof Fault) || fault.code !== "storage_damaged" || !hole) throw fault;
+      if (!isDamaged(fault) || !hole) throw fault;
       holes.push(hole);
       index = hole.endIndex;
     }

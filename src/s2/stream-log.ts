@@ -3,7 +3,7 @@
 // Promise: nothing of another topic with the same name is read. Methods reject with a Fault or an S2Error.
 
 import type { Broker, RecordVerbs } from "../broker/broker.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, granted, isDamaged } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
 import { openRecords, type RecordCursor } from "../records/record-iterator.ts";
@@ -148,7 +148,7 @@ export class StreamLog {
         if (record !== null) return record;
         offset = first;
       } catch (thrown) {
-        if (!(thrown instanceof Fault) || thrown.code !== "storage_damaged") throw thrown;
+        if (!isDamaged(thrown)) throw thrown;
         offset = Math.min(offset, Number(thrown.members["offset"] ?? 0));
       }
     return null;

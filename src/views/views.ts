@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { Broker } from "../broker/broker.ts";
 import type { Tail, TailEvent } from "./tail.ts";
-import { Fault, granted, stoppingFault } from "../errors.ts";
+import { Fault, granted, isDamaged, stoppingFault } from "../errors.ts";
 import { openSqlite, type Connection } from "../journal/sqlite.ts";
 import { namesOf, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { appIn } from "../streams/runtime/view-row.ts";
@@ -275,7 +275,7 @@ function openFile(path: string): Connection {
   try {
     return open();
   } catch (error) {
-    if (!(error instanceof Fault && error.code === "storage_damaged")) throw error;
+    if (!isDamaged(error)) throw error;
     for (const ending of ["", "-wal", "-shm"]) rmSync(path + ending, { force: true });
     return open();
   }

@@ -8,7 +8,7 @@ import { fromArray, toArray } from "../../dataflow/key-bytes.ts";
 import { restoreRow } from "../../dataflow/state.ts";
 import { SqliteStore } from "../../dataflow/store/sqlite.ts";
 import type { Rows } from "../../dataflow/store/store.ts";
-import { Fault } from "../../errors.ts";
+import { Fault, isDamaged } from "../../errors.ts";
 import { openSqlite, type Connection, type SqlValue } from "../../journal/sqlite.ts";
 import { pause, type World } from "../../world.ts";
 import { tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
@@ -77,7 +77,7 @@ export class StateFile {
     try {
       this.#openStore();
     } catch (error) {
-      if (!(error instanceof Fault && error.code === "storage_damaged")) throw error;
+      if (!isDamaged(error)) throw error;
       this.discard();
     }
   }

@@ -9,7 +9,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { RivuletError, type Client } from "../../../edge/client/client.ts";
-import { Fault } from "../../errors.ts";
+import { isDamaged } from "../../errors.ts";
 import { pause, type World } from "../../world.ts";
 import { openChangelog, type Shard } from "./changelog.ts";
 import { checkShape } from "./compatibility.ts";
@@ -98,7 +98,7 @@ async function persist(task: Task, attempt: (file: StateFile) => Promise<void>):
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof EpochRefused) continue;
-        if (isDamage(error) && failures < 3) file.discard();
+        if (isDamaged(error) && failures < 3) file.discard();
         else if (!mayPass(error)) throw error;
         failures = world.monotonic() - began > 10_000 ? 0 : failures + 1;
         task.log("warn", `Going back to the last commit: ${messageOf(error)}`);
@@ -109,9 +109,6 @@ async function persist(task: Task, attempt: (file: StateFile) => Promise<void>):
     file.close();
   }
 }
-
-const isDamage = (error: unknown): boolean =>
-  error instanceof Fault && error.code === "storage_damaged";
 
 export function mayPass(error: unknown): boolean {
   if (!(error instanceof RivuletError)) return false;
