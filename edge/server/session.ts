@@ -156,10 +156,14 @@ function knows({ broker }: Services, { topicId, offsets }: Session): boolean {
 async function reach(call: RouteContext): Promise<Refusal | null> {
   const offsets = call.seen;
   if (offsets === undefined) return null;
-  const read = partitionsOf(call);
+  const named = partitionsOf(call);
+  const cursor = named.length === 0 ? cursorOf(call) : null;
+  const read = new Set(
+    cursor?.all === false ? cursor.positions.map(({ partition }) => partition) : named,
+  );
   const seen = [...offsets]
     .map(([partition, offset]) => ({ partition, offset }))
-    .filter(({ partition }) => read.length === 0 || read.includes(partition));
+    .filter(({ partition }) => read.size === 0 || read.has(partition));
   const reads = await call.services.broker.records.reach(call.topic, seen, call.consistency);
   if (typeof reads === "object") return reads;
   call.consistency = reads;

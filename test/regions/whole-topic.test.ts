@@ -1,6 +1,7 @@
 // A read that names no partitions must not take the partitions that its node knows for all there are.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { sessionText } from "../../edge/contract/session.ts";
 // Loading it takes real time, in which virtual time would run on.
 import "../../edge/server/many-topics/answer.ts";
 import { must } from "../broker/harness.ts";
@@ -129,4 +130,20 @@ test("after a rest bounded=1s costs no trip at the topic's leader, far from the 
     const { trips, age } = await ask(3, `${topic}/records`, at("bounded=1s"));
     expect([restMs, trips, age === null]).toEqual([restMs, 0, false]);
   }
+});
+
+test("a session waits only for the partitions that a cursor follows", async () => {
+  const { ask, cluster, grow } = await openWithTopicAt(3);
+  const all = (await ask(1, `${topic}/records`)).json.cursor;
+  await grow();
+  const some = (await ask(1, `${topic}/records?partition=1`)).json.cursor;
+  const { topicId } = cluster.broker(1).topics.named("g")!;
+  const statusOf = async (cursor: unknown, ...seen: number[]) => {
+    const session = sessionText({ topicId, offsets: new Map(seen.entries()) });
+    const line = `${topic}/records?cursor=${String(cursor)}`;
+    return (await ask(1, line, { "rivulet-session": session })).status;
+  };
+  expect([await statusOf(all, 1, 9), await statusOf(some, 1, 9)]).toEqual([412, 412]);
+  cluster.node(3).crash();
+  expect(await statusOf(some, 1, 1)).toBe(200);
 });
