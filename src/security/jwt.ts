@@ -51,14 +51,14 @@ export const jwkOf = (x: string): JWK => ({ kty: "OKP", crv: "Ed25519", x });
 export function peekJwt(text: string): {
   readonly issuer?: string;
   readonly keyId?: unknown;
-  readonly issuedAt?: number;
+  readonly issuedAt?: number | undefined;
 } {
   const parts = text.split(".", 2).map((part) => Buffer.from(part, "base64url").toString());
   // jose parses the header before it checks the signature.
   if (hasNumericNames(parts[0])) return {};
   try {
     const [{ kid }, { iss, iat }] = parts.map(parseKnownNames) as Record<string, unknown>[];
-    const issuedAt = typeof iat === "number" ? iat * 1_000 : 0;
+    const issuedAt = typeof iat === "number" ? iat * 1_000 : undefined;
     return typeof iss === "string" ? { issuer: iss, keyId: kid, issuedAt } : {};
   } catch {
     return {};
