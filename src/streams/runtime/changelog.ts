@@ -24,7 +24,7 @@ import {
   trustMsOf,
   type ChangelogRecord,
 } from "./changelog-format.ts";
-import { hasCode, pageBytes } from "./input-topic.ts";
+import { hasCode, isAtEnd, pageBytes } from "./input-topic.ts";
 
 export interface ChangelogPage {
   readonly records: readonly ChangelogRecord[];
@@ -122,8 +122,8 @@ export class Changelog {
       consistency: "linearizable",
       signal,
     });
-    const [{ nextOffset, highWatermark, lastStableOffset = highWatermark }] = page.partitions;
-    const isLast = nextOffset >= lastStableOffset;
+    const [{ nextOffset }] = page.partitions;
+    const isLast = isAtEnd(page.partitions[0]);
     if (!isLast) this.#size.fit({ bytes, ms: world.monotonic() - askedAt });
     return { records: page.records.map(recordOf), nextOffset, isLast };
   }

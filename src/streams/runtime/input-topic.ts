@@ -372,5 +372,5 @@ interface How {
 export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
   error instanceof RivuletError && codes.includes(error.code);
 
-const isAtEnd = (one: Page["partitions"][number]): boolean =>
+export const isAtEnd = (one: Page["partitions"][number]): boolean =>
   one.nextOffset >= (one.lastStableOffset ?? one.highWatermark);
