@@ -18,7 +18,7 @@ import { limits } from "../limits.ts";
 import type { Calls } from "../transport/calls.ts";
 import { withNewerKey } from "../transport/member-keys.ts";
 import type { Peer } from "../transport/transport.ts";
-import type { Timer, World } from "../world.ts";
+import { sleep, type Timer, type World } from "../world.ts";
 import type { Change, ClusterState } from "./cluster-state.ts";
 import type { PeerAddress } from "./commands.ts";
 import { addressOf, peersOf } from "./member-service.ts";
@@ -30,6 +30,8 @@ const lingerMs = 5_000;
 const verb = "cluster-peers";
 /** How often a node that reaches no leader asks another one. */
 const askMs = 1_000;
+/** Between two rounds of askForMember(). */
+const againMs = 100;
 /** A hinted address at which the member is not reached for so long is forgotten. */
 const hintMs = 10_000;
 
@@ -201,6 +203,21 @@ export async function askForPeers(calls: Calls, to: number): Promise<readonly Pe
   } catch {
     return [];
   }
+}
+
+/** Asks the nodes that `whom` names, round after round, until one knows the member, or `whom` gives null. Never rejects. */
+export async function askForMember(
+  { world, calls }: Pick<PeerListParts, "world" | "calls">,
+  nodeId: number,
+  whom: () => readonly number[] | null,
+): Promise<Peer | null> {
+  for (let others = whom(); others !== null; others = whom()) {
+    const told = await Promise.all(others.map((to) => askForPeers(calls, to)));
+    const member = told.flat().find((peer) => peer.nodeId === nodeId && peer.provisional !== true);
+    if (member !== undefined && whom() !== null) return member;
+    await sleep(world, againMs);
+  }
+  return null;
 }
 
 /** Of another node's answer; none where it is something else. */

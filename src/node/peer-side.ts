@@ -18,10 +18,9 @@ import type { OutPacket, Peer, Transport } from "../transport/transport.ts";
 import type { Host, HostOptions } from "../consensus/host.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { packetKinds } from "../consensus/wire/packet-kinds.ts";
-import { PeerList } from "../cluster/peer-list.ts";
+import { askForMember, PeerList } from "../cluster/peer-list.ts";
 import { WantedIncarnation } from "../cluster/wanted-incarnation.ts";
 import { codes, refuse, type Fault, type Refusal } from "../errors.ts";
-import type { Levels } from "../levels.ts";
 import { within, type World } from "../world.ts";
 import { AuthorityHandover } from "./authority-handover.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
@@ -40,7 +39,7 @@ import type { Log } from "./logs.ts";
 import { routeEvents } from "./peer-event-router.ts";
 import { starting, type Owner } from "./peer-owner.ts";
 import { searchPeers } from "./peer-search.ts";
-import type { PeerNetwork } from "./peering.ts";
+import type { PeerNetwork, PeerSideNeeds } from "./peering.ts";
 import { leftBehind } from "./recovering.ts";
 import {
   dismissed,
@@ -54,21 +53,6 @@ import {
   writeRefusal,
 } from "./refused-folder.ts";
 import { SurvivingNode, type SurvivingNodeParts } from "./survivor.ts";
-
-export interface PeerSideNeeds {
-  readonly world: World;
-  readonly log: Log;
-  readonly identity: Identity;
-  readonly levels: Levels;
-  readonly network: PeerNetwork;
-  readonly key: NodeKey | null;
-  /** Left out: the node runs without --secure. */
-  readonly tls?: ClusterTls | undefined;
-  /** Where this node is reached. */
-  readonly news: AddressChange;
-  /** null: nothing is remembered on disk. */
-  readonly dir: string | null;
-}
 
 /** Why a node must not go on as it is, and what its process does then. */
 export interface Ending {
@@ -286,12 +270,24 @@ export class PeerSide {
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
    *  lead every log beside the real leaders. */
   #onSender(from: number): void {
-    if (!this.#senders.has(from) && this.#isUnknown(from))
-      this.#host?.recollection?.onUnknown(from);
+    if (!this.#senders.has(from) && this.#isUnknown(from)) void this.#awaitMember(from);
     this.#senders.add(from);
     if (!this.#hasForgotten(from)) return;
     const isRecovered = (this.#identity.recovery ?? 0) > 0;
     this.refuseFolder(forgottenMember(from, { knowsNobody: this.#knowsNobody, isRecovered }));
+  }
+
+  /** It alone may know that this folder is old, and may be gone by the end of the start, when PeerList would ask who it is. */
+  async #awaitMember(from: number): Promise<void> {
+    this.#host?.recollection?.onUnknown(from);
+    const whom = () =>
+      this.#peers === null && !this.#closed && this.#isUnknown(from)
+        ? this.#connected().filter((id) => !this.#members.isProvisional(id))
+        : null;
+    const member = await askForMember({ world: this.#world, calls: this.calls }, from, whom);
+    if (member === null) return;
+    this.#first = [...this.#first, member];
+    this.transport.setPeers([...this.#members.peers, member]);
   }
 
   /** A replaced or removed machine keeps its certificate of --secure, perhaps ca.key too, and must not stop a member with it. */

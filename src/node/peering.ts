@@ -12,6 +12,8 @@ import type { Asker, PeerTls } from "../transport/peer-auth.ts";
 import type { Transport } from "../transport/transport.ts";
 import type { StrangersCall } from "../transport/peer-routes.ts";
 import type { World } from "../world.ts";
+import type { AddressChange } from "./address-change.ts";
+import type { ClusterTls } from "./cluster-tls.ts";
 import type { Identity } from "./data-folder.ts";
 import type { PeerPlace } from "./joining.ts";
 import type { Log } from "./logs.ts";
@@ -134,4 +136,19 @@ export function advertisedHttp(
   if (http.loopback && !listen.loopback) return null;
   const host = isWildcard(http.host) ? peerHost : http.host;
   return `${http.scheme ?? "http"}://${host.includes(":") ? `[${host}]` : host}:${http.port}`;
+}
+
+export interface PeerSideNeeds {
+  readonly world: World;
+  readonly log: Log;
+  readonly identity: Identity;
+  readonly levels: Levels;
+  readonly network: PeerNetwork;
+  readonly key: NodeKey | null;
+  /** Left out: the node runs without --secure. */
+  readonly tls?: ClusterTls | undefined;
+  /** Where this node is reached. */
+  readonly news: AddressChange;
+  /** null: nothing is remembered on disk. */
+  readonly dir: string | null;
 }

@@ -459,14 +459,32 @@ test("a restored voter waits for each member that it does not know, not only for
 
 test("a node that was down while another joined asks who that is, and does not wait ten seconds", () => {
   using site = new Site(1);
-  const [, , third] = [site.add(), site.add(), site.add()];
+  const [first, second, third] = [site.add(), site.add(), site.add()];
   site.run(3_000);
   third.kill();
   const fourth = site.add();
   site.run(1_500);
+  site.network.isolate(third.nodeId, idsOf([first, second]));
   third.start();
-  site.run(4_000);
+  site.run(3_500);
+  site.network.heal();
+  site.run(2_000);
   expect(third.broker!.controller.state.nodes.has(fourth.nodeId)).toBe(true);
+}, 60_000);
+
+test("a member that joined after the copy warns a restored node within a second (seed 6100129)", () => {
+  const trace: string[] = [];
+  using site = new Site(1, (line) => trace.push(line));
+  const { node, check } = formed(site, 2, [1, 2]);
+  node(2).backUp();
+  site.add();
+  site.run(3_000);
+  node(1).kill();
+  node(2).replaceFolder(node(2).copies.at(-1)!);
+  for (const nodeId of [1, 2]) node(nodeId).start();
+  site.run(1_000);
+  expect(trace.join()).toContain("node 3 remembers");
+  check();
 }, 60_000);
 
 test("a restored voter of two that has become one of three since the copy waits for the warning too", () => {

@@ -177,6 +177,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a node learns who an unknown member is only after its start",
+    file: "src/node/peer-side.ts",
+    find: "this.transport.setPeers([...this.#members.peers, member]);",
+    replace: "",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
     id: "a node that waits for an unknown member does not ask who that is",
     file: "src/node/peer-side.ts",
     find: " && this.#host?.recollection?.isWaiting !== true",
