@@ -89,4 +89,25 @@ export const restoreMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/broker/unmet-damage.test.ts",
   },
+  {
+    id: "a restored voter ignores a member that it does not know",
+    file: "src/node/peer-side.ts",
+    find: "this.#host?.recollection?.onUnknown(from);",
+    replace: "void from;",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
+    id: "a node learns who an unknown member is only after its start",
+    file: "src/node/peer-side.ts",
+    find: "this.transport.setPeers([...this.#members.peers, member]);",
+    replace: "",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
+    id: "a node that waits for an unknown member does not ask who that is",
+    file: "src/node/peer-side.ts",
+    find: " && this.#host?.recollection?.isWaiting !== true",
+    replace: "",
+    test: "test/simulation/controller.test.ts",
+  },
 ];
