@@ -50,6 +50,13 @@ export interface FinderParts {
   readonly hasStorageFailed?: () => boolean;
 }
 
+interface Patience {
+  /** It also ends with what offline() says. */
+  readonly skipsOffline?: boolean;
+  /** Once it is aborted, time is over at the next heard(). */
+  readonly signal?: AbortSignal;
+}
+
 export class LeaderFinder {
   readonly logId: string;
   readonly #parts: FinderParts;
@@ -113,8 +120,11 @@ export class LeaderFinder {
   }
 
   /** A leader's node id as soon as one is known; not_leader_or_follower when time is over, unknown_topic_or_partition
-   *  when the metadata has no such log, shutting_down. `skipsOffline`: it also ends with what offline() says. */
-  async find(timeoutMs: number, { skipsOffline = false } = {}): Promise<number | Refusal> {
+   *  when the metadata has no such log, shutting_down. */
+  async find(
+    timeoutMs: number,
+    { skipsOffline, signal }: Patience = {},
+  ): Promise<number | Refusal> {
     const { world, assignments, shutdown } = this.#parts;
     const until = world.monotonic() + timeoutMs;
     for (;;) {
@@ -125,7 +135,8 @@ export class LeaderFinder {
       const hopeless = this.#parts.cutOff?.() ?? (skipsOffline ? this.offline() : null);
       if (hopeless) return hopeless;
       const left = until - world.monotonic();
-      if (left <= 0) return this.#nobody(`could be reached within ${Math.round(timeoutMs)} ms`);
+      if (left <= 0 || signal?.aborted === true)
+        return this.#nobody(`could be reached within ${Math.round(timeoutMs)} ms`);
       const refusal = await this.#atMost(left, this.#sharedSearch());
       if (refusal !== null) return refusal;
     }

@@ -96,6 +96,13 @@ interface SenderFlight {
   readonly held: Waiting[];
 }
 
+/** The line's wait for a leader: as long as its least patient append allows. */
+interface Search {
+  readonly giveUpAt: number;
+  readonly skipsOffline: boolean;
+  readonly stop: AbortController;
+}
+
 export class OrderedAppends {
   readonly #parts: LineParts;
   /** By place. */
@@ -105,6 +112,7 @@ export class OrderedAppends {
   #senders: Map<object | undefined, SenderFlight> | null = null;
   #places = 0;
   #isPumping = false;
+  #search: Search | null = null;
   /** Its part of the budget. */
   #bytes = 0;
 
@@ -205,6 +213,10 @@ export class OrderedAppends {
     while (at > 0 && this.#line[at - 1].place > waiting.place) at -= 1;
     this.#line.splice(at, 0, waiting);
     if (!this.#isPumping) void this.#pump();
+    else if (this.#search !== null && isLessPatient(waiting, this.#search)) {
+      this.#search.stop.abort();
+      this.#parts.finder.heard();
+    }
   }
 
   async #pump(): Promise<void> {
@@ -217,7 +229,10 @@ export class OrderedAppends {
       const giveUpAt = this.#line.reduce((first, one) => Math.min(first, one.giveUpAt), Infinity);
       const skipsOffline = this.#line.some(({ append }) => append.skipsOffline);
       const leftMs = Math.max(0, giveUpAt - world.monotonic());
-      const found = await finder.find(leftMs, { skipsOffline });
+      const stop = new AbortController();
+      this.#search = { giveUpAt, skipsOffline, stop };
+      const found = await finder.find(leftMs, { skipsOffline, signal: stop.signal });
+      this.#search = null;
       if (
         typeof found === "number" &&
         this.#line.some((one) => this.#awaitsClock(one.append, found))
@@ -293,6 +308,10 @@ export class OrderedAppends {
     this.#bytes += bytes;
     this.#parts.budget.bytes += bytes;
   }
+}
+
+function isLessPatient({ giveUpAt, append }: Waiting, than: Search): boolean {
+  return giveUpAt < than.giveUpAt || (append.skipsOffline === true && !than.skipsOffline);
 }
 
 function waitMsOf({ timeoutMs, where }: LogAppend): number {

@@ -212,6 +212,22 @@ describe("appends to a leader elsewhere", () => {
     expect(await long).toMatchObject({ ok: true });
   });
 
+  test.each([
+    [{ timeoutMs: 1_000 }, 1_000],
+    [{ where: "here" }, 1_100],
+    [{ skipsOffline: true }, 9_000],
+  ] as const)("wait no longer behind one with more time: %j", async (more, ms) => {
+    const bench = new Bench();
+    bench.leader = 0;
+    void bench.append("<a>");
+    await bench.world.run(100);
+    const outcome = bench.append("<b>", more);
+    await bench.world.run(ms);
+    bench.leader = 3;
+    expect(await bench.waiting()).toEqual(["3:a"]);
+    expect(await outcome).toMatchObject({ retryAfterMs: 1_000, sideEffects: "none" });
+  });
+
   test("hold a bounded number of bytes, and let go of them at a stop", async () => {
     const bench = new Bench();
     bench.leader = 0;
