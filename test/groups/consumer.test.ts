@@ -213,6 +213,23 @@ describe("static members", () => {
     expect(join(club, "a-2", { instanceId }).assignment).toEqual(owned(0, 1));
   });
 
+  test("are not shut out by a start of theirs that was refused", () => {
+    const club = new Club();
+    join(club, "a-1", { instanceId });
+    beat(club, "a-1", -2, { instanceId });
+    const faulty = { ...joining, memberId: "a-2", instanceId, pattern: "(" };
+    expect(club.refused("consumerHeartbeat", faulty)).toBe("invalid_regular_expression");
+    expect(join(club, "a-3", { instanceId }).assignment).toEqual(owned(0, 1, 2, 3));
+  });
+
+  test("need no room beside their former selves", () => {
+    const club = new Club();
+    const topics = Array.from({ length: 2_500 }, (_, n) => `${n}`.padEnd(1_000, "t"));
+    join(club, "a-1", { instanceId, topics });
+    beat(club, "a-1", -2, { instanceId });
+    expect(join(club, "a-2", { instanceId, topics }).memberId).toBe("a-2");
+  });
+
   // https://github.com/apache/kafka/pull/23542
   test("are not replaced by another member, whose own partitions nobody would get", () => {
     const club = new Club();

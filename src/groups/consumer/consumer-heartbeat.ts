@@ -65,14 +65,16 @@ export function consumerHeartbeat(
   request: Heartbeat,
 ): AnswerOf<"consumerHeartbeat"> {
   const { groupId, memberId, memberEpoch, owned } = request;
-  const before =
+  const found =
     memberEpoch === epochs.join ? joining(turn, group, request) : speaking(group, request);
-  if ("ok" in before) return before;
-  const metadata = updated(before.metadata, request);
+  if ("ok" in found) return found;
+  const metadata = updated(found.metadata, request);
   const pattern = metadata.subscribedTopicRegex ?? "";
-  const isNewPattern = pattern !== "" && pattern !== before.metadata.subscribedTopicRegex;
+  const isNewPattern = pattern !== "" && pattern !== found.metadata.subscribedTopicRegex;
   const fault = sizeFault(turn, group, { groupId, memberId, metadata });
   if (fault !== null) return fault;
+  const former = formerSelf(group, request);
+  const before = former === null ? found : replace(turn, groupId, { former, memberId });
   const after = advance(turn, { groupId, memberId }, { before, metadata, owned });
   if (isNewPattern) searchSoon(turn, groupId);
   const timeoutMs = sessionMs(turn, groupId, after);
@@ -150,19 +152,20 @@ export function sizeFault(
   { groupId, memberId, metadata }: KeyOf<"consumerMember"> & Pick<MemberState, "metadata">,
 ): Refusal | null {
   const { members } = group;
-  const before = members.get(memberId);
+  const place =
+    formerSelf(group, { memberId, instanceId: metadata.instanceId })?.memberId ?? memberId;
+  const before = members.get(place);
   const refusal = tooMuchSaid(turn, groupId, {
     bytes: consumerMemberBytes({ metadata }),
     bytesBefore: before === undefined ? 0 : consumerMemberBytes(before),
     groupBytes: () => sumOf(members.values(), consumerMemberBytes),
   });
-  if (refusal !== null || (before && changeOf(before.metadata, metadata, memberId) === null))
-    return refusal;
-  // None while it is a classic group; and a static member may just have taken its former place.
+  if (refusal !== null) return refusal;
+  // None while it is a classic group, whose partitions are not counted yet.
   const stored = consumerState(turn, groupId);
-  const present = stored ?? group;
-  const member = { ...(present.members.get(memberId) ?? blankMember), metadata };
-  const after = { ...present, members: present.members.with([[memberId, member]]) };
+  if (stored && before && changeOf(before.metadata, metadata, memberId) === null) return null;
+  const member = { ...(before ?? blankMember), metadata };
+  const after = { ...group, members: members.with([[place, member]]) };
   const pattern = metadata.subscribedTopicRegex;
   return (
     patternFault(group, metadata) ??
@@ -210,7 +213,7 @@ function assignmentOf({ current }: MemberState): readonly OwnedByMember[] {
   return current.assignedPartitions.map(({ topicId, partitions }) => ({ topicId, partitions }));
 }
 
-/** A new member, one that comes back, or a static one that takes the place of its former self. */
+/** A new member, one that comes back, or the former self of a static one. Writes nothing. */
 function joining(turn: Turn, group: ConsumerState, request: Heartbeat): MemberState | Refusal {
   const { groupId, memberId, instanceId } = request;
   const former = instanceId === null ? null : withInstance(group, instanceId);
@@ -223,9 +226,19 @@ function joining(turn: Turn, group: ConsumerState, request: Heartbeat): MemberSt
     // It would overwrite its own place, and nobody would get those partitions.
     if (group.members.has(memberId))
       return refuse("invalid_request", `Member ${memberId} cannot become instance ${instanceId}`);
-    return replace(turn, groupId, { former, memberId });
+    return former;
   }
   return knownOrNew(turn, group, request);
+}
+
+/** Whose place a static member with a new id takes. */
+function formerSelf(
+  group: ConsumerState,
+  { memberId, instanceId }: Pick<Heartbeat, "memberId" | "instanceId">,
+): Instance | null {
+  return instanceId === null || group.members.has(memberId)
+    ? null
+    : withInstance(group, instanceId);
 }
 
 /** The member of that id, or a blank one if there is a place for it. */
@@ -233,7 +246,7 @@ export function knownOrNew(turn: Turn, { members }: ConsumerState, key: KeyOf<"c
   return members.get(key.memberId) ?? noPlaceForMember(turn, key, members.size) ?? blankMember;
 }
 
-/** The former member's partitions and target become the new one's. */
+/** The former member's partitions and target become the new one's, whose session the caller begins. */
 export function replace(
   turn: Turn,
   groupId: string,
@@ -244,8 +257,6 @@ export function replace(
   const member = { metadata, target, current };
   turn.remind("session", groupId, former.memberId, null);
   turn.remind("revoke", groupId, former.memberId, null);
-  // Also when the request turns out to be faulty: somebody has to give the place back.
-  turn.remind("session", groupId, memberId, sessionMs(turn, groupId, member));
   turn.write([
     ...tombstonesOf(groupId, former.memberId),
     ...memberRecords({ groupId, memberId }, member),
