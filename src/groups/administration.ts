@@ -5,6 +5,7 @@ import { ClassicGroup, nothing } from "./classic/classic-group.ts";
 import { consumerProtocolType, readTopics } from "./consumer-protocol.ts";
 import { assignorOf, namesWanted } from "./consumer/assignment.ts";
 import { removal } from "./consumer/conversion.ts";
+import { awaitsSearch } from "./consumer/patterns.ts";
 import { memberStates } from "./consumer/reconciliation.ts";
 import { offsetOf, offsetsOf, type GroupOffsets } from "./group-offsets.ts";
 import {
@@ -225,6 +226,10 @@ export function deleteOffsets(
 ): AnswerOf<"deleteOffsets"> {
   const members = membersOf(turn, groupId);
   if (members === null) return notFound(groupId);
+  if (awaitsSearch(turn, groupId)) {
+    const detail = `Group ${groupId} is looking for the topics of a pattern`;
+    return refuse("coordinator_load_in_progress", detail, { retryAfterMs: 100 });
+  }
   const subscribed = subscribedTopics(turn, groupId);
   if (subscribed === null)
     return refuse("non_empty_group", `Group ${groupId} has ${members} members of its own protocol`);

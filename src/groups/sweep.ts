@@ -9,6 +9,7 @@
 
 import { groupTombstones, subscribedTopics, tombstoneOf } from "./administration.ts";
 import { consumerState, followReplicas } from "./consumer/assignment.ts";
+import { awaitsSearch } from "./consumer/patterns.ts";
 import { offsetsOf, type GroupOffsets } from "./group-offsets.ts";
 import { groupIds, groupState, offsetsState } from "./group-state.ts";
 import { pendingOffsets } from "./pending-offsets.ts";
@@ -24,7 +25,8 @@ export function sweep(turn: Turn): void {
   const inUse = new Set(pendingOffsets(turn.states).map(({ key }) => key.group));
   const time = Math.min(turn.time, turn.passed());
   for (const groupId of groupIds(turn.states)) {
-    if (inUse.has(groupId) || awaitsMetadata(turn, groupId)) continue;
+    if (inUse.has(groupId) || awaitsMetadata(turn, groupId) || awaitsSearch(turn, groupId))
+      continue;
     records.push(...expired(turn, groupId, time));
     if (records.length >= recordsMax) break;
   }

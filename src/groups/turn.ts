@@ -29,8 +29,8 @@ export interface GroupMemory {
   readonly deferred: Set<string>;
   /** Groups that the last sweep found far from their replicas. */
   readonly misplaced: Set<string>;
-  /** Searches for topics by pattern that are under way. */
-  readonly searches: Map<string, Search>;
+  /** Searches for topics by pattern that are under way; null: about to begin. */
+  readonly searches: Map<string, Search | null>;
   /** When a member's session began last, by the name of its deadline; monotonic, ms. */
   readonly heard: Map<string, number>;
   /** Those of `heard` that have named their present assignment as what they own. */

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { RE2JS } from "re2js";
 
 import { compilePattern } from "../../src/name-pattern.ts";
-import { Club } from "./club.ts";
+import { Club, idOf } from "./club.ts";
 
 const joining = { memberEpoch: 0, owned: [], rebalanceTimeoutMs: 60_000 };
 
@@ -72,6 +72,29 @@ describe("a pattern", () => {
     club.now("consumerHeartbeat", { ...joining, memberId: "ana", pattern: "o.*" });
     club.trial.moveLeader();
     expect(targetOf(club)).toEqual(["orders"]);
+  });
+
+  test.each([
+    ["o.*", "group_subscribed_to_topic"],
+    ["x.*", null],
+  ] as const)("is searched before offsets are deleted: %s", (pattern, code) => {
+    const club = new Club();
+    club.commit({ 0: 1 });
+    club.now("consumerHeartbeat", { ...joining, memberId: "ana", pattern });
+    const topics = [{ topic: "orders", topicId: idOf("orders"), partitions: [0] }];
+    expect(club.refused("deleteOffsets", { topics })).toBe("coordinator_load_in_progress");
+    club.trial.pass(1);
+    expect(club.now("deleteOffsets", { topics }).topics[0].partitions[0].code).toBe(code);
+  });
+
+  test("is searched before offsets expire", () => {
+    const club = new Club({ orders: 4 }, { offsetsRetentionMs: 500, sweepIntervalMs: 1_000 });
+    club.commit({ 0: 1 });
+    club.now("consumerHeartbeat", { ...joining, memberId: "ana", topics: ["orders"] });
+    club.trial.now += 1_001;
+    club.now("consumerHeartbeat", { ...joining, memberId: "ana", pattern: "o.*" });
+    club.trial.pass(1);
+    expect(club.offsets()).toEqual({ 0: 1 });
   });
 
   test("finds a topic that was created just before a member left", () => {

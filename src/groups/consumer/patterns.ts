@@ -61,8 +61,15 @@ export function searchSoon(turn: Turn, groupId: string): void {
   const group = consumerState(turn, groupId);
   if (group === null || group.patterns.size + patternsOf(group).size === 0) return;
   const under = turn.memory.searches.get(groupId);
-  if (under !== undefined) under.isStale = true;
+  if (under) under.isStale = true;
+  else turn.memory.searches.set(groupId, null);
   turn.remind("patterns", groupId, "", 0);
+}
+
+/** A pattern without topics is being searched, so nobody can tell yet which offsets the group needs. */
+export function awaitsSearch(turn: Turn, groupId: string): boolean {
+  const group = turn.memory.searches.has(groupId) ? consumerState(turn, groupId) : null;
+  return group !== null && !patternsOf(group).isSubsetOf(group.patterns);
 }
 
 /** The next slice. */
@@ -71,7 +78,7 @@ export function search(turn: Turn, groupId: string): void {
   const group = consumerState(turn, groupId);
   if (group === null) return void memory.searches.delete(groupId);
   let under = memory.searches.get(groupId);
-  if (under === undefined) {
+  if (!under) {
     const patterns = [...patternsOf(group)];
     const names = [...topics.names()];
     under = {
