@@ -18,7 +18,13 @@ import type { Route } from "./route.ts";
 import type { Services } from "./services.ts";
 import { faultsOf, shown } from "./validate.ts";
 import { setAgeHeader, type RequestContext } from "./request-context.ts";
-import { cursorOf, metadataAgeMs, partitionsOf, readsWholeTopic } from "./whole-topic.ts";
+import {
+  cursorOf,
+  metadataAgeMs,
+  partitionsOf,
+  partitionsRead,
+  readsWholeTopic,
+} from "./whole-topic.ts";
 
 /** Whether openRouteBehind() may come to more. Cost: three look-ups, and reading a cursor. */
 export function wantsMore(
@@ -79,7 +85,7 @@ export async function openRouteBehind(
   const ageMs = wantsAge(call)
     ? Math.max(
         metadataAgeMs(call),
-        (await services.broker.records.age(call.topic, partitionsOf(call))).ms,
+        (await services.broker.records.age(call.topic, partitionsRead(call))).ms,
       )
     : null;
   // Not "leader": one that was deposed during a long pause would answer with less than the bound promises.
@@ -156,11 +162,7 @@ function knows({ broker }: Services, { topicId, offsets }: Session): boolean {
 async function reach(call: RouteContext): Promise<Refusal | null> {
   const offsets = call.seen;
   if (offsets === undefined) return null;
-  const named = partitionsOf(call);
-  const cursor = named.length === 0 ? cursorOf(call) : null;
-  const read = new Set(
-    cursor?.all === false ? cursor.positions.map(({ partition }) => partition) : named,
-  );
+  const read = new Set(partitionsRead(call));
   const seen = [...offsets]
     .map(([partition, offset]) => ({ partition, offset }))
     .filter(({ partition }) => read.size === 0 || read.has(partition));

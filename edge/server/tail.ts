@@ -23,6 +23,7 @@ import { followingConsistency } from "./session.ts";
 import { TailConnection, type TailLine, type TailStart } from "./tail-connection.ts";
 import type { TailEnd } from "./tail-reader.ts";
 import { whileAllowed } from "./while-allowed.ts";
+import { partitionsRead } from "./whole-topic.ts";
 import { shownAs } from "./record-text.ts";
 
 export const tailHeaders = {
@@ -89,7 +90,7 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
     otherwise: "latest",
     filter,
     consistency: await followingConsistency(call, [
-      { topic: view.name, partitions: call.query.partition ?? [] },
+      { topic: view.name, partitions: partitionsRead(call) },
     ]),
     seen: call.seen,
     isolation: call.isolation,

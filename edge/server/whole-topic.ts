@@ -26,9 +26,15 @@ export function partitionsOf({ partition, query }: RouteContext): readonly numbe
   return partition >= 0 ? [partition] : ((query as ReadQuery).partition ?? []);
 }
 
+/** By path, query or cursor; none: all. */
+export function partitionsRead(call: RouteContext): readonly number[] {
+  const named = partitionsOf(call);
+  const cursor = named.length === 0 ? cursorOf(call) : null;
+  return cursor?.all === false ? cursor.positions.map(({ partition }) => partition) : named;
+}
+
 export function readsWholeTopic(call: RouteContext): boolean {
-  if (partitionsOf(call).length > 0) return false;
-  return cursorOf(call)?.all !== false;
+  return partitionsRead(call).length === 0;
 }
 
 /** Where the read or tail goes on; null: at no valid cursor. */

@@ -147,3 +147,17 @@ test("a session waits only for the partitions that a cursor follows", async () =
   cluster.node(3).crash();
   expect(await statusOf(some, 1, 1)).toBe(200);
 });
+
+test("the age is that of the partitions that a cursor follows", async () => {
+  const { ask, cluster, world } = await openWithTopicAt(3);
+  const replicas = [[1, 2, 3]];
+  must(await cluster.until(cluster.broker(1).topics.addPartitions("g", 2, { replicas })));
+  await world.run(3_000);
+  const { cursor } = (await ask(3, `${topic}/records?partition=0`)).json;
+  cluster.network.cutOff("ap");
+  await world.run(8_000);
+  for (const line of [`${topic}/records`, "HEAD /v1/topics/g/tail"]) {
+    const ageOf = async (query: string) => (await ask(3, `${line}?${query}`, at("local"))).age;
+    expect([await ageOf("partition=0"), await ageOf(`cursor=${cursor}`)]).toEqual(["0", "0"]);
+  }
+});
