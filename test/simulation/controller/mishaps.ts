@@ -58,10 +58,19 @@ function restoreUnwarned(scene: Scene, random: Stream): void {
   }
   heal(scene, { mayRecover: true });
   site.run(1_000);
+  // A replica that copies unconfirmed records aside does so in real time, and stays behind until it gives up.
+  if (isAnyBehind(site)) site.run(6_000);
   for (const machine of site.machines) machine.kill();
   ledger.lose([victim], () => victim.replaceFolder(copy));
   if (random.chance(0.5)) site.network.isolate(victim.nodeId);
   startInTurn(site, random);
+}
+
+function isAnyBehind({ machines }: Site): boolean {
+  const replicas = machines.flatMap((machine) => machine.replicas());
+  return Map.groupBy(replicas, ({ logId }) => logId)
+    .values()
+    .some((copies) => new Set(copies.map(({ lastIndex }) => lastIndex)).size > 1);
 }
 
 /** By two minutes to a year, either way. Exactly the node whose clock is off says so; of two nodes nobody can tell which. */
