@@ -164,6 +164,8 @@ export class ElectionTrigger {
     // A successor that needs this replica could not send it a record.
     const { liveness } = this.#parts.context;
     if (liveness?.isUnfitToReceive === true && !this.#othersCanElect(node)) return "waits";
+    // Nor get its vote in time, for that needs a flush: nobody would lead.
+    if (liveness?.unfit === "flush" && this.#isIndispensable(node)) return "waits";
     const to = this.#nextSuccessor(node, canLead);
     if (to === 0) return "waits";
     driver.guarded(() => node.transferLeader(to));
@@ -200,6 +202,19 @@ export class ElectionTrigger {
     const { incoming, outgoing } = core.tracker.configuration.voters;
     const isAble = (id: number): boolean => liveness?.canLead(nodeOf(id)) === true;
     return isMajority(incoming, isAble) && isMajority(outgoing, isAble);
+  }
+
+  /** The other voters that live are no majority, and no peer reaches more nodes than this one does. */
+  #isIndispensable({ core }: RawNode<unknown>): boolean {
+    const { log, pendingConfIndex } = core;
+    // The others may count by a change that waits for the disk here.
+    if (log.applied < pendingConfIndex && pendingConfIndex <= log.committed) return false;
+    const liveness = this.#parts.context.liveness!;
+    const { incoming, outgoing } = core.tracker.configuration.voters;
+    const isOther = (id: number): boolean => liveness.live(nodeOf(id));
+    if (isMajority(incoming, isOther) && isMajority(outgoing, isOther)) return false;
+    const peers = liveness.peers().filter(({ live }) => live);
+    return peers.every(({ reachedCount = Infinity }) => reachedCount <= peers.length);
   }
 
   /** Voters take turns: one may ignore every offer, because it is damaged, or has applied its removal while this leader's disk

@@ -37,3 +37,32 @@ test("a preferred leader that is too slow to win is asked ever more seldom, unti
   await cluster.until(slow.start());
   await cluster.eventually("the preferred leader", () => cluster.leaderOf("t") === slow, 20_000);
 }, 60_000);
+
+async function withSlowLeader() {
+  const cluster = await BrokerCluster.of(3);
+  granted(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+  await cluster.until(cluster.append(1, "t", ["x"]));
+  const slow = cluster.leaderOf("t")!;
+  const [away, other] = cluster.nodes.filter((node) => node !== slow);
+  slow.diskMs.append = 20_000;
+  const write = () => cluster.append(other.nodeId, "t", ["y"], { timeoutMs: 45_000 });
+  const isRelieved = () => [away, other].includes(cluster.leaderOf("t")!);
+  return { cluster, slow, away, write, isRelieved };
+}
+
+test("a leader with a slow disk leads on until the others can elect without it", async () => {
+  const { cluster, slow, away, write, isRelieved } = await withSlowLeader();
+  away.crash();
+  granted(await cluster.until(write(), 60_000));
+  expect(cluster.leading("controller")?.nodeId).toBe(slow.nodeId);
+  void write();
+  await cluster.until(away.start());
+  await cluster.eventually("another leader", isRelieved, 8_000);
+}, 60_000);
+
+test("a leader with a slow disk hands over if only its own link to the third voter is cut", async () => {
+  const { cluster, slow, away, write, isRelieved } = await withSlowLeader();
+  cluster.network.cut(slow.nodeId, away.nodeId);
+  void write();
+  await cluster.eventually("another leader", isRelieved, 8_000);
+}, 60_000);
