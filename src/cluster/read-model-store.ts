@@ -10,6 +10,7 @@ import { eq } from "drizzle-orm";
 import type { LibSQLDatabase } from "drizzle-orm/libsql";
 import { drizzle } from "drizzle-orm/libsql/sqlite3";
 import { configs, nodes, partitions, topics } from "../../drizzle/state/schema.ts";
+import { Fault } from "../errors.ts";
 import { migrate } from "../journal/schema.ts";
 import { openSqlite, sqliteUri } from "../journal/sqlite.ts";
 import type { NodeState, TopicState } from "./cluster-state.ts";
@@ -30,7 +31,7 @@ export class ReadModelStore {
     this.#db = drizzle(client);
   }
 
-  /** Opens the file and brings its schema up to date; a file that cannot be is made anew, for nothing in it counts. */
+  /** Opens the file and brings its schema up to date; one that cannot be, or is damaged, is made anew. */
   static open(path: string): ReadModelStore {
     try {
       prepare(path);
@@ -63,6 +64,8 @@ function prepare(path: string): void {
   try {
     connection.exec("PRAGMA journal_mode=WAL");
     migrate(connection, "state");
+    if (connection.get("SELECT 1 FROM pragma_quick_check WHERE quick_check <> 'ok'"))
+      throw new Fault("storage_damaged", `Cannot use ${path}: it is damaged`);
   } finally {
     connection.close();
   }

@@ -1,5 +1,5 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Database } from "bun:sqlite";
@@ -119,6 +119,19 @@ test("a file that is no database is made anew", async () => {
   writeFileSync(path, "this is not a database ".repeat(400));
   const state = new ClusterState();
   apply(state, create("a"), null);
+  const model = modelOf(path, state);
+  await model.close();
+  expect(model.failure).toBeNull();
+  expect(rows(path, topicsSql)).toHaveLength(1);
+});
+
+test("a file with a damaged table is made anew", async () => {
+  const [whole, path] = [join(folder, "whole.db"), join(folder, "damaged.db")];
+  const state = new ClusterState();
+  apply(state, create("a"), null);
+  await modelOf(whole, state).close();
+  rows(whole, `VACUUM INTO '${path}'`);
+  writeFileSync(path, readFileSync(path).fill(7, 4_096, 8_192));
   const model = modelOf(path, state);
   await model.close();
   expect(model.failure).toBeNull();
