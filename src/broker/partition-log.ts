@@ -465,7 +465,8 @@ export class PartitionLog {
       const ask = () =>
         this.#atLeader(verbs.fetch, question, { timeoutMs: requestMs, skipsOffline });
       const read = await this.#unlessCutOff(ask, "none");
-      size.fit({ bytes: read.ok ? lengthOf(read.batches) : 0, ms: world.monotonic() - askedAt });
+      const bytes = read.ok ? (read.carriedBytes ?? lengthOf(read.batches)) : 0;
+      size.fit({ bytes, ms: world.monotonic() - askedAt });
       if (read.ok && !this.isLedHere) this.#heard(read.bounds);
       return read;
     });

@@ -22,6 +22,7 @@ import { appendInAllRegions } from "./all-regions.ts";
 import type { Assignments } from "./assignments.ts";
 import { fieldsOf, text } from "./call-fields.ts";
 import type { ClusterView } from "./cluster-view.ts";
+import { headerText } from "./held-batches.ts";
 import { hasAdvanced } from "./log-bounds.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import {
@@ -121,9 +122,12 @@ export class PartitionServer {
     if (waiting !== null && (!(await waiting) || signal.aborted)) return { head: givenUp };
     const answer = await verb.run(partition, question, from);
     if (!answer.ok || answer.batches === undefined) return { head: answer };
-    const { batches, release, ...rest } = answer;
+    const { batches: all, release, ...rest } = answer;
+    const { held } = fieldsOf(head);
+    const isHeld = held !== undefined && all.length > 0 && held === headerText(all[0]);
+    const batches = isHeld ? all.slice(1) : all;
     return {
-      head: { ...rest, lengths: batches.map(({ length }) => length) },
+      head: { ...rest, ...(isHeld && { isHeld }), lengths: batches.map(({ length }) => length) },
       body: batches,
       release,
     };

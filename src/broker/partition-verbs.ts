@@ -112,7 +112,11 @@ export const verbs = {
       return "ok" in bounds ? bounds : { ok: true, bounds };
     },
   }),
-  fetch: row<LogFetch, FetchedBatches & { readonly bounds: PartitionBounds }>({
+  /** `carriedBytes`: of the batches that have crossed the line (held-batches.ts). */
+  fetch: row<
+    LogFetch,
+    FetchedBatches & { readonly bounds: PartitionBounds; readonly carriedBytes?: number }
+  >({
     name: "fetch",
     question: shape<Omit<LogFetch, "skipsOffline" | "compacted" | "endMin">>({
       offset,
@@ -121,12 +125,13 @@ export const verbs = {
       isolation: optional(oneOf("committed", "uncommitted")),
     }),
     answer: (head, name) => {
-      const { batches } = fieldsOf(head);
+      const { batches, carriedBytes } = fieldsOf(head);
       const bounds = boundsIn(fieldsOf(head)["bounds"], name);
       const aborted = abortedIn(fieldsOf(head)["aborted"], name);
       return {
         ok: true,
         batches: batches as Uint8Array[],
+        carriedBytes: carriedBytes as number,
         aborted,
         bounds,
         release: nothingToRelease,

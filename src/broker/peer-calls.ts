@@ -5,9 +5,11 @@
 // asking again (partition-log.ts, ordered-appends.ts).
 
 import { refusalOf, type Refusal } from "../errors.ts";
-import type { CallRequest, Calls } from "../transport/calls.ts";
+import type { LogFetch } from "../partition/append.ts";
+import type { CallAnswer, CallRequest, Calls } from "../transport/calls.ts";
 import { fieldsOf, list, number, unreadable } from "./call-fields.ts";
-import { refusalIn, type CallShape } from "./partition-verbs.ts";
+import { headerText, HeldBatches } from "./held-batches.ts";
+import { refusalIn, verbs, type CallShape } from "./partition-verbs.ts";
 
 /** Whom, about which log, and for how long. */
 export interface Asked {
@@ -19,6 +21,7 @@ export interface Asked {
 export class PeerCalls {
   readonly #calls: Calls;
   readonly #stopped: AbortSignal;
+  readonly #held = new HeldBatches();
   readonly counters = {
     /** Requests that were sent to another node, and those that could not be made, or broke. */
     forwarded: 0,
@@ -45,7 +48,12 @@ export class PeerCalls {
     const { counters } = this;
     counters.forwarded += 1;
     for (const { length } of more.body ?? []) counters.appendBytes += length;
-    const head = logId === undefined ? question : { logId, ...question };
+    const isFetch = call.name === verbs.fetch.name;
+    const held = isFetch ? this.#held.find(logId!, (question as LogFetch).offset) : undefined;
+    const head =
+      logId === undefined
+        ? question
+        : { logId, ...question, ...(held && { held: headerText(held) }) };
     const signal = more.signal ?? this.#stopped;
     try {
       const answer = await this.#calls.call({
@@ -61,7 +69,12 @@ export class PeerCalls {
       const refusal = refusalIn(answer.head);
       if (refusal !== null) return refusal;
       counters.fetchBytes += answer.body.length;
-      return call.answer(withBatches(answer.head, answer.body), call.name);
+      const fields = fieldsOf(answer.head);
+      if (fields["lengths"] === undefined) return call.answer(fields, call.name);
+      const batches = batchesIn(answer);
+      if (isFetch) this.#held.keep(logId!, batches);
+      if (held && fields["isHeld"] === true) batches.unshift(held);
+      return call.answer({ ...fields, batches, carriedBytes: answer.body.length }, call.name);
     } catch (thrown) {
       counters.failed += 1;
       return refusalOf(thrown);
@@ -70,16 +83,14 @@ export class PeerCalls {
 }
 
 /** Batches lie back to back in the body; the head says how long each is. */
-function withBatches(head: unknown, body: Uint8Array): unknown {
+function batchesIn({ head, body }: CallAnswer): Uint8Array[] {
   const { lengths } = fieldsOf(head);
-  if (lengths === undefined) return head;
   let at = 0;
-  const batches = list(number)(lengths, "lengths").map((length) => {
+  return list(number)(lengths, "lengths").map((length) => {
     const end = at + length;
     if (!(end > at && end <= body.length)) throw unreadable("a batch ends outside the answer");
     const batch = body.subarray(at, end);
     at = end;
     return batch;
   });
-  return { ...fieldsOf(head), batches };
 }
