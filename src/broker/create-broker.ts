@@ -106,8 +106,9 @@ export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   readonly holdsCleanup?: (controller: Controller) => boolean;
   /** The disk has lost writes, and no start has served since: a partition without a log may have had one. */
   readonly mayLackLogs?: boolean;
-  /** Until it resolves, coordinators write no markers: one may have lost a decision to commit (transactions-after-loss.ts). */
-  readonly markerHold?: Promise<void> | undefined;
+  /** Until it resolves, coordinators write no markers: one may have lost a decision to commit (transactions-after-loss.ts).
+   *  It gives MarkerParts.commits. */
+  readonly markerHold?: Promise<MarkerParts["commits"]> | undefined;
   readonly tier?: BrokerTier | undefined;
 }
 
@@ -176,7 +177,7 @@ export async function createBroker(
   if (options.mayLackLogs === true) await createLostLogs(controller, needs.host);
   // Coordinators are opened by the logs, to which they write markers.
   const markers = Promise.withResolvers<MarkerParts>();
-  const released = options.markerHold?.then(() => markers.promise) ?? markers.promise;
+  const released = afterHold(markers.promise, options);
   const known = new KnownTopics(
     controller,
     markers.promise.then(({ sessions }) => sessions),
@@ -504,4 +505,8 @@ async function dropLeftovers(controller: Controller, logs: PartitionLogs): Promi
   for (const logId of logs.logIds())
     if (controller.isDeleted(placeOf(logId)?.topicId ?? ""))
       await logs.remove(logId).catch(() => undefined);
+}
+
+function afterHold(parts: Promise<MarkerParts>, options: BrokerOptions): Promise<MarkerParts> {
+  return options.markerHold?.then(async (commits) => ({ ...(await parts), commits })) ?? parts;
 }

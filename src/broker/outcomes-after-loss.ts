@@ -38,6 +38,8 @@ export interface Outcome extends Pick<Part, "logId" | "producerId" | "lastOffset
   readonly proven: boolean;
   /** Proven by a serial, and so by no clock: it counts for more than what is left of its coordinator. */
   readonly isNamed?: boolean;
+  /** Left out in the file of an older version. */
+  readonly serial?: number;
 }
 
 /** Each log's id and entries, anew at every call. */
@@ -53,8 +55,8 @@ export function outcomesOf(logs: Logs): Outcome[] {
     for (const { part, others } of byProducer.get(other.producerId) ?? [])
       if (other.logId !== part.logId && !mayBeEarlier(other, part)) others.push(other);
   return open.map(({ part, others }) => {
-    const { logId, producerId, lastOffset } = part;
-    return { logId, producerId, lastOffset, ...decide(part, others) };
+    const { logId, producerId, lastOffset, serial } = part;
+    return { logId, producerId, lastOffset, serial, ...decide(part, others) };
   });
 }
 

@@ -9,6 +9,7 @@ import type { MarkerTask } from "../transactions/machine.ts";
 import type { RequestOf } from "../transactions/requests.ts";
 import type { Timer, World } from "../world.ts";
 import { transactionsTopic } from "./coordinators.ts";
+import type { Outcome } from "./outcomes-after-loss.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
 import type { Sessions } from "./sessions.ts";
@@ -25,6 +26,8 @@ export interface MarkerParts {
   readonly world: World;
   readonly topics: Topics;
   readonly sessions: Sessions;
+  /** After a loss: committed in other partitions, and still open. Their coordinators may have lost that, and abort. */
+  readonly commits?: readonly Outcome[] | undefined;
 }
 
 /** Tries each partition once. Never rejects. */
@@ -34,6 +37,9 @@ export async function writeMarkers(
   coordinatorEpoch: number,
 ): Promise<RequestOf<"markersWritten">> {
   const marker = { ...outcome, coordinatorEpoch };
+  const { producerId, serial } = marker;
+  if (parts.commits?.some((one) => one.producerId === producerId && one.serial === serial))
+    marker.type = "commit";
   const failed = topics.map((topic) => ({ ...topic, partitions: [] as number[] }));
   const waiting = topics.flatMap(({ topicId, partitions }, at) =>
     partitions.map((partition) => ({ topicId, partition, at })),
@@ -45,7 +51,7 @@ export async function writeMarkers(
   };
   await Promise.all(Array.from({ length: Math.min(waiting.length, underWayMax) }, work));
   const left = failed.filter(({ partitions }) => partitions.length > 0);
-  return { kind: "markersWritten", transactionalId, serial: marker.serial, left };
+  return { kind: "markersWritten", transactionalId, serial, left };
 }
 
 /** Whether the partition is done. */

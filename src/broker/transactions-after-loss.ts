@@ -23,10 +23,10 @@ interface Open {
 /** A transaction that is ended without proof of how it had ended. */
 type Guess = TopicPartition & Open & Pick<Outcome, "type">;
 
-interface Hooks {
+export interface Hooks {
   readonly onGuess: (guess: Guess) => void;
   /** Ends BrokerOptions.markerHold. */
-  readonly releaseMarkers: () => void;
+  readonly releaseMarkers: (commits: readonly Outcome[]) => void;
 }
 
 /** Yields the answer to each step. Cost: a write for each transactional id; every partition is opened. */
@@ -39,10 +39,19 @@ export async function* endTransactions(
   // First: a coordinator aborts what it takes for open at a renewal, or as soon as it wakes if the time is up.
   const commits = outcomes.filter(({ type, isNamed }) => type === "commit" && isNamed === true);
   const logIds = new Set(commits.map(({ logId }) => logId));
-  for (const place of allPartitions(broker))
-    if (logIds.has(place.logId))
-      yield* endOpen(broker, place, (open) => outcomeOf(commits, place.logId, open)?.type);
-  releaseMarkers();
+  const refused = new Set<string>();
+  for (const { logId, ...place } of allPartitions(broker)) {
+    if (!logIds.has(logId)) continue;
+    for await (const step of endOpen(
+      broker,
+      place,
+      (open) => outcomeOf(commits, logId, open)?.type,
+    )) {
+      if (!step.ok) refused.add(logId);
+      yield step;
+    }
+  }
+  releaseMarkers(commits.filter(({ logId }) => refused.has(logId)));
   const listed = await transactions.list();
   if ("ok" in listed) {
     yield listed;

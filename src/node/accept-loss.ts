@@ -12,7 +12,7 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import { manifestFinder, type FoundManifest } from "../broker/manifest-after-loss.ts";
 import { outcomesOf, type Outcome } from "../broker/outcomes-after-loss.ts";
 import type { BrokerTier } from "../broker/tiering.ts";
-import { endTransactions } from "../broker/transactions-after-loss.ts";
+import { endTransactions, type Hooks } from "../broker/transactions-after-loss.ts";
 import type { TopicPartition } from "../broker/transactions.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
@@ -356,7 +356,7 @@ function copyOf(dir: string, clusterId: string | null) {
 export async function finishLoss(
   dir: string,
   broker: Broker,
-  { log, releaseMarkers }: { readonly log: Log; readonly releaseMarkers: () => void },
+  { log, releaseMarkers }: { readonly log: Log } & Pick<Hooks, "releaseMarkers">,
 ): Promise<void> {
   const file = lossFile(dir);
   const outcomes = JSON.parse(readFileSync(file, "utf8")) as Outcome[];

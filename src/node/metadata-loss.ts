@@ -3,6 +3,7 @@
 // Promise: a replay passes over none unless a person has accepted a loss; a run that may lack one deletes nothing by configs.
 // Left to others: asking the learners (consensus/lost-commands.ts), lost last changes (accept-loss.ts), the hold (broker/cleanup-hold.ts).
 
+import type { Outcome } from "../broker/outcomes-after-loss.ts";
 import { rmSync } from "node:fs";
 import { cleanupHeld } from "../broker/cleanup-hold.ts";
 import type { Controller } from "../cluster/controller.ts";
@@ -36,7 +37,7 @@ export class MetadataLoss {
   #hasLostFlushes = false;
   hasPassedOver = false;
   /** See BrokerOptions; null: no loss has left transactions to end. */
-  readonly markerHold: PromiseWithResolvers<void> | null;
+  readonly markerHold: PromiseWithResolvers<readonly Outcome[]> | null;
 
   /** Before the journal is opened. Throws as #remember(). */
   constructor(start: Start) {

@@ -156,6 +156,23 @@ test("a commit marker counts though its coordinator takes the transaction for op
   expect((await committedValues()).sort()).toEqual(["one", "one", "two", "two"]);
 });
 
+test("it counts though a partition refuses the marker at first", async () => {
+  await commitInOne("one", 1);
+  await commitInOne("two", 2);
+  await (await writerOf("open", 2)).send("open", [0, 1]);
+  await stop();
+  rmSync(join(dir, "journal", flatFiles().at(-1)!));
+  const { endTransactions } = afterLoss;
+  using refused = spyOn(afterLoss, "endTransactions");
+  refused.mockImplementationOnce((broker, ...rest) => {
+    spyOn(broker.transactions, "writeMarker").mockResolvedValue(refuse("storage_full", "No room"));
+    return endTransactions(broker, ...rest);
+  });
+  await start({ acceptLoss: true });
+  rmSync(lossFile(dir));
+  expect((await committedValues()).sort()).toEqual(["one", "one", "two", "two"]);
+});
+
 test("it counts though its coordinator wakes first, and finds the time up", async () => {
   await commitInOne("one", 2);
   await stop();
