@@ -21,6 +21,7 @@ import { packetKinds } from "../consensus/wire/packet-kinds.ts";
 import { askForMember, PeerList } from "../cluster/peer-list.ts";
 import { WantedIncarnation } from "../cluster/wanted-incarnation.ts";
 import { codes, refuse, type Fault, type Refusal } from "../errors.ts";
+import { limits } from "../limits.ts";
 import { within, type World } from "../world.ts";
 import { AuthorityHandover } from "./authority-handover.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
@@ -104,6 +105,8 @@ export class PeerSide {
   #known = "";
   /** Nodes that have sent a packet. */
   readonly #senders = new Set<number>();
+  /** Nodes that have called while they were unknown. */
+  readonly #awaited = new Set<number>();
   /** The other members as they were known before the metadata was. */
   #first: readonly Peer[] = [];
 
@@ -270,7 +273,7 @@ export class PeerSide {
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
    *  lead every log beside the real leaders. */
   #onSender(from: number): void {
-    if (!this.#senders.has(from) && this.#isUnknown(from)) void this.#awaitMember(from);
+    if (!this.#senders.has(from)) void this.#awaitMember(from);
     this.#senders.add(from);
     if (!this.#hasForgotten(from)) return;
     const isRecovered = (this.#identity.recovery ?? 0) > 0;
@@ -279,6 +282,9 @@ export class PeerSide {
 
   /** It alone may know that this folder is old, and may be gone by the end of the start, when PeerList would ask who it is. */
   async #awaitMember(from: number): Promise<void> {
+    if (this.#awaited.has(from) || this.#awaited.size >= limits.nodesMax) return;
+    if (!this.#isUnknown(from)) return;
+    this.#awaited.add(from);
     this.#host?.recollection?.onUnknown(from);
     const whom = () =>
       this.#peers === null && !this.#closed && this.#isUnknown(from)
@@ -295,6 +301,7 @@ export class PeerSide {
     if (this.#tls?.isIssuedTo(from, certificate) === false) return;
     if (this.#tls === undefined || this.#owner?.state().removedNodes.size === 0)
       this.#onSender(from);
+    else void this.#awaitMember(from);
   }
 
   #isUnknown(from: number): boolean {

@@ -10,6 +10,7 @@ import { Recovery } from "../../src/cluster/recovery.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { DiskMemory } from "../../src/consensus/liveness/disk-memory.ts";
 import { refuse } from "../../src/errors.ts";
+import type { ClusterTls } from "../../src/node/cluster-tls.ts";
 import { SimulatedStore } from "../journal/simulated-store.ts";
 import { Stream } from "../world/random.ts";
 import { ProcessWorld } from "../world/virtual-time.ts";
@@ -472,20 +473,33 @@ test("a node that was down while another joined asks who that is, and does not w
   expect(third.broker!.controller.state.nodes.has(fourth.nodeId)).toBe(true);
 }, 60_000);
 
-test("a member that joined after the copy warns a restored node within a second (seed 6100129)", () => {
-  const trace: string[] = [];
-  using site = new Site(1, (line) => trace.push(line));
-  const { node, check } = formed(site, 2, [1, 2]);
-  node(2).backUp();
-  site.add();
-  site.run(3_000);
-  node(1).kill();
-  node(2).replaceFolder(node(2).copies.at(-1)!);
-  for (const nodeId of [1, 2]) node(nodeId).start();
-  site.run(1_000);
-  expect(trace.join()).toContain("node 3 remembers");
-  check();
-}, 60_000);
+/** Takes every caller's certificate for its own. */
+const trustingTls = {
+  open: () => Promise.resolve(),
+  close: () => undefined,
+  isIssuedTo: () => true,
+  authorityKey: null,
+} as unknown as ClusterTls;
+
+test.each(["without", "with"])(
+  "%s --secure, a member that joined after the copy warns a restored node within a second (seed 6100129)",
+  (mode) => {
+    const trace: string[] = [];
+    using site = new Site(1, (line) => trace.push(line));
+    const { node, check } = formed(site, 2, [1, 2]);
+    node(2).backUp();
+    site.add();
+    site.run(3_000);
+    node(1).kill();
+    node(2).replaceFolder(node(2).copies.at(-1)!);
+    if (mode === "with") site.configure = (options) => ({ ...options, clusterTls: trustingTls });
+    for (const nodeId of [1, 2]) node(nodeId).start();
+    site.run(1_000);
+    expect(trace.join()).toContain("node 3 remembers");
+    check();
+  },
+  60_000,
+);
 
 test("a restored voter of two that has become one of three since the copy waits for the warning too", () => {
   using site = new Site(1);
