@@ -45,7 +45,7 @@ export const mirrorCommands: readonly Command[] = [
       "The source stops taking writes, this cluster copies the rest and goes on at the next offset, and the source\n" +
       "becomes its mirror. To switch back, run the same there. Once begun it goes on without this command.\n" +
       "Refuses while a group that has members here may skip records. Exits with 1, having switched, if that begins\n" +
-      "only once the source has stopped.",
+      "only once the source has stopped, or if a topic was left out.",
     options: [...usual, ...back],
     examples: [["rivulet mirror switch dr --url http://us:7480", "us owns them afterwards"]],
     load: async () => (await import("./mirror.ts")).switchMirror,

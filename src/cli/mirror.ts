@@ -125,7 +125,7 @@ export async function switchMirror(call: Invocation): Promise<number> {
   );
 }
 
-/** Exit code 1 if a topic is still read-only here, or a group may skip records. */
+/** Exit code 1 if a topic is still read-only here or has no copy, or a group may skip records. */
 async function tellSwitched(
   call: Invocation,
   status: Status,
@@ -134,16 +134,20 @@ async function tellSwitched(
   const count = taken.length;
   const ahead = aheadIn(status, ({ topic }) => taken.includes(topic));
   const left = status.topics.filter(({ state }) => state !== "owned").map(({ topic }) => topic);
+  const uncopied = status.problems
+    .flatMap(({ topic }) => topic ?? [])
+    .filter((name) => !status.topics.some(({ topic }) => topic === name));
   const lines = [
     `Took over ${plural(count, "topic")}. ${status.from[0]} mirrors this cluster now.`,
     ...(count === 0
       ? [`A switch runs at the new owner. To hand topics back: --url ${status.from[0]}`]
       : []),
     ...(left.length > 0 ? [`Not taken over, and read-only here: ${left.join(", ")}`] : []),
+    ...(uncopied.length > 0 ? [`Not taken over, and not copied: ${uncopied.join(", ")}`] : []),
     ...aheadLines(ahead, `These groups ${notMovedBack}`),
   ];
   await tell(call, status, lines.join("\n"));
-  return left.length + ahead.length === 0 ? 0 : 1;
+  return left.length + uncopied.length + ahead.length === 0 ? 0 : 1;
 }
 
 /** Exit code 1 if a group may skip records. */

@@ -176,10 +176,11 @@ export class Supervisor {
     const topic = link.broker.controller.state.topic(source.name);
     const last = source.history.at(-1)!;
     const copied = { ...source, configs: source.configs.filter(isCopied) };
-    // What this cluster owned and has deleted does not come back from its own mirror.
-    if (topic === null)
-      return last.clusterId === clusterIdOf(link) ? undefined : await createCopy(link, copied);
+    // What this cluster owned and has deleted does not come back from its own mirror, nor does a successor have to make way.
+    const wasOwn = last.clusterId === clusterIdOf(link);
+    if (topic === null) return wasOwn ? undefined : await createCopy(link, copied);
     const owner = ownerOf(link, topic);
+    if (wasOwn && owner.originId !== source.originId && !isMirrored(topic)) return;
     if (owner.originId !== source.originId)
       throw conflict(
         isMirrored(topic) && owner.mirror === link.mirror.name

@@ -145,6 +145,17 @@ test("a switch leaves out what the source has deleted or made anew, and says so"
   expect(await run(b, "mirror promote dr --accept-loss")).toContain("Took over 2 topics");
 }, 60_000);
 
+test("a switch exits with 1 if a topic of the source has no copy here", async () => {
+  await using a = await startSecureNode({ auth: { mode: "off" } });
+  await using b = await startSecureNode({ auth: { mode: "off" } });
+  for (const node of [a, b]) await run(node, "topics create t");
+  await run(b, `mirror create dr --topics t --from ${a.url}`);
+  await until(b, "mirror status dr", /Another topic of that name/);
+  const { code, out, err } = await runLine(`mirror switch dr --url ${b.url}`);
+  expect(code).toBe(1);
+  expect(out + err).toContain("Not taken over, and not copied: t");
+}, 60_000);
+
 test("a key is stored sealed where the node has a seal.key, and a sealed one is not taken", async () => {
   const secrets = mkdtempSync(join(scratch, "secrets-"));
   writeFileSync(join(secrets, "seal.key"), "k".repeat(32));

@@ -23,6 +23,17 @@ test("a switch back goes on when the old owner's topic is replaced by a fresh co
   expect(await write(a, "d")).toBe(3);
 });
 
+test("an owner that makes a topic anew is not told to delete it for the copy of the old one", async () => {
+  const { world, a, b } = await mirrored();
+  await switchTo(b);
+  await world.run(3_000);
+  granted(await world.until(b.broker.topics.delete("t")));
+  granted(await world.until(b.broker.topics.create({ name: "t", partitions: 1 })));
+  await world.run(3_000);
+  expect(b.mirrors.list()[0].problems).toEqual([]);
+  expect(a.mirrors.list()[0].problems[0].detail).toContain("made it anew");
+});
+
 test.each([
   ["retention.ms", { code: "topic_is_mirrored" }],
   ["local.retention.ms", { name: "t" }],
