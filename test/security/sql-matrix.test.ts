@@ -10,6 +10,7 @@ import { addAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { aclNameOf } from "../../src/sql/server/stored-catalogue.ts";
+import { eventually } from "../connect/rest.ts";
 import { orders, revenue, sqlAt } from "../sql/node-sql.ts";
 import { aclOf, startSecureNode } from "./secure-node.ts";
 import { ownOrders, startShop } from "./shop.ts";
@@ -103,6 +104,18 @@ test("a push query ends with its caller's key", async () => {
   await pushed.ended;
   expect(pushed.lines.at(-1)).toMatchObject({ error: { status: 401 } });
 });
+
+test("a script at /ksql ends with its caller's key", async () => {
+  const { id, key } = granted(await addApiKey(node.security, theNode, { principal: "User:admin" }));
+  const ksql = "CREATE TYPE early AS INT; ASSERT TOPIC 'go' TIMEOUT 1 MINUTE; DROP TYPE early;";
+  const answer = node.send(key, "POST /compat/ksql/ksql", { ksql });
+  const types = async () => String(await sqlAt(node.url, node.admin).rows("SHOW TYPES"));
+  await eventually(types, (all) => all.includes("EARLY"));
+  await revokeApiKey(node.security, theNode, id);
+  await node.send(node.admin, "PUT /v1/topics/go", { partitions: 1 });
+  expect(await (await answer).json()).toMatchObject({ error_code: 40100 });
+  expect(await types()).toContain("EARLY");
+}, 60_000);
 
 test("the right to one name is not the right to a longer or an odder one", () => {
   const long = "a".repeat(70);

@@ -1,6 +1,6 @@
 // POST /ksql: statements that are no queries, and an entity for each. POST /ksql/terminate: an end to them all.
 
-import { Fault, stoppingFault } from "../../../src/errors.ts";
+import { Fault } from "../../../src/errors.ts";
 import { fail } from "../../../src/sql/errors.ts";
 import { Script } from "../../../src/sql/server/script.ts";
 import type { HttpAnswer } from "../../http/message.ts";
@@ -22,7 +22,8 @@ export async function statements(call: RouteContext): Promise<HttpAnswer> {
     entities,
   });
   try {
-    script = await new ScriptCall(call).script(request);
+    const scriptCall = new ScriptCall(call);
+    script = await scriptCall.script(request);
     const query = script.statements.find(
       ({ statement }) => statement.kind === "select" || statement.kind === "print",
     );
@@ -31,7 +32,7 @@ export async function statements(call: RouteContext): Promise<HttpAnswer> {
       return answerError(call.context, { error_code: 40002, message, ...failure(query.text) });
     }
     let chars = 0;
-    for await (const event of script.run()) {
+    for await (const event of scriptCall.whileAllowed(script.run())) {
       const entity = event.type === "done" ? entityOf(event) : null;
       if (entity === null) continue;
       const { length } = JSON.stringify(entity);
@@ -41,7 +42,6 @@ export async function statements(call: RouteContext): Promise<HttpAnswer> {
         fail("limit_exceeded", `An answer may have ${answerCharsMax} characters: ask for less`);
       entities.push(entity);
     }
-    if (call.services.closing.aborted) throw stoppingFault();
     return answerJson(call.context, 200, entities);
   } catch (thrown) {
     return answerError(call.context, {

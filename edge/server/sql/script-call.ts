@@ -76,7 +76,7 @@ export class ScriptCall {
     form: { readonly type: string; readonly idle: string; broken(why: Refusal): string },
   ): Promise<HttpAnswer> {
     const { call } = this;
-    const all = this.#whileAllowed(texts);
+    const all = this.whileAllowed(texts);
     let next: Promise<IteratorResult<string>> | null = Promise.resolve(await all.next());
     const body = new ReadableStream<Uint8Array>(
       {
@@ -105,16 +105,17 @@ export class ScriptCall {
     return streamed(call, form.type, body);
   }
 
-  async *#whileAllowed(texts: AsyncGenerator<string>): AsyncGenerator<string> {
+  /** All but empty texts. Ends what runs, and throws, when the credential ends or the node stops: a Worker's own key would go on. */
+  async *whileAllowed<Item>(items: AsyncGenerator<Item>): AsyncGenerator<Item> {
     const stop = this.call.watch((why) => this.end(why));
     const check = (): void => {
       if (this.#ending.signal.reason instanceof Fault) throw this.#ending.signal.reason;
       if (this.call.services.closing.aborted) throw stoppingFault();
     };
     try {
-      for await (const text of texts) {
+      for await (const item of items) {
         check();
-        if (text !== "") yield text;
+        if (item !== "") yield item;
       }
     } finally {
       stop();
