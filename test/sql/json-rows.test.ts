@@ -49,3 +49,20 @@ test("a JSON row's DECIMAL takes an exponent, as JSON.stringify() writes one", a
       "SqlError",
     );
 });
+
+test("a JSON row's names are not looked for among all columns and fields", () => {
+  const looksFor = (rows: number): number => {
+    let looks = 0;
+    const other = {
+      get name() {
+        looks += 1;
+        return "OTHER";
+      },
+    };
+    const type = { kind: "STRUCT", fields: [other, { name: "Z", type: { kind: "INTEGER" } }] };
+    const source = { keys: [other], values: [{ name: "X", type }] };
+    for (let row = 0; row < rows; row++) insertOf(source as never, { x: { z: 1 } });
+    return looks;
+  };
+  expect(looksFor(100)).toBe(looksFor(1));
+});

@@ -10,11 +10,7 @@ import { BIGINT, isTemporal, type Column, type SqlType } from "../types.ts";
 /** `row` is of parseExact(). Names match as they are, else in upper case. Throws SqlError. */
 export function insertOf(source: Source, row: unknown): InsertValues {
   if (!isJsonObject(row)) fail("invalid_value", "A row must be a JSON object");
-  const fields = fieldsOf(row, [
-    ...source.keys,
-    ...source.values,
-    { name: "ROWTIME", type: BIGINT },
-  ]);
+  const fields = fieldsOf(row, source);
   if (fields.length === 0) fail("invalid_value", "A row needs a column");
   const columns = fields.map(({ name }) => name);
   return {
@@ -25,15 +21,32 @@ export function insertOf(source: Source, row: unknown): InsertValues {
   };
 }
 
-function fieldsOf(object: Record<string, unknown>, columns: readonly Column[]) {
+type Shape = Source | Extract<SqlType, { kind: "STRUCT" }>;
+
+function fieldsOf(object: Record<string, unknown>, shape: Shape) {
+  const columns = columnsByName(shape);
   return Object.entries(object).map(([given, json]) => {
     const bare = given.replace(/^[`"](.*)[`"]$/s, "$1");
     const { name, type } =
-      columns.find((one) => one.name === bare) ??
-      columns.find((one) => one.name === given.toUpperCase()) ??
+      columns.get(bare) ??
+      columns.get(given.toUpperCase()) ??
       fail("unknown_column", `There is no column or field ${given.slice(0, 100)}`);
     return { name, value: expressionOf(json, type) };
   });
+}
+
+const indexes = new WeakMap<Shape, ReadonlyMap<string, Column>>();
+
+/** Made once: one line may name thousands of fields among thousands, on the main thread. */
+function columnsByName(shape: Shape): ReadonlyMap<string, Column> {
+  if (!indexes.has(shape)) {
+    const columns =
+      shape.kind === "STRUCT"
+        ? shape.fields
+        : [{ name: "ROWTIME", type: BIGINT }, ...shape.values, ...shape.keys];
+    indexes.set(shape, new Map(columns.map((one) => [one.name, one])));
+  }
+  return indexes.get(shape)!;
 }
 
 /** As deep as the type is, at most. */
@@ -56,7 +69,7 @@ function expressionOf(json: unknown, type: SqlType): Expression {
   if (Array.isArray(json) && type.kind === "ARRAY")
     return { kind: "array", items: json.map((item) => expressionOf(item, type.item)) };
   if (isJsonObject(json) && type.kind === "STRUCT")
-    return { kind: "struct", fields: fieldsOf(json, type.fields) };
+    return { kind: "struct", fields: fieldsOf(json, type) };
   if (!isJsonObject(json) || type.kind !== "MAP")
     fail("type_mismatch", `A value of type ${type.kind} cannot be a JSON list or object`);
   const entries = Object.entries(json).map(([key, value]) => ({
