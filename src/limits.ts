@@ -154,6 +154,9 @@ export const limits = {
   helloBytesMax: 64 * KiB,
   /** Hellos whose lanes have yet to come. */
   hellosWaitingMax: 1_000,
+  /** Room for a chain of four certificates. Few longer ones wait: each may hold three times its bytes. */
+  shortHelloBytesMax: 8 * KiB,
+  longHellosWaitingMax: 64,
   /** Questions under way to other nodes, and as many again from them ... */
   callsUnderWayMax: 10_000,
   /** ... and their bytes, each way. */

@@ -78,6 +78,7 @@ export interface PeerRoutesOptions {
 interface Session {
   readonly hello: HelloRequest;
   readonly transcript: Uint8Array;
+  readonly isLong: boolean;
   readonly createdAt: number;
   readonly opened: Map<Lane, { readonly inbound: InboundLane; readonly batches: boolean }>;
 }
@@ -190,10 +191,13 @@ export class PeerRoutes {
     };
     const said = encodeHelloAnswer(answer);
     const transcript = transcriptOf(bytes, said);
+    const isLong = bytes.length > limits.shortHelloBytesMax;
+    if (isLong) this.#makeRoomAmongLong();
     this.#makeRoom();
     this.#sessions.set(answer.session.toHex(), {
       hello,
       transcript,
+      isLong,
       createdAt: world.monotonic(),
       opened: new Map(),
     });
@@ -426,6 +430,12 @@ export class PeerRoutes {
       if (hello.from === from && hello.bootId !== bootId && hello.bootId !== former)
         this.#sessions.delete(id);
     }
+  }
+
+  /** Not one bound on all bytes: then a few long hellos would push out a member's. */
+  #makeRoomAmongLong(): void {
+    const waiting = [...this.#sessions].filter(([, one]) => one.isLong && !isOpen(one));
+    if (waiting.length >= limits.longHellosWaitingMax) this.#sessions.delete(waiting[0][0]);
   }
 
   /** Room for one more session: the oldest that led to nothing goes. */

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { Levels } from "../../src/levels.ts";
+import { limits } from "../../src/limits.ts";
 import {
   decodeHello,
   decodeHelloAnswer,
@@ -81,4 +82,18 @@ test("refused peers fill twenty lines a minute, whatever they call themselves", 
   node.now = 60_000;
   await greet(25);
   expect(node.lines[20].fields).toMatchObject({ node: 25, unlogged: 5 });
+});
+
+test("few long hellos are kept, and they push no short one out", async () => {
+  await using node = await brokenNode();
+  node.isBroken = false;
+  await post(node, "hello");
+  const certificate = "x".repeat(limits.shortHelloBytesMax);
+  for (let sent = 0; sent < limits.longHellosWaitingMax + 3; sent++)
+    await fetch(`http://127.0.0.1:${node.transport.address.port}/peer/v1/hello`, {
+      method: "POST",
+      body: Buffer.from(encodeHello({ ...decodeHello(hello)!, certificate })),
+      keepalive: false,
+    });
+  expect(node.transport.metrics()["hellos_kept"]).toBe(limits.longHellosWaitingMax + 1);
 });
