@@ -4,6 +4,7 @@ import { checkRuleSet } from "./data-contract.ts";
 import { removalOf } from "./delete.ts";
 import { fail } from "./errors.ts";
 import { members } from "./json-fields.ts";
+import { registryLimits } from "./limits.ts";
 import {
   readConfig,
   readMode,
@@ -30,6 +31,13 @@ export function setConfig(
   checkRuleSet(given.overrideRuleSet);
   checkWritable(state, subject);
   const value = readConfig({ ...state.configs.get(subject), ...changes }, "The body");
+  const [chars, charsMax] = [addedChars(value), registryLimits.configAddsCharsMax];
+  // Another writer may have stored more.
+  if (chars > Math.max(charsMax, addedChars(state.configs.get(subject))))
+    fail(
+      "too_large",
+      `A config's metadata and rules may have ${charsMax} characters, got ${chars}`,
+    );
   return {
     records: [{ keytype: "CONFIG", subject, value }],
     answer: { ...given, compatibility: compatibilityLevel ?? value.compatibilityLevel },
@@ -87,6 +95,12 @@ export function deleteMode(
     records: scopes.map(noMode),
     answer: { mode: state.modes.get(subject) ?? modeOf(state, subject) },
   };
+}
+
+function addedChars(config: Config = {}): number {
+  const { defaultMetadata, overrideMetadata, defaultRuleSet, overrideRuleSet } = config;
+  return JSON.stringify([defaultMetadata, overrideMetadata, defaultRuleSet, overrideRuleSet])
+    .length;
 }
 
 const noMode = (subject: string): RegistryRecord => ({ keytype: "MODE", subject, value: null });

@@ -5,6 +5,8 @@ export const registryLimits = {
   recordBytesMax: 1_000_000,
   /** All records of one change, which are one batch. */
   changeBytesMax: 1_048_576,
+  /** A config's default and override metadata and rules, as JSON: each new version stores a copy, however small its request. */
+  configAddsCharsMax: 32_768,
   subjectCharsMax: 1_024,
   /** Direct and indirect references of one schema, and the length of their texts together. */
   referencesMax: 1_000,

@@ -3,7 +3,9 @@
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import * as fc from "fast-check";
 import { localPort } from "../../src/journal/worker-port.ts";
+import { setConfig } from "../../src/registry/config.ts";
 import { FormatVerbs } from "../../src/registry/format-verbs.ts";
+import { registryLimits } from "../../src/registry/limits.ts";
 import { RegistryState } from "../../src/registry/state.ts";
 import { findEquivalent } from "../../src/registry/submission.ts";
 import { qualify } from "../../src/registry/subject-names.ts";
@@ -53,6 +55,15 @@ test("large metadata is not worked through again for each version", async () => 
     return walks;
   };
   expect(await walksBeside(200)).toBe(await walksBeside(1));
+});
+
+test("what a config adds to each new version is bounded; one that has more can still be changed", async () => {
+  const half = { properties: { a: "x".repeat(registryLimits.configAddsCharsMax / 2) } };
+  expect((await ask("PUT /config/heir", { defaultMetadata: half })).status).toBe(200);
+  expect((await ask("PUT /config/heir", { overrideMetadata: half })).text).toContain("42209");
+  const state = new RegistryState();
+  state.configs.set("old", { defaultMetadata: half, overrideMetadata: half });
+  expect(setConfig(state, { subject: "old", body: { normalize: true } }).records).toHaveLength(1);
 });
 
 test("a reference counts as often as it is named", async () => {
