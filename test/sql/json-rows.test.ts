@@ -51,7 +51,7 @@ test("a JSON row's DECIMAL takes an exponent, as JSON.stringify() writes one", a
 });
 
 test("a JSON row's names are not looked for among all columns and fields", () => {
-  const looksFor = (rows: number): number => {
+  const [few, many] = [1, 100].map((rows) => {
     let looks = 0;
     const other = {
       get name() {
@@ -63,6 +63,6 @@ test("a JSON row's names are not looked for among all columns and fields", () =>
     const source = { keys: [other], values: [{ name: "X", type }] };
     for (let row = 0; row < rows; row++) insertOf(source as never, { x: { z: 1 } });
     return looks;
-  };
-  expect(looksFor(100)).toBe(looksFor(1));
+  });
+  expect(many).toBe(few);
 });
