@@ -4,6 +4,7 @@
 // on. A page reads one window of each partition and at most limits.scannedBytesMax more. Left to others: one partition's
 // windows (backward-reader.ts).
 
+import { countWhile } from "../../src/binary-search.ts";
 import { readEnd, type TopicView } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -167,11 +168,6 @@ const behind = refuse("not_leader_or_follower", "The partition's new leader is n
 
 /** By rising timestamp, behind its equals. */
 function enqueue(queue: BackwardReader[], reader: BackwardReader): void {
-  let [low, high] = [0, queue.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (queue[middle].timestamp <= reader.timestamp) low = middle + 1;
-    else high = middle;
-  }
-  queue.splice(low, 0, reader);
+  const at = countWhile(queue, ({ timestamp }) => timestamp <= reader.timestamp);
+  queue.splice(at, 0, reader);
 }

@@ -7,6 +7,7 @@
 // Left to others: how commands get here (controller.ts), what a changed topic means for replicas (broker/).
 
 import { unreachable } from "../assert.ts";
+import { countWhile } from "../binary-search.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { firstLevel } from "../levels.ts";
 import { limits } from "../limits.ts";
@@ -180,13 +181,7 @@ export class ClusterState {
   }
   /** Position of the first name that is not below `name`. Cost: log n. */
   position(name: string): number {
-    let [low, high] = [0, this.#names.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#names[middle] < name) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return countWhile(this.#names, (other) => other < name);
   }
   /** The topic whose name equals this one up to "." and "_"; null when there is none. */
   collision(name: string): string | null {

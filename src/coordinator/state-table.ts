@@ -6,6 +6,7 @@
 // Promise: get() shows every decision so far; dropping what is pending leaves exactly what the log's committed records
 // make. Cost: a map look-up or two. Left to others: what records mean (machine.ts), the log.
 
+import { countWhile } from "../binary-search.ts";
 import { ProposedState } from "../consensus/proposer.ts";
 import type { States } from "./machine.ts";
 
@@ -32,13 +33,8 @@ export class StateTable<State> implements States<State> {
     const sorted = (this.#sorted ??= [
       ...new Set([...this.#committed.keys(), ...this.#pending.keys()]),
     ].sort());
-    let [at, end] = [0, sorted.length];
-    while (at < end) {
-      const middle = (at + end) >>> 1;
-      if (sorted[middle] < first) at = middle + 1;
-      else end = middle;
-    }
-    for (; at < sorted.length; at += 1) if (this.get(sorted[at]) !== undefined) yield sorted[at];
+    for (let at = countWhile(sorted, (key) => key < first); at < sorted.length; at += 1)
+      if (this.get(sorted[at]) !== undefined) yield sorted[at];
   }
 
   /** A committed record says so. */

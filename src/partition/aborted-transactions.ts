@@ -5,6 +5,7 @@
 //
 // Promise: complete for every batch from `completeFrom` on. Left to others: what lies before it (committed-reader.ts).
 
+import { countWhile } from "../binary-search.ts";
 import { int64At } from "../bytes/big-endian.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { baseOffsetAt, field } from "../records/batch-layout.ts";
@@ -103,13 +104,8 @@ export class AbortedTransactions {
     const own = this.#byProducer.get(int64At(batch, field.producerId));
     if (own === undefined) return null;
     const offset = baseOffsetAt(batch, 0);
-    let [from, to] = [0, own.length];
-    while (from < to) {
-      const middle = (from + to) >>> 1;
-      if (own[middle].markerOffset < offset) from = middle + 1;
-      else to = middle;
-    }
-    return from < own.length && own[from].firstOffset <= offset ? own[from] : null;
+    const at = countWhile(own, ({ markerOffset }) => markerOffset < offset);
+    return at < own.length && own[at].firstOffset <= offset ? own[at] : null;
   }
 
   /** Those that have records among the batches. No other is listed: a client that is told of one drops all that its producer

@@ -5,6 +5,7 @@
 // Left to others: where records come from (broker/registry/schemas-log.ts), and the rules for writing them.
 
 import { unreachable } from "../assert.ts";
+import { countWhile } from "../binary-search.ts";
 import { Sums } from "../sums.ts";
 import type { Version } from "./content.ts";
 import { registryLimits } from "./limits.ts";
@@ -292,14 +293,9 @@ class VersionIndex<Key> {
 }
 
 function lowerBound(list: readonly Version[], { subject, version }: Place): number {
-  let [low, high] = [0, list.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const one = list[middle];
-    if (one.subject === subject ? one.version < version : one.subject < subject) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countWhile(list, (one) =>
+    one.subject === subject ? one.version < version : one.subject < subject,
+  );
 }
 
 function put<T>(map: Map<string, T>, key: string, value: T | null): void {

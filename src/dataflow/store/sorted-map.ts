@@ -2,6 +2,7 @@
 //
 // The order is a list of sorted pages (a B+ tree of two levels): a new key moves at most one page's keys.
 
+import { countWhile } from "../../binary-search.ts";
 import type { KeyBytes } from "../key-bytes.ts";
 
 const pageKeysMax = 256;
@@ -77,16 +78,4 @@ function pageFor(pages: readonly KeyBytes[][], key: KeyBytes): number {
 
 function placeIn(page: readonly KeyBytes[], key: KeyBytes): number {
   return countWhile(page, (other) => other < key);
-}
-
-/** Binary search: `holds` is true for the first so many items, and for no other. */
-function countWhile<T>(items: readonly T[], holds: (item: T) => boolean): number {
-  let low = 0;
-  let high = items.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(items[middle])) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
