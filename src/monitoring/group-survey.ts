@@ -5,7 +5,7 @@
 
 import type { Broker } from "../broker/broker.ts";
 import { groupOverviews, type GroupOverview } from "../broker/group-overview.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 import { samplesOf, type Sample } from "./samples.ts";
 
 /** Clients choose groups' names, and each is a series: of more, the first by name are told. */
@@ -48,10 +48,7 @@ export class GroupSurvey {
     const { world } = this.#parts;
     if (world.monotonic() < this.#restsUntil) return this.#last;
     this.#underWay ??= this.#survey().finally(() => (this.#underWay = null));
-    const late = Promise.withResolvers<void>();
-    const timer = world.setTimer(waitMs, late.resolve);
-    await Promise.race([this.#underWay, late.promise]);
-    timer.cancel();
+    await within(world, waitMs, this.#underWay);
     return this.#last;
   }
 

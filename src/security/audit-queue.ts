@@ -5,7 +5,8 @@
 
 import { Buffer } from "node:buffer";
 import { refusalOf, type Refusal } from "../errors.ts";
-import type { Timer, World } from "../world.ts";
+import { Sums } from "../sums.ts";
+import { within, type Timer, type World } from "../world.ts";
 import type { AuditEvent, AuditSink } from "./audit.ts";
 
 const queuedCharsMax = 4_000_000;
@@ -34,8 +35,7 @@ export class AuditQueue implements AuditSink {
   readonly #idPrefix: string;
   readonly #queued: { readonly text: string; readonly by: string }[] = [];
   /** Of what waits, by principal; under "" what came while the topic could not be written, which is nobody's fault. */
-  readonly #charsOf = new Map<string, number>();
-  #chars = 0;
+  readonly #chars = new Sums<string>();
   #nextId = 0;
   #gap: { readonly since: string; lost: number } | null = null;
   #timer: Timer | null = null;
@@ -48,11 +48,11 @@ export class AuditQueue implements AuditSink {
   }
 
   get isFull(): boolean {
-    return this.#chars >= queuedCharsMax;
+    return this.#chars.total >= queuedCharsMax;
   }
 
   shareOf(principal: string): number {
-    return this.failure === null ? (this.#charsOf.get(principal) ?? 0) / queuedCharsMax : 0;
+    return this.failure === null ? this.#chars.of(principal) / queuedCharsMax : 0;
   }
 
   add({ type, ...event }: AuditEvent): void {
@@ -69,7 +69,7 @@ export class AuditQueue implements AuditSink {
     const by =
       this.failure === null && "principal" in event.data ? String(event.data.principal) : "";
     this.#queued.push({ text, by });
-    this.#count(by, text.length);
+    this.#chars.add(by, text.length);
     this.#writeIn(lingerMs);
   }
 
@@ -77,17 +77,7 @@ export class AuditQueue implements AuditSink {
     this.#isClosed = true;
     this.#timer?.cancel();
     if (this.#queued.length === 0) return;
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const timer = this.#parts.world.setTimer(closeMsMax, resolve);
-    await Promise.race([this.#writing ?? this.#writeAll(), late]);
-    timer.cancel();
-  }
-
-  #count(by: string, chars: number): void {
-    const own = (this.#charsOf.get(by) ?? 0) + chars;
-    if (own === 0) this.#charsOf.delete(by);
-    else this.#charsOf.set(by, own);
-    this.#chars += chars;
+    await within(this.#parts.world, closeMsMax, this.#writing ?? this.#writeAll());
   }
 
   #writeIn(ms: number): void {
@@ -110,7 +100,7 @@ export class AuditQueue implements AuditSink {
       const refusal = await this.#parts.append(texts).catch(refusalOf);
       this.failure = refusal?.detail ?? null;
       if (refusal !== null) return;
-      for (const { text, by } of this.#queued.splice(0, count)) this.#count(by, -text.length);
+      for (const { text, by } of this.#queued.splice(0, count)) this.#chars.add(by, -text.length);
       this.counts.written += count;
       if (this.#gap === null || this.isFull) continue;
       this.add({ type: "gap", subject: "audit log", data: this.#gap });

@@ -12,6 +12,7 @@ import {
 } from "../../../src/errors.ts";
 import { SqlError } from "../../../src/sql/errors.ts";
 import { Script, type ScriptParts } from "../../../src/sql/server/script.ts";
+import { within } from "../../../src/world.ts";
 import type { SqlRequest } from "../../contract/sql-lines.ts";
 import type { HttpAnswer } from "../../http/message.ts";
 import { confirmCaller } from "../leaving.ts";
@@ -84,13 +85,10 @@ export class ScriptCall {
           next ??= all
             .next()
             .catch((thrown: unknown) => ({ value: form.broken(refusalOfSql(thrown)) }));
-          const idle = Promise.withResolvers<null>();
-          const timer = call.services.world.setTimer(keepAliveMs, () => idle.resolve(null));
-          const result = await Promise.race([next, idle.promise]);
-          timer.cancel();
-          if (result !== null) next = null;
+          const result = await within(call.services.world, keepAliveMs, next);
+          if (result !== undefined) next = null;
           if (result?.done === true) return controller.close();
-          const bytes = encodeUtf8(result === null ? form.idle : result.value);
+          const bytes = encodeUtf8(result === undefined ? form.idle : result.value);
           call.charge("consumer_byte_rate", bytes.length);
           controller.enqueue(bytes);
         },

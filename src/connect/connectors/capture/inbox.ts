@@ -3,7 +3,7 @@
 // Promise: bounded. When it is full the socket is paused, so that a table or a transaction of any size passes through a
 // few megabytes. What came before a failure is handed out before the failure is.
 
-import type { Timer, World } from "../../../world.ts";
+import { within, type World } from "../../../world.ts";
 
 export interface InboxOptions {
   readonly world: World;
@@ -73,10 +73,8 @@ export class Inbox<Item> {
 
   async #arrival(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer: Timer = this.#options.world.setTimer(tickMs, resolve);
     this.#wake = resolve;
-    await promise;
+    await within(this.#options.world, tickMs, promise);
     this.#wake = null;
-    timer.cancel();
   }
 }
