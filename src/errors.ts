@@ -230,6 +230,9 @@ export const stoppingFault = (): Fault => new Fault("shutting_down", "The node i
 export const isDamaged = (thrown: unknown): thrown is Fault & { code: "storage_damaged" } =>
   thrown instanceof Fault && thrown.code === "storage_damaged";
 
+export const messageOf = (thrown: unknown): string =>
+  thrown instanceof Error ? thrown.message : String(thrown);
+
 let report: ((thrown: unknown) => void) | null = null;
 
 /** Who hears, in this process, of each thrown value that refusalOf() hides from a caller. */

@@ -5,6 +5,7 @@
 
 import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { encodeUtf8 } from "../bytes/unicode.ts";
+import { messageOf } from "../errors.ts";
 import type { Outbound } from "../outbound.ts";
 import { nextTurn } from "../world.ts";
 import { rows, type CatalogTable, type Subscription } from "./catalog-table.ts";
@@ -106,7 +107,7 @@ export class Waker {
       if (subscription.wake?.failures === 0)
         warn("A subscription of Durable Streams cannot be woken; it is tried again", {
           subscription: subscription.id,
-          reason: fault instanceof Error ? fault.message : String(fault),
+          reason: messageOf(fault),
         });
       return "failed";
     });

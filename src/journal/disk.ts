@@ -10,7 +10,7 @@
 // is next (wal.ts), sealed data (segments.ts).
 
 import type { Slice } from "../bytes/slab.ts";
-import { Fault, type SideEffects } from "../errors.ts";
+import { Fault, messageOf, type SideEffects } from "../errors.ts";
 
 /** Bytes of an append: private ones, or a slice that the disk reads where it lies. Borrowed until the append settles. */
 export type Piece = Uint8Array | Slice;
@@ -71,7 +71,7 @@ export function errnoOf(error: unknown): string | null {
 /** An error of the file system as a Fault: storage_full where there was no room, else storage_failed. */
 export function storageFault(action: string, cause: unknown, sideEffects?: SideEffects): Fault {
   const isFull = errnoOf(cause) === "ENOSPC" || errnoOf(cause) === "EDQUOT";
-  const detail = `Cannot ${action}: ${cause instanceof Error ? cause.message : String(cause)}`;
+  const detail = `Cannot ${action}: ${messageOf(cause)}`;
   const lacksDescriptors = errnoOf(cause) === "EMFILE" || errnoOf(cause) === "ENFILE";
   const more = { cause, sideEffects, members: lacksDescriptors ? { lacksDescriptors } : {} };
   return new Fault(isFull ? "storage_full" : "storage_failed", detail, more);

@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { Fault } from "../errors.ts";
+import { Fault, messageOf } from "../errors.ts";
 import { lockFile } from "./lock-file.ts";
 import { openSqlite, type Connection } from "./sqlite.ts";
 
@@ -106,8 +106,7 @@ function attempt(what: string, act: () => void): void {
   try {
     act();
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw new Fault("storage_failed", `Cannot ${what}: ${why}`, { cause });
+    throw new Fault("storage_failed", `Cannot ${what}: ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -6,7 +6,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { Bug } from "../assert.ts";
-import { Fault, isDamaged } from "../errors.ts";
+import { Fault, isDamaged, messageOf } from "../errors.ts";
 import { systemWorld, type World } from "../world.ts";
 import { failsAtRandom, isIoError, SectorProbe } from "./bad-sectors.ts";
 import { errnoOf } from "./disk.ts";
@@ -226,7 +226,7 @@ const isRefusedRead = (cause: unknown): boolean =>
 
 function asDamage(name: string, cause: unknown): Fault {
   if (cause instanceof Fault && cause.members?.["file"] === name) return cause;
-  return damagedSegment(name, cause instanceof Error ? cause.message : String(cause));
+  return damagedSegment(name, messageOf(cause));
 }
 
 const statOf = (path: string) => fs.statSync(path, { throwIfNoEntry: false });

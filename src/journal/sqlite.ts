@@ -22,7 +22,7 @@
 import process from "node:process";
 import Database from "libsql";
 import { assert } from "../assert.ts";
-import { Fault, type Code } from "../errors.ts";
+import { Fault, messageOf, type Code } from "../errors.ts";
 
 export type SqlValue = number | bigint | string | Uint8Array | null;
 export type SqlRow = readonly SqlValue[];
@@ -204,7 +204,7 @@ const faultCodes: Readonly<Record<number, Code>> = {
 function faultOf(error: unknown, action: string): Fault {
   const number = resultCode(error);
   const code = (number === null ? undefined : faultCodes[number]) ?? "storage_failed";
-  const detail = `Cannot ${action}: ${error instanceof Error ? error.message : String(error)}`;
+  const detail = `Cannot ${action}: ${messageOf(error)}`;
   return new Fault(code, detail, { cause: error, members: { sqlite: number } });
 }
 

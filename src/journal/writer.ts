@@ -16,7 +16,7 @@
 // Left to others: rows (flush.ts), files (wal.ts), what is dead (compactor.ts), free space (space-watch.ts).
 
 import { Durations } from "../durations.ts";
-import { Fault } from "../errors.ts";
+import { Fault, messageOf } from "../errors.ts";
 import { entryKinds, type LogEntry } from "./journal.ts";
 import type { World } from "../world.ts";
 import { checkpointRows } from "./checkpoint.ts";
@@ -441,6 +441,6 @@ function unknownEffects(fault: Fault): Fault {
 function asFault(error: unknown): Fault {
   if (error instanceof Fault)
     return new Fault(error.code, error.message, { cause: error, members: error.members });
-  const detail = error instanceof Error ? error.message : String(error);
+  const detail = messageOf(error);
   return new Fault("storage_failed", `Cannot write the journal: ${detail}`, { cause: error });
 }

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { isUntrusted } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Fetch } from "../../edge/client/client.ts";
 import { parseAddress } from "../address.ts";
-import { codes, Fault } from "../errors.ts";
+import { codes, Fault, messageOf } from "../errors.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import { sleep, type World } from "../world.ts";
 import { readOrNull, writeWhole } from "./data-folder.ts";
@@ -210,9 +210,7 @@ async function askForCluster(
     return { ...(told as object | null), status: response.status };
   } catch (cause) {
     // Bun adds advice for whoever wrote the fetch() call.
-    const [why] = (cause instanceof Error ? cause.message : String(cause)).split(
-      ". For more information",
-    );
+    const [why] = messageOf(cause).split(". For more information");
     const hint = cause instanceof RivuletError ? hintFor(url, cause) : "";
     throw new Fault("node_unreachable", `No answer from ${url} (${why})${hint}`, { cause });
   } finally {

@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import process from "node:process";
 import type * as Lz4 from "lz4-napi";
 import type * as Snappy from "snappy";
-import { refuse, type Refusal } from "../errors.ts";
+import { messageOf, refuse, type Refusal } from "../errors.ts";
 import { requireLate } from "../program-files.ts";
 import type { Codec } from "./batch-layout.ts";
 import { lz4Frames, lz4GuessedBytesMax } from "./lz4-frames.ts";
@@ -113,7 +113,7 @@ function unpackEach(
     const whole = parts.map(({ data }) => plain(unpack(data)));
     return whole.length === 1 ? whole[0] : plain(Buffer.concat(whole));
   } catch (thrown) {
-    return broken(codec, thrown instanceof Error ? thrown.message : String(thrown));
+    return broken(codec, messageOf(thrown));
   }
 }
 
@@ -190,7 +190,7 @@ function refusalOfCodec(
 ): Refusal {
   const code = thrown instanceof Error && "code" in thrown ? thrown.code : undefined;
   if (code === "ERR_BUFFER_TOO_LARGE") return tooLarge(at.bytesMax);
-  return broken(at.codec, thrown instanceof Error ? thrown.message : String(thrown));
+  return broken(at.codec, messageOf(thrown));
 }
 
 function tooLarge(bytesMax: number): Refusal {

@@ -3,6 +3,7 @@
 // Promise: its text holds only our own words and numbers. Names and literals of a statement are bound as values, so
 // nothing that a user wrote is ever parsed as JavaScript.
 
+import { messageOf } from "../errors.ts";
 import { fail, SqlError } from "./errors.ts";
 import type { Row, SqlType, Value } from "./types.ts";
 import { sizeOf } from "./values.ts";
@@ -130,7 +131,7 @@ export class Program {
 /** Whatever a function threw, as an entry of the processing log. */
 export function rowError(thrown: unknown): SqlError {
   if (thrown instanceof SqlError) return thrown;
-  return new SqlError("invalid_value", thrown instanceof Error ? thrown.message : String(thrown));
+  return new SqlError("invalid_value", messageOf(thrown));
 }
 
 /** Code that throws only where a part of it does. */

@@ -5,7 +5,7 @@
 // Left to others: trying again (the next round, or the client).
 
 import { crc32c } from "../bytes/crc32c.ts";
-import { Fault } from "../errors.ts";
+import { Fault, messageOf } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { World } from "../world.ts";
 import type { TierObject } from "../partition/tier-manifest.ts";
@@ -268,7 +268,7 @@ export class Buckets {
       return await Promise.race([givenUp.promise, send(store, abort.signal)]);
     } catch (cause) {
       this.counters.failures += 1;
-      const why = cause instanceof Error ? cause.message : String(cause);
+      const why = messageOf(cause);
       throw new Fault("tier_unavailable", `Cannot ${action} ${store?.name ?? ""}/${key}: ${why}`);
     } finally {
       timer.cancel();

@@ -1,7 +1,7 @@
 // What a node needs of a connection to a peer port: ask a short question, send a lane's bytes. Over HTTP/2
 // (http2-wire.ts) or, where that does not get through, over HTTP/1.1 (http1-wire.ts).
 
-import { Fault } from "../errors.ts";
+import { Fault, messageOf } from "../errors.ts";
 import { readFault } from "./call-message.ts";
 import type { PeerTls } from "./peer-auth.ts";
 import type { Lane } from "./transport.ts";
@@ -55,8 +55,7 @@ export function originOf({ host, port, tls }: WireTarget): string {
 }
 
 export function unreachable(target: WireTarget, why: unknown): Fault {
-  const reason = why instanceof Error ? why.message : String(why);
-  const detail = `Cannot reach peer port ${originOf(target)}: ${reason}`;
+  const detail = `Cannot reach peer port ${originOf(target)}: ${messageOf(why)}`;
   return new Fault("node_unreachable", detail, { cause: why, sideEffects: "unknown" });
 }
 

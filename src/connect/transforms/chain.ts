@@ -6,6 +6,7 @@
 //
 // A type is a Java class's name, with or without its package, or the name of a function of one's own.
 
+import { messageOf } from "../../errors.ts";
 import { bool, ConfigError, list, parseConfig, text, type RawConfig } from "../config.ts";
 import { DataError, type ConnectRecord } from "../data.ts";
 import { problemsOf, warnOfOthers, type Problem, type Warn } from "../problems.ts";
@@ -36,7 +37,7 @@ export class TransformError extends DataError {
   readonly className: string;
 
   constructor({ alias, type }: Step, cause: unknown) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = messageOf(cause);
     super(`The transform ${alias} (${type}) cannot take the record: ${why}`, { cause });
     this.className = type;
   }

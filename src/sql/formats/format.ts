@@ -6,6 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
+import { messageOf } from "../../errors.ts";
 import { Mismatch } from "../../registry/codec.ts";
 import { parseExact } from "../../registry/exact-json.ts";
 import { InvalidSchema, type SchemaSource } from "../../registry/format.ts";
@@ -347,8 +348,5 @@ function withSchema<T>(what: string, work: () => T): T {
 
 function errorOf(code: SqlCode, what: string, thrown: unknown): SqlError {
   const place = thrown instanceof Mismatch ? `${thrown.path || "it"} ` : "";
-  return new SqlError(
-    code,
-    `${what}: ${place}${thrown instanceof Error ? thrown.message : String(thrown)}`,
-  );
+  return new SqlError(code, `${what}: ${place}${messageOf(thrown)}`);
 }

@@ -8,7 +8,7 @@ import type { Graph } from "../../dataflow/graph.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import type { Store } from "../../dataflow/store/store.ts";
 import { Topology, type Epoch, type TopologyOptions } from "../../dataflow/topology.ts";
-import { Fault } from "../../errors.ts";
+import { Fault, messageOf } from "../../errors.ts";
 import type { EpochEnd } from "./changelog-format.ts";
 import { aheadMsMax, Inputs, type InputsOptions } from "./inputs.ts";
 import { registryOf } from "./registry-calls.ts";
@@ -210,9 +210,6 @@ export class Epochs {
 /** No record's fault, so none may be skipped for it. */
 export const isOurs = (error: unknown): boolean =>
   error instanceof Bug || (error instanceof Fault && /^(storage_|overloaded$)/.test(error.code));
-
-export const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
 
 export const placeOf = ({ topic, partition, offset }: InputRecord): string =>
   `offset ${offset} of ${topic}-${partition}`;

@@ -5,8 +5,9 @@
 
 import { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
+import { messageOf } from "../../errors.ts";
 import { letterHeaders } from "../../records/letter-headers.ts";
-import { epochRecordsMax, messageOf, placeOf, recordFault, type Gathered } from "./epochs.ts";
+import { epochRecordsMax, placeOf, recordFault, type Gathered } from "./epochs.ts";
 
 const refusals = new Set([
   "message_too_large",

@@ -2,7 +2,7 @@
 
 import type { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
-import { Fault } from "../../errors.ts";
+import { Fault, messageOf } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import {
   jsonRecord,
@@ -14,7 +14,7 @@ import {
 } from "./changelog-format.ts";
 import { openChangelog, topicOrNew, type Changelog, type Commit } from "./changelog.ts";
 import { checkShape, type Shape } from "./compatibility.ts";
-import { Epochs, isOurs, messageOf, placeOf, type Gathered } from "./epochs.ts";
+import { Epochs, isOurs, placeOf, type Gathered } from "./epochs.ts";
 import { deadLetter, isRefusal, type Search } from "./failures.ts";
 import { bytesOf, commitsAfter, commitsOf } from "./huge-epoch.ts";
 import { Progress } from "./progress.ts";

@@ -2,9 +2,9 @@
 // topics, whose records are deleted once they were dealt with. Nothing depends on either, so a failure is only warned of.
 
 import type { Client } from "../../../edge/client/client.ts";
+import { messageOf } from "../../errors.ts";
 import type { World } from "../../world.ts";
 import { namesOf, type Positions } from "./changelog-format.ts";
-import { messageOf } from "./epochs.ts";
 import { withDeadline } from "./waiting.ts";
 
 export interface ProgressParts {
