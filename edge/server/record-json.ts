@@ -460,7 +460,7 @@ const wantedHeaders = 'must be a list of [name, text | null | {"base64": "..."}]
 
 /** One header out of its JSON text, or what is wrong with it. */
 function headerOf(text: string): RecordHeader | string {
-  const pair: unknown = isCheapToParse(text) ? parseKnownNames(text) : null;
+  const pair = parsePair(text);
   if (!Array.isArray(pair) || pair.length !== 2 || typeof pair[0] !== "string")
     return wantedHeaders;
   const [name, value] = pair as [string, unknown];
@@ -475,13 +475,13 @@ function headerOf(text: string): RecordHeader | string {
   return bytes === null ? "hold a value that is not base64 (RFC 4648, padded)" : [name, bytes];
 }
 
-/** Short, or with no more values than a header has: a megabyte of `{},` takes 100 ms. */
-function isCheapToParse(json: string): boolean {
+/** Null for a long one with more values than a header has: a megabyte of `{},` takes 100 ms. */
+function parsePair(json: string): unknown {
+  if (json.length <= 256) return parseKnownNames(json);
   try {
-    if (json.length > 256) valuesAtOnce(json, { valuesMax: 4 });
-    return true;
+    return valuesAtOnce(json, { valuesMax: 4 });
   } catch {
-    return false;
+    return null;
   }
 }
 
