@@ -46,7 +46,7 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
   const layout = layoutOf(state);
   const allStay = layout.among(current).length === current.length;
   const choice: Choice = {
-    ...candidatesOf(state, view, { keepsThree: !allStay && current.length > 1 }),
+    ...candidatesOf(state, view, { layout, keepsThree: !allStay && current.length > 1 }),
     current,
     weight: ({ nodeId, region }, others) => [
       Number(nodeId !== view.leader),
@@ -68,15 +68,15 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
 function candidatesOf(
   state: ClusterState,
   { silent, downSpares }: VotersView,
-  { keepsThree }: { readonly keepsThree: boolean },
+  { layout, keepsThree }: { readonly layout: Layout; readonly keepsThree: boolean },
 ): Pick<Choice, "size" | "among"> {
-  const { nodes, machines } = layoutOf(state);
+  const { nodes, machines } = layout;
   const ready = nodes.filter(
     ({ nodeId }) => state.controllerVoters.includes(nodeId) || !silent.has(nodeId),
   );
   // A spare that is down is awaited as the third voter, not as the fifth.
   const atHand = ready.filter(({ nodeId }) => !downSpares?.has(nodeId));
-  if (machinesIn(atHand) >= 5) return { size: controllerSize(state), among: ready };
+  if (machinesIn(atHand) >= 5) return { size: controllerSize(layout), among: ready };
   if (machinesIn(ready) >= 3) return { size: 3, among: ready };
   if (keepsThree && machines >= 3) return { size: 3, among: nodes };
   return { size: 1, among: ready };
@@ -126,8 +126,7 @@ export function votersWarnings(state: ClusterState): readonly string[] {
 }
 
 /** How many voters the controller has when all nodes are up. */
-function controllerSize(state: ClusterState): 1 | 3 | 5 {
-  const layout = layoutOf(state);
+function controllerSize(layout: Layout): 1 | 3 | 5 {
   const { machines, nodes, regions, home, spreads } = layout;
   if (machines < 5) return votersWanted(machines);
   if (!spreads) return home === null || regions.get(home)! >= 5 ? 5 : 3;
