@@ -293,13 +293,15 @@ export class OpenStateCopies implements StateCopies {
   async #keep(log: ReplicaLog, indexMin: number): Promise<void> {
     const { files, isFull } = this.#parts;
     // One that cannot be read is written anew.
-    const found = this.#whole.has(log) ? null : await files.find(log).catch(() => undefined);
-    if (found?.isGivenUp === false && found.index >= indexMin)
+    const found = this.#whole.has(log)
+      ? null
+      : await files.find(log).catch(() => "unread" as const);
+    if (found !== "unread" && found?.isGivenUp === false && found.index >= indexMin)
       return void this.#whole.set(log, found.index);
     if (log.dropped || isFull()) return;
     const index = log.snapshotIndex;
     // It may be whole and have this name: it is overwritten only by a state that can be read.
-    if (found === undefined) for await (const _ of this.#partsAt(log, index));
+    if (found === "unread") for await (const _ of this.#partsAt(log, index));
     await files.write(log, index, this.#partsAt(log, index));
     this.#whole.set(log, index);
   }
