@@ -48,7 +48,7 @@ export function parseQuery(
   search: string,
   { query: declared, takesAnyQuery }: Pick<Route, "query" | "takesAnyQuery">,
 ): Outcome {
-  if (search === "") return missingOf(declared, "query parameter", {}) ?? nothing;
+  if (search === "") return missingOf(declared, {}) ?? nothing;
   const values: Record<string, Value | Value[]> = Object.create(null);
   for (const part of search.split("&")) {
     // jQuery and others add `_=TIME` to get past caches.
@@ -60,7 +60,7 @@ export function parseQuery(
     const isCallers = takesAnyQuery === true && fieldOf(declared, pair[0])?.sharesName === true;
     if (fault !== null && !isCallers) return bad(fault);
   }
-  return missingOf(declared, "query parameter", values) ?? { ok: true, values };
+  return missingOf(declared, values) ?? { ok: true, values };
 }
 
 /** The declared headers and the common ones; a Rivulet-* header that is neither is refused. */
@@ -150,10 +150,10 @@ function convert(schema: Schema, text: string): Value {
   return text;
 }
 
-function missingOf(declared: Fields, what: string, values: Values): Refusal | null {
+function missingOf(declared: Fields, values: Values): Refusal | null {
   for (const name in declared) {
     if (declared[name].required === true && values[name] === undefined) {
-      return bad(`${what} ${name} is missing`);
+      return bad(`query parameter ${name} is missing`);
     }
   }
   return null;
