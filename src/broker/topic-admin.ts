@@ -574,7 +574,7 @@ export function checkChanges(
   name: string,
   changes: Readonly<Record<string, string | null>>,
 ): { readonly ok: true; readonly changes: Readonly<Record<string, string | null>> } | Refusal {
-  const unknown = checkConfigNames(name, Object.keys(changes));
+  const unknown = checkConfigNames(Object.keys(changes));
   if (unknown !== null) return unknown;
   const values: Record<string, string> = {};
   const resets: Record<string, null> = {};

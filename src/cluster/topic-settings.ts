@@ -62,13 +62,13 @@ export type CheckedConfigs =
   | { readonly ok: true; readonly values: ConfigValues }
   | (Refusal & { readonly code: "invalid_config" });
 
-/** The values in canonical form, or invalid_config naming the first bad one. `target` is for the message. */
+/** The values in canonical form, or invalid_config naming the first unknown name, or else bad value. `target` is for the message. */
 export function checkTopicConfigs(target: string, given: ConfigValues): CheckedConfigs {
+  const unknown = checkConfigNames(Object.keys(given));
+  if (unknown !== null) return { ...unknown, code: "invalid_config" };
   const values: Record<string, string> = {};
   for (const [name, text] of Object.entries(given)) {
-    const config = topicConfigByName.get(name);
-    if (config === undefined) return invalid(target, unknownName(name));
-    const checked = checkValue(config, text);
+    const checked = checkValue(configNamed(name), text);
     if (!checked.ok) return invalid(target, `${name} ${checked.fault}`);
     values[name] = checked.value;
   }
@@ -99,9 +99,9 @@ export function changeConfigs(
 }
 
 /** Names of configs that no table knows, as a refusal; null when all are known. For resets, which carry no value. */
-export function checkConfigNames(target: string, names: Iterable<string>): Refusal | null {
+export function checkConfigNames(names: Iterable<string>): Refusal | null {
   for (const name of names)
-    if (!topicConfigByName.has(name)) return invalid(target, unknownName(name));
+    if (!topicConfigByName.has(name)) return refuse("invalid_config", unknownName(name));
   return null;
 }
 
@@ -206,15 +206,20 @@ export function effective(
 ): string {
   if (Object.hasOwn(overrides, name)) return overrides[name];
   if (Object.hasOwn(brokerDefaults, name)) return brokerDefaults[name];
-  const config = topicConfigByName.get(name);
-  assert(config !== undefined, `No topic config is named ${name}`);
-  return config.default;
+  return configNamed(name).default;
 }
 
+function configNamed(name: string): TopicConfig {
+  const config = topicConfigByName.get(name);
+  assert(config !== undefined, `No topic config is named ${name}`);
+  return config;
+}
+
+/** It begins as Kafka's does: by that Karafka tells an unknown name from a bad value. */
 function unknownName(name: string): string {
   const nearest = nearestName(name, topicConfigByName.keys());
   const hint = nearest === null ? "" : `; did you mean ${nearest}?`;
-  return `${JSON.stringify(name.slice(0, 100))} is not a topic config${hint}`;
+  return `Unknown topic config name: ${JSON.stringify(name.slice(0, 100)).slice(1, -1)}${hint}`;
 }
 
 function invalid(target: string, what: string): Refusal & { readonly code: "invalid_config" } {

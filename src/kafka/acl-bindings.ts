@@ -27,7 +27,7 @@ export function refuseAclRequest(action: "describe" | "alter", call: Call): Refu
   if (call.services.security.mode === "off")
     return refuse(
       "security_disabled",
-      "Auth is off: start the nodes with --secure, or first with --auth observe",
+      "No Authorizer is configured on the broker: start the nodes with --secure, or first with --auth observe",
     );
   if (call.may(action, theCluster)) return null;
   return refuse(

@@ -105,10 +105,15 @@ export function metadataErrorCode(refusal: Pick<Refusal, "code">): number {
   return code === codes.request_timed_out.kafka ? errorCodes.leaderNotAvailable : code;
 }
 
+/** Kafka's words. Programs look for them instead of the code, as to pass over a topic that is deleted already. */
+const notHosted = "This server does not host this topic-partition.";
+
 /** The two fields by which most answers tell how a change of the cluster's metadata went. */
 export function errorFields(outcome: Done) {
   if (outcome.ok) return { errorCode: 0, errorMessage: null };
-  return { errorCode: controllerErrorCode(outcome), errorMessage: outcome.detail };
+  const { code, detail } = outcome;
+  const errorMessage = code === "unknown_topic_or_partition" ? `${notHosted} ${detail}` : detail;
+  return { errorCode: controllerErrorCode(outcome), errorMessage };
 }
 
 /** Of a coordinator: clients look for it again at 16, and try again at 15. */

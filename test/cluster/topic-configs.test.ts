@@ -49,7 +49,7 @@ describe("checkTopicConfigs()", () => {
   test.each([["__proto__"], ["constructor"], ["toString"]])("does not know %p", (name) => {
     const given = JSON.parse(`{${JSON.stringify(name)}: "1"}`) as Record<string, string>;
     expect(checkTopicConfigs("t", given).ok).toBe(false);
-    expect(checkConfigNames("t", [name])).toMatchObject({ code: "invalid_config" });
+    expect(checkConfigNames([name])).toMatchObject({ code: "invalid_config" });
   });
 
   test.each([

@@ -180,3 +180,22 @@ test("DeleteTopics refuses a topic with both a name and an id, or with neither",
   });
   expect((await broker.fetch("/v1/topics/orders")).status).toBe(200);
 });
+
+const notHosted = "This server does not host this topic-partition.";
+const configs = [
+  { name: "retention.ms", value: "x" },
+  { name: "zz", value: "1" },
+];
+const misspelt = { name: "t", numPartitions: 1, replicationFactor: 1, assignments: [], configs };
+
+test.each([
+  ["DeleteTopics", 5, { topicNames: ["t"] }, notHosted],
+  ["CreatePartitions", 3, { topics: [{ name: "t", count: 2, assignments: null }] }, notHosted],
+  ["CreateTopics", 5, { topics: [misspelt] }, "Unknown topic config name: zz"],
+  ["DescribeAcls", 2, {}, "No Authorizer is configured on the broker"],
+])("a refusal of %s begins with Kafka's words", async (name, version, body, words) => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const answer = await client.ask({ name, version, body });
+  expect(JSON.stringify(answer)).toContain(`"errorMessage":"${words}`);
+});

@@ -1,6 +1,6 @@
 // More partitions for topics that there are.
 
-import { controllerErrorCode, errorCodes } from "../errors.ts";
+import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
 import { longList, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
@@ -46,7 +46,7 @@ export const createPartitions = api({
               : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
           }));
         if (!("ok" in raised)) return { name, errorCode: 0 };
-        return { name, errorCode: controllerErrorCode(raised), errorMessage: raised.detail };
+        return { name, ...errorFields(raised) };
       },
       ({ count }) => count,
     ),
