@@ -25,8 +25,8 @@ export interface ShareSession {
   /** Those that it fetches, and those of which it may hold records; by nameOfPlace(). */
   readonly places: Map<string, Place>;
   readonly leased: Map<string, Place>;
-  /** Aborted at its end. */
-  readonly ending: AbortController;
+  /** Aborted at its end; aborted and replaced when it begins anew, for nobody waits for its earlier fetches. */
+  ending: AbortController;
   /** Of the next request. */
   epoch: number;
   /** Aborted when the connection that began it ends. */
@@ -108,6 +108,10 @@ export class ShareSessions {
     if (isFull || own.size >= perConnection.sessionsMax || connection.aborted) {
       if (known !== undefined) void this.end(known);
       return refuse("share_session_limit_reached", "There is no room for another share session");
+    }
+    if (known !== undefined) {
+      known.ending.abort();
+      known.ending = new AbortController();
     }
     const session = known ?? {
       key,

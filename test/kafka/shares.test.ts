@@ -1,6 +1,7 @@
 // Share sessions and acknowledgements on the wire. Kafka's own clients: test/clients/shares.ts, and kgo-suite.ts there.
 
 import { afterAll, expect, spyOn, test } from "bun:test";
+import { Waiter } from "../../src/broker/wait-room.ts";
 import { WaitingFetches } from "../../src/kafka/waiting-fetches.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
@@ -124,4 +125,20 @@ test("what is leased when the session has ended counts as no delivery", async ()
   });
   await ask(first, 0);
   expect(await ask(second, 0)).toMatchObject({ acquiredRecords: [range(0, 3, 1)] });
+});
+
+test("a session that begins anew keeps what it holds, and its former fetch leases no more", async () => {
+  const ask = await memberOf("anew");
+  await using first = await node.logIn(node.admin);
+  await using second = await node.logIn(node.admin);
+  await ask(first, 0);
+  const waits = Promise.withResolvers<void>();
+  using pause = spyOn(Waiter.prototype, "pause");
+  pause.mockImplementationOnce(() => Promise.resolve(waits.resolve()));
+  const former = ask(first, 1, [], { maxWaitMs: 30_000 });
+  await waits.promise;
+  await ask(second, 0);
+  await ask(second, 1, [[0, 3, release]], { maxRecords: 0 });
+  expect(await former).toMatchObject({ acquiredRecords: [] });
+  expect(await ask(second, 2)).toMatchObject({ acquiredRecords: [range(0, 3, 2)] });
 });

@@ -138,6 +138,7 @@ function refused(refusal: Refusal | null) {
 async function fetch(session: ShareSession, request: Request, call: Call) {
   const { services } = call;
   const { epoch } = services.security;
+  const { signal } = session.ending;
   const listed = entriesOf(request);
   const all = [...session.places.values()];
   const refusals = await call.budget.map(all, (place) => refusePlace(place, call));
@@ -147,7 +148,6 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
   const waitMs = Math.max(0, Math.min(request.maxWaitMs, limits.waitMsMax, call.session.leftMs));
   const room = call.answerRoom.take();
   room.release();
-  const { signal } = session.ending;
   const size = { partitions: listed, recordBytes: acknowledgedBytesOf(request) };
   using wait = call.waitingFetches.enter({ address: call.address, signal }, size);
   const shares = await services.broker.shares();
