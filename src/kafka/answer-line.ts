@@ -54,6 +54,10 @@ export class AnswerLine {
     this.#unsent = unsent;
   }
 
+  get isEmpty(): boolean {
+    return this.#line.isEmpty;
+  }
+
   /** Whether an answer of so many bytes may be sent now; if so, it has its place until it is. */
   enter(reader: Reader, bytes: number): boolean {
     if (bytes <= smallBytesMax || this.#stalls(reader.address)) return true;
@@ -79,6 +83,11 @@ export class AnswerLine {
     this.#line.add(reader.address, waiter);
     this.#admit();
     return promise;
+  }
+
+  /** After wait(): the answer is far smaller than its place, so its time does not show a fast connection. */
+  forgetSpeed(reader: Reader): void {
+    reader.onSent(() => void this.#sent.delete(reader.connection));
   }
 
   #fits(address: string, bytes: number): boolean {

@@ -1,9 +1,11 @@
 // Consumers of large batches behind a network that is slower than the node.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
+import { AnswerLine } from "../../src/kafka/answer-line.ts";
 import { startNode } from "../../src/node/node.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
+import { must } from "../broker/harness.ts";
 import { batchOf } from "../partition/batches.ts";
 import { met, openBarePort } from "./bare-port.ts";
 import { requestBytes } from "./wire-client.ts";
@@ -15,6 +17,7 @@ const node = await startNode({
 });
 if ("heldBy" in node) throw new Error("The store is in memory");
 const { broker } = node;
+const shares = await broker.shares();
 afterAll(() => node.stop({ graceMs: 0 }));
 
 const batch = batchOf({ values: ["v".repeat(1_000_000)], timestamp: Date.now() }).bytes;
@@ -25,7 +28,7 @@ async function settle(): Promise<void> {
 
 async function open() {
   const topic = crypto.randomUUID();
-  await broker.topics.create({ name: topic, partitions: 1 });
+  const { topicId } = must(await broker.topics.create({ name: topic, partitions: 1 }));
   const port = openBarePort(broker, { limitsUnsent: true });
   const topics = [{ topic, partitions: [{ partition: 0, partitionMaxBytes: 1 << 20 }] }];
   const body = { maxWaitMs: 30_000, minBytes: 1, topics };
@@ -35,6 +38,13 @@ async function open() {
   return {
     ...port,
     fetch,
+    /** The first request of a share group's only member. */
+    async shareFetch(groupId: string): Promise<Uint8Array> {
+      must(await shares.setOffsets(groupId, [{ topicId, partition: 0, startOffset: 0 }]));
+      const own = [{ topicId, partitions: [{ partitionIndex: 0 }] }];
+      const asked = { groupId, memberId: "m", shareSessionEpoch: 0, maxRecords: 1, topics: own };
+      return requestBytes({ name: "ShareFetch", version: 2, body: asked });
+    },
     batchesSent: () => port.answers.filter(({ frame }) => frame.length > 900_000).length,
     async write(): Promise<void> {
       port.call("writer", requestBytes(write));
@@ -66,6 +76,46 @@ test.each([
   port.clogged.clear();
   for (const one of crowd) one.drain();
   await met("all have the batch", () => port.batchesSent() === 100);
+});
+
+test("100 share consumers are all served, and waiting counts as no delivery", async () => {
+  using port = await open();
+  await port.write();
+  const fetches = await Promise.all(
+    Array.from({ length: 100 }, (_, n) => port.shareFetch(`g${n}`)),
+  );
+  using leases = spyOn(shares, "fetch");
+  const outcomes = () =>
+    Promise.all(leases.mock.results.map(({ value }) => Promise.resolve(value)));
+  const crowd = fetches.map((fetch) => port.call("a0", fetch));
+  for (const one of crowd) port.clogged.add(one);
+  await met("all have asked", () => leases.mock.calls.length >= 100);
+  await outcomes();
+  await settle();
+  expect(port.dropped.size).toBe(0);
+  port.clogged.clear();
+  for (const one of crowd) one.drain();
+  await met("all have the batch", () => port.batchesSent() === 100);
+  for (const one of await outcomes())
+    expect(one).toHaveProperty("partitions.0.outcome.acquired.0.deliveryCount", 1);
+});
+
+test("a share consumer whose turn brought nothing has not shown itself fast", async () => {
+  using port = await open();
+  await port.write();
+  const fetch = await port.shareFetch("late");
+  const crowd = await port.crowd(25);
+  using waits = spyOn(AnswerLine.prototype, "wait");
+  const late = port.call("a0", fetch);
+  await met("it stands in line", () => waits.mock.calls.length === 1);
+  using leases = spyOn(shares, "fetch");
+  leases.mockResolvedValueOnce({ ok: true, partitions: [], leaseMs: 0 });
+  crowd[0].closed();
+  await met("it is answered", () => port.answers.length === 2);
+  await port.crowd(1);
+  late.data(new Uint8Array(fetch));
+  await met("it waits or reads", () => waits.mock.calls.length + port.batchesSent() === 2);
+  expect(port.batchesSent()).toBe(0);
 });
 
 test("those who read nothing hold up no other address and no fast reader, and make room", async () => {

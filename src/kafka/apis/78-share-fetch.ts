@@ -3,7 +3,6 @@
 // It is answered at the first record: minBytes is not waited for.
 
 import type { Acquired, Place } from "../../broker/shares.ts";
-import { returnsOf } from "../../broker/shares/share-calls.ts";
 import { codes, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import {
@@ -22,6 +21,7 @@ import {
 import { sleep } from "../../world.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import { errorCode, errorCodes, fetchErrorCode } from "../errors.ts";
+import { handBack, leasedBytesOf, leaseInTurn, nothing } from "../leasing.ts";
 import {
   acknowledge,
   byTopic,
@@ -58,7 +58,6 @@ type Outcome = Acquired["partitions"][number]["outcome"];
 const recordLimitMode = 1;
 /** How long a client that cannot be served now is kept from asking again, ms. */
 const troubleMs = 500;
-const nothing: Acquired = { ok: true, partitions: [], leaseMs: 0 };
 
 export const shareFetch = api({
   key: 78,
@@ -146,30 +145,25 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
     refusals[at] ? { ...place, outcome: refusals[at] } : [],
   );
   const waitMs = Math.max(0, Math.min(request.maxWaitMs, limits.waitMsMax, call.session.leftMs));
-  const room = call.answerRoom.take();
-  room.release();
   const size = { partitions: listed, recordBytes: acknowledgedBytesOf(request) };
   using wait = call.waitingFetches.enter({ address: call.address, signal }, size);
-  const shares = await services.broker.shares();
-  const of = { groupId: session.groupId, where: services.where };
-  const fetched = await shares.fetch({
-    ...of,
+  const asked = {
+    groupId: session.groupId,
+    where: services.where,
     holder: session.holder,
     places: all.filter((_, at) => refusals[at] === null),
     maxRecords: request.maxRecords,
-    maxBytes: Math.max(1, Math.min(request.maxBytes, room.bytesMax, fetchBytesMax(call))),
+    maxBytes: Math.max(1, Math.min(request.maxBytes, fetchBytesMax(call))),
     waitMs: forbidden.length > 0 || wait === null ? 0 : waitMs,
     isRecordLimit: request.shareAcquireMode === recordLimitMode,
     signal: wait?.signal ?? signal,
-  });
+  };
+  const fetched = await leaseInTurn(asked, wait, call);
   if (!fetched.ok && !codes[fetched.code].retryable) return fetched;
   if (!fetched.ok) await sleep(services.world, Math.min(waitMs, troubleMs));
   const { partitions, leaseMs } = fetched.ok ? fetched : nothing;
   if (signal.aborted) {
-    const unseen = partitions.flatMap(({ outcome, ...place }) =>
-      outcome.ok ? { ...place, acks: returnsOf(outcome, session.holder) } : [],
-    );
-    await shares.acknowledge({ ...of, partitions: unseen });
+    await handBack(fetched, asked, call);
     return nothing;
   }
   // The consumer would ask again at once, where there was no room to wait or none at the coordinator.
@@ -178,13 +172,9 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
       ? wait?.signal.aborted !== false
       : partitions.every(({ outcome }) => !outcome.ok && outcome.code === "policy_violation");
   if (hadNoRoom) call.delayAnswer(Math.min(waitMs, troubleMs));
-  let bytes = 0;
-  for (const { outcome, ...place } of partitions) {
-    if (!outcome.ok) continue;
-    session.leased.set(nameOfPlace(place), place);
-    for (const { length } of outcome.batches) bytes += length;
-  }
-  chargeFetchedBytes(bytes, call);
+  for (const { outcome, ...place } of partitions)
+    if (outcome.ok) session.leased.set(nameOfPlace(place), place);
+  chargeFetchedBytes(leasedBytesOf(fetched), call);
   // A right may have ended while the request waited. With the connection end its leases.
   if (services.security.epoch !== epoch && !stillMay(session, partitions, call))
     throw new ConnectionEnd("A right to lease has ended");
