@@ -312,3 +312,9 @@ test("AvroConverter makes no schema with an invalid name, but uses a stored one"
     dashed,
   );
 });
+
+test("a number beyond a float32 is written as infinity, in valid JSON", async () => {
+  const json = await converter("json", { "schemas.enable": "false" });
+  const wire = await json.encode("t", { type: "float32" }, -1e300);
+  expect((await json.decode("t", wire)).value).toBe("-Infinity");
+});

@@ -119,7 +119,8 @@ function integer(bits: number): Writer {
 function float(type: "float32" | "float64"): Writer {
   return (value) => {
     if (typeof value !== "number") throw wrong("a number", value);
-    return Number.isFinite(value) ? floatText(value, type) : `"${value}"`;
+    const text = floatText(value, type);
+    return Number.isFinite(type === "float32" ? Math.fround(value) : value) ? text : `"${text}"`;
   };
 }
 

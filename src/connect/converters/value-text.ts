@@ -10,9 +10,9 @@ export const dayMs = 86_400_000;
 
 /** The shortest digits that give the number again: 1.0, 0.1, 1.0E7. */
 export function floatText(value: number, type: "float32" | "float64"): string {
-  if (!Number.isFinite(value)) return String(value);
   if (value === 0) return Object.is(value, -0) ? "-0.0" : "0.0";
   const number = type === "float32" ? shortestFloat(value) : value;
+  if (!Number.isFinite(number)) return String(number);
   const size = Math.abs(number);
   if (size >= 1e-3 && size < 1e7) return Number.isInteger(number) ? `${number}.0` : String(number);
   const [digits, exponent] = number.toExponential().split("e");
