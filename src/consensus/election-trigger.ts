@@ -165,7 +165,7 @@ export class ElectionTrigger {
     const { liveness } = this.#parts.context;
     if (liveness?.isUnfitToReceive === true && !this.#othersCanElect(node)) return "waits";
     // Nor get its vote in time, for that needs a flush: nobody would lead.
-    if (liveness?.unfit === "flush" && this.#isIndispensable(node)) return "waits";
+    if (liveness?.isDiskSlow === true && this.#isIndispensable(node)) return "waits";
     const to = this.#nextSuccessor(node, canLead);
     if (to === 0) return "waits";
     driver.guarded(() => node.transferLeader(to));

@@ -66,3 +66,16 @@ test("a leader with a slow disk hands over if only its own link to the third vot
   void write();
   await cluster.eventually("another leader", isRelieved, 8_000);
 }, 60_000);
+
+test("a leader whose disk hangs hands over after a minute, though it seems to be needed", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const topic = { name: "t", replicas: [[1, 2, 3]] };
+  granted(await cluster.until(cluster.broker(1).topics.create(topic)));
+  granted(await cluster.until(cluster.append(1, "t", ["x"])));
+  cluster.network.cut(1, 3);
+  cluster.network.cut(2, 4);
+  cluster.node(1).diskMs.append = 600_000;
+  void cluster.append(1, "t", ["y"]);
+  await cluster.world.run(62_000);
+  granted(await cluster.until(cluster.append(2, "t", ["z"], { timeoutMs: 5_000 })));
+}, 60_000);

@@ -32,6 +32,8 @@ import { timeoutMs } from "./round-trips.ts";
 /** Leaderships that are offered at a time, and how long until the next are, ms. */
 const offersPerBeat = 256;
 const offerAgainMs = heartbeatMs;
+/** No writer waits for such a flush, and the others may be a majority that this node cannot see. */
+const hungFlushMs = 60_000;
 
 /** What a replica is told. Each is cheap and idempotent, and may be told when it is no longer true. */
 export interface LivenessListener {
@@ -116,6 +118,11 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
   /** Unfit only for what it does not receive: its own appends arrive. */
   get isUnfitToReceive(): boolean {
     return this.#watch.isUnfitToReceive;
+  }
+
+  /** Unfit for a flush that may still end. */
+  get isDiskSlow(): boolean {
+    return this.unfit === "flush" && this.#options.health().oldestFlushMs < hungFlushMs;
   }
 
   live(nodeId: number): boolean {
