@@ -65,7 +65,10 @@ export interface CoordinatorParts<T extends MachineTypes> {
   readonly perform?: (task: NonNullable<T["task"]>, term: number) => Promise<T["request"]>;
 }
 
-type Effects<T extends MachineTypes> = Pick<Decision<T>, "answers" | "confirm" | "tasks">;
+type Effects<T extends MachineTypes> = Pick<
+  Decision<T>,
+  "answers" | "confirm" | "tasks" | "onCommitted"
+>;
 
 interface Encoded<T extends MachineTypes> extends LogRecord {
   readonly record: T["record"];
@@ -87,6 +90,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   #partition: Partition | null = null;
   /** null: the machine has not taken over. */
   #memory: T["memory"] | null = null;
+  /** Of the last takeover. Not called when a batch fails: the states still take their room, and their transactions are open. */
+  #resign: (() => void) | null = null;
   /** Oldest first. */
   #written: Written<T>[] = [];
   readonly #waiting = new Map<Ticket, (answer: T["answer"] | Refusal) => void>();
@@ -170,6 +175,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
 
   lost(refusal: Refusal): void {
     this.#partition = null;
+    this.#resign?.();
+    this.#resign = null;
     this.#drop(refusal);
   }
 
@@ -194,7 +201,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     const { logEndOffset, highWatermark } = partition.bounds();
     if (logEndOffset > highWatermark) return;
     const { memory, deadlines } = this.#parts.machine.takeOver(this.#now(partition));
-    this.#resign();
+    this.#resign?.();
+    this.#resign = () => this.#parts.machine.resign?.(memory);
     this.#memory = memory;
     this.#schedule({ deadlines });
   }
@@ -300,7 +308,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   }
 
   #drop(refusal: Refusal): void {
-    this.#resign();
+    this.#memory = null;
     this.#written = [];
     this.#states.drop();
     this.#deadlines.clear();
@@ -309,12 +317,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     for (const answer of waiting) answer(refusal);
   }
 
-  #resign(): void {
-    if (this.#memory !== null) this.#parts.machine.resign?.(this.#memory);
-    this.#memory = null;
-  }
-
-  #tell({ answers = [], confirm = false, tasks = [] }: Effects<T>): void {
+  #tell({ answers = [], confirm = false, tasks = [], onCommitted }: Effects<T>): void {
+    onCommitted?.();
     for (const task of tasks) void this.#perform(task);
     if (answers.length === 0) return;
     const { replica } = this.#partition!;

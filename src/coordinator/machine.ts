@@ -90,6 +90,8 @@ export interface Decision<T extends MachineTypes> {
   readonly immediateAnswers?: Decision<T>["answers"];
   /** Begun when the answers may leave. They end with the term: a successor finds in the states what is left to do. */
   readonly tasks?: readonly NonNullable<T["task"]>[];
+  /** For counters: what cannot be written is decided again and again. */
+  readonly onCommitted?: () => void;
   /** The records are written in this producer's transaction. Where the partition refuses that, nothing is written, and the
    *  refusal takes the place of the answers. */
   readonly transaction?: VerifiedProducer;

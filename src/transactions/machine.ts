@@ -171,6 +171,7 @@ class Turn implements Decision<Transactions>, Circumstances {
   readonly deadlines: [string, number][] = [];
   readonly tasks: MarkerTask[] = [];
   confirm = false;
+  onCommitted?: () => void;
   readonly memory: Memory;
   readonly time: number;
   readonly now: number;
@@ -426,8 +427,8 @@ function markersWritten(turn: Turn, request: RequestOf<"markersWritten">): void 
     return turn.remind("markers", id, turn.settings.markerRetryMs);
   }
   turn.memory.left.delete(id);
-  if (state.status === "PrepareCommit") counters.transactions_committed_total += 1;
-  else counters.transactions_aborted_total += 1;
+  const outcome = state.status === "PrepareCommit" ? "committed" : "aborted";
+  turn.onCommitted = () => (counters[`transactions_${outcome}_total`] += 1);
   write(turn, id, completed(state));
   if (isInternalId(id)) completeInternal(turn, id, turn.state(id)!);
   for (const parked of unpark(turn, id))
@@ -461,7 +462,7 @@ function expire(turn: Turn, name: string): void {
   switch (name.slice(0, slash) as DeadlineKind) {
     case "timeout":
       if (state?.status !== "Ongoing") return;
-      turn.memory.counters.transactions_timed_out_total += 1;
+      turn.onCommitted = () => (turn.memory.counters.transactions_timed_out_total += 1);
       return write(turn, id, timedOut(state, turn));
     case "markers":
       if (state !== undefined && isPrepared(state)) sendMarkers(turn, id, state);

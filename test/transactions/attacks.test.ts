@@ -101,10 +101,16 @@ test("a transaction that times out on a full disk is tried ten times a second, a
   tries = 0;
   await cluster.world.run(1_000);
   expect(tries).toBe(10);
+  const { transactions_open, transactions_timed_out_total } = cluster.broker(1).metrics();
+  expect([transactions_open, transactions_timed_out_total]).toEqual([1, 0]);
   store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
   await cluster.world.run(3_000);
   const described = await call(({ transactions }) => transactions.describe("a"));
   expect(described).toMatchObject({ status: "CompleteAbort" });
+  expect(cluster.broker(1).metrics()).toMatchObject({
+    transactions_open: 0,
+    transactions_timed_out_total: 1,
+  });
 });
 
 test("a partition that takes no marker does not stop atomic commits to others", async () => {
@@ -254,6 +260,7 @@ test("metrics tell of a transaction that holds readers up, also after a restart,
   expect(during["transactions_oldest_open_seconds"]).toBeWithin(30, 40);
   await cluster.world.run(32_000);
   must(await call(({ atomic }) => atomic.commit(commitTo(0, 1))));
+  await cluster.world.run(100);
   expect(cluster.broker(1).metrics()).toMatchObject({
     transactions_open: 0,
     transactions_oldest_open_seconds: 0,
