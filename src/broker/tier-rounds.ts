@@ -61,6 +61,7 @@ export class TierRounds {
   readonly purged = new Set<string>();
   #timer: Timer;
   #isClosed = false;
+  #isPurging = false;
   /** Logs with more to upload. Only they are visited before the interval is over: others would get many small objects. */
   readonly #backlog = new Set<string>();
   #allVisitedAt = 0;
@@ -106,7 +107,8 @@ export class TierRounds {
       for (const { topic, logId } of wanted) await this.#attempt(() => this.#visit(topic, logId));
     };
     await Promise.all(Array.from({ length: partitionsAtOnce }, work));
-    if (visitsAll) await this.#attempt(() => this.#purgeDeleted());
+    // Beside the next rounds: a large topic takes hours, in which the disks would fill up.
+    if (visitsAll && !this.#isPurging) void this.#purgeDeleted();
     if (this.#isClosed) return;
     this.#timer = world.setTimer(this.#backlog.size > 0 ? 0 : intervalMs, () => void this.#round());
   }
@@ -251,9 +253,13 @@ export class TierRounds {
     const { deleted } = controller.state;
     const unlessHeld = () => this.#catchUp().then(() => true);
     for (const topicId of this.purged) if (!deleted.has(topicId)) this.purged.delete(topicId);
-    for (const topicId of deleted.keys())
-      if (!this.purged.has(topicId) && (await buckets.sweep(topicId, unlessHeld)))
-        this.purged.add(topicId);
+    this.#isPurging = true;
+    // A copy: a topic that is deleted from now on may have an upload under way.
+    for (const topicId of [...deleted.keys()].filter((one) => !this.purged.has(one)))
+      await this.#attempt(async () => {
+        if (await buckets.sweep(topicId, unlessHeld)) this.purged.add(topicId);
+      });
+    this.#isPurging = false;
   }
 
   async #attempt(step: () => Promise<void>): Promise<void> {

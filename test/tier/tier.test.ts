@@ -276,6 +276,36 @@ test("a deleted topic is remembered until its objects are gone", () => {
   expect([site.keys, site.broker.controller.state.deleted.size]).toEqual([0, 0]);
 });
 
+/** Deletes the topic, whose objects' deletions get that answer, and makes another of its name. */
+function replaceTopic(site: TieredSite, answer: () => Promise<void>): void {
+  const former = new Set(site.eu.objects.keys());
+  const remove = site.eu.delete.bind(site.eu);
+  site.eu.delete = (key) => (former.has(key) ? answer().then(() => remove(key)) : remove(key));
+  site.await(site.broker.topics.delete("t"));
+  site.run(2_000);
+  site.await(site.broker.topics.create({ name: "t", configs: tiered }));
+  site.fill(5);
+}
+
+test("a deleted topic whose objects are locked does not keep those of the next", () => {
+  using site = evicted();
+  const locked = site.keys;
+  replaceTopic(site, () => Promise.reject(new Error("AccessDenied")));
+  site.untilEvicted();
+  site.await(site.broker.topics.delete("t"));
+  site.run(3_000);
+  expect([site.keys, site.broker.controller.state.deleted.size]).toEqual([locked, 1]);
+});
+
+test("disks are freed while a deleted topic's objects take long to go", () => {
+  using site = evicted();
+  replaceTopic(site, () => site.time.sleep(3_000));
+  site.run(3_000);
+  const { deleted } = site.broker.controller.state;
+  expect([site.offset("earliestLocal"), deleted.size]).toEqual([10, 1]);
+  site.until("it is forgotten", () => deleted.size === 0);
+});
+
 test("turning it off takes a second word, and it can be turned on again", () => {
   using site = evicted();
   const refused: Record<string, string | null>[] = [
