@@ -37,9 +37,6 @@ export async function writeMarkers(
   coordinatorEpoch: number,
 ): Promise<RequestOf<"markersWritten">> {
   const marker = { ...outcome, coordinatorEpoch };
-  const { producerId, serial } = marker;
-  if (parts.commits?.some((one) => one.producerId === producerId && one.serial === serial))
-    marker.type = "commit";
   const failed = topics.map((topic) => ({ ...topic, partitions: [] as number[] }));
   const waiting = topics.flatMap(({ topicId, partitions }, at) =>
     partitions.map((partition) => ({ topicId, partition, at })),
@@ -51,12 +48,12 @@ export async function writeMarkers(
   };
   await Promise.all(Array.from({ length: Math.min(waiting.length, underWayMax) }, work));
   const left = failed.filter(({ partitions }) => partitions.length > 0);
-  return { kind: "markersWritten", transactionalId, serial, left };
+  return { kind: "markersWritten", transactionalId, serial: marker.serial, left };
 }
 
 /** Whether the partition is done. */
 async function writeMarker(
-  { topics, sessions }: MarkerParts,
+  { topics, sessions, commits }: MarkerParts,
   { topicId, partition }: { readonly topicId: string; readonly partition: number },
   marker: TransactionMarker,
 ): Promise<boolean> {
@@ -64,7 +61,20 @@ async function writeMarker(
   // This node may not have heard of it yet.
   if (find() === null && !(await sessions.catchUp()).ok) return false;
   const log = find();
-  return log === null || (await log.atLeader(verbs.endTransaction, marker, markerMs)).ok;
+  if (log === null) return true;
+  const { producerId, serial } = marker;
+  const commit = commits?.find(
+    (one) => one.logId === log.logId && one.producerId === producerId && one.serial === serial,
+  );
+  if (commit !== undefined) {
+    // While its log's time stands still, a coordinator gives a serial that it has lost to the next transaction.
+    const told = await log.atLeader(verbs.producers, {}, markerMs);
+    if (!told.ok) return false;
+    const from =
+      told.producers.find((one) => one.producerId === producerId)?.transactionOffset ?? -1;
+    if (from >= 0 && from <= commit.lastOffset) marker = { ...marker, type: "commit" };
+  }
+  return (await log.atLeader(verbs.endTransaction, marker, markerMs)).ok;
 }
 
 export class CoordinatorWatch {

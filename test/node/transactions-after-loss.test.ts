@@ -131,9 +131,13 @@ test("what the coordinator has forgotten ends, as it did in other partitions", a
 });
 
 /** As if the coordinator had decided, written the marker of partition 0, and lost its decision. */
-async function commitInOne(transactionalId: string, version: 1 | 2): Promise<void> {
+async function commitInOne(
+  transactionalId: string,
+  version: 1 | 2,
+  writer?: Writer,
+): Promise<void> {
   const { transactions } = node.broker;
-  const writer = await writerOf(transactionalId, version);
+  writer ??= await writerOf(transactionalId, version);
   await writer.send(transactionalId, [0, 1]);
   const place = { topic, partition: 0 };
   const who = { transactionalId, version, ...writer.producer };
@@ -171,6 +175,42 @@ test("it counts though a partition refuses the marker at first", async () => {
   await start({ acceptLoss: true });
   rmSync(lossFile(dir));
   expect((await committedValues()).sort()).toEqual(["one", "one", "two", "two"]);
+});
+
+test("it does not count for a later transaction that gets its serial while time stands still", async () => {
+  await stop();
+  const ahead = Date.now() + 1e6;
+  await start({ world: withWallClock(systemWorld, () => ahead) });
+  granted(await node.broker.topics.addPartitions(topic, 3));
+  const writer = await writerOf("one", 1);
+  const { transactions } = node.broker;
+  const who = { transactionalId: "one", version: 1, ...writer.producer } as const;
+  const partitions = [{ topic, partition: 2 }];
+  const { serial } = granted(await transactions.addPartitions({ ...who, partitions }));
+  await writer.end("commit");
+  await until("its end", async () =>
+    JSON.stringify(await transactions.list()).includes("Complete"),
+  );
+  // As if the coordinator's records of the next one lay in a hole.
+  spyOn(transactions, "addPartitions").mockResolvedValue({ ok: true, serial: serial + 1 });
+  await commitInOne("one", 1, writer);
+  await stop();
+  rmSync(join(dir, "journal", flatFiles().at(-1)!));
+  const { endTransactions } = afterLoss;
+  using refused = spyOn(afterLoss, "endTransactions");
+  refused.mockImplementationOnce((broker, ...rest) => {
+    const full = refuse("storage_full", "No room");
+    spyOn(broker.transactions, "writeMarker").mockResolvedValueOnce(full);
+    spyOn(broker.transactions, "init").mockResolvedValueOnce(full);
+    return endTransactions(broker, ...rest);
+  });
+  await start({ acceptLoss: true });
+  rmSync(lossFile(dir));
+  await writer.init();
+  expect(await writer.send("aborted", [1, 2])).toMatchObject(ok);
+  expect(await writer.end("abort")).toMatchObject(ok);
+  await writer.init();
+  expect(await committedValues()).toEqual(["one", "one"]);
 });
 
 test("it counts though its coordinator wakes first, and finds the time up", async () => {
