@@ -2,6 +2,7 @@
 //
 // Promise: one round at a time, one object a partition in each, and the next at once while there is more: a large backlog
 // does not starve the others. A step that fails stops no other, is logged, and is tried again. No append ever waits for any of it.
+// Objects are deleted beside the rounds: those of a large topic take hours, in which the disks would fill up.
 // Left to others: the steps (tier/partition-tiering.ts).
 
 import type { Controller } from "../cluster/controller.ts";
@@ -107,7 +108,6 @@ export class TierRounds {
       for (const { topic, logId } of wanted) await this.#attempt(() => this.#visit(topic, logId));
     };
     await Promise.all(Array.from({ length: partitionsAtOnce }, work));
-    // Beside the next rounds: a large topic takes hours, in which the disks would fill up.
     if (visitsAll && !this.#isPurging) void this.#purgeDeleted();
     if (this.#isClosed) return;
     this.#timer = world.setTimer(this.#backlog.size > 0 ? 0 : intervalMs, () => void this.#round());
@@ -145,7 +145,8 @@ export class TierRounds {
       : [() => this.#clear(topic, partition, tiering)];
     const retentionMs = () => this.#agreedRetentionMs(topic);
     const sweep = () => tiering.sweep(() => this.#catchUp(), retentionMs);
-    for (const step of [...steps, sweep]) if (tiering.isCurrent) await this.#attempt(step);
+    for (const step of steps) if (tiering.isCurrent) await this.#attempt(step);
+    if (tiering.isCurrent) void this.#attempt(sweep);
   }
 
   /** This node's metadata may be from before retention was made longer. */

@@ -7,6 +7,7 @@
 import { crc32c } from "../bytes/crc32c.ts";
 import { Fault, messageOf } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
+import { Semaphore } from "../semaphore.ts";
 import type { World } from "../world.ts";
 import type { TierObject } from "../partition/tier-manifest.ts";
 import { Claim, tokenBytes } from "./claim.ts";
@@ -22,8 +23,10 @@ const timeoutsMs = {
   list: 30_000,
   delete: 30_000,
 } as const;
-/** Of one listing: a store that never ends it must not hold up the rounds for ever. */
+/** Of one listing: a store that never ends it must not hold up the sweeps for ever. */
 const pagesMax = 10_000;
+/** Each holds a listing in memory, and at times an object. */
+const sweepsAtOnce = 4;
 /** Far more than any has: a block takes about 100 bytes. */
 const indexBytesMax = 1024 * 1024;
 /** Likewise, of an object's batches. */
@@ -61,6 +64,7 @@ export class Buckets {
   readonly #underWay = new Set<(why: string) => void>();
   /** By region. */
   readonly #claims: ReadonlyMap<string, Claim>;
+  readonly #sweeps = new Semaphore(sweepsAtOnce);
   #isClosed = false;
 
   constructor(parts: BucketsParts) {
@@ -149,11 +153,13 @@ export class Buckets {
 
   /** Deletes the objects of a log, or of a topic by its id, that `isDead` names. A bucket that fails does not hold up the others.
    *  False: one was left out, because it is not known that no copy of this node runs. */
-  async sweep(id: string, isDead: IsDead): Promise<boolean> {
+  sweep(id: string, isDead: IsDead): Promise<boolean> {
     const prefix = this.#prefixOf(id);
-    const swept = this.regions.map((region) => this.#sweep({ region, prefix }, isDead));
-    await Promise.allSettled(swept);
-    return !(await Promise.all(swept)).includes(false);
+    return this.#sweeps.run(async () => {
+      const swept = this.regions.map((region) => this.#sweep({ region, prefix }, isDead));
+      await Promise.allSettled(swept);
+      return !(await Promise.all(swept)).includes(false);
+    });
   }
 
   close(): void {

@@ -4,8 +4,8 @@
 //   commit "trim", "move" or "clear" --> sweep                                       the bucket lets go of what it does not name
 //
 // Promise: a crash or a new leader between any two steps leaves at most an object that nobody names, which a later sweep
-// deletes. Only a leader of the term in an object's name can commit it, and its steps run one at a time: so what a sweep finds
-// unnamed, of this term or an earlier one, will never be named. An upload that this log never began is left until the log start
+// deletes. Only a leader of the term in an object's name can commit it, and a sweep begins between its steps: so what was begun
+// and is unnamed then, of this term or an earlier one, will never be named. An upload that this log never began is left until the log start
 // passes it and it has expired: it is from a state that was lost, and may be the last copy of its records. So may one that it did
 // begin, if the disk has lost the "add": no object is deleted with a record that is neither deleted itself nor read from the log,
 // byte for byte. Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
@@ -58,6 +58,7 @@ export class PartitionTiering {
   /** Objects that were named at the last sweep, and uploads begun since: where fewer are named now, something is dead. */
   #objectsWritten = 0;
   #sweptAt = -Infinity;
+  #isSweeping = false;
 
   /** The partition's replica is ready. */
   constructor(parts: TieringParts, partition: Partition) {
@@ -164,7 +165,8 @@ export class PartitionTiering {
   }
 
   /** Deletes the objects that the manifest does not name, each after `permit` has resolved, but none that may be a last copy.
-   *  `retentionMs` is asked behind `permit`; null: none is set. No request where nothing has died. */
+   *  `retentionMs` is asked behind `permit`; null: none is set. No request where nothing has died.
+   *  Call it while no other step runs; the next ones need not wait for its end. */
   async sweep(
     permit: () => Promise<void>,
     retentionMs: () => Promise<number | null>,
@@ -172,16 +174,19 @@ export class PartitionTiering {
     const { buckets, world, onFault } = this.#parts;
     const { manifest, logId } = this.#partition;
     this.#checkTerm();
+    if (this.#isSweeping) return;
     const isDue = world.monotonic() - this.#sweptAt >= sweepMs;
     if (manifest === null || (!isDue && manifest.objects.length === this.#objectsWritten)) return;
     const named = new Set(manifest.objects.map(({ name }) => name));
     const begun = new Map(manifest.uploads.map(({ writer, serial }) => [writer, serial]));
     const start = manifest.objects.at(0)?.firstOffset ?? manifest.startOffset;
     const kept: string[] = [];
-    const isSwept = await buckets.sweep(logId, async (object) => {
+    const [lastSerial, died] = [this.#serial, this.#objectsWritten - named.size];
+    const isDead = async (object: SweptObject): Promise<boolean> => {
       const { name, term, firstOffset, writer, serial } = object;
       if (named.has(name)) return false;
       if (term > this.#term) return false;
+      if (writer === this.#writer && serial > lastSerial) return false;
       // A manifest that was lost has named it, perhaps with the same writer: the log starts behind it, but nobody has deleted it.
       if (firstOffset < manifest.originOffset) return false;
       const isBegun = serial <= (begun.get(writer) ?? 0);
@@ -191,9 +196,10 @@ export class PartitionTiering {
         return isBegun || !(await this.#isYoung(object, await retentionMs()));
       kept.push(name);
       return false;
-    });
-    if (!isSwept) return;
-    this.#objectsWritten = named.size;
+    };
+    this.#isSweeping = true;
+    if (!(await buckets.sweep(logId, isDead).finally(() => (this.#isSweeping = false)))) return;
+    this.#objectsWritten -= died;
     this.#sweptAt = world.monotonic();
     if (kept.length === 0) return;
     const detail = `Cannot delete ${kept.length} objects of ${logId} that its manifest does not name, the first is ${kept[0]}: they may hold the last copy of records. Copy them out of the bucket, then delete them or the records up to their end`;

@@ -218,6 +218,13 @@ export const tierMutants: readonly Mutant[] = [
     test: recovered,
   },
   {
+    id: "tier: uploads wait for a sweep",
+    file: "src/broker/tier-rounds.ts",
+    find: "void this.#attempt(sweep)",
+    replace: "await this.#attempt(sweep)",
+    test: "test/tier/slow-sweeps.test.ts",
+  },
+  {
     id: "tier: a sweep does not obey the cleanup hold",
     file: "src/tier/partition-tiering.ts",
     find: "await permit();",
