@@ -13,6 +13,7 @@ import { mediaTypes } from "../contract/names.ts";
 import type { HttpBody } from "../http/message.ts";
 import { acceptedEncodings, bodyEncoding, decode } from "./content-encoding.ts";
 import type { Deadline } from "./deadlines.ts";
+import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin } from "./steps.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
@@ -214,20 +215,21 @@ async function readChunks(
   }
 }
 
-/** For a stream that is written as it comes; null: its end. Throws a Fault when it breaks off, or falls silent. */
-export async function readPiece(
-  { world }: Services,
-  { request: { body } }: RequestContext,
-): Promise<Uint8Array | null> {
+/** For a stream that is written as it comes; null: its end. Throws a Fault when it breaks off or falls silent, or the call lapses. */
+export async function readPiece(call: RouteContext): Promise<Uint8Array | null> {
+  const { body } = call.context.request;
   if (body === null) return null;
-  let isSilent = false;
-  const silence = world.setTimer(limits.bodyMsMax, () => {
-    isSilent = true;
+  let ended: Refusal | undefined;
+  const end = (why: Refusal): void => {
+    ended = why;
     body.cancel();
-  });
+  };
+  const silence = call.services.world.setTimer(limits.bodyMsMax, () => end(tooSilent()));
+  const unwatch = call.watch(end);
   const piece = await body.read().catch(() => undefined);
   silence.cancel();
-  if (isSilent) throw faultOf(tooSilent());
+  unwatch();
+  if (ended !== undefined) throw faultOf(ended);
   if (piece === undefined) throw new Fault("invalid_request", "The body broke off");
   return piece;
 }

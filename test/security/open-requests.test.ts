@@ -70,6 +70,16 @@ for (const [how, code, end] of endings) {
       expect(await text).toContain(`"code":"${code}"`);
     }, 25_000);
 
+  test(`a silent stream to the REST Proxy ends when its key ${how}`, async () => {
+    const { clusterId } = door.broker.status();
+    const { body, asked } = heldBody("{}");
+    const line = `POST /compat/rest-proxy/v3/clusters/${clusterId}/topics/t/records`;
+    const text = send(line, body).then((response) => response.text());
+    await asked;
+    await end();
+    expect(await text).toMatch(/"error_code":40[13]/);
+  });
+
   test(`a stream of lines and a slow body write nothing after their key ${how}`, async () => {
     const [lines, slow] = [new TransformStream(), new TransformStream()];
     const late = send("POST /v1/topics/t/records", slow.readable);

@@ -1,6 +1,10 @@
 // Records are no way round the rights on subjects, and schemas none round a token's keys.
 
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { Registry } from "../../src/broker/registry/registry.ts";
+import { granted } from "../../src/errors.ts";
+import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
+import { theNode } from "../../src/security/principals.ts";
 import { EventReader } from "../edge/events.ts";
 import { recordOf } from "../registry/client.ts";
 import { startShop } from "./shop.ts";
@@ -88,4 +92,27 @@ test("a token for one key writes and reads its own records as JSON, and nothing 
       schema: '"int"',
     }),
   ).toBe(403);
+});
+
+test("a batch of the REST Proxy registers and writes no more once its key is revoked", async () => {
+  await shop.ask(eve, "POST /v1/topics", { name: "eve.late" });
+  await shop.ask(shop.admin, "PUT /compat/registry/config/eve.late-value", {
+    compatibility: "NONE",
+  });
+  const { id, key } = granted(await addApiKey(shop.security, theNode, { principal: "User:eve" }));
+  using byId = spyOn(Registry.prototype, "byId");
+  byId.mockImplementationOnce(async function (this: Registry, ...wanted) {
+    await revokeApiKey(shop.security, theNode, id);
+    return await this.byId(...wanted);
+  });
+  const clusters = "/compat/rest-proxy/v3/clusters";
+  const [, cluster] = /"cluster_id":"(.+?)"/.exec(await textOf(shop.admin, `GET ${clusters}`))!;
+  const entries = ["a", "b"].map((name) => ({
+    id: name,
+    value: { type: "AVRO", schema: recordOf(name) },
+  }));
+  const line = `POST ${clusters}/${cluster}/topics/eve.late/records:batch`;
+  expect(await shop.status(key, line, { entries })).toBe(401);
+  expect(await textOf(eve, "GET /compat/registry/subjects/eve.late-value/versions")).toBe("[1]");
+  expect(await shop.ask(eve, "GET /v1/topics/eve.late/records")).toMatchObject({ records: [] });
 });

@@ -112,7 +112,7 @@ async function* linesOf(call: RouteContext): AsyncGenerator<string[]> {
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let rest = "";
   for (let isLast = false; !isLast;) {
-    const chunk = await readPiece(call.services, call.context);
+    const chunk = await readPiece(call);
     isLast = !chunk;
     try {
       rest += chunk ? decoder.decode(chunk, { stream: true }) : `${decoder.decode()}\n`;

@@ -4,6 +4,7 @@
 
 import type { TopicView } from "../../../../../src/broker/broker.ts";
 import { encodeUtf8 } from "../../../../../src/bytes/unicode.ts";
+import { granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { recordParts, type RecordPart } from "../../../../../src/records/schema-id.ts";
 import { int32, objectOf, text } from "../../../../../src/registry/json-fields.ts";
@@ -98,5 +99,6 @@ async function encode(
   const filled = records.filter((record) => record[part] !== null);
   const data = filled.map((record) => ({ schema, bytes: record[part]! }));
   for (const [at, bytes] of (await encodeAll(http, data)).entries()) filled[at][part] = bytes;
+  granted(http.lapsed());
   return schema.id;
 }

@@ -4,7 +4,7 @@
 
 import type { TopicView } from "../../../../../src/broker/broker.ts";
 import { encodeUtf8, ownText } from "../../../../../src/bytes/unicode.ts";
-import { faultOf } from "../../../../../src/errors.ts";
+import { faultOf, granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { recordParts, type RecordPart } from "../../../../../src/records/schema-id.ts";
 import { int32, objectOf, oneOf, text } from "../../../../../src/registry/json-fields.ts";
@@ -96,8 +96,11 @@ export class RecordWriter {
     );
     const view = await writableTopic(http, named);
     const prepared: (Prepared | Report)[] = [];
-    for (const one of read)
+    for (const one of read) {
       prepared.push("error_code" in one ? one : await this.#prepare(view, one).catch(failureOf));
+      // Each may bring a schema that takes seconds.
+      granted(http.lapsed());
+    }
     const records = prepared.flatMap((one) => ("record" in one ? [one.record] : []));
     const outcomes = (await append(http, view, records)).values();
     const { clusterId } = http.services.broker.status();

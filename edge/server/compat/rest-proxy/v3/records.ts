@@ -106,7 +106,7 @@ async function* objectsIn(
 
 async function* piecesOf(http: RouteContext): AsyncGenerator<Uint8Array> {
   for (;;) {
-    const piece = await readPiece(http.services, http.context);
+    const piece = await readPiece(http);
     if (piece === null) return;
     http.charge("producer_byte_rate", piece.length);
     yield piece;
