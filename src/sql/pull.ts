@@ -20,6 +20,7 @@ import { isLight } from "./pull/cost.ts";
 import { Frame, jsonColumn } from "./pull/frame.ts";
 import { glanceRowsMax, Scanner, TooMuch } from "./pull/scan.ts";
 import type { Query } from "./syntax.ts";
+import { nodesOf } from "./walk.ts";
 
 export interface PullsOptions {
   readonly world: Pick<World, "setTimer" | "monotonic">;
@@ -152,7 +153,8 @@ export class Pulls {
   }
 
   #glance(question: Question): Answer | undefined {
-    if (!isLight(question.query)) return undefined;
+    const columns = question.tables.flatMap((table) => table.columns);
+    if (!isLight(question.query, columns)) return undefined;
     const { world } = this.#options;
     let [count, deadline] = [0, Infinity];
     const tick = () => {
@@ -235,7 +237,11 @@ export function rowFilter(
   where: string,
 ): (cells: readonly Cell[]) => boolean {
   const condition = parseExpression(where);
-  if (!isLight(condition))
+  const names = new Set(nodesOf(condition).map((node) => node.kind === "column" && node.name));
+  const named = table.columns.filter(
+    ({ name }) => names.has(name) || names.has(name.toUpperCase()),
+  );
+  if (!isLight(condition, named))
     fail(
       "unsupported",
       "The condition of a tail must be short and without functions: a push query takes any",

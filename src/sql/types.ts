@@ -114,10 +114,13 @@ export const isNumeric = ({ kind }: SqlType): boolean =>
 export const isTemporal = ({ kind }: SqlType): boolean =>
   kind === "DATE" || kind === "TIME" || kind === "TIMESTAMP";
 
-/** The type itself and every type inside it. */
-export function* typesIn(type: SqlType): Generator<SqlType> {
-  yield type;
-  if (type.kind === "ARRAY") yield* typesIn(type.item);
-  if (type.kind === "MAP") for (const part of [type.key, type.value]) yield* typesIn(part);
-  if (type.kind === "STRUCT") for (const field of type.fields) yield* typesIn(field.type);
+/** The type itself and every type inside it. No recursion, which would hand each up through every level. */
+export function* typesIn(whole: SqlType): Generator<SqlType> {
+  for (const left = [whole]; left.length > 0;) {
+    const type = left.pop()!;
+    yield type;
+    if (type.kind === "ARRAY") left.push(type.item);
+    if (type.kind === "MAP") left.push(type.value, type.key);
+    if (type.kind === "STRUCT") for (const field of type.fields.toReversed()) left.push(field.type);
+  }
 }

@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { fileURLToPath } from "node:url";
 import { SqlError } from "../../src/sql/errors.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
@@ -6,7 +6,7 @@ import { Pulls, rowFilter, type Limits } from "../../src/sql/pull.ts";
 import { isLight } from "../../src/sql/pull/cost.ts";
 import { Scanner, TooMuch } from "../../src/sql/pull/scan.ts";
 import type { Query } from "../../src/sql/syntax.ts";
-import { typeText } from "../../src/sql/types.ts";
+import { arrayOf, BIGINT, typesIn, typeText, type SqlType } from "../../src/sql/types.ts";
 import { systemWorld } from "../../src/world.ts";
 import { ViewFile } from "./pull-views.ts";
 
@@ -245,7 +245,31 @@ test("a part counts as often as it is compiled", () => {
     `SELECT a${" + a".repeat(50)} x FROM v ORDER BY x${", x".repeat(50)}`,
     `SELECT *${", *".repeat(5)} FROM v${", v".repeat(5)}`,
   ];
-  expect([light, ...heavy].filter((sql) => isLight(queryOf(sql)))).toEqual([light]);
+  expect([light, ...heavy].filter((sql) => isLight(queryOf(sql), []))).toEqual([light]);
+});
+
+const listOf = (length: number, word: string) =>
+  Array.from({ length }, (_none, at) => word.replace("#", String(at))).join();
+
+test("a wide STRUCT counts as often as it may be worked through", async () => {
+  const columns = `ID INT, S STRUCT<${listOf(1_000, "F# INT")}>`;
+  const view = file.add("NESTED", { columns, rows: [] });
+  const often = `s IN (${listOf(100, "s")})`;
+  expect(() => rowFilter(view, often)).toThrow("must be short");
+  for (const where of ["s->f1 = 1", `id IN (${listOf(100, "#")})`]) rowFilter(view, where);
+  using glance = spyOn(Scanner.prototype, "glance");
+  const run = (sql: string) => pulls.run(queryOf(sql), [view], { timeoutMs: 60_000 });
+  await run(`SELECT id FROM nested WHERE ${often}`);
+  expect(glance).not.toHaveBeenCalled();
+  await run("SELECT s FROM nested WHERE id = 1");
+  expect(glance).toHaveBeenCalled();
+  expect(await failure(run(`SELECT ${listOf(140, "s a#")} FROM nested`))).toStartWith("limit_");
+}, 60_000);
+
+test("the parts of a forged type are not handed up through all its levels", () => {
+  let type: SqlType = BIGINT;
+  for (let depth = 1; depth < 50_000; depth++) type = arrayOf(type);
+  expect([...typesIn(type)].length).toBe(50_000);
 });
 
 test("a forged cell of another kind than its column is null, and a forged scale is refused", async () => {

@@ -8,6 +8,7 @@ import type { Functions } from "../functions/catalogue.ts";
 import type { Query } from "../syntax.ts";
 import type { Row } from "../types.ts";
 import { sizeOf } from "../values.ts";
+import { nestedChars } from "./cost.ts";
 import type { ResultColumn } from "./frame.ts";
 import type { Scan } from "./scan.ts";
 import { select } from "./select.ts";
@@ -30,6 +31,8 @@ export interface Answer {
 
 /** Of an answer, roughly as it is written. */
 export const answerBytesMax = 32 * 1_048_576;
+/** The node unpacks and prints the columns' types in one step, and each column may repeat a wide STRUCT. */
+const typeCharsMax = 2 * 1_048_576;
 const errorsMax = 10;
 /** The node frames so much in one step. */
 const pieceChars = 64 * 1024;
@@ -59,6 +62,8 @@ export function answer(question: Question, { functions, scan, tick }: Means): An
     tick: check,
     end: (thrown) => void (ends[0] ??= thrown),
   });
+  if (nestedChars(selection.columns.map(({ type }) => type)) > typeCharsMax)
+    fail("limit_exceeded", "The types of the result are too large: ask for fewer nested columns");
   const rows: Row[] = [];
   let bytes = 0;
   for (const row of asLines ? piecesOf(selection, check) : selection.rows()) {

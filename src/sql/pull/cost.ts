@@ -3,16 +3,35 @@
 // Promise: a part counts as often as the compiler writes it out. Each level of BETWEEN doubles its operand, and each use of an
 // alias repeats its expression: 1 KB of SQL has become hundreds of megabytes of JavaScript.
 
+import type { ViewColumn } from "../../views/table.ts";
 import type { Expression, Query, SelectItem } from "../syntax.ts";
+import type { SqlType } from "../types.ts";
 
 const lightCostMax = 300;
 /** Of all columns of one view, or all fields of one struct. */
 const starCost = 30;
+/** Each part may work through a whole type: `s IN (s, s, ..)` over 4,900 fields took 2 s. */
+const workedCharsMax = 1_000_000;
 
-/** Whether planning it and one row of it are sure to cost little. */
-export function isLight(tree: Query | Expression): boolean {
+/** Whether planning it and one row of it are sure to cost little. `columns`: all that it may use. */
+export function isLight(tree: Query | Expression, columns: readonly ViewColumn[]): boolean {
+  const chars = nestedChars(columns.map(({ declared }) => declared));
+  const costMax = Math.min(lightCostMax, workedCharsMax / chars);
   const cost = costOf(tree);
-  return cost <= lightCostMax && cost + ("select" in tree ? outputsCost(tree) : 0) <= lightCostMax;
+  return cost <= costMax && cost + ("select" in tree ? outputsCost(tree) : 0) <= costMax;
+}
+
+const typeChars = new WeakMap<object, number>();
+
+/** Of the ARRAYs, MAPs and STRUCTs among these, as JSON: some 40 a field. Any writer of a changelog may have declared them. */
+export function nestedChars(types: readonly unknown[]): number {
+  let chars = 0;
+  for (const type of types as readonly (SqlType | undefined)[]) {
+    if (type?.kind !== "ARRAY" && type?.kind !== "MAP" && type?.kind !== "STRUCT") continue;
+    if (!typeChars.has(type)) typeChars.set(type, JSON.stringify(type).length);
+    chars += typeChars.get(type)!;
+  }
+  return chars;
 }
 
 /** What stars stand for, and the names and numbers of outputs in later clauses. */
