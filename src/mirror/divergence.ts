@@ -21,10 +21,10 @@ interface Place {
 }
 
 export const sourceHasLost =
-  "The source has lost records that are here. Promote, or delete the topic here";
+  "The source has lost records that are here. Save them, then delete the topic here; or promote";
 
 /** A copy may end in holes. */
-const stepsBack = [1, 2, 16, 1_024];
+export const stepsBack = [1, 2, 16, 1_024];
 
 /** A record shortly before `end`; null: there is none. Throws refusals. */
 export async function sampleBefore(
@@ -80,7 +80,8 @@ async function isInJump(
   }
 }
 
-async function recordFrom(
+/** The first at or behind `from`; offset -1: there is none. Throws refusals. */
+export async function recordFrom(
   { broker }: MirrorParts,
   { topic, partition }: Place,
   from: number,

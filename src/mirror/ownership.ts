@@ -17,11 +17,20 @@ import { chosenFactor } from "../cluster/layout.ts";
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
+import { recordFrom, stepsBack } from "./divergence.ts";
 import { commonEnd, withTakeover } from "./history.ts";
 import { appendPage, readPages } from "./pages.ts";
 import type { SourceTopic } from "./protocol.ts";
 import type { Remote } from "./remote.ts";
-import { changeOwner, clusterIdOf, logOf, ownerOf, setSeals, type MirrorParts } from "./site.ts";
+import {
+  changeOwner,
+  clusterIdOf,
+  logOf,
+  mapBounded,
+  ownerOf,
+  setSeals,
+  type MirrorParts,
+} from "./site.ts";
 import type { Mirror } from "./tables.ts";
 
 /** One mirror at one node. */
@@ -101,6 +110,9 @@ export async function follow(link: Link, known: TopicState, source: SourceTopic)
     end,
   }));
   const hasDiverged = tails.some(({ from, end }) => from < end);
+  const isReplaced = hasDiverged || ends.length > source.partitions;
+  const commonEnds = tails.map(({ from, end }) => Math.min(from, end));
+  if (isReplaced) await checkSameBelow(link, topic.name, commonEnds);
   if (hasDiverged) {
     // Another node may have done this step, and then the logs have grown by the new owner's own records.
     granted(await link.broker.cluster.catchUp());
@@ -108,8 +120,24 @@ export async function follow(link: Link, known: TopicState, source: SourceTopic)
     if (current?.owner?.revision !== topic.owner!.revision) return;
     await keepTails(link, topic, tails);
   }
-  if (hasDiverged || ends.length > source.partitions) await createCopy(link, source, topic);
+  if (isReplaced) await createCopy(link, source, topic);
   else await changeOwner(link, topic, { other, history });
+}
+
+/** Histories do not tell of a log that was put back and has given its offsets again. Either log may have holes, so one sample
+ *  is not enough. Throws policy_violation. */
+async function checkSameBelow(link: Link, topic: string, ends: readonly number[]): Promise<void> {
+  for (const step of stepsBack) {
+    const samples = await mapBounded([...ends.entries()], async ([partition, end]) => {
+      const found = await recordFrom(link, { topic, partition }, Math.max(0, end - step));
+      return found.offset >= 0 && found.offset < end ? found : null;
+    });
+    if ((await link.remote.ask("compare", { topic, samples })).differs)
+      throw new Fault(
+        "policy_violation",
+        "Records from before the takeover differ from the new owner's. Save them, then delete the topic here",
+      );
+  }
 }
 
 /** Copies them, at their offsets, into NAME.diverged-EPOCH, which nobody writes, mirrors or expires. */

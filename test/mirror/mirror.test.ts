@@ -328,7 +328,9 @@ test("a node that is late to follow the new owner takes what was copied since fo
   await write(b, "c");
   await world.run(2_000);
   expect(await a.read()).toEqual(["0 a", "1 b", "2 c"]);
-  const link = { ...partsOf(a), mirror: a.security.rows(mirrorTable).get("m")! } as unknown as Link;
+  const mirror = a.security.rows(mirrorTable).get("m")!;
+  const remote = { ask: async () => ({ differs: false }) };
+  const link = { ...partsOf(a), mirror, remote } as unknown as Link;
   const source = { ...b.owner!, name: "t", partitions: 2, configs: [], ends: null };
   await world.until(follow(link, released, source).catch(String));
   expect(a.broker.topics.named("t.diverged-1")).toBeNull();
