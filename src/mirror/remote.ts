@@ -4,6 +4,7 @@
 
 import { Buffer } from "node:buffer";
 import { pack } from "msgpackr/pack";
+import { reasonOf } from "../../edge/client/attempt.ts";
 import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { Fault } from "../errors.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
@@ -77,7 +78,9 @@ export class Remote {
         );
         return answer(read.ok ? read.value : null, verb) as Answer<V>;
       } catch (thrown) {
-        const [message] = (thrown as Error).message.split(". For more information");
+        const [message] = (thrown instanceof Fault ? thrown.message : reasonOf(thrown)).split(
+          ". For more information",
+        );
         // A refusal says more than the silence of another node.
         if (thrown instanceof Fault && thrown.code === "node_unreachable") why ||= message;
         else if (thrown instanceof Fault) why = `${url}: ${message}`;

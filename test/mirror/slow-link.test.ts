@@ -3,6 +3,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { pack } from "msgpackr";
 import { Remote } from "../../src/mirror/remote.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 
 /** Asks a source that sends so many bytes every ten seconds. */
 async function fetchPage(pieceBytes: number): Promise<unknown> {
@@ -34,4 +35,12 @@ test("a page arrives though it takes minutes", async () => {
 
 test("a trickle is given up", async () => {
   expect(await fetchPage(100)).toContain("it is silent");
+});
+
+test("a failure is told with its cause, where Deno keeps the reason", async () => {
+  const failure = new TypeError("fetch failed", { cause: new Error("invalid peer certificate") });
+  const parts = { world: new VirtualWorld(), connect: () => () => Promise.reject(failure) };
+  const source = { from: { urls: ["https://far"], token: null, ca: null }, clusterId: null };
+  const remote = new Remote(parts as never, source, new AbortController().signal);
+  expect(await remote.ask("describe", { topics: "" }).catch(String)).toContain("certificate");
 });
