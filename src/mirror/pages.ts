@@ -77,9 +77,8 @@ export async function readPages(
     offset,
     maxBytes: readBytesMax,
   }));
-  const read = granted(
-    await parts.broker.records.fetch({ positions, maxBytes: readBytesMax, minBytes: 1, ...wait }),
-  );
+  const request = { positions, maxBytes: readBytesMax, minBytes: 1, skipsOffline: true, ...wait };
+  const read = granted(await parts.broker.records.fetch(request));
   held.defer(() => read.release());
   const pages = read.partitions.map((one, at) =>
     one.ok ? pageOf(one, wanted[at].offset) : noPage(one.detail),

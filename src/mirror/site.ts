@@ -127,3 +127,12 @@ export async function endsOf({ broker }: MirrorParts, name: string): Promise<num
   const bounds = await broker.records.currentBounds(name);
   return "ok" in bounds ? null : bounds.map(({ lastStableOffset }) => lastStableOffset);
 }
+
+/** endsOf() for who asks about many topics: each that is offline would hold up the others for ten seconds. */
+export async function endsIfOnline(parts: MirrorParts, name: string): Promise<number[] | null> {
+  const { controller, records } = parts.broker;
+  const assignments = controller.state.topic(name)?.assignments ?? [];
+  // Each is asked, for that begins the search for its leader.
+  const offline = assignments.filter((_, partition) => records.isOffline(name, partition));
+  return offline.length > 0 ? null : await endsOf(parts, name);
+}

@@ -22,7 +22,7 @@ import type { Answer, Page, Position, Question } from "./protocol.ts";
 import {
   changeOwner,
   clusterIdOf,
-  endsOf,
+  endsIfOnline,
   mapBounded,
   ownerOf,
   setSeals,
@@ -72,7 +72,7 @@ export async function describe(
       configs: mirroredConfigsOf(asked, topic),
       other,
       history,
-      ends: await endsOf(asked, name),
+      ends: await endsIfOnline(asked, name),
     };
   });
   return { clusterId: clusterIdOf(asked), topics };

@@ -4,7 +4,7 @@ import { isCompared, isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { lagOf } from "./history.ts";
 import type { SourceTopic } from "./protocol.ts";
-import { endsOf, mapBounded, topicsOf, type MirrorParts } from "./site.ts";
+import { endsIfOnline, mapBounded, topicsOf, type MirrorParts } from "./site.ts";
 import { reportTable, type Ahead, type GroupOffset, type Mirror } from "./tables.ts";
 
 export function summaryOf(
@@ -39,7 +39,7 @@ export function topicStatuses(parts: MirrorParts, mirror: string, told: readonly
   const sources = new Map(told.map((source) => [source.originId, source]));
   return mapBounded(topicsOf(parts, mirror), async (topic) => {
     const { originId, epoch, other } = topic.owner!;
-    const [own, ends] = [await endsOf(parts, topic.name), sources.get(originId)?.ends];
+    const [own, ends] = [await endsIfOnline(parts, topic.name), sources.get(originId)?.ends];
     const lag = own && ends && other && isCompared(topic.owner!) ? lagOf(own, { ends }) : null;
     return { topic: topic.name, state: stateOf(topic), ownerEpoch: epoch, lag, endOffsets: own };
   });

@@ -18,7 +18,7 @@ import {
   changeOwner,
   changeRows,
   clusterIdOf,
-  endsOf,
+  endsIfOnline,
   mapBounded,
   ownerOf,
   topicsOf,
@@ -233,7 +233,7 @@ export class Supervisor {
       return void granted(await admin.addPartitions(name, source.partitions, { ownerRevision }));
     const known = this.#copies.get(name);
     const before = known?.topic.topicId === topic.topicId ? known : undefined;
-    const ends = await endsOf(link, name);
+    const ends = await endsIfOnline(link, name);
     if (ends === null) throw conflict("A partition has no leader here");
     // However little is left, nobody could write for as long as it does not come.
     const isMoving = hasReachedGoal(source, ends, before);
