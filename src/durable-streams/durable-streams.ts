@@ -17,6 +17,7 @@ import { Catalog } from "./catalog.ts";
 import { create, type Wish } from "./creation.ts";
 import { Lifetimes } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
+import type { StreamLog } from "./stream-log.ts";
 import { Streams, type StreamParts } from "./streams.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { Waker } from "./waker.ts";
@@ -24,7 +25,7 @@ import { attemptMs } from "./wakes.ts";
 
 /** Between rounds: so many changes are taken together. */
 const roundMsMin = 20;
-/** No change of the catalog tells of a right that was given, or of a topic that another door deleted. */
+/** No change of the catalog tells of a right that was given, of a stream that is online again, or of a topic that another door deleted. */
 const roundMsMax = 10_000;
 const retryMs = 1_000;
 
@@ -95,7 +96,11 @@ export class DurableStreams {
     const { state: table, offset } = await this.catalog.current();
     // Taken before the step, so that what comes during it ends the wait.
     const survey = await this.#waker.survey(table);
-    const watched = Array.from(survey.watched, ([log, end]) => ({ log, offset: end }));
+    // Else all wakes and deadlines would wait for one stream's leader.
+    const isOnline = ({ log }: { log: StreamLog }) => !broker.records.isOffline(log.topic, 0);
+    const watched = Array.from(survey.watched, ([log, end]) => ({ log, offset: end })).filter(
+      isOnline,
+    );
     const dueAt = nextDeadline(table);
     await Promise.all([this.lifetimes.sweep(table), this.#waker.step(survey)]);
     const positions = [
@@ -103,14 +108,14 @@ export class DurableStreams {
       ...watched.map((one) => ({ topic: one.log.topic, offset: one.offset })),
     ].map((place) => ({ ...place, partition: 0, maxBytes: 1 }));
     const maxWaitMs = Math.max(0, Math.min(dueAt - world.now(), roundMsMax));
-    const wanted = { positions, maxBytes: 1, minBytes: 1, maxWaitMs, signal };
+    const wanted = { positions, maxBytes: 1, minBytes: 1, maxWaitMs, signal, skipsOffline: true };
     const fetched = granted(await broker.records.fetch(wanted));
     fetched.release();
     const [catalog, ...others] = fetched.partitions;
     const grown = watched.filter(
       (one, at) => !others[at].ok || others[at].lastStableOffset > one.offset,
     );
-    const heads = await Promise.allSettled(grown.map(({ log }) => log.head()));
+    const heads = await Promise.allSettled(grown.filter(isOnline).map(({ log }) => log.head()));
     const hasMoved =
       granted(catalog).lastStableOffset > offset ||
       heads.some(({ status }) => status === "fulfilled");

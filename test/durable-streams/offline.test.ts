@@ -1,0 +1,57 @@
+// A stream without a majority holds up no other.
+
+import { expect, test } from "bun:test";
+import { anonymous } from "../../src/authorize.ts";
+import { idsOf } from "../../src/cluster/layout.ts";
+import { durableStreamsTopic } from "../../src/cluster/topic-names.ts";
+import { DurableStreams } from "../../src/durable-streams/durable-streams.ts";
+import { topicOf } from "../../src/durable-streams/names.ts";
+import { ownerFrom } from "../../src/security/owners.ts";
+import { Sites } from "../mirror/sites.ts";
+
+const settings = { ttlSeconds: null, expiresAt: null, contentType: null, fork: null };
+const append = { values: [new Uint8Array(1)], producer: null, seq: null, closes: false };
+
+test("subscriptions are woken at once while a stream is offline", async () => {
+  const site = await new Sites().add("a", 5);
+  const { cluster } = site;
+  const { world } = cluster;
+  const doors = Array.from(site.processes, ([{ broker }, { security, stop }]) => {
+    const parts = { world, broker, security, allowPrivate: [], warn: () => undefined };
+    return new DurableStreams(parts, stop.signal);
+  });
+  const paths = "abcdefgh".split("");
+  for (const path of paths)
+    await world.until(
+      doors[0].create({ ...settings, path, closes: false, valuesFor: async () => [] }),
+    );
+  const votersOf = (name: string) =>
+    idsOf(site.broker.controller.state.topic(name)!.assignments[0]);
+  const voters = votersOf(durableStreamsTopic);
+  const lost = [2, 3, 4, 5].filter((id) => !voters.includes(id));
+  const isLost = (name: string) => lost.every((id) => votersOf(name).includes(id));
+  const offline = paths.find((path) => isLost(topicOf(path)))!;
+  const [online, wakes] = paths.filter((path) => !isLost(topicOf(path)));
+  const { streams, subscriptions } = doors[0];
+  const delivery = { type: "pull-wake", stream: wakes } as const;
+  const subscribe = (id: string, path: string) => {
+    const config = { pattern: null, streams: [path], delivery, leaseMs: 30_000, description: null };
+    const owner = ownerFrom(site.security, anonymous);
+    return world.until(subscriptions.create({ id, config, owner, rootUrl: "" }));
+  };
+  await subscribe("offline", offline);
+  await world.run(1_000);
+  for (const id of lost) site.kill(cluster.node(id));
+  await world.run(5_000);
+  const told = async () => (await streams.extentOf(await streams.find(wakes))).tail;
+  for (const count of [1, 2]) {
+    await subscribe(`online${count}`, online);
+    await world.until(streams.use(online).then((one) => streams.append(one, append)));
+    await world.run(2_000);
+    expect(await world.until(told())).toBe(count);
+  }
+  for (const id of lost) await world.until(site.start(cluster.node(id)));
+  await world.until(streams.use(offline).then((one) => streams.append(one, append)));
+  await world.run(11_000);
+  expect(await world.until(told())).toBe(3);
+}, 120_000);
