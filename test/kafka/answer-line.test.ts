@@ -78,43 +78,58 @@ test.each([
   await met("all have the batch", () => port.batchesSent() === 100);
 });
 
-test("100 share consumers are all served, and waiting counts as no delivery", async () => {
-  using port = await open();
+/** A share consumer behind a full room, with all timers on the port's clock. */
+async function standInLine(port: Awaited<ReturnType<typeof open>>) {
+  port.world.setTimer = (ms, fn) => port.clock.setTimer(ms, fn);
   await port.write();
-  const fetches = await Promise.all(
-    Array.from({ length: 100 }, (_, n) => port.shareFetch(`g${n}`)),
-  );
+  const fetch = await port.shareFetch(crypto.randomUUID());
+  const crowd = await port.crowd(25);
+  using waits = spyOn(AnswerLine.prototype, "wait");
+  const late = port.call("a0", fetch);
+  await met("it waits or reads", () => waits.mock.calls.length + port.batchesSent() === 1);
+  expect(port.batchesSent()).toBe(0);
+  return { crowd, askAgain: () => late.data(new Uint8Array(fetch)) };
+}
+
+test("a share consumer waits for its turn, which counts as no delivery", async () => {
+  using port = await open();
+  const { crowd } = await standInLine(port);
   using leases = spyOn(shares, "fetch");
-  const outcomes = () =>
-    Promise.all(leases.mock.results.map(({ value }) => Promise.resolve(value)));
-  const crowd = fetches.map((fetch) => port.call("a0", fetch));
-  for (const one of crowd) port.clogged.add(one);
-  await met("all have asked", () => leases.mock.calls.length >= 100);
-  await outcomes();
+  crowd[0].closed();
+  await met("it has the batch", () => port.batchesSent() === 1);
+  const leased: unknown = await leases.mock.results[0].value;
+  expect(leased).toHaveProperty("partitions.0.outcome.acquired.0.deliveryCount", 1);
+});
+
+test.each([
+  ["keeps its place if it asks again", true],
+  ["loses its place if it stays away", false],
+])("a share consumer in line is soon answered, and %s", async (_, comesBack) => {
+  using port = await open();
+  const { crowd, askAgain } = await standInLine(port);
+  port.call("a0", port.fetch);
+  port.clock.advance(500);
   await settle();
-  expect(port.dropped.size).toBe(0);
-  port.clogged.clear();
-  for (const one of crowd) one.drain();
-  await met("all have the batch", () => port.batchesSent() === 100);
-  for (const one of await outcomes())
-    expect(one).toHaveProperty("partitions.0.outcome.acquired.0.deliveryCount", 1);
+  expect(port.answers).toHaveLength(2);
+  crowd[0].closed();
+  await settle();
+  expect(port.batchesSent()).toBe(0);
+  if (comesBack) askAgain();
+  else port.clock.advance(1_000);
+  await met("the one behind has read", () => port.batchesSent() === (comesBack ? 2 : 1));
 });
 
 test("a share consumer whose turn brought nothing has not shown itself fast", async () => {
   using port = await open();
-  await port.write();
-  const fetch = await port.shareFetch("late");
-  const crowd = await port.crowd(25);
-  using waits = spyOn(AnswerLine.prototype, "wait");
-  const late = port.call("a0", fetch);
-  await met("it stands in line", () => waits.mock.calls.length === 1);
+  const { crowd, askAgain } = await standInLine(port);
   using leases = spyOn(shares, "fetch");
   leases.mockResolvedValueOnce({ ok: true, partitions: [], leaseMs: 0 });
   crowd[0].closed();
   await met("it is answered", () => port.answers.length === 2);
   await port.crowd(1);
-  late.data(new Uint8Array(fetch));
-  await met("it waits or reads", () => waits.mock.calls.length + port.batchesSent() === 2);
+  using waits = spyOn(AnswerLine.prototype, "wait");
+  askAgain();
+  await met("it waits or reads", () => waits.mock.calls.length + port.batchesSent() === 1);
   expect(port.batchesSent()).toBe(0);
 });
 
