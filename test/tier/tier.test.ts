@@ -380,14 +380,18 @@ test("a new replica serves the tier, which it has not copied, and uploads to no 
 test("a deposed leader's sweep spares its successor's objects", () => {
   using site = evicted(3);
   const lists = [site.eu.hold("list"), site.us.hold("list")];
-  site.await(site.deleteBefore(site.broker, 40));
+  site.await(site.deleteBefore(site.broker, 60));
   site.until("a sweep begins", () => lists[0].isReached);
+  // It would end at the first dead one.
+  for (const { objects } of [site.eu, site.us]) objects.clear();
   site.isolate(site.leader!);
   site.run(3_000);
   site.network.heal();
   site.run(500);
   site.fill(5);
   site.untilEvicted();
+  // Until its claim stands again.
+  site.run(2_000);
   for (const { release } of lists) release();
   site.run(1_000);
   site.readAll();
