@@ -63,6 +63,8 @@ export class TierRounds {
   #timer: Timer;
   #isClosed = false;
   #isPurging = false;
+  /** Logs whose sweep runs or waits, of whichever term. */
+  readonly #sweeping = new Set<string>();
   /** Logs with more to upload. Only they are visited before the interval is over: others would get many small objects. */
   readonly #backlog = new Set<string>();
   #allVisitedAt = 0;
@@ -108,7 +110,7 @@ export class TierRounds {
       for (const { topic, logId } of wanted) await this.#attempt(() => this.#visit(topic, logId));
     };
     await Promise.all(Array.from({ length: partitionsAtOnce }, work));
-    if (visitsAll && !this.#isPurging) void this.#purgeDeleted();
+    if (visitsAll) void this.#purgeDeleted();
     if (this.#isClosed) return;
     this.#timer = world.setTimer(this.#backlog.size > 0 ? 0 : intervalMs, () => void this.#round());
   }
@@ -146,7 +148,9 @@ export class TierRounds {
     const retentionMs = () => this.#agreedRetentionMs(topic);
     const sweep = () => tiering.sweep(() => this.#catchUp(), retentionMs);
     for (const step of steps) if (tiering.isCurrent) await this.#attempt(step);
-    if (tiering.isCurrent) void this.#attempt(sweep);
+    if (!tiering.isCurrent || this.#sweeping.has(logId)) return;
+    this.#sweeping.add(logId);
+    void this.#attempt(sweep).finally(() => this.#sweeping.delete(logId));
   }
 
   /** This node's metadata may be from before retention was made longer. */
@@ -252,15 +256,23 @@ export class TierRounds {
   async #purgeDeleted(): Promise<void> {
     const { buckets, controller } = this.#parts;
     const { deleted } = controller.state;
-    const unlessHeld = () => this.#catchUp().then(() => true);
     for (const topicId of this.purged) if (!deleted.has(topicId)) this.purged.delete(topicId);
+    if (this.#isPurging) return;
     this.#isPurging = true;
     // A copy: a topic that is deleted from now on may have an upload under way.
     for (const topicId of [...deleted.keys()].filter((one) => !this.purged.has(one)))
       await this.#attempt(async () => {
-        if (await buckets.sweep(topicId, unlessHeld)) this.purged.add(topicId);
+        if (await buckets.sweep(topicId, () => this.#confirmDeleted(topicId)))
+          this.purged.add(topicId);
       });
     this.#isPurging = false;
+  }
+
+  /** Only nodes with a replica are waited for before a topic is forgotten, and then a restore may bring its id back. */
+  async #confirmDeleted(topicId: string): Promise<true> {
+    await this.#catchUp();
+    if (this.#parts.controller.isDeleted(topicId)) return true;
+    throw new Fault("unknown_topic_or_partition", `No deleted topic has the id ${topicId}`);
   }
 
   async #attempt(step: () => Promise<void>): Promise<void> {

@@ -58,7 +58,6 @@ export class PartitionTiering {
   /** Objects that were named at the last sweep, and uploads begun since: where fewer are named now, something is dead. */
   #objectsWritten = 0;
   #sweptAt = -Infinity;
-  #isSweeping = false;
 
   /** The partition's replica is ready. */
   constructor(parts: TieringParts, partition: Partition) {
@@ -166,7 +165,7 @@ export class PartitionTiering {
 
   /** Deletes the objects that the manifest does not name, each after `permit` has resolved, but none that may be a last copy.
    *  `retentionMs` is asked behind `permit`; null: none is set. No request where nothing has died.
-   *  Call it while no other step runs; the next ones need not wait for its end. */
+   *  Call it while no other step or sweep runs; the next steps need not wait for its end. */
   async sweep(
     permit: () => Promise<void>,
     retentionMs: () => Promise<number | null>,
@@ -174,7 +173,6 @@ export class PartitionTiering {
     const { buckets, world, onFault } = this.#parts;
     const { manifest, logId } = this.#partition;
     this.#checkTerm();
-    if (this.#isSweeping) return;
     const isDue = world.monotonic() - this.#sweptAt >= sweepMs;
     if (manifest === null || (!isDue && manifest.objects.length === this.#objectsWritten)) return;
     const named = new Set(manifest.objects.map(({ name }) => name));
@@ -192,13 +190,14 @@ export class PartitionTiering {
       const isBegun = serial <= (begun.get(writer) ?? 0);
       if (firstOffset >= start && !isBegun) return false;
       await permit();
-      if (await this.#isSpare(object))
-        return isBegun || !(await this.#isYoung(object, await retentionMs()));
+      const isSpare = await this.#isSpare(object);
+      // Hours may have passed, and a restore may have given the log's id to another.
+      this.#checkTerm();
+      if (isSpare) return isBegun || !(await this.#isYoung(object, await retentionMs()));
       kept.push(name);
       return false;
     };
-    this.#isSweeping = true;
-    if (!(await buckets.sweep(logId, isDead).finally(() => (this.#isSweeping = false)))) return;
+    if (!(await buckets.sweep(logId, isDead))) return;
     this.#objectsWritten -= died;
     this.#sweptAt = world.monotonic();
     if (kept.length === 0) return;

@@ -4,6 +4,7 @@ import type { Mutant } from "./mutant-list.ts";
 
 const test = "test/tier/tier.test.ts";
 const lostWrites = "test/tier/lost-writes.test.ts";
+const slowSweeps = "test/tier/slow-sweeps.test.ts";
 const recovered = "test/tier/recovered.test.ts";
 
 export const tierMutants: readonly Mutant[] = [
@@ -222,7 +223,14 @@ export const tierMutants: readonly Mutant[] = [
     file: "src/broker/tier-rounds.ts",
     find: "void this.#attempt(sweep)",
     replace: "await this.#attempt(sweep)",
-    test: "test/tier/slow-sweeps.test.ts",
+    test: slowSweeps,
+  },
+  {
+    id: "tier: a sweep takes uploads that began after it",
+    file: "src/tier/partition-tiering.ts",
+    find: "serial > lastSerial",
+    replace: "false",
+    test: slowSweeps,
   },
   {
     id: "tier: a sweep does not obey the cleanup hold",
@@ -234,7 +242,7 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: a deleted topic's objects go while cleanup is held",
     file: "src/broker/tier-rounds.ts",
-    find: "this.#catchUp().then(() => true)",
+    find: "this.#confirmDeleted(topicId)",
     replace: "Promise.resolve(true)",
     test: lostWrites,
   },
