@@ -74,7 +74,10 @@ export class Ledger {
     destroy?.();
     const restored = destroy === undefined ? [] : victims.flatMap((one) => this.#restoredOn(one));
     for (const [logId, copies] of Map.groupBy(before, (copy) => copy.logId)) {
-      const [newest] = copies.toSorted((a, b) => b.configuration.index - a.configuration.index);
+      // A new learner that has heard nothing knows no voters, at the index of the first configuration.
+      const [newest] = copies.toSorted(
+        (a, b) => b.configuration.index - a.configuration.index || b.lastIndex - a.lastIndex,
+      );
       const voters = votersOf(newest.configuration.state);
       const voting = copies.filter(({ raftId }) => voters.includes(raftId));
       const left = voting.filter((copy) => others.includes(copy));
