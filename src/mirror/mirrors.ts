@@ -14,6 +14,7 @@ import { bytesOf } from "./pages.ts";
 import {
   envelope,
   exchanges,
+  positionsMax,
   protocolVersion,
   type Answer,
   type Question,
@@ -134,6 +135,7 @@ export class Mirrors {
     await remote.ask("link", {
       clusterId: clusterIdOf(this.#parts),
       mirror: { name, topics, acls, from: back },
+      needed: [...names].slice(0, positionsMax),
     });
     return await this.#want(name, "switch", originIds);
   }
@@ -201,7 +203,7 @@ export class Mirrors {
 
   async #link(
     { broker, security, caller }: Asked,
-    { clusterId, mirror: wish }: Question<"link">,
+    { clusterId, mirror: wish, needed }: Question<"link">,
   ): Promise<object> {
     granted(await broker.cluster.catchUp());
     const there = security.rows(mirrorTable).get(wish.name) ?? null;
@@ -210,22 +212,28 @@ export class Mirrors {
         "duplicate_resource",
         `It has a mirror ${wish.name} with another source or pattern`,
       );
-    if (
-      there !== null &&
-      wish.from.token === null &&
-      (await this.#describe(there).catch(() => null))
-    )
-      return {};
-    const mirror = await this.#probe(wish, clusterId).catch((thrown) => {
+    const refused = (thrown: unknown): never => {
       const detail = `It cannot mirror the new owner (see --back-url, --back-token-file, --back-ca). ${refusalOf(thrown).detail}`;
       throw new Fault("mirror_source_failed", detail);
-    });
+    };
+    if (there !== null && wish.from.token === null) {
+      const kept = await this.#reach(there).catch(() => null);
+      if (kept !== null) {
+        await checkReads(kept.remote, there.topics, needed).catch(refused);
+        return {};
+      }
+    }
+    const mirror = await this.#probe(wish, clusterId, needed).catch(refused);
     await changeRows(this.#parts, [mirrorTable.replace(wish.name, there, mirror)]);
     security.audit.changed(caller, "mirror.create", { name: wish.name, from: wish.from.urls });
     return {};
   }
 
-  async #probe({ name, from, topics, acls }: NewMirror, clusterId: string | null): Promise<Mirror> {
+  async #probe(
+    { name, from, topics, acls }: NewMirror,
+    clusterId: string | null,
+    needed?: readonly string[],
+  ): Promise<Mirror> {
     if (!/^\w[\w.-]{0,63}$/.test(name))
       throw new Fault(
         "invalid_request",
@@ -233,13 +241,15 @@ export class Mirrors {
       );
     checkEndpoint(from);
     matcherOf(topics);
-    const told = await this.#describe({ from, clusterId });
+    const { remote, told } = await this.#reach({ from, clusterId });
+    await checkReads(remote, topics, needed);
     const stored = sealed(this.#parts, from);
     return { name, from: stored, topics, acls, clusterId: told.clusterId, back: null };
   }
 
-  #describe(source: { readonly from: Endpoint; readonly clusterId: string | null }) {
-    return new Remote(this.#parts, source, this.#stopped).ask("describe", { topics: "" }, probeMs);
+  async #reach(source: { readonly from: Endpoint; readonly clusterId: string | null }) {
+    const remote = new Remote(this.#parts, source, this.#stopped);
+    return { remote, told: await remote.ask("describe", { topics: "" }, probeMs) };
   }
 
   async #want(name: string, wanted: "switch" | "promote", originIds?: ReadonlySet<string>) {
@@ -287,6 +297,15 @@ export class Mirrors {
       pauseMs = await worker.round().catch((thrown) => refusalOf(thrown).retryAfterMs ?? retryMs);
     }
   }
+}
+
+/** A source leaves out what a key may not read, and does not say so. */
+async function checkReads(remote: Remote, topics: string, needed: readonly string[] = []) {
+  if (needed.length === 0) return;
+  const told = new Set((await remote.ask("describe", { topics })).topics.map(({ name }) => name));
+  const hidden = needed.find((name) => !told.has(name));
+  if (hidden !== undefined)
+    throw new Fault("topic_authorization_failed", `Its key may not read ${hidden}`);
 }
 
 const unknownMirror = (name: string): Fault =>

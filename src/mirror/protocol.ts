@@ -114,6 +114,8 @@ export const exchanges = {
     question: shape({
       clusterId: text,
       mirror: shape<NewMirror>({ name: text, from: endpoint, topics: text, acls: flag }),
+      /** Topics that its key must be allowed to read. Older versions pass over it. */
+      needed: optional(list(text, positionsMax)),
     }),
     answer: shape<object>({}),
   },

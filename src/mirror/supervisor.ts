@@ -124,6 +124,7 @@ export class Supervisor {
     await remote.ask("link", {
       clusterId: clusterIdOf(link),
       mirror: { name: mirror.name, topics: mirror.topics, acls: mirror.acls, from },
+      needed: [],
     });
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
   }

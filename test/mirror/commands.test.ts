@@ -67,6 +67,11 @@ test("a topic is mirrored, switched and promoted back, and no key is shown", asy
   expect(await run(b, "mirror switch dr")).toContain("cluster_authorization_failed");
   await a.allow("mirror", "alter", "cluster");
   expect(await run(b, "mirror switch dr")).toContain("--back-token-file");
+  const rightless = join(scratch, "rightless");
+  writeFileSync(rightless, await b.keyOf("nobody"));
+  expect(await run(b, `mirror switch dr --back-token-file ${rightless}`)).toContain(
+    "may not read orders",
+  );
   expect(await run(b, `mirror switch dr --back-token-file ${ofB.file}`)).toContain(
     "Took over 1 topic",
   );
