@@ -135,7 +135,7 @@ async function checkSameBelow(link: Link, topic: string, ends: readonly number[]
     if ((await link.remote.ask("compare", { topic, samples })).differs)
       throw new Fault(
         "policy_violation",
-        "Records from before the takeover differ from the new owner's. Save them, then delete the topic here",
+        "Records from before the takeover differ from the new owner's. Save them and all later ones, then delete the topic here",
       );
   }
 }

@@ -49,7 +49,7 @@ test("a promotion does not delete what a source has taken in the place of lost r
   a.isCutOff = false;
   await world.run(6_000);
   expect(await a.read()).toEqual(["0 a", "1 b", "2 c", "3 d"]);
-  expect(a.mirrors.list()[0].problems[0].detail).toContain("Save them");
+  expect(a.mirrors.list()[0].problems[0].detail).toContain("Save them and all later ones");
 });
 
 test("an owner that makes a topic anew is not told to delete it for the copy of the old one", async () => {
