@@ -212,18 +212,14 @@ export class Mirrors {
         "duplicate_resource",
         `It has a mirror ${wish.name} with another source or pattern`,
       );
-    const refused = (thrown: unknown): never => {
-      const detail = `It cannot mirror the new owner (see --back-url, --back-token-file, --back-ca). ${refusalOf(thrown).detail}`;
-      throw new Fault("mirror_source_failed", detail);
-    };
     if (there !== null && wish.from.token === null) {
       const kept = await this.#reach(there).catch(() => null);
       if (kept !== null) {
-        await checkReads(kept.remote, there.topics, needed).catch(refused);
+        await checkReads(kept.remote, there.topics, needed).catch(refuseLink);
         return {};
       }
     }
-    const mirror = await this.#probe(wish, clusterId, needed).catch(refused);
+    const mirror = await this.#probe(wish, clusterId, needed).catch(refuseLink);
     await changeRows(this.#parts, [mirrorTable.replace(wish.name, there, mirror)]);
     security.audit.changed(caller, "mirror.create", { name: wish.name, from: wish.from.urls });
     return {};
@@ -306,6 +302,11 @@ async function checkReads(remote: Remote, topics: string, needed: readonly strin
   const hidden = needed.find((name) => !told.has(name));
   if (hidden !== undefined)
     throw new Fault("topic_authorization_failed", `Its key may not read ${hidden}`);
+}
+
+function refuseLink(thrown: unknown): never {
+  const detail = `It cannot mirror the new owner (see --back-url, --back-token-file, --back-ca). ${refusalOf(thrown).detail}`;
+  throw new Fault("mirror_source_failed", detail);
 }
 
 const unknownMirror = (name: string): Fault =>
