@@ -42,11 +42,8 @@ export async function* endTransactions(
   const refused = new Set<string>();
   for (const { logId, ...place } of allPartitions(broker)) {
     if (!logIds.has(logId)) continue;
-    for await (const step of endOpen(
-      broker,
-      place,
-      (open) => outcomeOf(commits, logId, open)?.type,
-    )) {
+    const typeOf = (open: Open) => outcomeOf(commits, logId, open)?.type;
+    for await (const step of endOpen(broker, place, typeOf)) {
       if (!step.ok) refused.add(logId);
       yield step;
     }

@@ -3,9 +3,9 @@
 // Promise: a replay passes over none unless a person has accepted a loss; a run that may lack one deletes nothing by configs.
 // Left to others: asking the learners (consensus/lost-commands.ts), lost last changes (accept-loss.ts), the hold (broker/cleanup-hold.ts).
 
-import type { Outcome } from "../broker/outcomes-after-loss.ts";
 import { rmSync } from "node:fs";
 import { cleanupHeld } from "../broker/cleanup-hold.ts";
+import type { Outcome } from "../broker/outcomes-after-loss.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { metadataIn } from "../cluster/older-metadata.ts";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
