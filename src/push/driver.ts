@@ -72,6 +72,8 @@ export class Driver {
   /** Each with its end. */
   readonly #deliveries = new Map<Delivery, Promise<void>>();
   readonly #byPlace = new Map<string, Delivery>();
+  /** Not Promise.race(): each wait would stay in memory with the deliveries that fail for ever. */
+  #onEnded = (): void => undefined;
   /** world.monotonic(), by the last Retry-After. */
   #quietUntil = 0;
   #isBusy = false;
@@ -158,9 +160,9 @@ export class Driver {
 
   async #room(): Promise<void> {
     const { world, security, load } = this.#parts;
-    const held = this.#deliveries;
     const heldMax = this.subscription.settings.concurrency + restingMax;
-    while (held.size >= (load.isCrowded ? 1 : heldMax)) await Promise.race(held.values());
+    while (this.#deliveries.size >= (load.isCrowded ? 1 : heldMax))
+      await new Promise<void>((resolve) => (this.#onEnded = resolve));
     await this.#lanes.during(() => undefined);
     const debtMs = security.quotas.charge(this.#owner, "consumer_byte_rate", 0);
     if (debtMs > 0) await pause(world, debtMs, this.#stop.signal);
@@ -291,6 +293,7 @@ export class Driver {
       this.#deliveries.delete(delivery);
       for (const place of places)
         if (this.#byPlace.get(place) === delivery) this.#byPlace.delete(place);
+      this.#onEnded();
     };
     const before = Array.from(overtaken, (earlier) => this.#deliveries.get(earlier)!);
     this.#deliveries.set(delivery, delivery.run(before).finally(ended));

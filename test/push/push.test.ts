@@ -1,3 +1,4 @@
+import { heapStats } from "bun:jsc";
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { Webhook } from "standardwebhooks";
 import { Delivery } from "../../src/push/delivery.ts";
@@ -210,6 +211,25 @@ test.each(["none", "partition"])("ordered %s: a batch lingers for more", async (
   await one.send("c");
   await one.done();
   expect(one.receiver.received.map(({ records }) => records.length)).toEqual([3]);
+});
+
+test("deliveries leave nothing behind at those that wait for another attempt", async () => {
+  const retry = { minMs: 600_000, maxMs: 600_000 };
+  const settings = { concurrency: 1, batch: { maxRecords: 1 }, retry };
+  await using one = await subscribe([], settings, ({ records }) =>
+    acking(records.filter(({ value }) => value === "good")),
+  );
+  const reactionsAfter = async (length: number, value: string): Promise<number> => {
+    const count = one.receiver.received.length + length;
+    await one.send(...Array.from({ length }, () => value));
+    await until(() => one.receiver.received.length >= count, "the deliveries", 50_000);
+    Bun.gc(true);
+    return Object.entries(heapStats().objectTypeCounts)
+      .filter(([type]) => type.endsWith("PromiseReaction"))
+      .reduce((sum, [, objects]) => sum + objects, 0);
+  };
+  const before = await reactionsAfter(64, "bad");
+  expect(await reactionsAfter(24, "good")).toBeLessThan(before + 1_000);
 });
 
 test("a filter and fields choose what is sent; from: latest begins behind what was there", async () => {
