@@ -180,9 +180,8 @@ export function cutToFit(batch: LineBatch, bytesMax: number): readonly LineBatch
   return [cutBefore(batch, half, "more"), rest].flatMap((part) => cutToFit(part, bytesMax));
 }
 
-export function isBlank(text: string): boolean {
-  return !(text.charCodeAt(0) > 0x20) && text.trim() === "";
-}
+/** A byte order mark is white space too. */
+export const isBlank = (text: string): boolean => text.trimStart() === "";
 
 function tooLarge(bytes: number, bytesMax: number): Refusal {
   const detail = `Cannot append a record of ${bytes} bytes as a batch: max.message.bytes is ${bytesMax}`;

@@ -2,6 +2,14 @@ import { expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { Utf16Chunks } from "../../edge/server/charset.ts";
 import { JsonItems } from "../../edge/server/json-items.ts";
+import { openDoor } from "./harness.ts";
+
+test("an empty list behind a byte order mark has no item", async () => {
+  const node = await openDoor();
+  const { json } = await node.ask("POST /v1/topics/t/webhook?each=item", Buffer.from("\uFEFF[]"));
+  await node.close();
+  expect(json).toMatchObject({ done: true, count: 0 });
+});
 
 test("any JSON list, indented or not and in chunks of any size, gives a line for each item", () => {
   const indent = fc.constantFrom("", " ", "\r\n");
