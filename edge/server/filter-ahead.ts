@@ -31,12 +31,12 @@ export async function filterAhead(
   { steps, world }: Services,
   fetched: Pick<FetchResponse, "partitions">,
   { filter, address, ranges, maxBytes, stepOptions }: Scan,
-): Promise<RecordFilter | null> {
+): Promise<(RecordFilter & { readonly passedBytes?: number }) | null> {
   if (filter === null) return null;
   const isDecoded = fetched.partitions.some((part) => "decoded" in part);
   if (!isDecoded && storedBytes(fetched) * filter.passes <= scanBytes) return filter;
   const known = new Map<number, { readonly end: number; readonly wanted: Set<number> }>();
-  let began = world.monotonic();
+  let [began, passedBytes] = [world.monotonic(), 0];
   for (const [i, part] of fetched.partitions.entries()) {
     if (!part.ok) continue;
     const { offset, end = Infinity } = ranges[i];
@@ -57,12 +57,13 @@ export async function filterAhead(
       bytes += frameBytes + Math.min(one.valueLength, shownBytesMin);
     }
     known.set(part.partition, { end: log.next, wanted });
+    passedBytes += log.passedBytes;
   }
   const matches: RecordFilter["matches"] = (one, partition) => {
     const { end, wanted } = known.get(partition)!;
     return one.offset < end ? wanted.has(one.offset) : filter.matches(one, partition);
   };
-  return { ...filter, matches };
+  return { ...filter, matches, passedBytes };
 }
 
 export function storedBytes({ partitions }: Pick<FetchResponse, "partitions">): number {

@@ -6,11 +6,10 @@
 import { readEnd, type FetchResponse, type Isolation } from "../../src/broker/broker.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { rotate } from "../../src/rotation.ts";
-import { storedBytes } from "./filter-ahead.ts";
 import type { Held } from "./group-member.ts";
 import { keyOf } from "./group-token.ts";
 import { costOf, fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
-import { RecordReader } from "./record-reader.ts";
+import { passedBytesOf, RecordReader } from "./record-reader.ts";
 import { recordText } from "./record-text.ts";
 import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -22,6 +21,8 @@ export const againMs = 200;
 export interface GroupPage {
   readonly records: readonly string[];
   readonly bytes: number;
+  /** As they are stored. */
+  readonly passedBytes: number;
   readonly full: boolean;
   /** Behind what was taken. */
   readonly held: readonly Held[];
@@ -85,7 +86,7 @@ export async function readGroupPage(
     if (context.turn === null)
       await services.pageBudget.take(context.request.address, costOf(fetched, request));
     const page = pageOf(partitions, held, request);
-    const bytes = typeof request.as === "string" ? page.bytes : storedBytes(fetched);
+    const bytes = typeof request.as === "string" ? page.bytes : page.passedBytes;
     services.security.quotas.charge(context.caller, "consumer_byte_rate", bytes);
     return page;
   } finally {
@@ -112,11 +113,8 @@ function pageOf(
     if (part.ok) readers.push({ one, reader: new RecordReader(part, one.next, one.topic) });
     else refused.push({ held: one, refusal: part });
   }
-  const taken = takeFairly(
-    readers.map(({ reader }) => reader),
-    room,
-    room.textOf ?? recordText,
-  );
+  const logs = readers.map(({ reader }) => reader);
+  const taken = takeFairly(logs, room, room.textOf ?? recordText);
   let lag = 0;
   for (const { reader } of readers)
     lag += Math.max(0, readEnd(reader.fetched, room.isolation) - reader.next);
@@ -125,5 +123,5 @@ function pageOf(
     const { one, reader } = readers[i];
     return next > start && one.next === start && !reader.hasTaken;
   });
-  return { ...taken, held: after, skipped, lag, refused };
+  return { ...taken, passedBytes: passedBytesOf(logs), held: after, skipped, lag, refused };
 }

@@ -23,7 +23,7 @@ import { costs } from "../../src/sockets/turn-costs.ts";
 import type { Position } from "../../src/records/cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import type { Read } from "./large-reads.ts";
-import { RecordReader, sessionOffset } from "./record-reader.ts";
+import { passedBytesOf, RecordReader, sessionOffset } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import {
@@ -94,8 +94,9 @@ export interface Page {
   readonly bytes: number;
   /** A wanted record was left, as there was no room for it. */
   readonly full: boolean;
-  /** Stored bytes that were looked at. */
+  /** Stored bytes that were fetched, and those of them that were shown or filtered. */
   readonly scannedBytes: number;
+  readonly passedBytes: number;
   readonly historyAgeMs: FetchResponse["historyAgeMs"];
   /** In order of partition. */
   readonly parts: readonly PagePart[];
@@ -134,20 +135,18 @@ export async function readPage(services: Services, request: PageRequest): Promis
     const filter =
       request.filter &&
       (await filterAhead(services, { partitions }, { ...request, address, ranges: rotated }));
-    const { records, bytes, full } = takeFairly(
+    const taken = takeFairly(
       readers,
       filter === null ? request : { ...request, filter },
       recordTextOrBytes,
     );
     readers.sort((a, b) => a.partition - b.partition);
-    const parts = readers.map((reader) => partOf(reader, request.isolation));
     return {
       ok: true,
-      records,
-      bytes,
-      full,
+      ...taken,
       scannedBytes: storedBytes(fetched),
-      parts,
+      passedBytes: Math.max(passedBytesOf(readers), filter?.passedBytes ?? 0),
+      parts: readers.map((reader) => partOf(reader, request.isolation)),
       historyAgeMs: fetched.historyAgeMs,
     };
   } finally {

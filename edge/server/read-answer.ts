@@ -173,7 +173,7 @@ export class ReadAnswer {
       this.#lastScannedBytes = page.scannedBytes;
       metrics.recordsRead += page.records.length;
       const isWhole = this.#request.filter === null && typeof this.#request.as === "string";
-      this.#call.charge("consumer_byte_rate", isWhole ? page.bytes : page.scannedBytes);
+      this.#call.charge("consumer_byte_rate", isWhole ? page.bytes : page.passedBytes);
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
         if (page.historyAgeMs !== undefined) tellHistoryAge(this.#call, page.historyAgeMs);

@@ -11,7 +11,7 @@ import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { BackwardReader } from "./backward-reader.ts";
 import { CursorWriter } from "../../src/records/cursor.ts";
-import { filterAhead } from "./filter-ahead.ts";
+import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import { partText, withFetched, type PageRoom } from "./page.ts";
 import { boundsOf, logStartBehind, outOfRange, parseTime } from "./positions.ts";
 import type { Start, StartQuery } from "./positions.ts";
@@ -153,7 +153,7 @@ async function readWindow(
       const filter = await filterAhead(call.services, { partitions: [part] }, scan);
       reader.seen = Math.max(reader.seen, sessionOffset(part, reader.position, call.isolation));
       reader.read(part, { as: request.as, filter });
-      return part.batches.reduce((sum, batch) => sum + batch.length, 0);
+      return storedBytes({ partitions: parts });
     },
   );
   if (typeof read === "number" || read.code !== "offset_out_of_range") return read;

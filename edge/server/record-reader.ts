@@ -6,7 +6,7 @@
 import type { FetchedPartition, Isolation } from "../../src/broker/broker.ts";
 import { Fault } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
-import { baseOffsetAt, nextOffsetAt } from "../../src/records/batch-layout.ts";
+import { baseOffsetAt, batchHeaderBytes, nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { isTransactionData } from "../../src/records/control-batch.ts";
 import {
   openRecords,
@@ -33,6 +33,9 @@ export function sessionOffset(
   return needsMarker ? highWatermark : Math.max(next, markersEnd);
 }
 
+export const passedBytesOf = (readers: readonly RecordReader[]): number =>
+  readers.reduce((sum, { passedBytes }) => sum + passedBytes, 0);
+
 export class RecordReader {
   /** Told with each record; null: the caller knows it. */
   readonly topic: string | null;
@@ -41,6 +44,8 @@ export class RecordReader {
   /** Next offset wanted. */
   next: number;
   hasTaken = false;
+  /** Stored bytes that it has moved over. Quotas count these: the rest of a batch is fetched again. */
+  passedBytes = 0;
   #batch = 0;
   #cursor: RecordCursor | null = null;
   #standing = false;
@@ -67,6 +72,7 @@ export class RecordReader {
         return this.#cursor;
       }
       this.next = Math.max(this.next, nextOffsetAt(this.fetched.batches[this.#batch], 0));
+      this.passedBytes += batchHeaderBytes;
       this.#batch++;
       this.#cursor = null;
     }
@@ -84,6 +90,7 @@ export class RecordReader {
 
   take(): void {
     this.next = this.#cursor!.offset + 1;
+    this.passedBytes += this.#cursor!.encodedBytes;
     this.hasTaken = true;
     this.#standing = false;
   }

@@ -15,7 +15,6 @@ import type { LiveFeed, Subscriber } from "./live-feed.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { Services } from "./services.ts";
 import { TailReader, type Events, type TailEnd, type TailSubject } from "./tail-reader.ts";
-import { storedBytes } from "./filter-ahead.ts";
 import type { Caller } from "../../src/authorize.ts";
 
 /** Where a tail's events go; other tails may share it. */
@@ -193,8 +192,8 @@ export class TailConnection implements Subscriber, Member {
       if (!("ok" in found.fetched)) found.fetched.release();
       return;
     }
-    if (!("ok" in found.fetched)) this.#charge(storedBytes(found.fetched));
     const taken = reader.take(found, this.#feed.reader);
+    this.#charge(reader.passedBytes);
     if (this.#isOver) return;
     const isByKey = this.#subject.filter?.keys !== undefined;
     if (isByKey && reader.hasUnasked) this.#feed.flowLater();

@@ -94,6 +94,8 @@ export class TailReader {
   /** Of the last look. A tail that has nothing else to read waits for a leader, and ends if none comes. */
   #skipsOffline = true;
   #turn = 0;
+  /** Stored bytes that the last take() has moved over. */
+  passedBytes = 0;
 
   constructor(services: Services, subject: TailSubject, positions: readonly Position[]) {
     const { topicId, partitions, filter } = subject;
@@ -206,6 +208,7 @@ export class TailReader {
 
   /** Moves on over what look() found, up to where another reader stands (null: over all of it). */
   take({ indexes, fetched, filter }: Found, end: TailReader | null): Taken {
+    this.passedBytes = 0;
     if ("ok" in fetched) return { over: fetched };
     const written = { text: "", records: 0, projected: 0 };
     let hasMoved = false;
@@ -293,6 +296,7 @@ export class TailReader {
       written.records++;
       log.take();
     }
+    this.passedBytes += log.passedBytes;
     // Behind what was passed over, too; no record that is wanted lies before the end when one behind it was found.
     const next = record !== null && record.offset >= endOffset ? endOffset : log.next;
     place.offset = Math.max(place.offset, Math.min(next, endOffset));

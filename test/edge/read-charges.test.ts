@@ -1,0 +1,50 @@
+// A batch may be fetched many times until all of it is sent. Its reader pays for it about once.
+
+import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
+import { Quotas } from "../../src/security/quotas.ts";
+import { EventReader } from "./events.ts";
+import { openDoor } from "./harness.ts";
+
+const node = await openDoor();
+const charge = spyOn(Quotas.prototype, "charge");
+beforeEach(() => void charge.mockClear());
+afterAll(async () => {
+  charge.mockRestore();
+  await node.close();
+});
+
+const [length, recordBytes] = [600, 1_000];
+const records = Array.from({ length }, (_, at) => ({
+  key: at < 2 ? "first" : "k",
+  valueJson: { a: "x".repeat(recordBytes) },
+}));
+await node.ask("POST /v1/topics/t/records", { records });
+
+function expectPaidFor(count: number): void {
+  const reads = charge.mock.calls.filter(([, rate]) => rate === "consumer_byte_rate");
+  const bytes = reads.reduce((sum, [, , amount]) => sum + amount, 0);
+  expect(bytes / (count * recordBytes)).toBeWithin(1, 1.2);
+}
+
+test("a tail that catches up pays for a batch once", async () => {
+  const events = new EventReader(await node.send("GET /v1/topics/t/tail?from=earliest"));
+  for (let read = 0; read < length; read++) await events.record();
+  await events.cancel();
+  expectPaidFor(length);
+});
+
+test.each([
+  ["key=k&maxRecords=1000", length],
+  ["key=none", length],
+  ["key=first&maxRecords=1", length],
+  ["fields=b&maxRecords=10", 10],
+])("a read with %s pays for the %d records that were looked at", async (query, count) => {
+  await node.ask(`GET /v1/topics/t/records?${query}`);
+  expectPaidFor(count);
+});
+
+test("a poll with fields pays for the records that it brings", async () => {
+  const poll = { topics: ["t"], fields: "b", maxRecords: 10, waitMs: 20_000 };
+  await node.ask("POST /v1/groups/g/poll", poll);
+  expectPaidFor(10);
+});
