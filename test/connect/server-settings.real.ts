@@ -1,8 +1,9 @@
 // What a server's own settings must not change of what is read and written.
 
-import { afterAll, afterEach, describe, expect, test } from "bun:test";
+import { afterAll, afterEach, describe, expect, spyOn, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { $ } from "bun";
+import { Client, type QueryResult } from "pg";
 import { postgres } from "../../src/connect/connectors/postgres/postgres.ts";
 import { decimalSchema, structSchema } from "../../src/connect/data.ts";
 import { postgresPrograms, startPostgres, type PostgresServer } from "./servers/postgres.ts";
@@ -76,6 +77,7 @@ if (isFound("PostgreSQL", programs)) {
     afterAll(() => server.stop());
     postgresTests(server);
     publicationTests(server);
+    poolerTests(server);
   });
 }
 
@@ -377,5 +379,34 @@ function captureTests(server: MysqlServer): void {
       await using reading = await new Reading(mysql, mysqlConfig(server, database)).start();
       expect(reading.warnings.has("unlogged")).toBe(database === "unlogged");
     }
+  });
+}
+
+/** A pooler of transactions gives the server's session to others between any two of them. */
+function poolerTests(server: PostgresServer): void {
+  test("no setting stays behind a transaction, but those that poolers keep for each client", async () => {
+    await server.query("CREATE DATABASE pooled");
+    await server.query(`CREATE SCHEMA "it's"; CREATE TABLE t (id int PRIMARY KEY)`, "pooled");
+    const left = new Set<string>();
+    const query = Reflect.get(Client.prototype, "query") as (sql: unknown) => Promise<QueryResult>;
+    async function watched(this: Client, sql: unknown) {
+      const result = await query.call(this, sql);
+      if (this.getTransactionStatus() !== "I") return result;
+      const { rows } = await query.call(
+        this,
+        "SELECT name FROM pg_settings WHERE source = 'session'",
+      );
+      for (const { name } of rows) left.add(name as string);
+      return result;
+    }
+    using _ = spyOn(Client.prototype, "query").mockImplementation(watched as never);
+    const url = { "connection.url": `${server.url("pooled")}?currentSchema="it's"` };
+    await writeSink(sqlSink, { ...url, "auto.create": "true" }, [{ topic: "t", value: { id: 1 } }]);
+    const poll = { ...url, mode: "bulk", "topic.prefix": "t", query: "TABLE t" };
+    expect((await readSource(sqlSource, poll, { count: 1 })).records[0].value).toEqual({ id: 1 });
+    expect(await server.query("TABLE t", "pooled")).toEqual([]);
+    const capture = { ...postgresConfig(server, "pooled"), "table.include.list": "none" };
+    await new Reading(postgres, capture).run({ preview: true });
+    expect([...left]).toEqual(["DateStyle", "standard_conforming_strings", "TimeZone"]);
   });
 }

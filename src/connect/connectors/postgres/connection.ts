@@ -9,12 +9,16 @@ import { weightOf, type Row } from "../capture/table-events.ts";
 import { clientOf } from "./client.ts";
 import type { PostgresContext, TableName } from "./settings.ts";
 
+/** Poolers keep these for each client. Any other would reach the application that gets the server's session next. */
+const session = "SET DateStyle = ISO; SET TimeZone = UTC; SET standard_conforming_strings = on";
+
 /** The forms that types.ts reads; no time limit on a snapshot; an error in place of rows that a policy would hide.
  *  Money is stored as a count of the smallest coins, and only the server's own lc_monetary tells where the point is. */
-const session = `SET DateStyle = ISO; SET TimeZone = UTC; SET IntervalStyle = postgres; SET bytea_output = hex;
-  SELECT set_config('rivulet.money_scale', scale(0::money::numeric)::text, false);
-  SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET row_security = off;
-  SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET client_min_messages = warning`;
+const settings = (scope: "SESSION" | "LOCAL"): string => `
+  SELECT set_config('rivulet.money_scale', scale(0::money::numeric)::text, ${scope === "LOCAL"});
+  SET ${scope} lc_monetary = 'C'; SET ${scope} IntervalStyle = postgres; SET ${scope} bytea_output = hex;
+  SET ${scope} extra_float_digits = 3; SET ${scope} row_security = off; SET ${scope} client_min_messages = warning;
+  SET ${scope} statement_timeout = 0; SET ${scope} idle_in_transaction_session_timeout = 0`;
 
 const connectMsMax = 30_000;
 
@@ -43,6 +47,8 @@ export class Connection {
   readonly client: Client;
   readonly #context: PostgresContext;
   readonly #pg: typeof import("pg");
+  /** They hold until it is closed: it is for replication, which no pooler shares, or in a transaction. */
+  #hasSettings = false;
 
   private constructor(context: PostgresContext, pg: typeof import("pg"), client: Client) {
     this.#context = context;
@@ -71,7 +77,9 @@ export class Connection {
       const connection = new Connection(context, pg, client);
       try {
         await client.connect();
-        await connection.query(session);
+        await connection.run(session);
+        connection.#hasSettings = kind === "replication";
+        if (connection.#hasSettings) await connection.run(settings("SESSION"));
         return connection;
       } catch (error) {
         connection.close();
@@ -90,13 +98,26 @@ export class Connection {
       throw explained(
         `connect to PostgreSQL at ${config["database.hostname"]}:${config["database.port"]}`,
         cause,
-        "See that it runs, and to database.hostname, database.port and database.sslmode",
+        kind === "replication" && (cause as { code?: string }).code === "08P01"
+          ? "If this is a pooler, name the server itself in database.hostname and database.port"
+          : "See that it runs, and to database.hostname, database.port and database.sslmode",
       );
     }
   }
 
+  /** `sql` begins a transaction that lasts as long as the connection. */
+  async begin(sql: string): Promise<void> {
+    await this.run(`${sql}; ${settings("LOCAL")}`);
+    this.#hasSettings = true;
+  }
+
   /** The rows of the last statement; every value is text or null. */
-  async query<Result = Record<string, string>>(sql: string): Promise<Result[]> {
+  query<Result = Record<string, string>>(sql: string): Promise<Result[]> {
+    return this.run(sql, this.#hasSettings ? "" : `${settings("LOCAL")}; `);
+  }
+
+  /** Without the settings, and so also what cannot run in a transaction. */
+  async run<Result>(sql: string, prefix = ""): Promise<Result[]> {
     const { world, config } = this.#context;
     const timer = world.setTimer(config["database.query.timeout.ms"], () =>
       this.client.connection.stream.destroy(
@@ -104,7 +125,7 @@ export class Connection {
       ),
     );
     try {
-      return [await this.client.query(sql)].flat().at(-1)!.rows as Result[];
+      return [await this.client.query(prefix + sql)].flat().at(-1)!.rows as Result[];
     } catch (cause) {
       throw explained(`run ${sql.split(/\s+/, 3).join(" ")} …`, cause);
     } finally {
@@ -112,7 +133,7 @@ export class Connection {
     }
   }
 
-  /** A result of any size, as it comes. */
+  /** A result of any size, as it comes. After begin(). */
   rows(sql: string): Inbox<Row> {
     const inbox = this.inbox<Row>(this.#context.config["database.query.timeout.ms"]);
     const query = new this.#pg.Query({ text: sql, rowMode: "array" } as { text: string });

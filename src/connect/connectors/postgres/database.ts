@@ -153,7 +153,7 @@ export class PostgresDatabase implements Database {
 
   async beat(): Promise<void> {
     const sql = this.#context.config["heartbeat.action.query"];
-    if (sql !== null) await this.#joined!.connection.query(sql);
+    if (sql !== null) await this.#joined!.connection.run(sql);
   }
 
   close(): void {
@@ -163,14 +163,14 @@ export class PostgresDatabase implements Database {
   /** Opens a transaction that sees exactly the commits before an LSN, which it returns. */
   async #beginView(connection: Connection): Promise<number> {
     const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
-    if (this.#joined === null) return await connection.query(begin).then(() => 0);
+    if (this.#joined === null) return await connection.begin(begin).then(() => 0);
     // Only the making of a slot ties a snapshot to a point of the log. This one ends with its connection.
     const replication = await this.#open("replication");
     const name = `rivulet_${Buffer.from(this.#context.world.randomBytes(8)).toString("hex")}`;
     const [made] = await replication.query(
       `CREATE_REPLICATION_SLOT ${name} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT`,
     );
-    await connection.query(`${begin}; SET TRANSACTION SNAPSHOT ${quoteText(made.snapshot_name)}`);
+    await connection.begin(`${begin}; SET TRANSACTION SNAPSHOT ${quoteText(made.snapshot_name)}`);
     replication.close();
     return lsnOf(made.consistent_point);
   }

@@ -84,17 +84,21 @@ export async function connect(server: Server): Promise<Database> {
   const database = databaseOf(client, server);
   try {
     await inTime(client.connect(), server, () => database.close());
-    // CockroachDB has no array_nulls to SET.
-    await database.run(`SET TimeZone = UTC; SET DateStyle = ISO; SET bytea_output = hex; SET extra_float_digits = 3;
-      SET IntervalStyle = postgres; SELECT set_config(name, 'on', false) FROM pg_settings WHERE name = 'array_nulls';
-      SET idle_in_transaction_session_timeout = ${server.timeoutMs}; SET statement_timeout = ${2 * server.timeoutMs}`);
-    if (server.schema !== null)
-      await database.run("SELECT set_config('search_path', $1, false)", [server.schema]);
     return database;
   } catch (thrown) {
     database.close();
     throw thrown;
   }
+}
+
+/** For one transaction: a pooler may give the session to an application next, whose rows would then go to our schema. */
+function settingsOf(client: Client, { schema, timeoutMs }: Server): string {
+  // CockroachDB has no array_nulls to SET.
+  return `SET LOCAL TimeZone = UTC; SET LOCAL DateStyle = ISO; SET LOCAL IntervalStyle = postgres;
+    SET LOCAL bytea_output = hex; SET LOCAL extra_float_digits = 3;
+    SET LOCAL idle_in_transaction_session_timeout = ${timeoutMs}; SET LOCAL statement_timeout = ${2 * timeoutMs};
+    SELECT set_config('array_nulls', 'on', true) WHERE current_setting('array_nulls', true) = 'off'
+    ${schema === null ? "" : `; SELECT set_config('search_path', ${client.escapeLiteral(schema)}, true)`}`;
 }
 
 function databaseOf(client: Client, server: Server): Database {
@@ -105,12 +109,29 @@ function databaseOf(client: Client, server: Server): Database {
       server,
       close,
     ).catch(explain);
+  const settings = settingsOf(client, server);
+  let isInTransaction = false;
+  const run: Database["run"] = async (sql, cells) => {
+    if (isInTransaction || sql === "BEGIN") {
+      isInTransaction = sql !== "COMMIT" && sql !== "ROLLBACK";
+      return (await query(sql === "BEGIN" ? `BEGIN; ${settings}` : sql, cells)).rowCount ?? 0;
+    }
+    await run("BEGIN");
+    const count = await run(sql, cells).catch(async (thrown: unknown) => {
+      await run("ROLLBACK").catch(close);
+      throw thrown;
+    });
+    if (isInTransaction) await run("COMMIT");
+    return count;
+  };
   return {
     dialect,
-    run: async (sql, cells) => (await query(sql, cells)).rowCount ?? 0,
+    run,
     async *scan(sql, cells, rowsMax) {
       // A reader may be held up by the log for any time, and locks no rows.
-      await query("BEGIN READ ONLY; SET LOCAL idle_in_transaction_session_timeout = 0");
+      await query(
+        `BEGIN READ ONLY; ${settings}; SET LOCAL idle_in_transaction_session_timeout = 0`,
+      );
       // The extended protocol takes one statement alone: a query cannot COMMIT, and then write.
       await query(`DECLARE scan NO SCROLL CURSOR FOR ${sql}`, cells, { queryMode: "extended" });
       for (let count = rowsMax; count === rowsMax;) {
