@@ -106,6 +106,11 @@ test("a query that fails stops no other, and a record that cannot be read is tol
   const problems = async () =>
     (await sql.rows("SHOW QUERIES")).map((row) => String(row.at(-1))).join("\n");
   await eventually(problems, (text) => /Cannot process.*\n.*left out/.test(text));
+  const [stuck] = await eventually(
+    () => sql.rows("SHOW QUERIES"),
+    ([row]) => row[1] !== "RUNNING",
+  );
+  expect(stuck.at(-2)).toBeNull();
   await pushed.rows(1);
   expect(JSON.stringify(pushed.lines)).toContain('"warning":"A record was left out');
 }, 120_000);

@@ -130,8 +130,10 @@ function sourceNote({
 }
 
 function queryRow({ query, state, nodeId, report, trace, warnings }: QueryFacts): Cell[] {
+  // Only a task that runs measures its lag.
+  const known: typeof report = state === "running" ? report : { ...report, lag: null };
   const counts = ["records", "failed", "late", "lag"].map(
-    (name) => (report[name] ?? null) as number | null,
+    (name) => (known[name] ?? null) as number | null,
   );
   return [
     query.id,
