@@ -6,7 +6,7 @@ import { withInstance } from "../../src/groups/consumer/consumer-heartbeat.ts";
 import type { ConsumerState } from "../../src/groups/group-state.ts";
 import { SharedMap } from "../../src/groups/shared-map.ts";
 
-type Named = Pick<ClassicMember, "memberId" | "instanceId">;
+type Named = Pick<ClassicMember, "memberId" | "instanceId" | "protocols">;
 
 const finders = {
   classic(all: readonly Named[]) {
@@ -28,6 +28,7 @@ test.each(["classic", "consumer"] as const)(
     const find = finders[type](
       ids.map((memberId) => ({
         memberId,
+        protocols: [],
         get instanceId() {
           looks += 1;
           return `i${memberId}`;

@@ -17,8 +17,8 @@ export interface ClassicMember extends Client {
   readonly instanceId: string | null;
   sessionTimeoutMs: number;
   rebalanceTimeoutMs: number;
-  /** By preference. */
-  protocols: readonly ClassicProtocol[];
+  /** By preference. ClassicGroup.setProtocols() changes them. */
+  readonly protocols: readonly ClassicProtocol[];
   /** Of the last completed rebalance: a cooperative member reads on during the next. */
   assignment: Uint8Array;
   /** Its request that waits; null: none does. */
@@ -42,6 +42,8 @@ export class ClassicGroup {
   readonly members = new Map<string, ClassicMember>();
   /** The static ones of them: one request may name ten thousand. */
   readonly #byInstance = new Map<string, ClassicMember>();
+  /** How many members know each protocol: a walk over all at each join makes a rebalance quadratic. */
+  readonly #knownBy = new Map<string, number>();
   /** Ids that were given to new members, who have not come back with them yet. */
   readonly expected = new Set<string>();
   /** Members that have joined this generation and not asked for their assignment. */
@@ -150,12 +152,24 @@ export class ClassicGroup {
     return first;
   }
 
+  /** In the order of the first member, which breaks ties. */
   #commonProtocols(): Set<string> {
-    const counts = new Map<string, number>();
-    for (const { protocols } of this.members.values())
-      for (const name of new Set(protocols.map((one) => one.name)))
-        counts.set(name, (counts.get(name) ?? 0) + 1);
-    return new Set([...counts.keys()].filter((name) => counts.get(name) === this.members.size));
+    const [first] = this.members.values();
+    const names = first.protocols.map(({ name }) => name);
+    return new Set(names.filter((name) => this.#knownBy.get(name) === this.members.size));
+  }
+
+  setProtocols(member: ClassicMember, protocols: readonly ClassicProtocol[]): void {
+    this.#countProtocols(member, -1);
+    this.#countProtocols(Object.assign(member, { protocols }), 1);
+  }
+
+  #countProtocols(member: ClassicMember | undefined, change: 1 | -1): void {
+    for (const name of new Set(member?.protocols.map((one) => one.name))) {
+      const count = (this.#knownBy.get(name) ?? 0) + change;
+      if (count === 0) this.#knownBy.delete(name);
+      else this.#knownBy.set(name, count);
+    }
   }
 
   get haveAllJoined(): boolean {
@@ -180,6 +194,8 @@ export class ClassicGroup {
   }
 
   #put(member: ClassicMember): void {
+    this.#countProtocols(this.members.get(member.memberId), -1);
+    this.#countProtocols(member, 1);
     this.members.set(member.memberId, member);
     if (member.instanceId !== null) this.#byInstance.set(member.instanceId, member);
   }
@@ -187,6 +203,7 @@ export class ClassicGroup {
   remove(memberId: string): void {
     const instanceId = this.members.get(memberId)?.instanceId ?? null;
     if (instanceId !== null) this.#byInstance.delete(instanceId);
+    this.#countProtocols(this.members.get(memberId), -1);
     this.members.delete(memberId);
     this.expected.delete(memberId);
     this.unsynced.delete(memberId);

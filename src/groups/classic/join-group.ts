@@ -121,14 +121,15 @@ function joinAgain(turn: Turn, group: ClassicGroup, request: Join, ticket: Ticke
     turn.answer(ticket, joinAnswer(group, member));
     return;
   }
+  group.setProtocols(member, protocols);
   update(turn, member, request, ticket);
   const what = isSame ? "joined again" : "changed its subscription";
   rebalance(turn, group, because(`${memberId} ${what}`, reason));
 }
 
 function update(turn: Turn, member: ClassicMember, request: Join, ticket: Ticket): void {
-  const { protocols, sessionTimeoutMs, rebalanceTimeoutMs } = request;
-  Object.assign(member, { protocols, sessionTimeoutMs, rebalanceTimeoutMs });
+  const { sessionTimeoutMs, rebalanceTimeoutMs } = request;
+  Object.assign(member, { sessionTimeoutMs, rebalanceTimeoutMs });
   // It has asked again, on another connection perhaps: one answer is enough.
   if (member.joining !== null)
     turn.answer(member.joining, refuse("rebalance_in_progress", "The member joined once more"));
@@ -142,13 +143,13 @@ function replaceMember(
   { request, replaced }: { readonly request: Join; readonly replaced: ClassicMember },
   ticket: Ticket,
 ): void {
-  const { newMemberId: memberId, clientId, clientHost, instanceId, reason } = request;
+  const { newMemberId: memberId, clientId, clientHost, instanceId, protocols, reason } = request;
   const formerLeader = group.leader;
   // Its former self would have begun the second round of a cooperative rebalance. This one knows nothing of that.
   const isSettled = group.phase === "Stable" && !pendingRevocations(group).has(replaced.memberId);
   refuseWaiting(turn, replaced, "fenced_instance_id");
   turn.remind("session", group.groupId, replaced.memberId, null);
-  const member = { ...replaced, memberId, clientId, clientHost };
+  const member = { ...replaced, memberId, clientId, clientHost, protocols };
   group.remove(replaced.memberId);
   group.add(member, group.protocolType);
   if (formerLeader === replaced.memberId) group.leader = memberId;

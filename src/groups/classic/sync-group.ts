@@ -60,6 +60,7 @@ function syncRefusalOf(
     return refuse("inconsistent_group_protocol", detail);
   }
   const { memberId, assignments } = request;
+  if (assignments.length === 0) return null;
   // Nobody reads them, and its request would keep them until the leader comes: a megabyte of objects for 30 KB.
   const waits = group.phase !== "Stable" && memberId !== group.leader;
   if (waits && assignments.length > limits.shortElementsMax) {
