@@ -1,8 +1,9 @@
 // The one way out: HTTP requests to a place that a user names, made from within the operator's network.
 //
 // Promise: an address that is not public is refused, in whatever form it is written, unless the operator allows it; a name
-// is resolved once and only those addresses are connected to; no redirect is followed; time and answer are bounded; no
-// message holds more of the URL than its host, for the rest may be a secret. Left to others: what a status means.
+// is resolved once and only those addresses are connected to; no redirect is followed; time, answer and idle connections
+// are bounded; no message holds more of the URL than its host, for the rest may be a secret.
+// Left to others: what a status means.
 
 import { lookup } from "node:dns/promises";
 import {
@@ -15,6 +16,7 @@ import {
 import { Agent as TlsAgent, request as tlsRequest } from "node:https";
 import { Buffer } from "node:buffer";
 import { BlockList, isIP } from "node:net";
+import type { Duplex } from "node:stream";
 import { unbracketed } from "./hosts.ts";
 import { sleep, type World } from "./world.ts";
 
@@ -26,6 +28,8 @@ export interface OutboundOptions {
   readonly allowFlag?: string;
   /** Default: 32 MiB. */
   readonly answerBytesMax?: number;
+  /** Connections that wait for another request; default: 512, as many as push has under way. */
+  readonly idleMax?: number;
   /** Ends all requests. */
   readonly signal: AbortSignal;
   /** Of one request, from the name's resolution to the answer's last byte. */
@@ -76,6 +80,11 @@ const addressesMax = 4;
 /** No connection came about, so nothing was sent. */
 const notConnected = new Set(["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "EADDRNOTAVAIL"]);
 
+interface Begun {
+  readonly sent: ClientRequest;
+  readonly response: IncomingMessage;
+}
+
 export class Outbound {
   readonly #options: OutboundOptions;
   readonly #mayCall: Guard;
@@ -87,6 +96,7 @@ export class Outbound {
   constructor(options: OutboundOptions) {
     this.#options = options;
     this.#mayCall = guardOf(options.allowPrivate);
+    boundIdle(Object.values(this.#agents), options.idleMax ?? 512);
   }
 
   /** `url`: http or https. Rejects with OutboundError. */
@@ -101,10 +111,18 @@ export class Outbound {
     signal.addEventListener("abort", end);
     let head: OutboundAnswer | undefined;
     try {
-      const response = await Promise.race([this.#begin(url, asked, signal), ended.promise]);
+      const { sent, response } = await Promise.race([
+        this.#begin(url, asked, signal),
+        ended.promise,
+      ]);
       head = { status: response.statusCode!, headers: response.headers, text: "" };
-      const text = textOf(response, url, this.#options.answerBytesMax);
-      return { ...head, text: await Promise.race([text, ended.promise]) };
+      const closed = new Promise((resolve) => sent.once("close", resolve));
+      const reading = textOf(response, url, this.#options.answerBytesMax);
+      const text = await Promise.race([reading, ended.promise]);
+      // A server may answer and never read: the connection and the body would be held for ever.
+      if (!sent.writableFinished && !sent.destroyed)
+        await Promise.race([closed, ended.promise]).catch(() => sent.destroy());
+      return { ...head, text };
     } catch (cause) {
       if (head !== undefined && asked.statusSuffices?.(head.status)) return head;
       if (cause instanceof OutboundError) throw cause;
@@ -134,7 +152,7 @@ export class Outbound {
   }
 
   /** Until the answer's head. */
-  async #begin(url: URL, asked: OutboundRequest, signal: AbortSignal): Promise<IncomingMessage> {
+  async #begin(url: URL, asked: OutboundRequest, signal: AbortSignal): Promise<Begun> {
     const { protocol, hostname } = url;
     if (protocol !== "http:" && protocol !== "https:")
       throw new OutboundError("forbidden", `Cannot call ${protocol} URLs, only http: and https:`);
@@ -155,10 +173,10 @@ export class Outbound {
     for (const host of await this.#addressesOf(name)) {
       signal.throwIfAborted();
       try {
-        return await new Promise<IncomingMessage>((resolve, reject) => {
+        return await new Promise<Begun>((resolve, reject) => {
           const sent = (protocol === "https:" ? tlsRequest : request)(
             { ...options, host },
-            resolve,
+            (response) => resolve({ sent, response }),
           );
           boundInterim(sent).on("error", reject).end(asked.body);
         });
@@ -206,6 +224,27 @@ export function urlFault(text: string): string | null {
   if (url === null || !/^https?:$/.test(url.protocol))
     return "must be a URL that begins with http:// or https://";
   return url.username + url.password === "" ? null : "must not hold a user or a password";
+}
+
+/** An agent bounds them only for each host and port, of which a user can name any number. The oldest is closed, and so is one
+ *  that speaks unasked: Deno would read that for ever. */
+function boundIdle(agents: readonly Agent[], idleMax: number): void {
+  const idle = new Set<Duplex>();
+  function drop(this: Duplex): void {
+    idle.delete(this.destroy());
+  }
+  for (const agent of agents) {
+    const [keep, reuse] = [agent.keepSocketAlive.bind(agent), agent.reuseSocket.bind(agent)];
+    agent.keepSocketAlive = (socket) => {
+      idle.add(socket.on("data", drop).on("close", drop));
+      if (idle.size > idleMax) drop.call(idle.values().next().value!);
+      return keep(socket);
+    };
+    agent.reuseSocket = (socket, sent) => {
+      idle.delete(socket.off("data", drop).off("close", drop));
+      reuse(socket, sent);
+    };
+  }
 }
 
 /** No other bound counts answers 1xx. */

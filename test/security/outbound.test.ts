@@ -1,6 +1,8 @@
 // Every request here leads to loopback, also if the guard lets it through. Other addresses meet the pure guard alone.
 
 import { afterAll, expect, test } from "bun:test";
+import { once } from "node:events";
+import { createServer, type AddressInfo, type Socket } from "node:net";
 import { guardOf, Outbound, type OutboundError, type OutboundOptions } from "../../src/outbound.ts";
 import { issue, newAuthority, newKeyPair } from "../../src/tls/x509.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -120,3 +122,49 @@ test("a server that sends only interim answers is hung up on", async () => {
   using server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket });
   expect(await get(`http://127.0.0.1:${server.port}/`, loopback)).toBe("unreachable");
 });
+
+const done = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
+
+/** Answers when a request begins, and then reads on or not. `closed`: the caller has hung up. */
+async function hastyServer(then: "pause" | "resume") {
+  const sockets: Socket[] = [];
+  const closed = Promise.withResolvers<unknown>();
+  const server = createServer((socket) => {
+    sockets.push(socket.on("error", () => undefined).on("close", closed.resolve));
+    socket.on("data", (bytes: Buffer) => bytes.includes("HTTP/") && socket[then]().write(done));
+  });
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  return { url, sockets, closed: closed.promise };
+}
+
+const lasting = { ...loopback, signal: new AbortController().signal, timeoutMs: 20_000 };
+
+test("a body that is answered and not read is given up when its time is over", async () => {
+  const { url, sockets, closed } = await hastyServer("pause");
+  const outbound = new Outbound({ ...lasting, world: systemWorld, timeoutMs: 1_000 });
+  const body = new Uint8Array(2 ** 24);
+  // On a slow machine the time may be over before the answer.
+  await outbound.send(url, { method: "POST", body }).catch(() => undefined);
+  sockets[0].resume();
+  await closed;
+  expect(sockets[0].bytesRead).toBeLessThan(body.length);
+}, 20_000);
+
+test("a body that is answered before it is read goes out whole, and its connection serves again", async () => {
+  const { url, sockets } = await hastyServer("resume");
+  const outbound = new Outbound({ ...lasting, world: systemWorld });
+  await outbound.send(url, { method: "POST", body: new Uint8Array(2 ** 24) });
+  await outbound.send(url, { method: "GET" });
+  expect(sockets.map(({ bytesRead }) => bytesRead > 2 ** 24)).toEqual([true]);
+  outbound.close();
+});
+
+test("of too many idle connections, the one that was used longest ago is closed", async () => {
+  const [a, b, c] = await Promise.all([1, 2, 3].map(() => hastyServer("resume")));
+  const outbound = new Outbound({ ...lasting, world: systemWorld, idleMax: 2 });
+  for (const { url } of [a, b, a, c, a]) await outbound.send(url, { method: "GET" });
+  await b.closed;
+  expect(a.sockets).toHaveLength(1);
+  outbound.close();
+}, 20_000);
