@@ -35,6 +35,8 @@ export interface RequestContext {
   heavy: { readonly turn: TargetTurn; readonly bytes: number; readonly ended?: () => void } | null;
   /** Of its steps (steps.ts). */
   stepKind: StepKind | undefined;
+  /** Charged to producer_byte_rate as they were sent, and not yet set against records. */
+  paidBytes: number;
   /** null: it is not traced. */
   span: Span | null;
 }
@@ -119,6 +121,7 @@ export function openRequest(services: Services, request: HttpRequest): RequestCo
     turn: null,
     heavy: null,
     stepKind: undefined,
+    paidBytes: 0,
     span: null,
   };
 }

@@ -290,7 +290,14 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
 
   /** To the caller's quota; returns the ms for which it is in debt. */
   charge(rate: RateName, amount: number): number {
+    if (rate === "producer_byte_rate") this.context.paidBytes += amount;
     return this.services.security.quotas.charge(this.caller, rate, amount);
+  }
+
+  /** For records of so many bytes, as far as the body has not paid for them: the request's head and a schema's defaults add some. */
+  chargeStored(bytes: number): void {
+    this.charge("producer_byte_rate", Math.max(0, bytes - this.context.paidBytes));
+    this.context.paidBytes -= bytes;
   }
 
   /** Long work goes on when others have had their turn (steps.ts). A GET may throw the Fault overloaded once its caller has left;

@@ -120,12 +120,14 @@ async function commitBody(
   body: TransactionBody,
   idempotency: AtomicCommit["idempotency"],
 ): Promise<Committed | Refusal> {
-  const { broker, options } = call.services;
+  const { broker, options, security } = call.services;
   const offsets = body.offsets && (await offsetsOf(call, body.offsets));
   if (offsets !== undefined && "ok" in offsets) return offsets;
   // Thrown, a fault of encoding would pass by what commit() has to say of the key.
   const invalid = await refuseRecords(call, body.records).catch(refusalOf);
   if (invalid !== null) return invalid;
+  if (!security.quotas.isEmpty && body.records.length > 0)
+    call.chargeStored(batchBytes(body.records));
   const committed = await broker.atomic.commit({
     ...body,
     offsets,

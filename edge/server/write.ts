@@ -406,11 +406,8 @@ function requestOf(
 ): ProduceRequest | Refusal {
   const appends = buildAppends(call, view, placed);
   if ("ok" in appends) return appends;
-  if (!call.services.security.quotas.isEmpty) {
-    // The body is charged already, but a record's key and headers may come from the request's head.
-    const stored = appends.reduce((sum, { batch }) => sum + batch.bytes.length, 0);
-    call.charge("producer_byte_rate", Math.max(0, stored - bytes.length));
-  }
+  if (!call.services.security.quotas.isEmpty)
+    for (const { batch } of appends) call.chargeStored(batch.bytes.length);
   return {
     acks: acksOf[call.query.acks ?? "all"],
     timeoutMs: call.services.options.requestTimeoutMs,

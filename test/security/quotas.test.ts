@@ -93,6 +93,29 @@ test.each<[string, string, object?, object?]>([
   expect(Number(refused.headers.get("retry-after"))).toBeGreaterThan(1);
 });
 
+test("what a schema's defaults add is charged, and a body only once", async () => {
+  const fields = [{ name: "f", type: "string", default: "x".repeat(100_000) }];
+  const schema = JSON.stringify({ type: "record", name: "a", fields });
+  const proxy = "POST /compat/rest-proxy/topics/grown";
+  const avro = { "content-type": "application/vnd.kafka.avro.v2+json" };
+  const first = { value_schema: schema, records: [{ value: {} }] };
+  const registered = await node.send(node.admin, proxy, first, avro);
+  const { value_schema_id: id } = (await registered.json()) as { value_schema_id: number };
+  for (const value of [{}, { f: fields[0].default }]) {
+    const record = { valueJson: value, valueSchemaId: id };
+    for (const [line, body, headers] of [
+      ["POST /v1/topics/grown/records", { records: [record] }, {}],
+      [proxy, { value_schema_id: id, records: [{ value }] }, avro],
+      ["POST /v1/transactions", { records: [{ ...record, topic: "grown" }] }, {}],
+    ] as const) {
+      const { key } = await limited(rate, 1);
+      expect((await node.send(key, line, body, headers)).status).toBe(200);
+      const refused = await node.send(key, line, {}, headers);
+      expect(Number(refused.headers.get("retry-after")), line).toBeWithin(99_000, 101_000);
+    }
+  }
+});
+
 /** Posts to a group of this name, as a user whom its first records put into debt. */
 async function debtor(group: string) {
   const { key, lift } = await limited("consumer_byte_rate");

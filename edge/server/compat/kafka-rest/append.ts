@@ -65,6 +65,7 @@ export async function append(
   const appends = await http.map(batches, ({ partition, records: own }): PartitionAppend => {
     const batch = slabs.allocate(batchBytes(own));
     buildBatch(batch.bytes, own);
+    http.chargeStored(batch.bytes.length);
     return { topic: view.name, topicId: view.topicId, partition, batch };
   });
   try {
