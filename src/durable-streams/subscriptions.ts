@@ -10,6 +10,7 @@ import { Fault } from "../errors.ts";
 import { checkShare } from "../fair-share.ts";
 import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
+import { within } from "../world.ts";
 import { finds, rows, type CatalogTable, type Subscription } from "./catalog-table.ts";
 import { streamLimits } from "./limits.ts";
 import { checkedNamed, topicOf } from "./names.ts";
@@ -36,6 +37,8 @@ export interface Report {
 
 /** Streams whose tails are asked for at once. */
 const askedAtOnce = 64;
+/** Often only the question for its tail shows that a stream is offline. */
+const lookAgainMs = 500;
 
 export class Subscriptions {
   readonly #parts: Parts;
@@ -58,7 +61,7 @@ export class Subscriptions {
     const known = await catalog.table();
     const found = [...known.streams.keys()].filter((path) => finds(config, path));
     const paths = known.subscriptions.has(id) ? [] : [...config.streams, ...found];
-    const links = await this.withTails(this.#links(subscription, paths));
+    const links = await this.#withTails(this.#links(subscription, paths));
     let isNew = false;
     await catalog.change((table) => {
       const before = table.subscriptions.get(id);
@@ -94,7 +97,7 @@ export class Subscriptions {
 
   /** Those that were not linked yet are linked at their tails. */
   async addStreams(id: string, paths: readonly string[]): Promise<void> {
-    const links = await this.withTails(this.#links(await this.find(id), paths));
+    const links = await this.#withTails(this.#links(await this.find(id), paths));
     await this.#parts.catalog.change((table) => {
       const before = rowOf(table, id);
       const named = checkedNamed([...new Set([...before.named, ...paths])]);
@@ -122,7 +125,7 @@ export class Subscriptions {
     let subscription = await this.find(id);
     const { nonce, config } = subscription;
     if (config.delivery.type !== "pull-wake") throw invalid(`${id} is told by its webhook`);
-    const tailed = await this.withTails(this.linksOf(subscription));
+    const tailed = await this.withOnlineTails(this.linksOf(subscription));
     let links = tailed;
     await catalog.change((table) => {
       const [before, now] = [rowOf(table, id), world.now()];
@@ -147,8 +150,11 @@ export class Subscriptions {
     const { acks, isDone } = report;
     const subscription = this.#heldBy(await catalog.table(), id, report);
     const wanted = this.linksOf(subscription).filter(({ path }) => isDone || acks.has(path));
-    const links = await this.withTails(wanted);
     const reached = ({ path, acked }: Link): number => Math.max(acked, acks.get(path) ?? 0);
+    const links = await this.#withTails(
+      wanted,
+      (link) => reached(link) > link.acked || this.isOnline(link),
+    );
     const beyond = links.find((link) => link.stream !== undefined && reached(link) > link.tail);
     if (beyond !== undefined) throw invalid(`Cannot acknowledge ${beyond.path} beyond its end`);
     await catalog.change((table) => {
@@ -172,11 +178,32 @@ export class Subscriptions {
     return this.#links(subscription, [...subscription.named, ...found]);
   }
 
-  async withTails(links: readonly Link[]): Promise<TailedLink[]> {
+  isOnline({ path }: Link): boolean {
+    return !this.#parts.broker.records.isOffline(topicOf(path), 0);
+  }
+
+  /** A stream that is offline has no work until it is back, so it holds up no other. */
+  withOnlineTails(links: readonly Link[]): Promise<TailedLink[]> {
+    return this.#withTails(links, (link) => this.isOnline(link));
+  }
+
+  /** Those that are not asked end at their cursors. */
+  async #withTails(links: readonly Link[], isAsked = (_: Link) => true): Promise<TailedLink[]> {
+    const withTail = async (link: Link) => {
+      for (let asking: Promise<TailedLink> | undefined; isAsked(link);) {
+        const told = await within(
+          this.#parts.world,
+          lookAgainMs,
+          (asking ??= this.#withTail(link)),
+        );
+        if (told !== undefined) return told;
+      }
+      return { ...link, tail: link.acked };
+    };
     const tailed: TailedLink[] = [];
     for (let at = 0; at < links.length; at += askedAtOnce) {
       const some = links.slice(at, at + askedAtOnce);
-      tailed.push(...(await Promise.all(some.map((link) => this.#withTail(link)))));
+      tailed.push(...(await Promise.all(some.map(withTail))));
     }
     return tailed;
   }

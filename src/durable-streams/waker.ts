@@ -94,10 +94,10 @@ export class Waker {
   }
 
   #hasWork(links: readonly Link[]): boolean {
-    const { streams } = this.#parts;
-    return links.some(
-      ({ stream, acked }) => stream && baseOf(stream) + streams.logOf(stream).known.tail > acked,
-    );
+    const { streams, subscriptions } = this.#parts;
+    const hasGrown = ({ stream, acked }: Link) =>
+      stream && baseOf(stream) + streams.logOf(stream).known.tail > acked;
+    return links.some((link) => hasGrown(link) && subscriptions.isOnline(link));
   }
 
   /** Where it rejects, the catalog cannot be written, and the wake falls due again by itself. */
@@ -132,9 +132,9 @@ export class Waker {
   async #attempt(subscription: Subscription): Promise<Attempt> {
     const { subscriptions } = this.#parts;
     const { delivery } = subscription.config;
-    const links = await subscriptions.withTails(subscriptions.linksOf(subscription));
+    const links = await subscriptions.withOnlineTails(subscriptions.linksOf(subscription));
     const pending = links.find(isPending);
-    // Its streams were deleted, or its owner's rights.
+    // Its streams were deleted or went offline, or its owner has lost rights.
     if (pending === undefined) return [];
     if (delivery.type === "webhook") return await this.#call(subscription, delivery.url, links);
     await this.#announce(subscription, { to: delivery.stream, about: pending.path });

@@ -73,6 +73,8 @@ export class S2 {
     // One that was seen empty may be closed already, and would refuse appends for good.
     if (ageMsMin === 0 && stream.empty === undefined) return;
     const { log, appender } = streams.open(stream);
+    // Else each would cost those behind it ten seconds.
+    if (this.#broker.records.mayBeOffline(log.topic, 0)) return;
     const { start, end } = await log.bounds();
     if (this.#broker.isClockOff) return;
     const now = this.#world.now();

@@ -6,13 +6,15 @@ import { idsOf } from "../../src/cluster/layout.ts";
 import { durableStreamsTopic } from "../../src/cluster/topic-names.ts";
 import { DurableStreams } from "../../src/durable-streams/durable-streams.ts";
 import { topicOf } from "../../src/durable-streams/names.ts";
+import { isPending, wakeIdOf } from "../../src/durable-streams/wakes.ts";
 import { ownerFrom } from "../../src/security/owners.ts";
 import { Sites } from "../mirror/sites.ts";
 
 const settings = { ttlSeconds: null, expiresAt: null, contentType: null, fork: null };
 const append = { values: [new Uint8Array(1)], producer: null, seq: null, closes: false };
 
-test("subscriptions are woken at once while a stream is offline", async () => {
+/** The stream `offline` needs the nodes `lost`; nothing else does. */
+async function fiveNodes() {
   const site = await new Sites().add("a", 5);
   const { cluster } = site;
   const { world } = cluster;
@@ -34,24 +36,68 @@ test("subscriptions are woken at once while a stream is offline", async () => {
   const [online, wakes] = paths.filter((path) => !isLost(topicOf(path)));
   const { streams, subscriptions } = doors[0];
   const delivery = { type: "pull-wake", stream: wakes } as const;
-  const subscribe = (id: string, path: string) => {
-    const config = { pattern: null, streams: [path], delivery, leaseMs: 30_000, description: null };
+  const subscribe = (id: string, ...named: string[]) => {
+    const config = { pattern: null, streams: named, delivery, leaseMs: 30_000, description: null };
     const owner = ownerFrom(site.security, anonymous);
     return world.until(subscriptions.create({ id, config, owner, rootUrl: "" }));
   };
+  const told = async () => (await streams.extentOf(await streams.find(wakes))).tail;
+  const write = (path: string) =>
+    world.until(streams.use(path).then((one) => streams.append(one, append)));
+  return { site, cluster, world, lost, offline, online, subscriptions, subscribe, told, write };
+}
+
+test("subscriptions are woken at once while a stream is offline", async () => {
+  const { site, cluster, world, lost, offline, online, subscribe, told, write } = await fiveNodes();
   await subscribe("offline", offline);
   await world.run(1_000);
   for (const id of lost) site.kill(cluster.node(id));
   await world.run(5_000);
-  const told = async () => (await streams.extentOf(await streams.find(wakes))).tail;
   for (const count of [1, 2]) {
     await subscribe(`online${count}`, online);
-    await world.until(streams.use(online).then((one) => streams.append(one, append)));
+    await write(online);
     await world.run(2_000);
     expect(await world.until(told())).toBe(count);
   }
   for (const id of lost) await world.until(site.start(cluster.node(id)));
-  await world.until(streams.use(offline).then((one) => streams.append(one, append)));
+  await write(offline);
   await world.run(11_000);
   expect(await world.until(told())).toBe(3);
+}, 120_000);
+
+test("a subscription goes on with its other streams, and gets the offline one's work when that is back", async () => {
+  const { site, cluster, world, lost, offline, online, subscriptions, subscribe, told, write } =
+    await fiveNodes();
+  const work = async () => {
+    const { subscription, links } = await subscriptions.claim("both", "worker");
+    await subscriptions.report("both", {
+      token: subscriptions.signer()!.token(subscription),
+      wakeId: wakeIdOf(subscription),
+      generation: subscription.generation,
+      acks: new Map(links.map(({ path, tail }) => [path, tail])),
+      isDone: true,
+    });
+    return links.filter(isPending).map(({ path }) => path);
+  };
+  await subscribe("both", offline, online);
+  await write(offline);
+  await world.run(1_000);
+  for (const id of lost) site.kill(cluster.node(id));
+  await world.run(5_000);
+  for (const count of [1, 2]) {
+    await write(online);
+    // A leader that sleeps notices its lost majority only when it is asked.
+    await world.run(4_000);
+    expect(await world.until(told())).toBe(count);
+    expect(await world.until(work())).toEqual([online]);
+  }
+  await world.run(2_000);
+  expect(await world.until(subscriptions.find("both"))).toMatchObject({
+    generation: 2,
+    wake: null,
+  });
+  for (const id of lost) await world.until(site.start(cluster.node(id)));
+  await world.run(12_000);
+  expect(await world.until(told())).toBe(3);
+  expect(await world.until(work())).toEqual([offline]);
 }, 120_000);

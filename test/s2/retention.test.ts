@@ -1,6 +1,7 @@
 // A stream's retention stands in the catalog, and records go by that of its topic.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { idsOf } from "../../src/cluster/layout.ts";
 import { granted } from "../../src/errors.ts";
 import { onBehalfOf } from "../../src/leaving.ts";
 import { S2 } from "../../src/s2/s2.ts";
@@ -90,4 +91,24 @@ test("the topic follows the catalog also when the caller leaves between the two"
   const change = () => near.streams.reconfigure(row, forEver);
   await cluster.until(onBehalfOf({ signal: caller.signal, graceEnd: 0 }, change));
   await expectKept();
+});
+
+test("a sweep waits for no stream that is offline", async () => {
+  const cluster = await BrokerCluster.of(5);
+  const { world } = cluster;
+  const all = cluster.nodes.map(({ broker }) => new S2(world, broker));
+  const how = { mode: "create", config: {}, requestHash: null } as const;
+  await cluster.until(all[0].basins.provision({ name: "my-basin", location: null }, how));
+  const config = { delete_on_empty: { min_age_secs: 1 } };
+  for (const name of "abcdefgh")
+    await cluster.until(all[0].streams.provision({ basin: "my-basin", name }, { ...how, config }));
+  const voters = idsOf(cluster.node(1).broker.controller.state.topic("__s2")!.assignments[0]);
+  for (const node of cluster.nodes) if (!voters.includes(node.nodeId)) node.crash();
+  await world.run(5_000);
+  const s2 = all[cluster.leaderOf("__s2")!.nodeId - 1];
+  const began = world.monotonic();
+  await cluster.until(s2.sweep());
+  expect(world.monotonic() - began).toBeLessThan(3_000);
+  const rows = (await cluster.until(s2.catalog.table())).streams.get("my-basin")!.values();
+  expect(new Set(rows.map(({ empty }) => empty?.end))).toEqual(new Set([0, undefined]));
 });
