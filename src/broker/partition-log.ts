@@ -544,7 +544,10 @@ export class PartitionLog {
   ): Promise<Answer | Refusal | null> {
     const { nodeId, peers } = this.#parts;
     const { logId, here } = this;
-    if (leader !== nodeId) return await peers.ask(verb, question, { to: leader, logId, timeoutMs });
+    // A batch comes whole: one that is too late once would be so at every try.
+    const isPatient = verb.name === verbs.fetch.name;
+    if (leader !== nodeId)
+      return await peers.ask(verb, question, { to: leader, logId, timeoutMs }, { isPatient });
     try {
       return here === null ? null : await verb.run(here, question);
     } catch (thrown) {

@@ -43,7 +43,7 @@ export class PeerCalls {
     call: CallShape<Question, Answer>,
     question: Question,
     { to, logId, timeoutMs }: Asked,
-    more: Pick<CallRequest, "body" | "release" | "flow" | "signal"> = {},
+    more: Pick<CallRequest, "body" | "release" | "flow" | "signal" | "isPatient"> = {},
   ): Promise<Answer | Refusal> {
     const { counters } = this;
     counters.forwarded += 1;
@@ -61,6 +61,7 @@ export class PeerCalls {
         verb: call.name,
         head,
         timeoutMs,
+        isPatient: more.isPatient,
         body: more.body,
         release: more.release,
         flow: more.flow,

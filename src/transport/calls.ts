@@ -17,6 +17,8 @@ export interface CallRequest {
   /** Questions of one flow arrive in the order of call(). Left out: a short question may pass a long one. */
   readonly flow?: string;
   readonly timeoutMs: number;
+  /** The time begins anew while a slow line brings its answer. A line that stalls is broken by the transport. */
+  readonly isPatient?: boolean;
   readonly signal?: AbortSignal;
 }
 

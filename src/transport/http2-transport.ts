@@ -216,6 +216,10 @@ class Http2Transport implements Transport {
     return [...this.#links.values()].map((link) => link.state());
   }
 
+  arriving(from: number, lane: Lane): readonly Uint8Array[] {
+    return this.#door.arriving(from, lane);
+  }
+
   metrics(): Readonly<Record<string, number>> {
     const states = this.links();
     return {

@@ -62,6 +62,10 @@ export class InboundLane {
     return this.#ended;
   }
 
+  get arriving(): readonly Uint8Array[] {
+    return this.#options.receiver.arriving;
+  }
+
   /** How long nothing came, ms. */
   get silentMs(): number {
     return this.#options.world.monotonic() - this.#heardAt;

@@ -86,6 +86,18 @@ export class LaneReceiver {
     return this.#partialBytes + (this.#carry?.length ?? 0);
   }
 
+  /** See Transport.arriving(). */
+  get arriving(): readonly Uint8Array[] {
+    const begun: Omit<Partial, "length">[] = [...this.#partials.values()];
+    if (this.#coming !== null) {
+      const { target, targetAt, header } = this.#coming;
+      begun.push({ bytes: target, filled: targetAt, headLength: header.headLength });
+    }
+    return begun
+      .filter(({ filled, headLength }) => filled >= headLength)
+      .map(({ bytes, headLength }) => bytes.subarray(0, headLength));
+  }
+
   /** Takes the next bytes of the stream, borrowed for the time of the call. Answers what is wrong with them, or null;
    *  throws what onPacket() throws. */
   push(chunk: Uint8Array): Refusal | null {

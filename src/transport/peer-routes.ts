@@ -116,6 +116,12 @@ export class PeerRoutes {
     return count;
   }
 
+  arriving(from: number, lane: Lane): readonly Uint8Array[] {
+    return (
+      this.#inbound.values().find((one) => one.from === from && one.lane === lane)?.arriving ?? []
+    );
+  }
+
   get lanes(): number {
     return this.#inbound.size;
   }

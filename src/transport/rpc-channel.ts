@@ -38,7 +38,7 @@ import type { InPacket, Lane, OutPacket, Transport, TransportEvents } from "./tr
 
 export interface CallsOptions {
   readonly world: World;
-  readonly transport: Pick<Transport, "send" | "links">;
+  readonly transport: Pick<Transport, "send" | "links" | "arriving">;
   readonly nodeId: number;
   /** Told of what a handler throws that is no Fault. */
   readonly log?: PeerLog;
@@ -103,7 +103,7 @@ class Incoming implements IncomingCall {
 
 class LaneCalls implements RpcChannel {
   readonly #world: World;
-  readonly #transport: Pick<Transport, "send" | "links">;
+  readonly #transport: CallsOptions["transport"];
   readonly #nodeId: number;
   readonly #log: PeerLog | undefined;
   readonly #callsMax: number;
@@ -263,15 +263,17 @@ class LaneCalls implements RpcChannel {
     bytes: number,
     promise: { resolve(answer: CallAnswer): void; reject(fault: Fault): void },
   ): Outgoing {
-    const { to, verb, timeoutMs, signal, flow } = request;
+    const { to, verb, timeoutMs, signal, flow, isPatient } = request;
     const giveUp = (why: string): void => {
       this.#send(to, { kind: "cancel", id, verb: "", headLength: 0 }, { body: [], flow });
       const detail = `Call ${verb} of node ${to} was given up: ${why}`;
       call.reject(new Fault("request_timed_out", detail, { sideEffects: "unknown" }));
     };
-    const timer = this.#world.setTimer(timeoutMs, () =>
-      giveUp(`an answer is wanted within ${timeoutMs} ms`),
-    );
+    const onTime = (): void => {
+      if (isPatient && this.#isArriving(to, id)) timer = this.#world.setTimer(timeoutMs, onTime);
+      else giveUp(`an answer is wanted within ${timeoutMs} ms`);
+    };
+    let timer = this.#world.setTimer(timeoutMs, onTime);
     const ofSignal = signal && this.#callsOf(signal);
     const call: Outgoing = {
       to,
@@ -299,6 +301,12 @@ class LaneCalls implements RpcChannel {
     this.#outgoing.set(id, call);
     this.#outgoingBytes += bytes;
     return call;
+  }
+
+  /** Its answer, or an earlier one behind which it may wait. Later ones do not count: they could excuse a hung handler for ever. */
+  #isArriving(from: number, id: number): boolean {
+    const messages = this.#transport.arriving?.(from, "call").map(decodeCallMessage) ?? [];
+    return messages.some((one) => one?.kind === "answer" && one.id <= id);
   }
 
   /** One listener a signal: thousands of calls share the signal of the node's stop, and adding a listener to it or

@@ -84,6 +84,8 @@ export interface Transport {
    *  Never calls back into the caller but for release(). */
   send(to: number, lane: Lane, packet: OutPacket): boolean;
   links(): readonly LinkState[];
+  /** Heads of the packets of which a part has come; borrowed, and not checked yet. Left out: packets come in one piece. */
+  arriving?(from: number, lane: Lane): readonly Uint8Array[];
   /** Gauges and counters by name. */
   metrics(): Readonly<Record<string, number>>;
   /** Ends every connection and stops listening. Idempotent. */

@@ -12,6 +12,8 @@ export class Proxy {
   onlyHttp1 = false;
   /** Each way; to be set before the first connection. */
   delayMs = 0;
+  /** A connection stands still once its caller has sent so much, until resume(). */
+  bytesMax = Infinity;
   readonly port: number;
 
   private constructor(server: Server) {
@@ -83,6 +85,7 @@ export class Proxy {
           socket.end("HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n");
         else if (this.delayMs > 0) setTimeout(() => to.write(bytes), this.delayMs);
         else to.write(bytes);
+        if (socket.bytesRead > this.bytesMax) socket.pause();
       });
       from.on("error", () => to.destroy());
       from.on("close", () => {
