@@ -350,6 +350,14 @@ describe("the catalogue", () => {
     expect(persistentGraph(query).graph.sinks).toHaveLength(1);
   });
 
+  test("takes no SOURCE TABLE whose query could never start", async () => {
+    const sandbox = await shopWith("");
+    const fields = Array.from({ length: 5_000 }, (_, at) => `f${at} INT`).join();
+    const create = `CREATE SOURCE TABLE t (k INT PRIMARY KEY, v STRUCT<${fields}>) WITH (kafka_topic='payments', format='JSON')`;
+    expect(await refusalOf(sandbox.run(create))).toContain("A type may have 5000 parts");
+    expect(sandbox.catalogue.sources.has("T")).toBe(false);
+  });
+
   test("drops what depends on a source only with CASCADE, and says what", async () => {
     const sandbox = await shopWith(
       "CREATE STREAM a AS SELECT * FROM orders; CREATE VIEW b AS SELECT COUNT(*) FROM a",

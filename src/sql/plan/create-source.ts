@@ -22,6 +22,7 @@ import { arrayOf, BYTES, sameType, STRING, structOf, typeText, type Column } fro
 import { change, putQuery, putSource, titleOf } from "./change.ts";
 import { invalid, readProperties, setting, type With } from "./properties.ts";
 import { checkName, checkUpgrade } from "./replace.ts";
+import { persistentResult } from "./result.ts";
 import { columnsMax } from "./select.ts";
 import { subjectOf } from "./schemas.ts";
 import {
@@ -213,10 +214,13 @@ function checkColumns(source: Source): void {
 }
 
 /** The query that keeps a SOURCE TABLE's rows for pull queries. */
-function keeperOf(source: Source, { sequence, text, settings }: Planning): PersistentQuery {
+function keeperOf(
+  source: Source,
+  { sequence, text, settings, environment }: Planning,
+): PersistentQuery {
   const select = `SELECT * FROM ${printName(source.name)}`;
   const id = `CST_${source.name.toUpperCase()}_${sequence}`;
-  return {
+  const query: PersistentQuery = {
     id,
     text,
     select,
@@ -226,6 +230,9 @@ function keeperOf(source: Source, { sequence, text, settings }: Planning): Persi
     from: "earliest",
     settings,
   };
+  // What its task could never plan is refused now.
+  persistentResult(query, environment);
+  return query;
 }
 
 const writerOf = (name: string, { catalogue }: Planning): PersistentQuery | undefined =>
