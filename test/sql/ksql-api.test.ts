@@ -3,7 +3,9 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { once } from "node:events";
 import { request, type IncomingMessage } from "node:http";
+import { ScriptCall } from "../../edge/server/sql/script-call.ts";
 import { limits } from "../../src/limits.ts";
+import { StoredCatalogue } from "../../src/sql/server/stored-catalogue.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { eventually } from "../connect/rest.ts";
 import { orders, revenue, sqlAt } from "./node-sql.ts";
@@ -186,3 +188,35 @@ test("connectors are made, listed and dropped", async () => {
     { "@type": "warning_entity" },
   ]);
 }, 60_000);
+
+const success = [{ commandStatus: { status: "SUCCESS" } }];
+
+test.each([
+  ["CREATE STREAM late AS SELECT * FROM orders;", success],
+  [
+    "CREATE TYPE one AS INT; CREATE TYPE two AS INT;",
+    { error_code: 50300, statementText: "CREATE TYPE two AS INT;", entities: success },
+  ],
+])(
+  "a statement that is written as the node stops is called done: %s",
+  async (ksql, answer) => {
+    const closing = new AbortController();
+    using stack = new DisposableStack();
+    using parts = spyOn(ScriptCall.prototype, "parts");
+    parts.mockImplementation(function (this: ScriptCall) {
+      parts.mockRestore();
+      const { services } = this.call;
+      stack.adopt({ closing: services.closing }, (before) => void Object.assign(services, before));
+      Object.assign(services, { closing: closing.signal });
+      return this.parts();
+    });
+    using change = spyOn(StoredCatalogue.prototype, "change");
+    change.mockImplementation(function (this: StoredCatalogue, ...given) {
+      change.mockRestore();
+      closing.abort();
+      return this.change(...given);
+    });
+    expect(await (await post("/ksql", { ksql })).json()).toMatchObject(answer);
+  },
+  60_000,
+);

@@ -29,6 +29,7 @@ const treeBytesPerChar = 16;
 export class ScriptCall {
   readonly call: RouteContext;
   readonly #ending = new AbortController();
+  #script: Script | undefined;
 
   constructor(call: RouteContext) {
     this.call = call;
@@ -60,7 +61,7 @@ export class ScriptCall {
   /** Its trees and parameters count as held for the caller: it may wait long, for steps or for its reader. Throws SqlError. */
   async script(request: SqlRequest): Promise<Script> {
     this.call.keep(request.sql.length * treeBytesPerChar + weightOfValue(request));
-    return new Script(await this.parts(), request);
+    return (this.#script = new Script(await this.parts(), request));
   }
 
   /** Ends what runs. With `why`, that is the answer's last word. */
@@ -103,21 +104,26 @@ export class ScriptCall {
     return streamed(call, form.type, body);
   }
 
-  /** All but empty texts. Ends what runs, and throws, when the credential ends or the node stops: a Worker's own key would go on. */
+  /** All but empty texts. Ends what runs, and throws, when the credential ends or the node stops: a Worker's own key would go on.
+   *  A stop hides no change that was made. */
   async *whileAllowed<Item>(items: AsyncGenerator<Item>): AsyncGenerator<Item> {
     const stop = this.call.watch((why) => this.end(why));
-    const check = (): void => {
+    const check = ({ isCutShort }: { readonly isCutShort: boolean }): void => {
       if (this.#ending.signal.reason instanceof Fault) throw this.#ending.signal.reason;
-      if (this.call.services.closing.aborted) throw stoppingFault();
+      if (!this.call.services.closing.aborted) return;
+      if (this.#script?.isAtChange !== true) throw stoppingFault();
+      const detail =
+        "The node is stopping: look whether the statement was done before you run it again";
+      if (isCutShort) throw new Fault("shutting_down", detail, { sideEffects: "unknown" });
     };
     try {
       for await (const item of items) {
-        check();
+        check({ isCutShort: false });
         if (item !== "") yield item;
       }
     } finally {
       stop();
-      check();
+      check({ isCutShort: this.#script?.isOver !== true });
     }
   }
 }

@@ -103,6 +103,16 @@ export class Script {
     return this.statements.some(({ statement }) => !repeatableKinds.includes(statement.kind));
   }
 
+  get isOver(): boolean {
+    return this.#at === this.statements.length;
+  }
+
+  /** The statement that runs, or else the last, makes a change. Its "done" is true also after the signal: a query's may be early. */
+  get isAtChange(): boolean {
+    const { kind } = this.statements.at(this.isOver ? -1 : this.#at)!.statement;
+    return !repeatableKinds.includes(kind) || connectorKinds.includes(kind);
+  }
+
   /** Call it once. Throws SqlError or Fault; what was done before stays done. */
   async *run(): AsyncGenerator<SqlEvent> {
     const { jobs, rights, step, signal } = this.#parts;
@@ -214,7 +224,6 @@ export class Script {
       ...this.#inputs,
     };
     // The Worker goes on only when its next answer is asked for.
-    let notes = "";
     for await (const answer of jobs.transient<WorkerAnswer>(
       { ...owner, kind: "sql", isLasting },
       question,
@@ -222,19 +231,20 @@ export class Script {
     )) {
       if (answer.type === "refused")
         throw new SqlError(answer.code, answer.message, answer.position);
+      let done: Done | undefined;
       if (answer.type === "planned") await this.#allow(answer.plan);
       else if (answer.type === "prepared") {
         if (!(await this.#commit(answer.plan.changes))) return;
-        notes = await this.#startsOf(answer.plan);
-      } else if (answer.type !== "done") yield answer;
-      else {
-        yield notes === "" ? answer : { ...answer, message: `${answer.message}${notes}` };
-        notes = "";
-        const next = this.statements.at(++this.#at)?.statement;
-        if (next === undefined) return;
-        demandToName(rights, next, this.#stored.catalogue);
-        if (!needsWorker(next) || this.#viewQueryOf(next) !== null) return;
-      }
+        const notes = await this.#startsOf(answer.plan);
+        done = answer.done && { ...answer.done, message: `${answer.done.message}${notes}` };
+      } else if (answer.type === "done") done = answer;
+      else yield answer;
+      if (done === undefined) continue;
+      yield done;
+      const next = this.statements.at(++this.#at)?.statement;
+      if (next === undefined || signal.aborted) return;
+      demandToName(rights, next, this.#stored.catalogue);
+      if (!needsWorker(next) || this.#viewQueryOf(next) !== null) return;
     }
   }
 

@@ -1,6 +1,6 @@
 // The statements that run in a Worker, with the rights of their caller. The other half is script.ts.
 //
-// A change of the catalogue takes three answers, and the node does its part between them:
+// A change of the catalogue takes up to three answers, and the node does its part between them:
 //
 //   planned --(rights)--> topics and schemas are made; prepared --(the write)--> topics are deleted; done
 
@@ -28,7 +28,7 @@ import type { Statement } from "../syntax.ts";
 import { assertSchema, assertTopic } from "./assertions.ts";
 import { connectorStatement } from "./connectors.ts";
 import { environmentOf, type RunEnvironment } from "./environment.ts";
-import type { Outcome, SqlEvent } from "./events.ts";
+import type { Done, Outcome, SqlEvent } from "./events.ts";
 import { printEvents } from "./print.ts";
 import { pushEvents } from "./push.ts";
 
@@ -44,7 +44,8 @@ export interface WorkerQuestion {
 export type WorkerAnswer =
   | SqlEvent
   | { readonly type: "planned"; readonly plan: ChangePlan }
-  | { readonly type: "prepared"; readonly plan: ChangePlan }
+  /** With `done`, the write of the catalogue ends the statement: the node can say so though it stops, and has lost the Worker. */
+  | { readonly type: "prepared"; readonly plan: ChangePlan; readonly done?: Done }
   | ({ readonly type: "refused" } & Pick<SqlError, "code" | "message" | "position">);
 
 /** Throws RivuletError and Fault. */
@@ -145,18 +146,21 @@ class Runner {
         signal,
       });
     for (const schema of plan.registerSchemas) await register(registryOf(client, signal), schema);
-    yield { type: "prepared", plan };
     const queryId = plan.changes.find(({ of, value }) => of === "queries" && value !== null)?.name;
     const command = {
       id: commandIdOf(statement),
       sequence: this.#sequence,
       ...(queryId && { queryId }),
     };
+    const done = { type: "done", text, message: plan.message, command } as const;
+    const isAll = plan.deleteTopics.length === 0;
+    yield { type: "prepared", plan, ...(isAll && { done }) };
     this.#catalogue = changed(this.#catalogue, plan.changes);
     if (plan.changes.length > 0) this.#sequence += 1;
+    if (isAll) return;
     const sentences = [plan.message];
     for (const topic of plan.deleteTopics) sentences.push(...(await this.#deleteTopic(topic)));
-    yield { type: "done", text, message: sentences.join(". "), command };
+    yield { ...done, message: sentences.join(". ") };
   }
 
   /** With its subjects; resolves with a sentence for each that stays, whose schema the next topic of that name would get. */
