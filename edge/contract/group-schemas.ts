@@ -201,7 +201,11 @@ export const groupShapes = {
         },
         additionalProperties: false,
       },
-      dryRun: { type: "boolean", default: false, description: "Nothing is changed" },
+      dryRun: {
+        type: "boolean",
+        default: false,
+        description: "Nothing is changed. Refused like the move while the group has members",
+      },
     },
     ["topic", "to"],
   ),
