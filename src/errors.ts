@@ -233,6 +233,12 @@ export const isDamaged = (thrown: unknown): thrown is Fault & { code: "storage_d
 export const messageOf = (thrown: unknown): string =>
   thrown instanceof Error ? thrown.message : String(thrown);
 
+/** messageOf() where fetch() may have thrown. Deno says only "fetch failed", and the rest in the cause; Bun adds advice for programmers. */
+export function fetchMessageOf(thrown: unknown): string {
+  const reason = thrown instanceof TypeError ? (thrown.cause ?? thrown) : thrown;
+  return messageOf(reason).split(". For more information")[0];
+}
+
 let report: ((thrown: unknown) => void) | null = null;
 
 /** Who hears, in this process, of each thrown value that refusalOf() hides from a caller. */

@@ -5,7 +5,7 @@
 // Left to others: the layout (manifest.ts).
 
 import { crc32c } from "../bytes/crc32c.ts";
-import { Fault, granted, isDamaged } from "../errors.ts";
+import { Fault, fetchMessageOf, granted, isDamaged } from "../errors.ts";
 import { checkBatch, splitBatches } from "../records/batch-layout.ts";
 import { parseKey } from "../tier/object-format.ts";
 import type { CreatingStore, KeyPage } from "../tier/object-store.ts";
@@ -168,7 +168,7 @@ export class Archive {
       return answer;
     } catch (cause) {
       if (action === "read" && isMissing(cause)) throw this.#damaged(key, "it is missing or empty");
-      const [why] = (cause as Error).message.split(". For more information");
+      const why = fetchMessageOf(cause);
       throw new Fault("tier_unavailable", `Cannot ${action} ${this.name}/${key}: ${why}`, {
         cause,
       });

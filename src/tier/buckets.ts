@@ -5,7 +5,7 @@
 // Left to others: trying again (the next round, or the client).
 
 import { crc32c } from "../bytes/crc32c.ts";
-import { Fault, messageOf } from "../errors.ts";
+import { Fault, fetchMessageOf } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { Semaphore } from "../semaphore.ts";
 import type { World } from "../world.ts";
@@ -274,7 +274,7 @@ export class Buckets {
       return await Promise.race([givenUp.promise, send(store, abort.signal)]);
     } catch (cause) {
       this.counters.failures += 1;
-      const why = messageOf(cause);
+      const why = fetchMessageOf(cause);
       throw new Fault("tier_unavailable", `Cannot ${action} ${store?.name ?? ""}/${key}: ${why}`);
     } finally {
       timer.cancel();

@@ -8,7 +8,7 @@ import { Stream } from "../world/random.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { SimulatedBucket } from "./simulated-bucket.ts";
 
-test("a sweep that is under way deletes nothing once a copy of the node is noticed", async () => {
+function oneObject() {
   const world = new VirtualWorld();
   const bucket = new SimulatedBucket({ sleep: (ms) => sleep(world, ms) }, new Stream(1));
   const name = objectName({ firstOffset: 0, term: 1, writer: "0".repeat(16), serial: 1 });
@@ -27,6 +27,11 @@ test("a sweep that is under way deletes nothing once a copy of the node is notic
       intervalMs: 1_000,
       onFault: ({ message }) => void faults.push(message),
     });
+  return { world, bucket, faults, start };
+}
+
+test("a sweep that is under way deletes nothing once a copy of the node is noticed", async () => {
+  const { world, bucket, faults, start } = oneObject();
   const first = start();
   await world.run(10_500);
   const isDead = Promise.withResolvers<boolean>();
@@ -36,4 +41,15 @@ test("a sweep that is under way deletes nothing once a copy of the node is notic
   expect(faults.at(-1)).toContain("neither deletes objects");
   isDead.resolve(true);
   expect([await world.until(swept), bucket.objects.size]).toEqual([false, 1]);
+});
+
+test("a failure says why, also where Deno has that in the cause", async () => {
+  const { world, bucket, start } = oneObject();
+  const thrown = new TypeError("fetch failed", { cause: new Error("Connection refused") });
+  const buckets = start();
+  await world.run(10_500);
+  bucket.list = () => Promise.reject(thrown);
+  expect(await world.until(buckets.sweep("t", async () => true).catch(String))).toContain(
+    "Connection refused",
+  );
 });
