@@ -176,6 +176,25 @@ test("a cleaned segment that is lost does not take the records behind it along",
   expect(log.clean()).toEqual([3, 4, 5, 6, 7]);
 });
 
+test("sealing and deletion go on while a pass stands between two steps", () => {
+  const log = new KeyedLog();
+  log.put(["a", "1"], ["a", "2"]);
+  const { segments } = log.store;
+  const begun = Promise.withResolvers<void>();
+  const clean = segments.clean.bind(segments);
+  segments.clean = (job, turn) =>
+    clean(job, (told) => (told ? new Promise(() => begun.resolve()) : turn(told)));
+  void log.pass();
+  log.wait(begun.promise);
+  for (let count = 0; count < 100; count++) log.put(["b", "1"]);
+  log.time.run(5_000);
+  expect(log.wait(segments.spans(0)).at(-1)!.lastIndex).toBeGreaterThan(50);
+  const start = { index: logIndex(101), prevTerm: term(1), offset: offset(101) };
+  log.wait(log.journal.trim(log.replica, start));
+  log.time.run(5_000);
+  expect(log.wait(segments.spans(0)).filter(({ lastIndex }) => lastIndex < 101)).toEqual([]);
+});
+
 /** A pass fails once it has written up to the index. Then the log's first segment is lost. */
 function loseAmidPass(log: KeyedLog, index: number): void {
   const { segments } = log.store;
