@@ -188,7 +188,10 @@ export class Subscriptions {
   }
 
   /** Those that are not asked end at their cursors. */
-  async #withTails(links: readonly Link[], isAsked = (_: Link) => true): Promise<TailedLink[]> {
+  async #withTails(
+    links: readonly Link[],
+    isAsked: (link: Link) => boolean = () => true,
+  ): Promise<TailedLink[]> {
     const withTail = async (link: Link) => {
       for (let asking: Promise<TailedLink> | undefined; isAsked(link);) {
         const told = await within(
