@@ -204,7 +204,8 @@ export const groupShapes = {
       dryRun: {
         type: "boolean",
         default: false,
-        description: "Nothing is changed. Refused like the move while the group has members",
+        description:
+          "Nothing is changed. Unlike the move, it also answers while the group has members",
       },
     },
     ["topic", "to"],

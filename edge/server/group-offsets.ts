@@ -164,18 +164,8 @@ export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer>
     partition,
     offset,
   }));
-  const refusal =
-    offsets.length === 0 ? null : await (dryRun ? refusalForMembers(call) : commit(call, offsets));
+  const refusal = dryRun || offsets.length === 0 ? null : await commit(call, offsets);
   return refusal === null ? call.json(200, { dryRun, items: moves }) : call.refuse(refusal);
-}
-
-/** With the code that a commit would get. */
-async function refusalForMembers(call: RouteContext): Promise<Refusal | null> {
-  const group = await askGroup(call, { kind: "describeGroup", groupId: call.group });
-  if (!group.ok) return group.code === "group_id_not_found" ? null : group;
-  if (group.members.length === 0) return null;
-  const code = group.type === "share" ? "non_empty_group" : "unknown_member_id";
-  return refuse(code, `Group ${call.group} has members: stop them before its offsets are set`);
 }
 
 interface Move {

@@ -502,7 +502,6 @@ describe("offsets without membership", () => {
     expect((await move("newest")).code).toBe("invalid_request");
     await join();
     expect((await move("earliest")).code).toBe("unknown_member_id");
-    expect((await move("earliest", { dryRun: true })).code).toBe("unknown_member_id");
     expect(await offsets()).toEqual({ 0: 2, 1: 0 });
   });
 

@@ -69,20 +69,23 @@ export function MoveOffsets({ group }: { readonly group: Group }) {
   const { field, to } = targets[kind];
   const value = values[kind] ?? "";
   const path = v1(["groups", group.name, "offsets"]);
-  const obstacle = obstacleOf(group);
-  const isReady = obstacle === null && topic !== "" && (field === undefined || value !== "");
+  const isComplete = topic !== "" && (field === undefined || value !== "");
   const only = partition !== "" && { partitions: [integerOf(partition)] };
-  const wanted = isReady ? { topic, ...only, to: to(value) } : null;
-  const preview = useDryRun(path, wanted);
+  const wanted = isComplete ? { topic, ...only, to: to(value) } : null;
+  // Members commit until they leave: the preview is made anew when they have.
+  const preview = useDryRun(path, wanted, group.members.length);
   const moves = preview.value?.items ?? [];
   const offsets = moves.map((move) => ({ topic, partition: move.partition, offset: move.new }));
+  const obstacle = obstacleOf(group);
   const caveat = useCaveat(group);
   return (
     <ActionDialog
       title="Move offsets"
       effect={obstacle ?? caveat ?? effectOf(group.name, moves)}
       confirm={obstacle === null ? group.name : undefined}
-      request={moves.length > 0 ? { method: "POST", path, body: { offsets } } : null}
+      request={
+        obstacle === null && moves.length > 0 ? { method: "POST", path, body: { offsets } } : null
+      }
       done={() => ({ text: `Moved ${counted(moves.length, "offset")} of ${group.name}.` })}
     >
       <div class="fields">
@@ -95,7 +98,7 @@ export function MoveOffsets({ group }: { readonly group: Group }) {
           <Field key={kind} {...field} value={value} set={(text) => setValues({ [kind]: text })} />
         )}
       </div>
-      {isReady && <Pending answer={preview} />}
+      {isComplete && <Pending answer={preview} />}
       <Table
         label="New offsets"
         columns={columns}
@@ -108,8 +111,8 @@ export function MoveOffsets({ group }: { readonly group: Group }) {
 }
 
 /** Never the answer to another move than this one. */
-function useDryRun(path: string, move: object | null): Answer<List<Move>> {
-  const key = JSON.stringify(move);
+function useDryRun(path: string, move: object | null, version: number): Answer<List<Move>> {
+  const key = JSON.stringify([move, version]);
   const [held, hold] = useState<(Answer<List<Move>> & { readonly key: string }) | null>(null);
   useEffect(() => {
     const leaving = new AbortController();
