@@ -1,13 +1,16 @@
 // Whether a source still has the records that its copy has. After a recovery or a restore it may have others at those offsets.
 //
-// Promise: no false alarm. The timestamp of one of the copy's last records is compared, which compaction does not change. Where
-// the source has no record at that offset, only a jump over it tells of a loss. Left to others: changes of owner (history.ts).
+// Both ends are compared before each page, so a copy goes on only where it is the source's prefix:
+//
+//   differs()  at the source: has it lost the copy's last record? Where it has none at that offset, only a jump tells.
+//   lacks()    at the copy: has it the source's last record before its end? If the source has taken others, that is one of them.
+//
+// Promise: compaction and retention raise no alarm. Left to others: changes of owner (tails.ts).
 
 import { isJump } from "../cluster/sole-survivor.ts";
 import { granted } from "../errors.ts";
-import { limits } from "../limits.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
-import { openRecords } from "../records/record-iterator.ts";
+import { isSameRecord, lookInto, type Fingerprint, type Place } from "./fingerprints.ts";
 import type { MirrorParts } from "./site.ts";
 
 export interface Sample {
@@ -15,16 +18,11 @@ export interface Sample {
   readonly timestamp: number;
 }
 
-interface Place {
-  readonly topic: string;
-  readonly partition: number;
-}
-
 export const sourceHasLost =
   "The source has lost records that are here. Save them, then delete the topic here; or promote";
 
 /** A copy may end in holes. */
-export const stepsBack = [1, 2, 16, 1_024];
+const stepsBack = [1, 2, 16, 1_024];
 
 /** A record shortly before `end`; null: there is none. Throws refusals. */
 export async function sampleBefore(
@@ -39,14 +37,21 @@ export async function sampleBefore(
   return null;
 }
 
-/** The batch's last record, or an earlier one if it unpacks to much. Throws refusals, also for a batch that is garbage. */
-export async function sampleIn({ broker }: MirrorParts, batch: Uint8Array): Promise<Sample | null> {
-  const [plain] = granted(await broker.forMirrors.large.plain([batch], baseOffsetAt(batch, 0)));
-  const cursor = granted(openRecords(plain, 0, { decodedBytesMax: limits.decodedBytesMax }));
-  let sample: Sample | null = null;
-  while (cursor.next()) sample = { offset: cursor.offset, timestamp: cursor.timestamp };
-  return sample;
+/** The copy has another record in the place of that one, or a hole that no cleanup explains. `mayBeReplaced`: by a record that
+ *  is not here yet. Throws refusals. */
+export async function lacks(
+  parts: MirrorParts,
+  place: Place,
+  theirs: Fingerprint & { readonly mayBeReplaced?: boolean },
+): Promise<boolean> {
+  const own = await lookInto(parts, place, { from: theirs.offset, end: theirs.offset + 1 });
+  if (typeof own === "object") return !isSameRecord(own, theirs);
+  const mayBeGone = theirs.isFleeting || theirs.mayBeReplaced === true;
+  return own === "hole" && !(mayBeGone && isCompacted(parts, place.topic));
 }
+
+export const isCompacted = ({ broker }: MirrorParts, topic: string): boolean =>
+  broker.topics.named(topic)?.compacted ?? false;
 
 /** Another record lies at its offset here, or a loss has passed over it. Throws refusals. */
 export async function differs(
@@ -81,7 +86,7 @@ async function isInJump(
 }
 
 /** The first at or behind `from`; offset -1: there is none. Throws refusals. */
-export async function recordFrom(
+async function recordFrom(
   { broker }: MirrorParts,
   { topic, partition }: Place,
   from: number,

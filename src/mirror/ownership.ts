@@ -7,8 +7,8 @@
 //   every log opened in e + 1
 //   record: mine in e + 1 from E  <-- describe --    follow(): its logs end at E, so it mirrors from there
 //
-// A promotion begins at "opened", and the source is released when it is back. If its logs are longer than the new owner's
-// were, what they have more goes to a topic of its own, and the topic is copied anew.
+// A promotion begins at "opened", and the source is released when it is back. What its logs hold and the new owner
+// may lack (tails.ts) goes to a topic of its own, and the topic is copied anew.
 //
 // Promise: without a promotion no two clusters take writes at once. Any number of nodes may do these steps at the same time:
 // records change by their revision, and seals never go back.
@@ -17,21 +17,13 @@ import { chosenFactor } from "../cluster/layout.ts";
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
-import { recordFrom, stepsBack } from "./divergence.ts";
-import { commonEnd, withTakeover } from "./history.ts";
+import { withTakeover } from "./history.ts";
 import { appendPage, readPages } from "./pages.ts";
 import type { SourceTopic } from "./protocol.ts";
 import type { Remote } from "./remote.ts";
-import {
-  changeOwner,
-  clusterIdOf,
-  logOf,
-  mapBounded,
-  ownerOf,
-  setSeals,
-  type MirrorParts,
-} from "./site.ts";
+import { changeOwner, clusterIdOf, logOf, ownerOf, setSeals, type MirrorParts } from "./site.ts";
 import type { Mirror } from "./tables.ts";
+import { tailsOf, type Tail } from "./tails.ts";
 
 /** One mirror at one node. */
 export interface Link extends MirrorParts {
@@ -105,14 +97,9 @@ export async function follow(link: Link, known: TopicState, source: SourceTopic)
       : await changeOwner(link, known, { epoch, other, mirror, wanted: null });
   const ends = await setSeals(link, topic, { epoch, sealed: true });
   if (ends === null) return;
-  const tails = ends.map((end, partition) => ({
-    from: commonEnd([topic.owner!.history, history], partition),
-    end,
-  }));
+  const tails = await tailsOf(link, topic, { source, ends });
   const hasDiverged = tails.some(({ from, end }) => from < end);
   const isReplaced = hasDiverged || ends.length > source.partitions;
-  const commonEnds = tails.map(({ from, end }) => Math.min(from, end));
-  if (isReplaced) await checkSameBelow(link, topic.name, commonEnds);
   if (hasDiverged) {
     // Another node may have done this step, and then the logs have grown by the new owner's own records.
     granted(await link.broker.cluster.catchUp());
@@ -124,28 +111,8 @@ export async function follow(link: Link, known: TopicState, source: SourceTopic)
   else await changeOwner(link, topic, { other, history });
 }
 
-/** Histories do not tell of a log that was put back and has given its offsets again. Either log may have holes, so one sample
- *  is not enough. Throws policy_violation. */
-async function checkSameBelow(link: Link, topic: string, ends: readonly number[]): Promise<void> {
-  for (const step of stepsBack) {
-    const samples = await mapBounded([...ends.entries()], async ([partition, end]) => {
-      const found = await recordFrom(link, { topic, partition }, Math.max(0, end - step));
-      return found.offset >= 0 && found.offset < end ? found : null;
-    });
-    if ((await link.remote.ask("compare", { topic, samples })).differs)
-      throw new Fault(
-        "policy_violation",
-        "Records from before the takeover differ from the new owner's. Save them and all later ones, then delete the topic here",
-      );
-  }
-}
-
 /** Copies them, at their offsets, into NAME.diverged-EPOCH, which nobody writes, mirrors or expires. */
-async function keepTails(
-  link: Link,
-  topic: TopicState,
-  tails: readonly { from: number; end: number }[],
-): Promise<void> {
+async function keepTails(link: Link, topic: TopicState, tails: readonly Tail[]): Promise<void> {
   const kept = await tailTopic(link, topic);
   const ends = await setSeals(link, kept, { epoch: 0, sealed: true });
   if (ends === null) throw new Fault("precondition_failed", `${kept.name} is being written`);

@@ -19,6 +19,7 @@ import {
   type Reader,
 } from "../broker/call-fields.ts";
 import type { Acl } from "../security/acls.ts";
+import type { Fingerprint } from "./fingerprints.ts";
 import type { Endpoint, NewMirror } from "./tables.ts";
 
 export const protocolVersion = 1;
@@ -43,6 +44,12 @@ const sourceTopic = shape({
 });
 /** One of the last records of a copy (divergence.ts). */
 const sample = nullable(shape({ offset: count, timestamp: number }));
+const fingerprint = shape<Fingerprint>({
+  offset: count,
+  timestamp: number,
+  crc: number,
+  isFleeting: flag,
+});
 const position = shape({
   topic: text,
   partition: count,
@@ -61,6 +68,7 @@ const page = shape<Page>({
   nextOffset: count,
   lastTimestamp: optional(offset),
   logStartOffset: count,
+  follows: optional(fingerprint),
 });
 const acl = shape<Acl>({
   principal: text,
@@ -87,11 +95,15 @@ export const exchanges = {
     question: shape({ positions: list(position, positionsMax), waitMs: upTo(pollMs) }),
     answer: shape({ pages: list(page) }),
   },
-  /** `samples`: by partition. */
+  /** All by partition. `lasts`: the last records before `ends`, unless a sample differs. Older versions do not tell them. */
   compare: {
     route: "reads",
-    question: shape({ topic: text, samples: list(sample, 10_000) }),
-    answer: shape({ differs: flag }),
+    question: shape({
+      topic: text,
+      samples: list(sample, 10_000),
+      ends: optional(list(count, 10_000)),
+    }),
+    answer: shape({ differs: flag, lasts: optional(list(nullable(fingerprint), 10_000)) }),
   },
   /** Committed offsets in the topics, and ACLs (null: the caller may not see them). */
   clients: {
@@ -151,6 +163,8 @@ export interface Page {
   /** Of the batch that ends there, be it among `batches` or not. Older versions do not tell it. */
   readonly lastTimestamp?: number | undefined;
   readonly logStartOffset: number;
+  /** The last record before the position, if one was found. Older versions do not tell it. */
+  readonly follows?: Fingerprint | undefined;
 }
 
 export const envelope = shape({

@@ -10,7 +10,8 @@ import { verbs } from "../broker/partition-verbs.ts";
 import { isCompared, isMirrored } from "../cluster/topic-owner.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { sampleBefore, sampleIn, type Sample } from "./divergence.ts";
+import { lacks, sampleBefore, sourceHasLost, type Sample } from "./divergence.ts";
+import { isSameRecord, lastIn } from "./fingerprints.ts";
 import type { Link } from "./ownership.ts";
 import { appendPage, type CopyTarget } from "./pages.ts";
 import { pollMs, positionsMax, type Page, type Position } from "./protocol.ts";
@@ -122,6 +123,7 @@ export class Puller {
     if (page.nextOffset <= offset || log.bounds().logEndOffset !== offset) return;
     this.#expect(log, page, sample);
     try {
+      await this.#checkFollows(pull, page, sample);
       granted(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
       await appendPage(this.#link, pull, page);
       this.#stalls.passed(place);
@@ -140,11 +142,25 @@ export class Puller {
       });
   }
 
+  /** Throws unless the page continues the records that are here, or these cannot be read. */
+  async #checkFollows({ position }: Pull, { follows }: Page, sample: Sample | null): Promise<void> {
+    if (follows === undefined || isSameRecord(follows, sample)) return;
+    // The last page may have come from a replica that had compacted more.
+    const mayBeReplaced = follows.offset > (sample?.offset ?? -1);
+    const isLacking = await lacks(this.#link, position, { ...follows, mayBeReplaced }).catch(
+      (thrown) => {
+        if (["tier_unavailable", "storage_damaged"].includes(refusalOf(thrown).code)) return false;
+        throw thrown;
+      },
+    );
+    if (isLacking) throw new Fault("policy_violation", sourceHasLost);
+  }
+
   /** The next question goes on behind the page, before the log can be read there. */
   #expect(log: Pull["log"], { batches, nextOffset: end }: Page, before: Sample | null): void {
     const last = batches.at(-1);
     const sample =
-      last === undefined ? Promise.resolve(before) : sampleIn(this.#link, last).catch(() => null);
+      last === undefined ? Promise.resolve(before) : lastIn(this.#link, last).catch(() => null);
     this.#comingEnds.set(log, end);
     this.#samples.set(log, { end, sample });
   }

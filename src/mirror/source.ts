@@ -15,6 +15,7 @@ import { compilePattern } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
 import { configsOf } from "./clients.ts";
 import { differs, sourceHasLost } from "./divergence.ts";
+import { lastBefore } from "./fingerprints.ts";
 import { awaitOffsetMarkers, committedOf, hasShareGroups, startOffsetsOf } from "./groups.ts";
 import { isSameTakeover } from "./history.ts";
 import { noPage, readPages } from "./pages.ts";
@@ -42,6 +43,8 @@ interface Tier {
 
 /** A read that fails sooner was refused, which may be so for one object alone. */
 const silenceMs = 3_000;
+/** For the record before a page: a long run of aborted ones must not make every answer too late. */
+const readsMax = 1_000;
 
 /** Which names a mirror's pattern takes. Throws invalid_regular_expression. */
 export function matcherOf(topics: string): (name: string) => boolean {
@@ -126,13 +129,21 @@ async function ifSameLog(
   page: Page,
 ): Promise<Page> {
   const { world, tier } = asked;
-  const { sample } = position;
-  if (page.nextOffset <= position.offset || sample === null) return page;
+  const { sample, offset: end } = position;
+  if (page.nextOffset <= end || end === 0) return page;
   const askedAt = world.monotonic();
   try {
-    if (tier.silence !== null && !(await isOnDisk(asked, { ...position, offset: sample.offset })))
+    if (
+      tier.silence !== null &&
+      !(await isOnDisk(asked, { ...position, offset: sample?.offset ?? end - 1 }))
+    )
       throw faultOf(tier.silence);
-    return (await differs(asked, position, sample)) ? noPage(sourceHasLost) : page;
+    // Behind a page of holes it is still the same one.
+    const last =
+      page.batches.length > 0 ? await lastBefore(asked, position, { end, readsMax }) : null;
+    const isThere = last && last.offset === sample?.offset && last.timestamp === sample.timestamp;
+    if (!isThere && (await differs(asked, position, sample))) return noPage(sourceHasLost);
+    return last === null ? page : { ...page, follows: last };
   } catch (thrown) {
     const refusal = refusalOf(thrown);
     if (refusal.code !== "tier_unavailable") return noPage(refusal.detail);
@@ -149,14 +160,18 @@ async function isOnDisk({ broker }: Asked, { topic, partition, offset }: Positio
 
 export async function compare(
   asked: Asked,
-  { topic, samples }: Question<"compare">,
+  { topic, samples, ends = [] }: Question<"compare">,
 ): Promise<Answer<"compare">> {
   if (!mayRead(asked, topic))
     throw new Fault("topic_authorization_failed", `${asked.caller.principal} may not read it`);
   const found = await mapBounded([...samples.entries()], ([partition, sample]) =>
     differs(asked, { topic, partition }, sample),
   );
-  return { differs: found.includes(true) };
+  if (found.includes(true)) return { differs: true, lasts: undefined };
+  const lasts = await mapBounded([...ends.entries()], ([partition, end]) =>
+    lastBefore(asked, { topic, partition }, { end }),
+  );
+  return { differs: false, lasts };
 }
 
 const mayRead = ({ security, caller }: Asked, name: string): boolean =>

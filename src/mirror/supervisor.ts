@@ -8,7 +8,7 @@ import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
 import { copyClients, type CopiedClients } from "./clients.ts";
-import { sampleBefore, sourceHasLost } from "./divergence.ts";
+import { lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
 import { adviceFor, type Footholds } from "./groups.ts";
 import { isSameTakeover, lagOf } from "./history.ts";
 import { askRelease, createCopy, follow, takeOver, type Link } from "./ownership.ts";
@@ -260,7 +260,17 @@ export class Supervisor {
     const samples = await mapBounded([...ends.entries()], ([partition, end]) =>
       sampleBefore(this.#link, { topic, partition }, end),
     );
-    return (await this.#link.remote.ask("compare", { topic, samples })).differs;
+    const { differs, lasts = [] } = await this.#link.remote.ask("compare", {
+      topic,
+      samples,
+      ends,
+    });
+    const lacking = await mapBounded(
+      [...lasts.entries()],
+      async ([partition, last]) =>
+        last !== null && (await lacks(this.#link, { topic, partition }, last)),
+    );
+    return differs || lacking.includes(true);
   }
 
   #noteProgress(

@@ -4,9 +4,10 @@ import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { copyAcls } from "../../src/mirror/acls.ts";
 import { sourceHasLost } from "../../src/mirror/divergence.ts";
-import { follow, type Link } from "../../src/mirror/ownership.ts";
+import { follow } from "../../src/mirror/ownership.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
 import type { Page } from "../../src/mirror/protocol.ts";
+import { Remote } from "../../src/mirror/remote.ts";
 import { changeOwner, changeRows, logOf, setSeals } from "../../src/mirror/site.ts";
 import { mirrorTable, stallTable } from "../../src/mirror/tables.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
@@ -106,7 +107,7 @@ test("the next page is asked for before the last is committed, by a sample of th
   await write(a, "c", "d");
   await world.run(1_000);
   const sample = { offset: 3, timestamp: 1_700_000_000_000 };
-  expect(asked[0]).toEqual({ offset: 4, sample, committed: 2 });
+  expect(asked[0]).toMatchObject({ offset: 4, sample, committed: 2 });
 });
 
 test("behind a page that failed, a copy goes on at its log's end while the source still grows", async () => {
@@ -320,7 +321,7 @@ function isLedByController(site: Site, partition: number): boolean {
 }
 
 test("a node that is late to follow the new owner takes what was copied since for no tail", async () => {
-  const { world, a, b } = await mirrored();
+  const { sites, world, a, b } = await mirrored();
   await world.until(b.mirrors.switchOver("m", b.endpoint));
   await a.cluster.eventually("the release", () => a.owner?.other);
   const released = stateOf(a);
@@ -329,8 +330,12 @@ test("a node that is late to follow the new owner takes what was copied since fo
   await world.run(2_000);
   expect(await a.read()).toEqual(["0 a", "1 b", "2 c"]);
   const mirror = a.security.rows(mirrorTable).get("m")!;
-  const remote = { ask: async () => ({ differs: false }) };
-  const link = { ...partsOf(a), mirror, remote } as unknown as Link;
+  const remote = new Remote(
+    { ...partsOf(a), connect: sites.connect },
+    mirror,
+    new AbortController().signal,
+  );
+  const link = { ...partsOf(a), mirror, remote };
   const source = { ...b.owner!, name: "t", partitions: 2, configs: [], ends: null };
   await world.until(follow(link, released, source).catch(String));
   expect(a.broker.topics.named("t.diverged-1")).toBeNull();

@@ -6,7 +6,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["log start", "mirror/committed-batches", "aborted.of(batch) === null", "true"],
   ["holes", "partition/appender", "header.lastOffsetDelta + 1", "header.recordCount || 1"],
   ["next page", "mirror/puller", "this.#comingEnds.set(log, end);", ""],
-  ["next page", "mirror/puller", "sampleIn(this.#link, last)", "Promise.resolve(before)"],
+  ["next page", "mirror/puller", "lastIn(this.#link, last)", "Promise.resolve(before)"],
   ["page that failed", "mirror/puller", "log.bounds().logEndOffset !== offset", "false"],
   ["page that failed", "mirror/puller", "this.#comingEnds.delete(log);", ""],
   ["many batches", "mirror/pages", "await nextTurn(world);", ""],
@@ -44,7 +44,9 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["switch waits", "partition/partition", "producers.firstOpenOffset === undefined", "true"],
   ["switch waits", "partition/partition", "this.#appender.seal.sealed &&", "false &&"],
   ["is behind", "mirror/supervisor", "lagOf(ends, { ends: final }) === 0", "true"],
-  ["has lost", "mirror/divergence", "timestamp !== sample.timestamp", "false"],
+  ["no switch", "mirror/puller", "if (isLacking)", "if (false)"],
+  ["no switch", "mirror/supervisor", "lacking.includes(true)", "false"],
+  ["sets aside", "mirror/tails", "confirmed[at] < ownEnds[at]", "false"],
   ["have jumped", "mirror/divergence", "await isInJump(parts, place, sample.offset)", "false"],
   ["has lost", "mirror/supervisor", "!hasLost && isReady", "isReady"],
   ["store is down", "mirror/source", 'refusal.code !== "tier_unavailable"', "true"],
@@ -66,7 +68,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
 for (const [test, file, find, replace] of mutants) {
   if (!new RegExp(process.argv[2] ?? "").test(test)) continue;
   const preload = join(import.meta.dir, "../levels/edited-source.ts");
-  const victims = ["mirror", "groups", "queues", "tiered-source"].map((name) =>
+  const victims = ["mirror", "groups", "queues", "restored-source", "tiered-source"].map((name) =>
     join(import.meta.dir, `${name}.test.ts`),
   );
   const { stderr } = Bun.spawnSync(

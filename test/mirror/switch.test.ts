@@ -5,21 +5,8 @@ import { unpack } from "msgpackr";
 import { offsetsTopic } from "../../src/broker/coordinators.ts";
 import type { Controller } from "../../src/cluster/controller.ts";
 import { granted } from "../../src/errors.ts";
-import { appendPage } from "../../src/mirror/pages.ts";
-import { logOf } from "../../src/mirror/site.ts";
-import { stampBatch } from "../../src/records/batch-layout.ts";
-import { batchOf } from "../broker/batches.ts";
 import { beginTransaction, type Site } from "./sites.ts";
-import {
-  commit,
-  committed,
-  loseMarkers,
-  mirrored,
-  partsOf,
-  stateOf,
-  switchTo,
-  write,
-} from "./two-sites.ts";
+import { commit, committed, loseMarkers, mirrored, stateOf, switchTo, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -34,22 +21,6 @@ test("a switch back goes on when the old owner's topic is replaced by a fresh co
   await world.run(15_000);
   expect(await a.read(0, "t.diverged-1")).toEqual(["2 lost"]);
   expect(await write(a, "d")).toBe(3);
-});
-
-test("a promotion does not delete what a source has taken in the place of lost records", async () => {
-  const { world, a, b } = await mirrored();
-  const { bytes } = batchOf({ value: "lost", timestamp: 1_700_000_000_001 });
-  stampBatch(bytes, 0, { baseOffset: 2, leaderEpoch: 1 });
-  const page = { problem: null, batches: [bytes], nextOffset: 3, logStartOffset: 0 };
-  const log = logOf(partsOf(b), stateOf(b), 0);
-  a.isCutOff = true;
-  await world.until(appendPage(partsOf(b), { log, epoch: 0, offset: 2 }, page));
-  await write(a, "c", "d");
-  await world.until(b.mirrors.promote("m", b.endpoint));
-  a.isCutOff = false;
-  await world.run(6_000);
-  expect(await a.read()).toEqual(["0 a", "1 b", "2 c", "3 d"]);
-  expect(a.mirrors.list()[0].problems[0].detail).toContain("Save them and all later ones");
 });
 
 test("an owner that makes a topic anew is not told to delete it for the copy of the old one", async () => {
