@@ -3,13 +3,14 @@
 // Promise: a group that fails does not stop the others.
 
 import { startConfig } from "../broker/shares.ts";
-import { Fault, granted, refusalOf, type Code } from "../errors.ts";
+import { granted, refusalOf, type Code } from "../errors.ts";
 import { copyAcls } from "./acls.ts";
 import {
   anywhere,
   copyGroup,
   groupsIn,
   hasShareGroups,
+  refuseOffline,
   type Copies,
   type Footholds,
 } from "./groups.ts";
@@ -22,6 +23,10 @@ export interface CopiedClients {
   readonly problems: readonly string[];
   /** Where groups would skip records if the topics were taken over now. */
   readonly ahead: readonly GroupOffset[];
+  /** Those of which `ahead` tells. */
+  readonly groupIds: ReadonlySet<string>;
+  /** No group is left out for which another try may help. A switch waits for that. */
+  readonly isWhole: boolean;
 }
 
 /** For topics that a share group has not begun yet. No other value is copied: it could make a group of this cluster skip records. */
@@ -46,7 +51,7 @@ export async function configsOf(
   return configs.filter(({ isOwn }) => isOwn).map(({ name, value }) => [name, value]);
 }
 
-/** Rejects where another try may help, once all groups had theirs. */
+/** Rejects if the ACLs cannot be copied. */
 export async function copyClients(
   parts: MirrorParts & { readonly mirror: Mirror },
   here: { readonly copies: Copies; readonly footholds: Footholds },
@@ -59,16 +64,27 @@ export async function copyClients(
       groupIds: groups.map(({ groupId }) => groupId),
     });
   const fromEarliest = hasShareGroups(parts) ? (told.shares?.fromEarliest ?? []) : [];
-  const steps = [
-    ...groups.map((group) => () => copyGroup(parts, here, group)),
-    ...fromEarliest.map((groupId) => () => addConfigs(parts, groupId, earliest).then(() => [])),
-  ];
-  const outcomes = await mapBounded(steps, (step) => step().catch(refusalOf));
-  const refusals = outcomes.filter((outcome) => "ok" in outcome);
+  const attempt = async (groupId: string, step: () => Promise<GroupOffset[]>) =>
+    refuseOffline(parts, groupId) ?? (await step().catch(refusalOf));
+  const outcomes = await mapBounded(groups, (group) =>
+    attempt(group.groupId, () => copyGroup(parts, here, group)),
+  );
+  const configured = await mapBounded(fromEarliest, (groupId) =>
+    attempt(groupId, () => addConfigs(parts, groupId, earliest).then(() => [])),
+  );
+  const refusals = [...outcomes, ...configured].filter((outcome) => "ok" in outcome);
   const passing = refusals.find(({ code }) => !lastingCodes.has(code));
-  if (passing !== undefined) throw new Fault(passing.code, passing.detail);
+  const gaps = [
+    ...(told.gap === null ? [] : [`Some groups cannot be read at the source: ${told.gap}`]),
+    ...(passing === undefined ? [] : [passing.detail]),
+  ];
   return {
-    problems: refusals.map(({ detail }) => detail),
+    problems: [
+      ...gaps,
+      ...refusals.flatMap(({ code, detail }) => (lastingCodes.has(code) ? detail : [])),
+    ],
+    groupIds: new Set(groups.flatMap(({ groupId }, at) => ("ok" in outcomes[at] ? [] : groupId))),
+    isWhole: gaps.length === 0,
     ahead: outcomes.flatMap((outcome) => ("ok" in outcome ? [] : outcome)),
   };
 }

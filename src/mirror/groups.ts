@@ -6,8 +6,9 @@
 // Promise: an offset never passes the copy's end, is not set while its group has members here, and moves back only for a
 // takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
 
-import { offsetsTopic } from "../broker/coordinators.ts";
-import { Fault, granted } from "../errors.ts";
+import { askCoordinator, offsetsTopic, partitionOfKey } from "../broker/coordinators.ts";
+import type { AnswerOf, RequestOf } from "../broker/groups.ts";
+import { Fault, granted, type Refusal } from "../errors.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { sleep } from "../world.ts";
@@ -62,6 +63,26 @@ export async function awaitOffsetMarkers({ broker, world }: MirrorParts): Promis
       await sleep(world, markers.lookMs);
     }
   });
+}
+
+/** What each coordinator has, or why it does not tell. None that is offline is waited for. */
+export function listByCoordinator({ broker }: MirrorParts): Promise<AnswerOf<"listGroups">[]> {
+  const topic = broker.forMirrors.topics.byName(offsetsTopic);
+  const request: RequestOf<"listGroups"> = { kind: "listGroups", groupId: "", confirms: true };
+  const told = Array.from({ length: topic?.partitions ?? 0 }, async (_, partition) => {
+    const log = topic!.log(partition)!;
+    return (
+      log.finder.offline() ??
+      (await askCoordinator(log, { request, changesNothing: true }, "anywhere"))
+    );
+  });
+  return Promise.all(told) as Promise<AnswerOf<"listGroups">[]>;
+}
+
+/** Why the group's coordinator is not worth ten seconds of waiting; null: it may answer. */
+export function refuseOffline({ broker }: MirrorParts, groupId: string): Refusal | null {
+  const topic = broker.forMirrors.topics.byName(offsetsTopic);
+  return topic?.log(partitionOfKey(topic, groupId))?.finder.offline() ?? null;
 }
 
 export async function committedOf({ broker }: MirrorParts, groupId: string): Promise<Offsets> {

@@ -108,16 +108,24 @@ export const exchanges = {
   /** Committed offsets in the topics, and ACLs (null: the caller may not see them). */
   clients: {
     route: "reads",
-    /** `awaitsMarkers`: with the offsets of every transaction that is committed by now. Older versions pass over it. */
-    question: shape<{ topics: string; awaitsMarkers?: boolean | undefined }>({
+    /** `awaitsMarkers`: with the offsets of every transaction that is committed by now. `takesPart`: groups that cannot be
+     *  read are left out, and do not fail the answer. Older versions pass over both. */
+    question: shape<{
+      topics: string;
+      awaitsMarkers?: boolean | undefined;
+      takesPart?: boolean | undefined;
+    }>({
       topics: text,
       awaitsMarkers: optional(flag),
+      takesPart: optional(flag),
     }),
     answer: shape({
       groups,
       /** Start offsets of share groups, and the groups that begin a topic at its earliest record. null: the source works in level 2. */
       shares: nullable(shape({ groups, fromEarliest: list(text) })),
       acls: nullable(list(acl)),
+      /** Why groups or their last offsets may be missing; null: none is. */
+      gap: nullable(short),
     }),
   },
   /** Makes the mirror of the other direction, unless it is there and works. */

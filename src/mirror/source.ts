@@ -16,7 +16,13 @@ import { aclTable } from "../security/acls.ts";
 import { configsOf } from "./clients.ts";
 import { differs, sourceHasLost } from "./divergence.ts";
 import { lastBefore } from "./fingerprints.ts";
-import { awaitOffsetMarkers, committedOf, hasShareGroups, startOffsetsOf } from "./groups.ts";
+import {
+  awaitOffsetMarkers,
+  committedOf,
+  hasShareGroups,
+  listByCoordinator,
+  startOffsetsOf,
+} from "./groups.ts";
 import { isSameTakeover } from "./history.ts";
 import { noPage, readPages } from "./pages.ts";
 import type { Answer, Page, Position, Question } from "./protocol.ts";
@@ -200,15 +206,26 @@ export async function clients(
   const { broker, security, caller } = asked;
   // Another node may have answered describe(), and the target would get back an ACL that was removed.
   granted(await broker.cluster.catchUp());
-  if (question.awaitsMarkers === true) await awaitOffsetMarkers(asked);
+  const gaps: Refusal[] = [];
+  const leaveOut = (thrown: unknown): [] => {
+    if (question.takesPart !== true) throw thrown;
+    gaps.push(refusalOf(thrown));
+    return [];
+  };
+  if (question.awaitsMarkers === true) await awaitOffsetMarkers(asked).catch(leaveOut);
   const names = new Set(matching(asked, question.topics).map(({ name }) => name));
-  const listed = granted(await broker.groups.list({ where: "anywhere" })).filter(({ groupId }) =>
-    security.allows(caller, "describe", { type: "group", name: groupId }),
+  const lists = (await listByCoordinator(asked)).flatMap((one) =>
+    one.ok ? [one] : leaveOut(faultOf(one)),
   );
+  const listed = lists
+    .flatMap(({ groups }) => groups)
+    .filter(({ groupId }) => security.allows(caller, "describe", { type: "group", name: groupId }));
   const withOffsets = async (some: typeof listed, offsetsOf: typeof committedOf) => {
     const groups = await mapBounded(some, async ({ groupId }) => ({
       groupId,
-      offsets: (await offsetsOf(asked, groupId)).filter(({ topic }) => names.has(topic)),
+      offsets: (await offsetsOf(asked, groupId).catch(leaveOut)).filter(({ topic }) =>
+        names.has(topic),
+      ),
     }));
     return groups.filter(({ offsets }) => offsets.length > 0);
   };
@@ -223,17 +240,21 @@ export async function clients(
     shares: hasShareGroups(asked)
       ? {
           groups: await withOffsets(shares, startOffsetsOf),
-          fromEarliest: await groupsFromEarliest(asked),
+          fromEarliest: await groupsFromEarliest(
+            asked,
+            lists.flatMap(({ configured }) => configured),
+          ).catch(leaveOut),
         }
       : null,
     acls: security.allows(caller, "describe", theCluster) ? acls : null,
+    gap: gaps.at(0)?.detail ?? null,
   };
 }
 
 /** Also those that nobody has joined yet. */
-async function groupsFromEarliest(asked: Asked): Promise<string[]> {
-  const { broker, security, caller } = asked;
-  const configured = granted(await broker.groups.configured({ where: "anywhere" })).filter((name) =>
+async function groupsFromEarliest(asked: Asked, groupIds: readonly string[]): Promise<string[]> {
+  const { security, caller } = asked;
+  const configured = groupIds.filter((name) =>
     security.allows(caller, "describe_configs", { type: "group", name }),
   );
   const configs = await mapBounded(configured, (groupId) => configsOf(asked, groupId));

@@ -113,8 +113,8 @@ export class Supervisor {
           detail: "The source has deleted it, or no longer lets the mirror read it",
         });
     this.#noteProgress({ at, topics }, copies);
-    const due = [...copies.values()].filter(({ isDue }) => isDue);
     await this.#copyClients(copies);
+    const due = [...copies.values()].filter(({ isDue }) => isDue && this.#clients?.isWhole);
     // Whoever sees a topic owned here must also see which groups were left ahead.
     const isLast = due.some(({ isReleased }) => isReleased);
     if (isLast && !isNoted(this.#ahead(), aheadOf(link, mirror.name))) await this.#report();
@@ -135,19 +135,22 @@ export class Supervisor {
     if (copies.size === 0) return;
     const awaitsMarkers = copies.values().some(({ isDue }) => isDue);
     if (awaitsMarkers || world.monotonic() >= this.#clientsDue) {
-      const told = await remote.ask("clients", { topics: mirror.topics, awaitsMarkers });
-      // What is known of a topic that has failed in this round still holds.
-      const kept = this.#ahead().filter(({ topic }) => !copies.has(topic));
-      const { problems, ahead } = await copyClients(
-        this.#link,
-        { copies, footholds: this.#footholds },
-        told,
+      const told = await remote.ask("clients", {
+        topics: mirror.topics,
+        awaitsMarkers,
+        takesPart: true,
+      });
+      const copied = await copyClients(this.#link, { copies, footholds: this.#footholds }, told);
+      const { ahead, groupIds, isWhole } = copied;
+      // What is known of a topic or a group that has failed in this round still holds.
+      const kept = this.#ahead().filter(
+        ({ topic, groupId }) => !copies.has(topic) || !(isWhole || groupIds.has(groupId)),
       );
       const noted = ahead.map((one): Ahead => {
         const { topic, isReleased } = copies.get(one.topic)!;
-        return isReleased ? { ...one, leftIn: topic.owner!.epoch + 1 } : one;
+        return isReleased && isWhole ? { ...one, leftIn: topic.owner!.epoch + 1 } : one;
       });
-      this.#clients = { problems, ahead: [...noted, ...kept] };
+      this.#clients = { ...copied, ahead: [...noted, ...kept] };
       this.#clientsDue = world.monotonic() + everyMs.clients;
     }
     for (const detail of this.#clients?.problems.slice(0, groupProblemsMax) ?? [])

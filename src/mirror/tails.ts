@@ -81,7 +81,10 @@ async function confirmedEnds(
     await mapBounded([...searches.entries()], async ([partition, search]) => {
       const [probe, last] = [probes[partition], lasts[partition]];
       if (probe === 0) return;
-      if (last === null) return void (search.good = probe);
+      if (last === null) {
+        search.good = probe;
+        return;
+      }
       const end = Math.min(last.offset + 1, probe);
       const found = await lookInto(link, { topic, partition }, { from: end - 1, end });
       if (typeof found === "object" ? isSameRecord(found, last) : found === "expired")

@@ -1,11 +1,13 @@
-// A partition without a majority at the source holds up no other.
+// A partition without a majority holds up no other.
 
-import { expect, test } from "bun:test";
-import { granted } from "../../src/errors.ts";
+import { expect, spyOn, test } from "bun:test";
+import { offsetsTopic, partitionOfKey } from "../../src/broker/coordinators.ts";
+import { granted, refusalOf, refuse } from "../../src/errors.ts";
+import { sleep } from "../../src/world.ts";
 import { reportTable } from "../../src/mirror/tables.ts";
 import { produce } from "../broker/requests.ts";
 import { keyedBatch, Sites } from "./sites.ts";
-import { write } from "./two-sites.ts";
+import { commit, committed, mirrored, write } from "./two-sites.ts";
 
 test("records and new topics are copied at once beside a partition that is offline", async () => {
   const sites = new Sites();
@@ -32,3 +34,44 @@ test("records and new topics are copied at once beside a partition that is offli
   await world.run(3_000);
   expect(await b.read(0, "tx")).toEqual(["0 x"]);
 }, 120_000);
+
+test.each(["a", "b"] as const)(
+  "a coordinator that is offline in %s holds up a switch, and no other group",
+  async (name) => {
+    const sites = await mirrored();
+    const { world, a, b } = sites;
+    await commit(a, 0, { groupId: "h" });
+    await commit(b, 2, { groupId: "h" });
+    await world.run(7_000);
+    const topic = sites[name].broker.forMirrors.topics.byName(offsetsTopic)!;
+    const log = topic.log(partitionOfKey(topic, "h"))!;
+    const nobody = refuse("not_leader_or_follower", "It has no leader");
+    const goOffline = () => [
+      spyOn(log.finder, "offline").mockReturnValue(nobody),
+      spyOn(log, "atLeader").mockImplementation(() => sleep(world, 10_000).then(() => nobody)),
+    ];
+    let spies = goOffline();
+    await write(a, "c", "d");
+    for (const offset of [1, 2, 3, 4]) {
+      await commit(a, offset);
+      await world.run(7_000);
+      expect(await committed(b)).toBe(offset);
+    }
+    expect(await world.until(b.mirrors.status("m"))).toMatchObject({
+      problems: [{ detail: expect.stringContaining(nobody.detail) }],
+      groupsAhead: [{ groupId: "h" }],
+    });
+    const begin = () => world.until(b.mirrors.switchOver("m", b.endpoint).catch(refusalOf));
+    expect(await begin()).toMatchObject({ ok: false });
+    for (const spy of spies) spy.mockRestore();
+    await commit(a, 2, { groupId: "h" });
+    await world.run(7_000);
+    await begin();
+    spies = goOffline();
+    await world.run(5_000);
+    expect(await write(a, "e")).toBe(4);
+    for (const spy of spies) spy.mockRestore();
+    await b.cluster.eventually("the takeover", () => b.owner!.other === null);
+  },
+  120_000,
+);
