@@ -91,6 +91,8 @@ export class Connection implements Member {
   /** Where the answer under way comes from. */
   #source: ReadableStreamDefaultReader<Uint8Array> | null = null;
   #live: LiveSource | null = null;
+  /** Of the last answer, until the socket has all of it. */
+  #withheld: HttpAnswer["withheld"];
   /** The answer goes on until one of both sides ends the connection. */
   #isEndless = false;
   /** Set: HTTP/2 has taken the socket over. */
@@ -181,6 +183,7 @@ export class Connection implements Member {
   /** Reports the bytes held for this caller, and stops reading the socket while enough of them wait. */
   counted(): void {
     if (this.#state === "closed") return;
+    if (this.#exchange === null && this.#outbox.unsentBytes === 0) this.#withheld = undefined;
     const input = this.#input?.length ?? 0;
     const bytes = this.#outbox.unsentBytes + input + this.#headBytes + (this.#body?.heldBytes ?? 0);
     if (bytes > 0) this.#parts.held.take(this, bytes);
@@ -246,12 +249,13 @@ export class Connection implements Member {
     this.#exchange?.leave();
     this.#source?.cancel().catch(() => undefined);
     this.#live?.left();
-    [this.#exchange, this.#live] = [null, null];
+    [this.#exchange, this.#live, this.#withheld] = [null, null, undefined];
     this.#drained();
   }
 
   /** Others need the room: for connections, or for bytes that wait. */
   drop(): void {
+    this.#withheld?.();
     this.#parts.slowed.refused(this.address, this.#body?.heldBytes ?? 0);
     this.#wire.terminate();
     // node:net reports the close later; until then its bytes must not be counted again, or others are dropped for them.
@@ -445,8 +449,9 @@ export class Connection implements Member {
     if (this.#state !== "open") {
       this.#body?.cancel();
       if (body instanceof ReadableStream) void body.cancel().catch(() => undefined);
-      return;
+      return answer.withheld?.();
     }
+    this.#withheld = answer.withheld;
     const keep = this.#isKept(exchange, answer);
     if (body instanceof ReadableStream) return void this.#stream(exchange, { answer, body, keep });
     if (typeof body === "function") return this.#follow(exchange, answer, body);

@@ -53,6 +53,8 @@ export interface HttpAnswer {
   /** A stream is read no faster than the caller takes it, and cancelled when the caller leaves. Its chunks are given
    *  away: the server frees them. */
   readonly body: string | Uint8Array | ReadableStream<Uint8Array> | LiveBody | null;
+  /** Called at most once: the server has broken it off to make room, or the connection was gone before it. Only by HTTP/1. */
+  readonly withheld?: () => void;
 }
 
 /** A body that is written as things happen, until one of both sides ends it. Called once the head has gone out, if the

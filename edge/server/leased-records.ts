@@ -55,10 +55,16 @@ export async function decodeLeased(
 export async function handBack(
   broker: Decoding["services"]["broker"],
   groupId: string,
-  records: readonly LeasedRecord[],
+  records: readonly Pick<LeasedRecord, "lease">[],
 ): Promise<void> {
   const settlements = records.map(({ lease }): Settlement => ({ lease, type: "return" }));
   if (settlements.length > 0) await (await broker.shares()).settle({ groupId, settlements });
+}
+
+/** handBack() for later, which keeps none of the records' bytes. */
+export function handingBack(...[broker, groupId, records]: Parameters<typeof handBack>) {
+  const leases = records.map(({ lease }) => ({ lease }));
+  return (): void => void handBack(broker, groupId, leases);
 }
 
 /** With its topic, lease and deliveryCount, in pieces for encodeUtf8All(): a large value never becomes a string. */

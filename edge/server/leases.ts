@@ -10,7 +10,7 @@ import { mediaTypes } from "../contract/names.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { leaseInTurn } from "./lease-turn.ts";
-import { decodeLeased, handBack, leasedTexts } from "./leased-records.ts";
+import { decodeLeased, handBack, handingBack, leasedTexts } from "./leased-records.ts";
 import { takeGroupTurn, weightOfTopics } from "./heavy-requests.ts";
 import { LongPoll } from "./long-poll.ts";
 import { projectedBytesMax, shownAs, type ShownAs } from "./record-text.ts";
@@ -126,7 +126,10 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
       ? texts.join("")
       : encodeUtf8All(texts);
   call.charge("consumer_byte_rate", answer.length);
-  return respond(context, { status: 200, type: mediaTypes.json, isText: true }, answer);
+  return {
+    ...respond(context, { status: 200, type: mediaTypes.json, isText: true }, answer),
+    withheld: handingBack(services.broker, call.group, taken.slice(0, count)),
+  };
 }
 
 /** Escapes make a text up to six times as long as its record, and an answer waits whole for its reader. */

@@ -1,6 +1,9 @@
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { createConnection } from "node:net";
 import { connect } from "../../edge/client/client.ts";
 import { lease, leaseOnce } from "../../edge/client/queues.ts";
+import { Connection } from "../../edge/http/connection.ts";
+import { Outbox } from "../../edge/http/outbox.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { ask } from "../push/receiver.ts";
@@ -53,6 +56,29 @@ test("two workers share a partition, and what one does not acknowledge in time g
   expect(items).toMatchObject([{ name: group, type: "share", lag: 0 }]);
   expect((await ask(broker, `GET /v1/groups?lag=true&topic=${group}`)).items).toEqual(items);
 });
+
+test.each(["identity", "gzip"])(
+  "an answer that the node breaks off is no delivery: %s",
+  async (encoding) => {
+    const { take, group, topics } = await queueOf("a".repeat(900_000));
+    using asked = spyOn(Connection.prototype, "data");
+    using clogged = spyOn(Outbox.prototype, "write").mockImplementation(function (this: Outbox) {
+      this.unsentBytes += 1;
+    });
+    const body = JSON.stringify({ topics });
+    const socket = createConnection(Number(new URL(broker.url).port), "127.0.0.1");
+    socket
+      .on("error", () => undefined)
+      .write(
+        `POST /v1/groups/${group}/lease HTTP/1.1\r\nhost: localhost\r\naccept-encoding: ${encoding}\r\n` +
+          `content-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
+      );
+    await until(() => clogged.mock.calls.length > 1, "its answer waits");
+    clogged.mockRestore();
+    (asked.mock.contexts[0] as Connection).drop();
+    expect((await take()).map(({ deliveryCount }) => deliveryCount)).toEqual([1]);
+  },
+);
 
 test("a nack's delay holds a record back, keyOrder those behind it; too many deliveries make a dead letter", async () => {
   const { post, take, keepDead, group } = await queueOf("a1", "a2", "b1");

@@ -276,3 +276,25 @@ test("of many tails whose sockets drain at once, a few go on in each turn", () =
   for (const turn of turns) turn();
   expect(resumed).toBe(99);
 });
+
+test.each([
+  ["answer drop drop", 1],
+  ["closed answer", 1],
+  ["answer closed drop", 0],
+  ["answer drain drop", 0],
+])("after %s an answer was withheld %d times", async (steps, times) => {
+  let [withheld, isClogged] = [0, true];
+  const { promise, resolve } = Promise.withResolvers();
+  const own = { answer: () => promise, date: { text: "" }, isStopping: () => false };
+  const write = ({ length }: Uint8Array) => (isClogged ? 0 : length);
+  const wire = { remoteAddress: "a", write, terminate: ignore } as unknown as Wire;
+  const connection = new Connection(partsWith({ ...own, ...budgets(Infinity) }), wire);
+  connection.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  for (const step of steps.split(" ") as ("answer" | "drop" | "closed" | "drain")[]) {
+    isClogged = step !== "drain";
+    if (step !== "answer") connection[step]();
+    else resolve({ status: 200, headers: {}, body: "a", withheld: () => (withheld += 1) });
+    await nextTurn(systemWorld);
+  }
+  expect(withheld).toBe(times);
+});
