@@ -110,7 +110,9 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_compaction_read_bytes_total: counter("Batch bytes that those passes found"),
   rivulet_compaction_written_bytes_total: counter("Batch bytes that those passes left"),
   rivulet_compaction_failures_total: counter("Partitions at which a round of compaction failed"),
-  rivulet_share_deliveries_total: counter("Records that were leased of partitions led here"),
+  rivulet_share_deliveries_total: counter(
+    "Leases of partitions led here that were settled or ran out",
+  ),
   rivulet_share_dead_letters_total: counter("Dead letters that were written for them"),
   rivulet_share_dead_letter_failures_total: counter("Tries to write dead letters that failed"),
   rivulet_read_model_failed: gauge(

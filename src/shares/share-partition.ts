@@ -82,6 +82,7 @@ export class SharePartition {
   #end: number;
   #available = 0;
   #archiving = 0;
+  #deliveries = 0;
   #nextDue = Infinity;
   #changes: StateBatch[] = [];
 
@@ -232,6 +233,13 @@ export class SharePartition {
     return { startOffset, stateBatches };
   }
 
+  /** Leases that have ended since the last call, but for those that were returned. */
+  takeDeliveries(): number {
+    const deliveries = this.#deliveries;
+    this.#deliveries = 0;
+    return deliveries;
+  }
+
   /** All that changes() has told is committed. */
   saved(): void {
     for (const [key, saves] of this.#unsavedKeys)
@@ -253,6 +261,7 @@ export class SharePartition {
         return this.#setDue(slot, now + (ack.ms ?? slot.terms!.leaseMs));
       case "return":
         slot.count -= 1;
+        this.#deliveries -= 1;
         return this.#become(slot, "available");
     }
   }
@@ -325,6 +334,7 @@ export class SharePartition {
   #count({ state }: Slot, by: number): void {
     if (state === "available") this.#available += by;
     else if (state === "archiving") this.#archiving += by;
+    else if (state === "acquired" && by < 0) this.#deliveries += 1;
   }
 
   #setDue(slot: Slot, due: number): void {

@@ -255,3 +255,13 @@ test("a waiter follows a leadership that is handed over", async () => {
   await queue.send(["a"]);
   expect(valuesOf(must(await cluster.until(waiting, 2_000)).records)).toEqual(["a"]);
 });
+
+test("the metric counts leases that were settled or ran out, and none that was handed back", async () => {
+  const queue = await Queue.of();
+  await queue.send(["a", "b", "c"]);
+  const [a, b] = await queue.lease({ leaseMs: 1_000 });
+  await queue.settle([a], { type: "ack" });
+  await queue.settle([b], { type: "return" });
+  await queue.pass(2_000);
+  expect(queue.broker.metrics()["share_deliveries_total"]).toBe(2);
+});

@@ -7,6 +7,7 @@
 // Promise: the first partition is drawn by lot, so none starves; a quiet one is not asked; a partition without a leader holds
 // up the others for a moment at most, and a silent leader uses up a tenth of their leases at most. Left to others: being woken (waits.ts), what the leader does (led-shares.ts).
 
+import { lengthOf } from "../../bytes/join.ts";
 import { codes, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
 import type { Place } from "../../shares/state-machine.ts";
@@ -20,7 +21,8 @@ import { unknownPartition } from "../unknown-names.ts";
 import type { Waiter } from "../wait-room.ts";
 import type { KnownGroups } from "./known-groups.ts";
 import type { LeaseRequest } from "../shares.ts";
-import { bytesOf, countOf } from "./led-shares.ts";
+import { tooLate } from "./led-share.ts";
+import { countOf } from "./led-shares.ts";
 import { acquireMs, keyOf, patience, returnsOf } from "./share-calls.ts";
 import type { Answer, Ask, Demand, Taken } from "./share-calls.ts";
 import { acknowledge } from "./settling.ts";
@@ -104,7 +106,8 @@ export class Acquiring {
       const waiter = this.#isAnswered(refusal) ? null : wait();
       if (waiter !== null && "ok" in waiter) return waiter;
       const last = await (waiter === null ? this.#passOn(refusal) : this.#wait(waiter));
-      if (this.#partitions.length === 0 && last !== null) return last;
+      const hasLeft = last === tooLate && this.#wanted.signal?.aborted === true;
+      if (this.#partitions.length === 0 && last !== null && !hasLeft) return last;
       return { ok: true, partitions: this.#partitions, leaseMs: this.#leaseMs };
     } finally {
       this.#later?.cancel();
@@ -211,7 +214,7 @@ export class Acquiring {
       const asking = this.#ask(leader, sources, { ...demand, maxRecords, maxBytes });
       const answer = await Promise.race([asking, late.promise]);
       if (answer === null) {
-        void asking.then((tooLate) => this.#handBack(sources, tooLate, demand));
+        void asking.then((told) => this.#handBack(sources, told, demand));
         break;
       }
       this.#heard(leader, sources, answer);
@@ -242,10 +245,10 @@ export class Acquiring {
       source.order = demand.order;
       if (this.#waiter !== null) waits.expect(source, leader);
     }
-    const { groupId } = this.#wanted;
+    const { groupId, signal } = this.#wanted;
     const asked = { groupId, places: sources.map(({ place }) => place), demand };
     const question = { kind: "acquire", ...asked, waits: this.#waiter !== null } as const;
-    return ask(leader, question, acquireMs);
+    return ask(leader, question, acquireMs, signal);
   }
 
   async #handBack(sources: readonly Source[], answer: Told, { holder }: Demand): Promise<void> {
@@ -272,7 +275,7 @@ export class Acquiring {
     if (taken.acquired.length > 0) this.#partitions.push({ ...source.place, outcome: taken });
     else if (source.state === "asked") source.state = "quiet";
     this.#records += countOf(taken);
-    this.#bytes += bytesOf(taken);
+    this.#bytes += lengthOf(taken.batches);
   }
 
   #refusedBy(leader: number, source: Source, refusal: Refusal): void {

@@ -19,6 +19,7 @@ import { sleep, type Timer } from "../../world.ts";
 import type { CoordinatorsParts } from "../coordinators.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { writeDeadLetters, type LetterParts } from "./dead-letters.ts";
+import { LeaseLine } from "./lease-line.ts";
 import { askState, StateWriter } from "./saved-state.ts";
 import { returnsOf, type Counted, type Demand, type Taken } from "./share-calls.ts";
 import { Taking } from "./taking.ts";
@@ -43,6 +44,16 @@ export interface Whose extends Place {
   /** Why dead letters wait, for a person; null: none does. */
   readonly warn: (warning: string | null) => void;
   readonly dropped: () => void;
+}
+
+export interface Asker {
+  /** The node that is told, once, when there may be more. */
+  readonly waiter: number | null;
+  /** Nobody would get the records. */
+  readonly isLate: () => boolean;
+  /** It waits behind others until then (monotonic ms), and lets its turn pass if the signal has aborted. */
+  readonly until: number;
+  readonly signal: AbortSignal | undefined;
 }
 
 export const notLed = refuse("fenced_leader_epoch", "The partition changes its leader");
@@ -94,8 +105,7 @@ export class LedShare {
   readonly #interested = new Set<number>();
   /** Of the last request. */
   #demand: Demand | null = null;
-  /** Settles when the last request that came has had its turn. */
-  #line: Promise<unknown> = Promise.resolve();
+  readonly #line: LeaseLine;
   #timer: { readonly timer: Timer; readonly due: number } | null = null;
   #isWritingLetters = false;
   #wasUsed = true;
@@ -105,6 +115,7 @@ export class LedShare {
     this.era = eraOf(state);
     this.#parts = parts;
     this.#whose = whose;
+    this.#line = new LeaseLine(parts.world);
     this.#partition = new SharePartition(state);
     const { groupId, topicId, partition } = whose;
     const { stateEpoch, leaderEpoch, createTimestamp } = state;
@@ -122,16 +133,20 @@ export class LedShare {
     this.#stopHearing = () => whose.log.removeWaiter(hear);
   }
 
-  /** `waiter`: the node that is told, once, when there may be more. `isLate`: nobody would get the records. Never rejects. */
-  acquire(demand: Demand, waiter: number | null, isLate: () => boolean): Promise<Taken | Refusal> {
-    const taken = this.#line.then(async () => {
-      const read = isLate() ? tooLate : await this.#acquire(demand, waiter);
+  /** Never rejects. */
+  async acquire(demand: Demand, asker: Asker): Promise<Taken | Refusal> {
+    const { waiter, isLate, until, signal } = asker;
+    const waits = !this.#line.enter();
+    if (waits && !(await this.#line.wait(until))) return tooLate;
+    try {
+      if (isLate() || (waits && signal?.aborted)) return tooLate;
+      const read = await this.#acquire(demand, waiter);
       if (!read.ok || !isLate()) return read;
       void this.acknowledge(returnsOf(read, demand.holder), { isAtomic: false });
       return tooLate;
-    });
-    this.#line = taken.then(() => undefined);
-    return taken;
+    } finally {
+      this.#line.leave();
+    }
   }
 
   /** With `isAtomic` none counts unless all do. Never rejects. */
@@ -217,8 +232,9 @@ export class LedShare {
     for (const nodeId of nodes) this.#whose.tell(nodeId);
   }
 
-  /** Does what a change asks for: the timer, dead letters, the saved state. */
+  /** Does what a change asks for: the count, the timer, dead letters, the saved state. */
   #follow(): Promise<Refusal | null> {
+    this.#parts.counters.share_deliveries_total += this.#partition.takeDeliveries();
     this.#setTimer();
     // Only a lease tells whether letters may carry their records.
     const mayWrite = this.#demand !== null && !this.#isWritingLetters;

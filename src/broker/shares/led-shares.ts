@@ -3,6 +3,7 @@
 // Promise: one is opened at its first lease, once however many ask, and goes when nobody uses it; a node that waits for any
 // number of them has one call under way here. Left to others: each of them (led-share.ts), the asker's side (waits.ts).
 
+import { lengthOf } from "../../bytes/join.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { Semaphore } from "../../semaphore.ts";
 import type { Place } from "../../shares/state-machine.ts";
@@ -67,9 +68,13 @@ export class LedShares {
 
   /** A slow disk or a store that hangs must not use up the leases of other partitions, nor the asker's time: each lease that
    *  runs out counts as a delivery, and records would be given up that no worker has seen. */
-  async acquire(from: number, question: Question<"acquire">): Promise<Answer<"acquire">> {
+  async acquire(
+    from: number,
+    question: Question<"acquire">,
+    signal?: AbortSignal,
+  ): Promise<Answer<"acquire">> {
     const { groupId, places, demand, waits } = question;
-    const { world, nodeId, counters } = this.#parts;
+    const { world, nodeId } = this.#parts;
     const late = Promise.withResolvers<Refusal>();
     let isLate = false;
     const end = (): void => {
@@ -80,6 +85,8 @@ export class LedShares {
     let ofLeases: Timer | null = null;
     // All before the first is leased from: an opening may wait for an election, and leases would run out meanwhile.
     const shares = await this.#openAll(groupId, places);
+    const until = world.monotonic() + (demand.lineMs ?? Infinity);
+    const asker = { waiter: waits ? from : null, isLate: () => isLate, until, signal };
     const outcomes: (Taken | Refusal)[] = [];
     let { maxRecords, maxBytes } = demand;
     for (const share of shares) {
@@ -88,13 +95,12 @@ export class LedShares {
         ofLeases ??= world.setTimer(demand.leaseMs * patience, end);
       const left = { ...demand, maxRecords, maxBytes };
       const taken = share.ok
-        ? await Promise.race([share.acquire(left, waits ? from : null, () => isLate), late.promise])
+        ? await Promise.race([share.acquire(left, asker), late.promise])
         : share;
       outcomes.push(taken);
       if (!taken.ok) continue;
-      counters.share_deliveries_total += countOf(taken);
       maxRecords -= countOf(taken);
-      maxBytes -= bytesOf(taken);
+      maxBytes -= lengthOf(taken.batches);
     }
     ofAsker?.cancel();
     ofLeases?.cancel();
@@ -266,6 +272,3 @@ export class LedShares {
 
 export const countOf = ({ acquired }: Taken): number =>
   acquired.reduce((sum, one) => sum + one.lastOffset - one.firstOffset + 1, 0);
-
-export const bytesOf = ({ batches }: Taken): number =>
-  batches.reduce((sum, { length }) => sum + length, 0);

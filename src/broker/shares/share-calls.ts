@@ -23,6 +23,8 @@ export interface Demand extends Wish {
   /** "records": the batches hold what is leased and no more, unpacked. Else they are as they lie in the log, and with
    *  "whole batches" the last one is leased to its end. */
   readonly form: "records" | "batches" | "whole batches";
+  /** So long it waits behind other requests, ms. Left out, and at older nodes: until its turn. */
+  readonly lineMs?: number;
 }
 
 /** Of one partition. */
@@ -97,22 +99,28 @@ export type Question<K extends CallKind> = { readonly kind: K } & Exchanges[K]["
 export type Answer<K extends CallKind> = { readonly ok: true } & Exchanges[K]["answer"];
 export type AnyQuestion = { readonly [K in CallKind]: Question<K> }[CallKind];
 
-/** Asks a node, this one too. Never rejects. */
+/** Asks a node, this one too; only this one hears by `signal` that the asker has left. Never rejects. */
 export type Ask = <K extends CallKind>(
   to: number,
   question: Question<K>,
   timeoutMs: number,
+  signal?: AbortSignal,
 ) => Promise<Answer<K> | Refusal>;
 
 export function asking(
   { calls, nodeId }: { readonly calls: Calls; readonly nodeId: number },
-  answerHere: (question: AnyQuestion) => Promise<unknown>,
+  answerHere: (question: AnyQuestion, signal?: AbortSignal) => Promise<unknown>,
 ): Ask {
-  return async <K extends CallKind>(to: number, head: Question<K>, timeoutMs: number) => {
+  return async <K extends CallKind>(
+    to: number,
+    head: Question<K>,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ) => {
     try {
       const answer =
         to === nodeId
-          ? await answerHere(head as AnyQuestion)
+          ? await answerHere(head as AnyQuestion, signal)
           : (await calls.call({ to, verb: shareVerb, head, timeoutMs })).head;
       return answer as Answer<K> | Refusal;
     } catch (thrown) {

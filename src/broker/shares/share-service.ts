@@ -36,6 +36,8 @@ import { Waits } from "./waits.ts";
 
 /** How long a node may take to forget a group, ms. */
 const forgetMs = 2_000;
+/** Of a fetch. franz-go hangs up 5 s behind its maxWaitMs, and one request may fetch twice (src/kafka/leasing.ts). */
+const lineMs = 1_000;
 /** Of one answer; one batch may come on top. */
 const answerBytesMax = limits.responseBytesMax / 2;
 
@@ -58,7 +60,7 @@ export class ShareService implements ShareVerbs {
   readonly #stopHearing: () => void;
 
   constructor(parts: ShareParts) {
-    const ask = asking(parts, (question) => this.answer(parts.nodeId, question));
+    const ask = asking(parts, (question, signal) => this.answer(parts.nodeId, question, signal));
     const waits = new Waits({ ...parts, ask });
     this.#parts = {
       ...parts,
@@ -138,7 +140,10 @@ export class ShareService implements ShareVerbs {
 
   async fetch(request: ShareFetch): Promise<Acquired | Refusal> {
     const form = request.isRecordLimit ? "batches" : "whole batches";
-    const demand = (configs: ShareConfigs): Demand => demandOf(configs, { ...request, form });
+    const demand = (configs: ShareConfigs): Demand => ({
+      ...demandOf(configs, { ...request, form }),
+      lineMs,
+    });
     return this.#refusal() ?? (await this.#acquire({ ...request, demand }, request));
   }
 
@@ -173,11 +178,11 @@ export class ShareService implements ShareVerbs {
     await Promise.all(nodes.map((to) => ask(to, { kind: "forget", ...what }, forgetMs)));
   }
 
-  async answer(from: number, question: AnyQuestion): Promise<object> {
+  async answer(from: number, question: AnyQuestion, signal?: AbortSignal): Promise<object> {
     if (this.#parts.shutdown.isOver) return stopping();
     switch (question.kind) {
       case "acquire":
-        return await this.#led.acquire(from, question);
+        return await this.#led.acquire(from, question, signal);
       case "acknowledge":
         return await this.#led.acknowledge(question);
       case "release":

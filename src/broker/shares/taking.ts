@@ -4,6 +4,7 @@
 // of reading; what was leased before a read failed or stalled is handed out. Left to others:
 // which records (src/shares/acquisition.ts).
 
+import { lengthOf } from "../../bytes/join.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
 import { granted, refusalOf, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
@@ -120,7 +121,7 @@ export class Taking {
     }
     const fetched = granted(read);
     const { batches, aborted } = fetched;
-    const bytes = batches.reduce((sum, { length }) => sum + length, 0);
+    const bytes = lengthOf(batches);
     if (this.#endTurn === null && this.#bytes + bytes > turnBytesMin) {
       // From the disk each caller has a copy of its own. No await: this function would keep it alive.
       fetched.release();
