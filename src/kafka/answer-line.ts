@@ -28,13 +28,20 @@ const patience = 64;
 /** When more have a roomful of overdue answers together, all addresses count as stalling. */
 const fewAddresses = 8;
 
-type Reader = Pick<Call, "address" | "connection" | "onSent">;
+type Reader = Pick<Call, "address" | "connection" | "onSent"> & {
+  readonly hasMissedTurn?: boolean;
+};
 
 interface Place {
   readonly address: string;
   readonly bytes: number;
   /** Monotonic ms. */
   readonly takenAt: number;
+}
+
+interface Waiter {
+  readonly bytes: number;
+  go(): void;
 }
 
 export class AnswerLine {
@@ -44,7 +51,8 @@ export class AnswerLine {
   readonly #bytes = new Sums<string>();
   /** Of answers that have outlasted their places. */
   readonly #overdueBytes = new Sums<string>();
-  readonly #line = new Rounds<{ readonly bytes: number; go(): void }>();
+  /** "ahead": those who have stood through the other one, and were away when their turn came. */
+  readonly #lines = { ahead: new Rounds<Waiter>(), behind: new Rounds<Waiter>() };
   /** By connection: its last answer, unless that was much smaller than the one before. */
   readonly #sent = new WeakMap<object, { readonly bytes: number; readonly ms: number }>();
   #isChecking = false;
@@ -55,13 +63,15 @@ export class AnswerLine {
   }
 
   get isEmpty(): boolean {
-    return this.#line.isEmpty;
+    return this.#lines.ahead.isEmpty && this.#lines.behind.isEmpty;
   }
 
   /** Whether an answer of so many bytes may be sent now; if so, it has its place until it is. */
   enter(reader: Reader, bytes: number): boolean {
     if (bytes <= smallBytesMax || this.#stalls(reader.address)) return true;
-    const isNext = this.#line.countOf(reader.address) === 0 && this.#fits(reader.address, bytes);
+    const { ahead, behind } = this.#lines;
+    const before = ahead.countOf(reader.address) + behind.countOf(reader.address);
+    const isNext = before === 0 && this.#fits(reader.address, bytes);
     if (!isNext && this.#waitMsOf(reader, bytes) >= waitMsMin) return false;
     this.#hold(reader, bytes);
     return true;
@@ -69,18 +79,19 @@ export class AnswerLine {
 
   /** Resolves with a place taken: in its turn, when it has waited long enough, or when `signal` aborts. */
   wait(reader: Reader, bytes: number, signal: AbortSignal): Promise<void> {
+    const line = reader.hasMissedTurn ? this.#lines.ahead : this.#lines.behind;
     const { promise, resolve } = Promise.withResolvers<void>();
     const go = (): void => {
       timer.cancel();
       signal.removeEventListener("abort", go);
-      this.#line.remove(reader.address, waiter);
+      line.remove(reader.address, waiter);
       this.#hold(reader, bytes);
       resolve();
     };
     const waiter = { bytes, go };
     const timer = this.#world.setTimer(signal.aborted ? 0 : this.#waitMsOf(reader, bytes), go);
     signal.addEventListener("abort", go);
-    this.#line.add(reader.address, waiter);
+    line.add(reader.address, waiter);
     this.#admit();
     return promise;
   }
@@ -134,11 +145,14 @@ export class AnswerLine {
 
   /** An address that was served stands last, and is met again by this loop. It passes over only those that have a place. */
   #admit(): void {
-    if (this.#line.isEmpty) return;
-    for (const [address, { bytes }] of this.#line.firsts()) {
-      if (this.#fits(address, bytes)) this.#line.takeOf(address)!.go();
-      else if (this.#bytes.of(address) === 0) break;
-    }
+    if (this.isEmpty) return;
+    const { ahead, behind } = this.#lines;
+    admitting: for (const line of [ahead, behind])
+      for (const [address, { bytes }] of line.firsts()) {
+        if (line === behind && ahead.countOf(address) > 0) continue;
+        if (this.#fits(address, bytes)) line.takeOf(address)!.go();
+        else if (this.#bytes.of(address) === 0) break admitting;
+      }
     if (this.#isChecking) return;
     this.#isChecking = true;
     this.#world.setTimer(checkMs, () => {

@@ -24,8 +24,8 @@ export interface Call {
   readonly address: string;
   /** Address at which the client reached this node. */
   readonly reachedAt: { readonly host: string; readonly port: number };
-  /** Whose requests are answered in order. */
-  readonly connection: object;
+  /** Whose requests are answered in order. `isCutOff`: the node has dropped it, with all that was unsent. */
+  readonly connection: { readonly isCutOff?: boolean };
   /** What answers of records may weigh. */
   readonly answerRoom: AnswerRoom;
   readonly waitingFetches: WaitingFetches;

@@ -193,6 +193,7 @@ export class Connection implements ListedConnection {
   /** Others need the room. */
   drop(): void {
     this.#endedBy ??= "node";
+    this.#client.isCutOff = true;
     this.#wire.terminate();
   }
 

@@ -68,6 +68,8 @@ export interface Client {
   keep(bytes: number): void;
   /** Settles when its latest request is with the broker, or is over. The dispatcher's own. */
   handedOver?: Promise<void>;
+  /** As in Call.connection. */
+  isCutOff?: boolean;
 }
 
 /** Thrown for an API or version that is not here; there is no form in which Kafka could say so. */

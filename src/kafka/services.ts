@@ -64,7 +64,8 @@ export class Services {
     this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);
     this.shareSessions = new ShareSessions({
       newHolder: () => Buffer.from(world.randomBytes(12)).toString("hex"),
-      release: async ({ groupId, holder, leased }) => {
+      release: async ({ groupId, holder, leased, handedBack }) => {
+        await handedBack;
         const request = { groupId, holder, where: this.where, places: [...leased.values()] };
         if (leased.size > 0) await (await this.broker.shares()).release(request);
       },

@@ -27,6 +27,8 @@ export interface ShareSession {
   readonly leased: Map<string, Place>;
   /** Aborted at its end; aborted and replaced when it begins anew, for nobody waits for its earlier fetches. */
   ending: AbortController;
+  /** Of an answer that was cut off. It goes before the release, which counts as a delivery. */
+  handedBack?: Promise<unknown>;
   /** Of the next request. */
   epoch: number;
   /** Aborted when the connection that began it ends. */

@@ -102,21 +102,42 @@ test("a share consumer waits for its turn, which counts as no delivery", async (
 });
 
 test.each([
-  ["keeps its place if it asks again", true],
-  ["loses its place if it stays away", false],
-])("a share consumer in line is soon answered, and %s", async (_, comesBack) => {
+  ["keeps its place", 0],
+  ["leaves its turn to others while it is away, and then goes first", 1],
+])("a share consumer in line is soon answered, and %s", async (_, turnsAway) => {
   using port = await open();
   const { crowd, askAgain } = await standInLine(port);
-  port.call("a0", port.fetch);
+  await port.crowd(3);
   port.clock.advance(500);
   await settle();
   expect(port.answers).toHaveLength(2);
-  crowd[0].closed();
+  port.clock.advance(2_000);
+  for (const one of crowd.splice(0, turnsAway)) one.closed();
+  await settle();
+  askAgain();
   await settle();
   expect(port.batchesSent()).toBe(0);
-  if (comesBack) askAgain();
-  else port.clock.advance(1_000);
-  await met("the one behind has read", () => port.batchesSent() === (comesBack ? 2 : 1));
+  crowd[0].closed();
+  await met("it has the batch", () => port.batchesSent() === 1);
+});
+
+test.each([
+  ["does not count if the node cuts it off", "drop", 1],
+  ["counts if its consumer hangs up", "closed", 2],
+] as const)("an unsent share fetch %s", async (_, end, count) => {
+  using port = await open();
+  await port.write();
+  const fetch = await port.shareFetch(crypto.randomUUID());
+  using leases = spyOn(shares, "fetch");
+  const first = port.call("a0", fetch);
+  port.clogged.add(first);
+  await met("its answer waits", () => leases.mock.calls.length > 0 && first.dueAt < Infinity);
+  first[end]();
+  await settle();
+  port.call("a0", fetch);
+  await met("the next has the batch", () => port.batchesSent() === 1);
+  const leased: unknown = await leases.mock.results[1].value;
+  expect(leased).toHaveProperty("partitions.0.outcome.acquired.0.deliveryCount", count);
 });
 
 test("a share consumer whose turn brought nothing has not shown itself fast", async () => {

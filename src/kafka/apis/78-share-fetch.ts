@@ -21,7 +21,7 @@ import {
 import { sleep } from "../../world.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import { errorCode, errorCodes, fetchErrorCode } from "../errors.ts";
-import { handBack, leasedBytesOf, leaseInTurn, nothing } from "../leasing.ts";
+import { handBack, handBackIfCutOff, leasedBytesOf, leaseInTurn, nothing } from "../leasing.ts";
 import {
   acknowledge,
   byTopic,
@@ -174,6 +174,7 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
   if (hadNoRoom) call.delayAnswer(Math.min(waitMs, troubleMs));
   for (const { outcome, ...place } of partitions)
     if (outcome.ok) session.leased.set(nameOfPlace(place), place);
+  handBackIfCutOff(fetched, session, call);
   chargeFetchedBytes(leasedBytesOf(fetched), call);
   // A right may have ended while the request waited. With the connection end its leases.
   if (services.security.epoch !== epoch && !stillMay(session, partitions, call))
