@@ -224,9 +224,9 @@ export class Push {
   #rotated(before: Subscription, plain: string, keepMs: number): Subscription {
     const { world, secrets } = this.#parts;
     const secret = seal(plain, secrets);
+    if (keepMs === 0) return { ...before, secret, previous: null };
     if (secret === before.secret) return before;
-    const previous = { secret: before.secret, until: world.now() + keepMs };
-    return { ...before, secret, previous: keepMs === 0 ? null : previous };
+    return { ...before, secret, previous: { secret: before.secret, until: world.now() + keepMs } };
   }
 
   async #end({ name, id, url }: Subscription): Promise<void> {

@@ -78,6 +78,11 @@ test("the standardwebhooks library accepts a delivery, and both secrets while on
   expect([one.secret, second].map(accepts)).toEqual([true, true]);
   const third = await rotate({ keepMs: 0 }, "c");
   expect([one.secret, second, third].map(accepts)).toEqual([false, false, true]);
+  const fourth = await rotate({}, "d");
+  await rotate({ secret: fourth }, "e");
+  expect([third, fourth].map(accepts)).toEqual([true, true]);
+  await rotate({ secret: fourth, keepMs: 0 }, "f");
+  expect([third, fourth].map(accepts)).toEqual([false, true]);
 });
 
 test("a batch that is too large for the target comes in halves, and only a record that is too large fails", async () => {
