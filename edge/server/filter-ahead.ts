@@ -24,13 +24,15 @@ interface Scan {
   readonly ranges: readonly { readonly offset: number; readonly end?: number }[];
   /** Of record texts that the caller takes: what lies behind them is not looked at. */
   readonly maxBytes: number;
+  /** Likewise, unless they were decoded: that work is done, and to be paid for. */
+  readonly maxRecords?: number;
 }
 
 /** The filter, with its answers for these records known. The caller holds the bytes meanwhile. */
 export async function filterAhead(
   { steps, world }: Services,
   fetched: Pick<FetchResponse, "partitions">,
-  { filter, address, ranges, maxBytes, stepOptions }: Scan,
+  { filter, address, ranges, maxBytes, maxRecords = Infinity, stepOptions }: Scan,
 ): Promise<(RecordFilter & { readonly passedBytes?: number }) | null> {
   if (filter === null) return null;
   const isDecoded = fetched.partitions.some((part) => "decoded" in part);
@@ -53,7 +55,7 @@ export async function filterAhead(
       if (!holds) continue;
       wanted.add(one.offset);
       // The caller also looks at the first for which it has no room.
-      isFull = bytes > maxBytes;
+      isFull = bytes > maxBytes || (!isDecoded && wanted.size > maxRecords);
       bytes += frameBytes + Math.min(one.valueLength, shownBytesMin);
     }
     known.set(part.partition, { end: log.next, wanted });

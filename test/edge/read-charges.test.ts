@@ -36,7 +36,8 @@ test("a tail that catches up pays for a batch once", async () => {
 test.each([
   ["key=k&maxRecords=1000", length],
   ["key=none", length],
-  ["key=first&maxRecords=1", length],
+  ["key=first&maxRecords=1", 2],
+  ["key=first&maxRecords=2", length],
   ["fields=b&maxRecords=10", 10],
 ])("a read with %s pays for the %d records that were looked at", async (query, count) => {
   await node.ask(`GET /v1/topics/t/records?${query}`);
