@@ -274,7 +274,6 @@ class LaneCalls implements RpcChannel {
       else giveUp(`an answer is wanted within ${timeoutMs} ms`);
     };
     let timer = this.#world.setTimer(timeoutMs, onTime);
-    const ofSignal = signal && this.#callsOf(signal);
     const call: Outgoing = {
       to,
       verb,
@@ -286,7 +285,7 @@ class LaneCalls implements RpcChannel {
         if (!this.#outgoing.delete(id)) return;
         this.#outgoingBytes -= bytes;
         timer.cancel();
-        ofSignal?.delete(call);
+        unwatch?.();
         // The body is borrowed until the call settles, and the transport may still be reading it.
         if (call.released) end();
         else call.ended = end;
@@ -297,7 +296,7 @@ class LaneCalls implements RpcChannel {
         call.settle(() => promise.reject(fault));
       },
     };
-    ofSignal?.add(call);
+    const unwatch = signal && this.#watch(signal, call);
     this.#outgoing.set(id, call);
     this.#outgoingBytes += bytes;
     return call;
@@ -310,18 +309,24 @@ class LaneCalls implements RpcChannel {
   }
 
   /** One listener a signal: thousands of calls share the signal of the node's stop, and adding a listener to it or
-   *  removing one walks all the others. */
-  #callsOf(signal: AbortSignal): Set<Outgoing> {
-    const known = this.#signals.get(signal);
-    if (known !== undefined) return known;
-    const calls = new Set<Outgoing>();
-    this.#signals.set(signal, calls);
-    const onAbort = (): void => {
-      for (const call of calls) call.giveUp("nobody waits for it any more");
+   *  removing one walks all the others. None without calls: it would keep a signal of AbortSignal.any() until that aborts. */
+  #watch(signal: AbortSignal, call: Outgoing): () => void {
+    const calls = this.#signals.get(signal) ?? new Set();
+    if (calls.size === 0) {
+      this.#signals.set(signal, calls);
+      signal.addEventListener("abort", this.#onAbort);
+    }
+    calls.add(call);
+    return () => {
+      calls.delete(call);
+      if (calls.size === 0) signal.removeEventListener("abort", this.#onAbort);
     };
-    signal.addEventListener("abort", onAbort, { once: true });
-    return calls;
   }
+
+  readonly #onAbort = ({ target }: Event): void => {
+    for (const call of this.#signals.get(target as AbortSignal)!)
+      call.giveUp("nobody waits for it any more");
+  };
 
   #answered({ from, body }: InPacket, { id, headLength }: CallMessage): void {
     const call = this.#outgoing.get(id);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { getEventListeners } from "node:events";
 import { Fault } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import {
@@ -392,4 +393,19 @@ test("calls that were given up and never end take places from their own verb alo
   void outcome(a.call(ask("hang")));
   await settle();
   expect(held.length).toBe(3);
+});
+
+test("a signal is listened to while it has calls, and no longer", async () => {
+  const { a, b } = await pair();
+  holding(b, "hang");
+  b.serve("echo", () => Promise.resolve({ head: "here" }));
+  const asker = new AbortController();
+  const { signal } = asker;
+  await a.call(ask("echo", { signal }));
+  expect(getEventListeners(signal, "abort")).toEqual([]);
+  const hanging = [1, 2].map(() => outcome(a.call(ask("hang", { signal }))));
+  await a.call(ask("echo", { signal }));
+  expect(getEventListeners(signal, "abort")).toHaveLength(1);
+  asker.abort();
+  for (const call of hanging) expect(await call).toBe("request_timed_out, side effects unknown");
 });
