@@ -53,7 +53,6 @@ import type { OnAbortedAtLoss } from "../partition/aborted-transactions.ts";
 import { NodeRoom } from "../coordinator/node-room.ts";
 import { Partitions } from "../partition/partitions.ts";
 import type { Calls } from "../transport/calls.ts";
-import type { Peer } from "../transport/transport.ts";
 import { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
 import { Assignments } from "./assignments.ts";
@@ -114,7 +113,7 @@ export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
 
 /** What makes this node one of several. */
 export interface PeerAccess
-  extends FolderCheck, Pick<ControllerAccess, "wantedIncarnation" | "overtaken"> {
+  extends FolderCheck, Pick<ControllerAccess, "wantedIncarnation" | "overtaken" | "learnPeers"> {
   readonly calls: Calls;
   /** Whether packets reach the node now. */
   readonly reachable: (nodeId: number) => boolean;
@@ -129,8 +128,6 @@ export interface PeerAccess
   /** How the controller's replica of a node that has just joined begins; left out: it is there, or this is the first.
    *  */
   readonly initialMembers?: InitialMembers;
-  /** Connects with these nodes: for a node that has lost its metadata, and with it who joined. */
-  readonly connect?: (peers: readonly Peer[]) => void;
   /** How often the cluster was recovered; left out: never. */
   readonly recovery?: number;
   /** Left out or null: it cannot be recovered. */

@@ -20,7 +20,6 @@ import { doubted, Fault, refusalOf, refuse, type Done, type Refusal } from "../e
 import { entryKinds, type LogEntry, type LogStart } from "../journal/journal.ts";
 import { misfit, type Levels } from "../levels.ts";
 import { logIndex, type LogIndex, type Term } from "../quantities.ts";
-import type { Peer } from "../transport/transport.ts";
 import { sleep, unlessAborted, type World } from "../world.ts";
 import { changesBetween } from "./changes-between.ts";
 import { decodeState, encodeState } from "./cluster-snapshot.ts";
@@ -35,7 +34,6 @@ import {
   type CommandResult,
 } from "./controller-route.ts";
 import { behindCommit, type MetadataCopy } from "./damaged-metadata.ts";
-import { learnPeers } from "./peer-list.ts";
 import { RecentlyApplied } from "./recently-applied.ts";
 import { clockOf } from "./regions.ts";
 import { Successions } from "./successions.ts";
@@ -60,8 +58,8 @@ export type ChangeListener = (change: Change) => void;
 export interface ControllerAccess extends ClusterAccess {
   /** How the replica of a node that has just joined begins; left out: it is there, or this is the first node. */
   readonly initialMembers?: InitialMembers;
-  /** Connects with these nodes: a replica that begins anew may have missed who joined. */
-  readonly connect?: (peers: readonly Peer[]) => void;
+  /** Connects with those that another node knows: a replica that begins anew may have missed who joined. */
+  readonly learnPeers?: () => Promise<void>;
   /** Hears of peers before the controller is open. */
   readonly wantedIncarnation?: WantedIncarnation;
   /** While it is halted, a recovery may choose the replica here: that is not given up then. */
@@ -437,7 +435,7 @@ export class Controller implements StateMachine {
     let command = { kind: "replaceControllerReplica", ...identity, quarantined } as const;
     const deadline = access.world.monotonic() + joinMsMax;
     for (;;) {
-      await learnPeers(access, this.replica.members);
+      await access.learnPeers?.();
       const replaced = await unlessAborted(this.#route!.submitElsewhere(command), signal);
       if (replaced.ok && replaced.change.kind === "nodeChanged") {
         const { controllerIncarnation: incarnation } = replaced.change.node;

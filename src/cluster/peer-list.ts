@@ -1,6 +1,6 @@
 // The nodes that this node keeps connections with, as the cluster's metadata changes.
 //
-//   members of its own metadata    always
+//   members of its own metadata    once that is open; until then those that it knew at its start
 //   a node that was removed        for a while more: the removal comes to it over the very connections that would be cut
 //   nodes that others know         while its own metadata does not name them: it may be behind, and then the leader may be
 //                                  a node that joined meanwhile, to which nobody here could answer
@@ -13,7 +13,6 @@
 // reaches for theirs, again and again, until it does; bounded. Left to others: the connections (transport), whether a
 // node may connect (a removed one may not).
 
-import type { Replica } from "../consensus/replica.ts";
 import { limits } from "../limits.ts";
 import type { Calls } from "../transport/calls.ts";
 import { withNewerKey } from "../transport/member-keys.ts";
@@ -23,14 +22,13 @@ import type { Change, ClusterState } from "./cluster-state.ts";
 import type { PeerAddress } from "./commands.ts";
 import { addressOf, peersOf } from "./member-service.ts";
 import type { NodeState } from "./node-registry.ts";
-import type { ClusterAccess } from "./controller-route.ts";
 
 /** Longer than the reconciler waits before it leaves a removed node out of the controller's log. */
 const lingerMs = 5_000;
 const verb = "cluster-peers";
 /** How often a node that reaches no leader asks another one. */
 const askMs = 1_000;
-/** Between two rounds of askForMember(). */
+/** Between two rounds of seek(). */
 const againMs = 100;
 /** A hinted address at which the member is not reached for so long is forgotten. */
 const hintMs = 10_000;
@@ -39,6 +37,13 @@ export interface PeerListParts {
   readonly world: World;
   readonly nodeId: number;
   readonly calls: Calls;
+  /** Node ids that packets reach now. */
+  readonly connected: () => readonly number[];
+  /** Takes the other nodes, and perhaps this one. */
+  readonly set: (peers: readonly Peer[]) => void;
+}
+
+interface Metadata {
   readonly state: () => ClusterState;
   /** Hears of every change from now on. */
   readonly onChange: (listener: (change: Change) => void) => void;
@@ -46,12 +51,6 @@ export interface PeerListParts {
   readonly leaderKnown: () => boolean;
   /** See refreshMetadata(). */
   readonly refresh: () => Promise<boolean>;
-  /** Node ids that packets reach now. */
-  readonly connected: () => readonly number[];
-  /** Peers as they were known before the metadata was: it may be behind them. */
-  readonly known: readonly Peer[];
-  /** Takes the other nodes, and perhaps this one. */
-  readonly set: (peers: readonly Peer[]) => void;
 }
 
 export class PeerList {
@@ -65,19 +64,48 @@ export class PeerList {
   readonly #told = new Map<number, Peer>();
   /** By node id; until: monotonic ms. */
   readonly #hints = new Map<number, { readonly address: PeerAddress; until: number }>();
+  /** null: the node is starting. */
+  #metadata: Metadata | null = null;
   #asked = 0;
   #timer: Timer | null = null;
   #closed = false;
 
   constructor(parts: PeerListParts) {
     this.#parts = parts;
-    for (const peer of parts.known) this.#told.set(peer.nodeId, peer);
-    parts.calls.serve(verb, () => Promise.resolve({ head: { peers: this.peers } }));
-    parts.onChange((change) => {
+  }
+
+  /** With the peers of the last run, or of the join. */
+  open(known: readonly Peer[]): void {
+    for (const peer of known) this.#told.set(peer.nodeId, peer);
+    this.#tell();
+  }
+
+  follow(metadata: Metadata): void {
+    this.#metadata = metadata;
+    // No earlier: an older program takes the answer for all the peers that there are.
+    this.#parts.calls.serve(verb, () => Promise.resolve({ head: { peers: this.peers } }));
+    metadata.onChange((change) => {
       if (change.kind === "nodeChanged") this.#changed(change.node, change.before);
     });
     this.#tell();
-    this.#askWhenLost();
+    this.#askWhenLost(metadata);
+  }
+
+  /** Learns from one of those that can be reached, in turn. Never rejects. */
+  async ask(): Promise<void> {
+    const others = this.#parts.connected();
+    if (others.length > 0) await this.#learnFrom(others[this.#asked++ % others.length]);
+  }
+
+  /** While the node starts: asks all members who that is, until one knows. Never rejects. */
+  async seek(nodeId: number): Promise<void> {
+    const { world, connected } = this.#parts;
+    const isWanted = (peer: Peer): boolean => peer.nodeId === nodeId && peer.provisional !== true;
+    while (this.#metadata === null && !this.#closed && !this.#told.has(nodeId)) {
+      const members = connected().filter((id) => !this.#provisional.includes(id));
+      await Promise.all(members.map((to) => this.#learnFrom(to, isWanted)));
+      await sleep(world, againMs);
+    }
   }
 
   /** These members may be at these addresses. Nothing else is believed, least of all a key. */
@@ -99,7 +127,7 @@ export class PeerList {
   introduce({ nodeId: id, host, port, key }: Peer): void {
     const peer: Peer = { nodeId: id, host, port, ...(key && { key }), provisional: true };
     const isKnown = this.peers.some(({ nodeId }) => nodeId === peer.nodeId);
-    if (!isKnown && !this.#parts.leaderKnown() && isPeer(peer) && isPort(peer.port))
+    if (!isKnown && this.#metadata?.leaderKnown() !== true && isPeer(peer) && isPort(peer.port))
       this.#learn([peer]);
   }
 
@@ -126,7 +154,8 @@ export class PeerList {
   }
 
   get peers(): readonly Peer[] {
-    const state = this.#parts.state();
+    if (this.#metadata === null) return [...this.#told.values()];
+    const state = this.#metadata.state();
     for (const nodeId of this.#told.keys())
       if (state.removedNodes.has(nodeId)) this.#told.delete(nodeId);
     const members = peersOf(state).map((peer) => withNewerKey(peer, this.#told.get(peer.nodeId)));
@@ -138,8 +167,8 @@ export class PeerList {
     }));
   }
 
-  #expireHints(): void {
-    const { world, connected, state, leaderKnown } = this.#parts;
+  #expireHints({ state, leaderKnown }: Metadata): void {
+    const { world, connected } = this.#parts;
     for (const [nodeId, hint] of this.#hints) {
       if (connected().includes(nodeId)) hint.until = world.monotonic() + hintMs;
       const { host, port } = state().nodes.get(nodeId)?.peer ?? {};
@@ -150,22 +179,19 @@ export class PeerList {
     }
   }
 
-  #askWhenLost(): void {
-    const { world, leaderKnown } = this.#parts;
+  #askWhenLost(metadata: Metadata): void {
     if (this.#closed) return;
-    this.#expireHints();
-    void (leaderKnown() ? this.#forgetProvisional() : this.#ask());
-    this.#timer = world.setTimer(askMs, () => this.#askWhenLost());
+    this.#expireHints(metadata);
+    void (metadata.leaderKnown() ? this.#forgetProvisional(metadata) : this.ask());
+    this.#timer = this.#parts.world.setTimer(askMs, () => this.#askWhenLost(metadata));
   }
 
-  /** One of those that can be reached, in turn. No answer is as good as one that tells nothing new. */
-  async #ask(): Promise<void> {
-    const { calls, nodeId } = this.#parts;
-    const others = this.#parts.connected().filter((other) => other !== nodeId);
-    if (others.length === 0) return;
-    const to = others[this.#asked++ % others.length];
+  /** No answer is as good as one that tells nothing new. */
+  async #learnFrom(to: number, isWanted: (peer: Peer) => boolean = () => true): Promise<void> {
     const isProvisional = this.#provisional.includes(to);
-    const peers = await askForPeers(calls, to);
+    const question = { to, verb, head: null, timeoutMs: askMs };
+    const answer = await this.#parts.calls.call(question).catch(() => null);
+    const peers = peersIn(answer?.head).filter(isWanted);
     if (isProvisional) for (const peer of peers) this.introduce(peer);
     else this.#learn(peers);
   }
@@ -176,48 +202,25 @@ export class PeerList {
   }
 
   /** A node that never was a member cannot be removed, and would keep its connections for ever. */
-  async #forgetProvisional(): Promise<void> {
+  async #forgetProvisional({ refresh }: Metadata): Promise<void> {
     const asked = this.#provisional;
-    if (asked.length === 0 || !(await this.#parts.refresh())) return;
+    if (asked.length === 0 || !(await refresh())) return;
     for (const nodeId of asked) this.#told.delete(nodeId);
     this.#tell();
   }
 
   #learn(peers: readonly Peer[]): void {
     if (peers.length === 0) return;
-    const { nodeId } = this.#parts;
+    const [{ nodeId }, reached] = [this.#parts, this.#parts.connected()];
     for (const peer of peers) {
       const known = this.#told.get(peer.nodeId);
+      // The node that was asked may be behind.
+      const { host, port } = known !== undefined && reached.includes(peer.nodeId) ? known : peer;
       if (peer.nodeId !== nodeId && (known !== undefined || this.#told.size < limits.nodesMax))
-        this.#told.set(peer.nodeId, withNewerKey(peer, known));
+        this.#told.set(peer.nodeId, withNewerKey({ ...peer, host, port }, known));
     }
     this.#tell();
   }
-}
-
-/** The peers that another node knows, itself included; none when it does not answer. Never rejects. */
-export async function askForPeers(calls: Calls, to: number): Promise<readonly Peer[]> {
-  try {
-    const { head } = await calls.call({ to, verb, head: null, timeoutMs: askMs });
-    return peersIn(head);
-  } catch {
-    return [];
-  }
-}
-
-/** Asks the nodes that `whom` names, round after round, until one knows the member, or `whom` gives null. Never rejects. */
-export async function askForMember(
-  { world, calls }: Pick<PeerListParts, "world" | "calls">,
-  nodeId: number,
-  whom: () => readonly number[] | null,
-): Promise<Peer | null> {
-  for (let others = whom(); others !== null; others = whom()) {
-    const told = await Promise.all(others.map((to) => askForPeers(calls, to)));
-    const member = told.flat().find((peer) => peer.nodeId === nodeId && peer.provisional !== true);
-    if (member !== undefined && whom() !== null) return member;
-    await sleep(world, againMs);
-  }
-  return null;
 }
 
 /** Of another node's answer; none where it is something else. */
@@ -237,20 +240,3 @@ function isPeer(value: unknown): value is Peer {
 }
 
 const isPort = (port: number): boolean => port >= 1 && port <= 65_535;
-
-/** Connects with the peers of any node that is reached: the leader may be one that joined while this node was away. */
-export async function learnPeers(
-  access: Pick<ClusterAccess, "calls" | "nodeId" | "reachable"> & {
-    readonly connect?: (peers: readonly Peer[]) => void;
-    readonly peerIds?: () => readonly number[];
-  },
-  { voters, learners }: Replica["members"],
-): Promise<void> {
-  const { calls, nodeId, reachable, connect, peerIds } = access;
-  const others = [...voters, ...learners].map((member) => member.nodeId);
-  const to = [...others, ...(peerIds?.() ?? [])].find(
-    (other) => other !== nodeId && reachable(other),
-  );
-  const peers = to === undefined ? [] : await askForPeers(calls, to);
-  if (peers.length > 0) connect?.(peers);
-}

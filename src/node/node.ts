@@ -514,7 +514,7 @@ function seatOf(
   const access: PeerAccess = {
     calls,
     reachable,
-    connect: (others) => transport.setPeers(others),
+    learnPeers: () => peers.list.ask(),
     peerIds: () => transport.links().map(({ nodeId }) => nodeId),
     wantedIncarnation: peers.wantedIncarnation,
     overtaken: peers.overtaken.signal,

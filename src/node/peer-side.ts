@@ -18,7 +18,7 @@ import type { OutPacket, Peer, Transport } from "../transport/transport.ts";
 import type { Host, HostOptions } from "../consensus/host.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { packetKinds } from "../consensus/wire/packet-kinds.ts";
-import { askForMember, PeerList } from "../cluster/peer-list.ts";
+import { PeerList } from "../cluster/peer-list.ts";
 import { WantedIncarnation } from "../cluster/wanted-incarnation.ts";
 import { codes, refuse, type Fault, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
@@ -68,6 +68,7 @@ type Signing = typeof import("./replaced-machine.ts");
 export class PeerSide {
   readonly transport: Transport;
   readonly calls: RpcChannel;
+  readonly list: PeerList;
   /** null: without a folder it cannot be recovered. */
   readonly survivor: SurvivingNode | null;
   /** Once open; null: the cluster was there before this start. */
@@ -95,7 +96,6 @@ export class PeerSide {
   #handover: AuthorityHandover | null = null;
   #closed = false;
   #owner: Owner | null = null;
-  #peers: PeerList | null = null;
   #removed = false;
   /** Why peers refuse this node, by peer; of those that it has not reached since. */
   readonly #refusals = new Map<number, Fault>();
@@ -107,8 +107,6 @@ export class PeerSide {
   readonly #senders = new Set<number>();
   /** Nodes that have called while they were unknown. */
   readonly #awaited = new Set<number>();
-  /** The other members as they were known before the metadata was. */
-  #first: readonly Peer[] = [];
 
   static async create(needs: PeerSideNeeds): Promise<PeerSide> {
     const { createCalls } = await import("../transport/rpc-channel.ts");
@@ -154,13 +152,12 @@ export class PeerSide {
       },
     });
     this.calls = createCalls({ world, transport: this.transport, nodeId, log });
+    const shared = { world, nodeId, calls: this.calls, connected: () => this.#connected() };
+    this.list = new PeerList({ ...shared, set: (peers) => this.#setPeers(peers) });
     const part: Omit<SurvivingNodeParts, "dir"> = {
-      world,
+      ...shared,
       log,
-      nodeId,
-      calls: this.calls,
       recovery: identity.recovery ?? 0,
-      connected: () => this.#connected(),
       isLed: () => this.#owner?.leaderKnown() === true,
       onResume: () => this.#connected().forEach((other) => this.#host?.onUp(other)),
       restart: (why) => this.end({ why, next: "restart" }),
@@ -195,8 +192,7 @@ export class PeerSide {
       this.founding = new Founding({ world: this.#world, listenMs, dir: this.#dir, isAlone });
       void this.founding.refuted.then((why) => this.refuseFolder(why));
     }
-    this.transport.setPeers(peers);
-    this.#first = peers;
+    this.list.open(peers);
   }
 
   /** Resolves when the node must not go on; its owner stops it. */
@@ -256,8 +252,8 @@ export class PeerSide {
     const isEarlier =
       (recoveryIn(cluster, this.#identity) ?? Infinity) < (this.#identity.recovery ?? 0);
     // Until then the metadata here may be older than a survivor.
-    if (!isEarlier || this.#peers === null || this.survivor?.isRecovering === true) return false;
-    const member = this.#peers.peers.find(({ nodeId }) => nodeId === from);
+    if (!isEarlier || this.#owner === null || this.survivor?.isRecovering === true) return false;
+    const member = this.list.peers.find(({ nodeId }) => nodeId === from);
     return member === undefined || (member.key ?? key) !== key;
   }
 
@@ -273,27 +269,20 @@ export class PeerSide {
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
    *  lead every log beside the real leaders. */
   #onSender(from: number): void {
-    if (!this.#senders.has(from)) void this.#awaitMember(from);
+    if (!this.#senders.has(from)) this.#awaitMember(from);
     this.#senders.add(from);
     if (!this.#hasForgotten(from)) return;
     const isRecovered = (this.#identity.recovery ?? 0) > 0;
     this.refuseFolder(forgottenMember(from, { knowsNobody: this.#knowsNobody, isRecovered }));
   }
 
-  /** It alone may know that this folder is old, and may be gone by the end of the start, when PeerList would ask who it is. */
-  async #awaitMember(from: number): Promise<void> {
+  /** It alone may know that this folder is old, and may be gone by the end of the start. */
+  #awaitMember(from: number): void {
     if (this.#awaited.has(from) || this.#awaited.size >= limits.nodesMax) return;
     if (!this.#isUnknown(from)) return;
     this.#awaited.add(from);
     this.#host?.recollection?.onUnknown(from);
-    const whom = () =>
-      this.#peers === null && !this.#closed && this.#isUnknown(from)
-        ? this.#connected().filter((id) => !this.#members.isProvisional(id))
-        : null;
-    const member = await askForMember({ world: this.#world, calls: this.calls }, from, whom);
-    if (member === null) return;
-    this.#first = [...this.#first, member];
-    this.transport.setPeers([...this.#members.peers, member]);
+    void this.list.seek(from);
   }
 
   /** A replaced or removed machine keeps its certificate of --secure, perhaps ca.key too, and must not stop a member with it. */
@@ -301,7 +290,7 @@ export class PeerSide {
     if (this.#tls?.isIssuedTo(from, certificate) === false) return;
     if (this.#tls === undefined || this.#owner?.state().removedNodes.size === 0)
       this.#onSender(from);
-    else void this.#awaitMember(from);
+    else this.#awaitMember(from);
   }
 
   #isUnknown(from: number): boolean {
@@ -358,27 +347,24 @@ export class PeerSide {
       if (change.kind === "controllerVoters" || change.kind === "nodeChanged")
         this.#handover?.changed();
     });
-    this.#peers = new PeerList({
-      world: this.#world,
+    const first = this.list.peers;
+    this.list.follow({
       state: () => owner.state(),
       onChange: (listener) => owner.onChange(listener),
       // A replica that waits for a warning hears who leads, but does not follow: it would not learn of the member that it waits for.
       leaderKnown: () => owner.leaderKnown() && this.#host?.recollection?.isWaiting !== true,
       refresh: () => owner.refresh(),
-      connected: () => this.#connected(),
-      nodeId: this.#nodeId,
-      calls: this.calls,
-      known: this.#first,
-      set: (peers) => this.#setPeers(peers),
     });
-    const first = () => this.#first;
-    void this.#announce(first, () => owner.leaderKnown());
+    void this.#announce(
+      () => first,
+      () => owner.leaderKnown(),
+    );
     void searchPeers({
       world,
       network: this.#network,
       news: this.#news,
       key: this.#key,
-      list: this.#peers,
+      list: this.list,
       isLost: () => !owner.leaderKnown(),
       hears: (other) => this.#host!.lives(other),
       isClosed: () => this.#closed || this.#removed,
@@ -447,14 +433,14 @@ export class PeerSide {
   }
 
   #setPeers(all: readonly Peer[]): void {
-    const state = this.#owner!.state();
+    if (this.#owner === null) return this.transport.setPeers(all);
+    const state = this.#owner.state();
     if (state.removedNodes.has(this.#nodeId)) this.#wasRemoved();
     for (const nodeId of state.removedNodes.keys()) this.#host?.recollection?.onRemoved(nodeId);
     const peers = all.filter(({ nodeId }) => nodeId !== this.#nodeId);
     const known = JSON.stringify(peers);
     // Before its own row is there the state is behind the others that this node was told of.
     if (!state.nodes.has(this.#nodeId)) return;
-    // Also when they are the same: a controller that begins anew sets those of another node.
     this.transport.setPeers(peers);
     if (this.#dir !== null && known !== this.#known) writePeers(this.#dir, peers);
     this.#known = known;
@@ -465,7 +451,7 @@ export class PeerSide {
     this.founding?.close();
     this.survivor?.close();
     this.#handover?.close();
-    this.#peers?.close();
+    this.list.close();
     this.calls.close();
     await this.transport.close();
   }
@@ -538,7 +524,7 @@ export class PeerSide {
   /** By the key that it has proven, which never counts as newer than one of the metadata. */
   #introduce({ moved: { nodeId, peer } }: AddressChange, { key }: Asker): null {
     const { host, port } = peer;
-    this.#peers!.introduce({ nodeId, host, port, ...(key === null ? {} : { key }) });
+    this.list.introduce({ nodeId, host, port, ...(key === null ? {} : { key }) });
     return null;
   }
 
@@ -547,7 +533,7 @@ export class PeerSide {
       ...peer,
       nodeId,
     }));
-    const [list, connected] = [this.#peers!, this.#connected()];
+    const [list, connected] = [this.list, this.#connected()];
     list.hint([its]);
     return { peers: [own, ...list.peers.filter(({ nodeId }) => connected.includes(nodeId))] };
   }

@@ -48,11 +48,6 @@ export class MemberKeys {
     return key === peer.key || key === this.#pending.get(nodeId) ? "own" : "other";
   }
 
-  /** Known by its own word alone. */
-  isProvisional(nodeId: number): boolean {
-    return this.#peers.get(nodeId)?.provisional === true;
-  }
-
   /** null: no member has that key. */
   ownerOf(key: string | null): number | null {
     return [...this.#peers.keys()].find((nodeId) => this.judge(nodeId, key) === "own") ?? null;

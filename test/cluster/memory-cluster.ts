@@ -103,8 +103,19 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
     const { world, journal, host, transport, calls, reachable } = process;
     const { nodeId } = this;
     const fresh = host.logIds().includes("controller") ? null : this.#initialMembers;
-    const connect = (others: readonly Peer[]): void => transport.setPeers(others);
-    const access: ControllerAccess = { world, nodeId, calls, reachable, connect };
+    const peers = new PeerList({
+      world,
+      nodeId,
+      calls,
+      connected: () => transport.links().flatMap((link) => (link.connected ? [link.nodeId] : [])),
+      set: (list) => {
+        this.#known = list;
+        transport.setPeers(list);
+      },
+    });
+    peers.open(this.#known);
+    const learnPeers = () => peers.ask();
+    const access: ControllerAccess = { world, nodeId, calls, reachable, learnPeers };
     const seated = fresh === null ? access : { ...access, initialMembers: fresh };
     let opened: Controller | null = null;
     serveCopies({ ...process, nodeId }, host, () => opened);
@@ -115,20 +126,11 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
     const version = versionOf(this.program);
     const told = { version, peer: { host: "memory", port: nodeId }, ...standing(this.region) };
     await registerNode({ controller, world, nodeId, told });
-    const peers = new PeerList({
-      world,
+    peers.follow({
       state: () => controller.state,
       onChange: (listener) => void controller.onChange(listener),
-      nodeId,
-      calls,
       leaderKnown: () => controller.reachesLeader,
       refresh: () => refreshMetadata(controller),
-      connected: () => transport.links().flatMap((link) => (link.connected ? [link.nodeId] : [])),
-      known: [],
-      set: (list) => {
-        this.#known = list;
-        transport.setPeers(list);
-      },
     });
     // As the broker does it.
     controller.onChange((change) => {

@@ -1,35 +1,38 @@
-// What is believed of a node that has only introduced itself.
+// What is believed of the peers that another node tells of.
 
 import { expect, test } from "bun:test";
 
-import { ClusterState } from "../../src/cluster/cluster-state.ts";
 import { PeerList } from "../../src/cluster/peer-list.ts";
 import type { Calls } from "../../src/transport/calls.ts";
+import type { Peer } from "../../src/transport/transport.ts";
 import { systemWorld } from "../../src/world.ts";
 
+const place = { host: "memory", port: 1 };
+
+/** Node 9 tells, and is the only one that is reached. */
+async function peersAfter({ known, told }: Record<"known" | "told", readonly Peer[]>) {
+  const calls = { call: () => Promise.resolve({ head: { peers: told } }) } as unknown as Calls;
+  const parts = { world: systemWorld, nodeId: 1, calls, connected: () => [9] };
+  const list = new PeerList({ ...parts, set: () => undefined });
+  list.open(known);
+  await list.ask();
+  return list.peers;
+}
+
 test("whom an introduced node tells of is provisional, and it changes no known node's key", async () => {
-  const place = { host: "memory", port: 1 };
-  const known = { nodeId: 2, ...place, key: "own", keySince: 1 };
-  const told = [2, 8].map((nodeId) => ({ nodeId, ...place, key: "forged", keySince: 2 }));
-  const calls = { serve: () => undefined, call: () => Promise.resolve({ head: { peers: told } }) };
-  const learnt = Promise.withResolvers<void>();
-  const list = new PeerList({
-    world: systemWorld,
-    nodeId: 1,
-    calls: calls as unknown as Calls,
-    state: () => new ClusterState(),
-    onChange: () => undefined,
-    leaderKnown: () => false,
-    refresh: () => Promise.resolve(false),
-    connected: () => [9],
-    known: [known, { nodeId: 9, ...place, provisional: true }],
-    set: (peers) => peers.length === 3 && learnt.resolve(),
-  });
-  await learnt.promise;
-  list.close();
-  expect(list.peers).toEqual([
-    known,
+  const known: Peer[] = [
+    { nodeId: 2, ...place, key: "own", keySince: 1 },
     { nodeId: 9, ...place, provisional: true },
+  ];
+  const told = [2, 8].map((nodeId) => ({ nodeId, ...place, key: "forged", keySince: 2 }));
+  expect(await peersAfter({ known, told })).toEqual([
+    ...known,
     { nodeId: 8, ...place, key: "forged", provisional: true },
   ]);
+});
+
+test("a member's answer takes no peer away, and moves only those that are not reached", async () => {
+  const known = [2, 3, 9].map((nodeId) => ({ nodeId, ...place }));
+  const told = [3, 9].map((nodeId) => ({ nodeId, ...place, port: 2 }));
+  expect(await peersAfter({ known, told })).toEqual([known[0], told[0], known[2]]);
 });

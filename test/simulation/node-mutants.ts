@@ -382,7 +382,7 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "a node that has a leader believes an introduction",
     file: "src/cluster/peer-list.ts",
-    find: "!isKnown && !this.#parts.leaderKnown()",
+    find: "!isKnown && this.#metadata?.leaderKnown() !== true",
     replace: "!isKnown",
     test: "test/simulation/controller.test.ts",
   },

@@ -99,7 +99,7 @@ export const restoreMutants: readonly Mutant[] = [
   {
     id: "a node learns who an unknown member is only after its start",
     file: "src/node/peer-side.ts",
-    find: "this.transport.setPeers([...this.#members.peers, member]);",
+    find: "void this.list.seek(from);",
     replace: "",
     test: "test/simulation/controller.test.ts",
   },
