@@ -24,10 +24,12 @@ import { isQuorum, votersOf, type LogCopy } from "./replica-verdict.ts";
 import { includes, succeeds } from "./topic-state.ts";
 
 const verb = "log-terms";
+/** From this level on, only a node that is starting refuses it. */
+const verbSince = 4;
 const askMsMax = 1_000;
 /** In one answer. Older ones count as deleted. */
 const termsMax = 1_000;
-/** A process that refuses the verb for longer is an older program, and not one that is starting. */
+/** Below that level, a process that refuses the verb for longer is an older program, and not one that is starting. */
 const startMsMax = 5_000;
 
 interface Question {
@@ -126,7 +128,7 @@ export class Departures {
       return answer.head as Answer;
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
-      if (error.retryable) return "silent";
+      if (error.retryable || host.levels.writes(verb, verbSince)) return "silent";
       const key = `${to} ${host.bootIdOf(to)}`;
       const since = this.#refusedAt.get(key) ?? world.monotonic();
       this.#refusedAt.set(key, since);

@@ -111,6 +111,10 @@ describe("a replica that was moved away while its node was down", () => {
       request.verb === "log-terms"
         ? Promise.reject(new Fault("invalid_request", "unknown verb"))
         : call(request);
+    await cluster.world.run(40_000);
+    // In this level all know the verb: they are starting, again and again.
+    expect(holder.host.stored(logId)).not.toBeNull();
+    holder.host.levels.follow({ level: 3, version: "0.2.0" });
     await cluster.world.run(15_000);
     // One refusal may come from a node that is starting.
     expect(holder.host.stored(logId)).not.toBeNull();
