@@ -10,7 +10,7 @@ import { Fault } from "../errors.ts";
 import { checkShare } from "../fair-share.ts";
 import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
-import { within } from "../world.ts";
+import { sleep, within } from "../world.ts";
 import { finds, rows, type CatalogTable, type Subscription } from "./catalog-table.ts";
 import { streamLimits } from "./limits.ts";
 import { checkedNamed, topicOf } from "./names.ts";
@@ -39,6 +39,7 @@ export interface Report {
 const askedAtOnce = 64;
 /** Often only the question for its tail shows that a stream is offline. */
 const lookAgainMs = 500;
+const emptyClaimMs = 1_000;
 
 export class Subscriptions {
   readonly #parts: Parts;
@@ -126,6 +127,9 @@ export class Subscriptions {
     const { nonce, config } = subscription;
     if (config.delivery.type !== "pull-wake") throw invalid(`${id} is told by its webhook`);
     const tailed = await this.withOnlineTails(this.linksOf(subscription));
+    // The work may be offline for this node alone: then the next wake follows at once, and a worker elsewhere should get it.
+    if (!tailed.some(isPending) && !tailed.every((link) => this.isOnline(link)))
+      await sleep(world, emptyClaimMs);
     let links = tailed;
     await catalog.change((table) => {
       const [before, now] = [rowOf(table, id), world.now()];

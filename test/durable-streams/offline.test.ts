@@ -44,7 +44,32 @@ async function fiveNodes() {
   const told = async () => (await streams.extentOf(await streams.find(wakes))).tail;
   const write = (path: string) =>
     world.until(streams.use(path).then((one) => streams.append(one, append)));
-  return { site, cluster, world, lost, offline, online, subscriptions, subscribe, told, write };
+  return {
+    site,
+    doors,
+    cluster,
+    world,
+    lost,
+    offline,
+    online,
+    subscriptions,
+    subscribe,
+    told,
+    write,
+  };
+}
+
+/** Claims "both", acknowledges all, and answers which streams had work. */
+async function work(subscriptions: DurableStreams["subscriptions"]) {
+  const { subscription, links } = await subscriptions.claim("both", "worker");
+  await subscriptions.report("both", {
+    token: subscriptions.signer()!.token(subscription),
+    wakeId: wakeIdOf(subscription),
+    generation: subscription.generation,
+    acks: new Map(links.map(({ path, tail }) => [path, tail])),
+    isDone: true,
+  });
+  return links.filter(isPending).map(({ path }) => path);
 }
 
 test("subscriptions are woken at once while a stream is offline", async () => {
@@ -68,17 +93,6 @@ test("subscriptions are woken at once while a stream is offline", async () => {
 test("a subscription goes on with its other streams, and gets the offline one's work when that is back", async () => {
   const { site, cluster, world, lost, offline, online, subscriptions, subscribe, told, write } =
     await fiveNodes();
-  const work = async () => {
-    const { subscription, links } = await subscriptions.claim("both", "worker");
-    await subscriptions.report("both", {
-      token: subscriptions.signer()!.token(subscription),
-      wakeId: wakeIdOf(subscription),
-      generation: subscription.generation,
-      acks: new Map(links.map(({ path, tail }) => [path, tail])),
-      isDone: true,
-    });
-    return links.filter(isPending).map(({ path }) => path);
-  };
   await subscribe("both", offline, online);
   await write(offline);
   await world.run(1_000);
@@ -89,7 +103,7 @@ test("a subscription goes on with its other streams, and gets the offline one's 
     // A leader that sleeps notices its lost majority only when it is asked.
     await world.run(4_000);
     expect(await world.until(told())).toBe(count);
-    expect(await world.until(work())).toEqual([online]);
+    expect(await world.until(work(subscriptions))).toEqual([online]);
   }
   await world.run(2_000);
   expect(await world.until(subscriptions.find("both"))).toMatchObject({
@@ -99,5 +113,23 @@ test("a subscription goes on with its other streams, and gets the offline one's 
   for (const id of lost) await world.until(site.start(cluster.node(id)));
   await world.run(12_000);
   expect(await world.until(told())).toBe(3);
-  expect(await world.until(work())).toEqual([offline]);
+  expect(await world.until(work(subscriptions))).toEqual([offline]);
+}, 120_000);
+
+test("a worker at a node that alone cannot reach the work does not spin, and leaves it to others", async () => {
+  const { doors, cluster, world, offline, subscribe, told, write } = await fiveNodes();
+  await subscribe("both", offline);
+  const waker = cluster.leaderOf(durableStreamsTopic)!.nodeId;
+  const voters = idsOf(
+    cluster.node(1).broker.controller.state.topic(topicOf(offline))!.assignments[0],
+  );
+  const blind = [2, 3, 4, 5].find((id) => id !== waker && !voters.includes(id))!;
+  for (const id of voters) cluster.network.cut(blind, id);
+  await world.run(5_000);
+  await write(offline);
+  const tryAt = (nodeId: number) => work(doors[nodeId - 1].subscriptions).catch(() => null);
+  for (const end = world.monotonic() + 3_000; world.monotonic() < end; await world.run(30))
+    await world.until(tryAt(blind));
+  expect(await world.until(told())).toBeLessThan(6);
+  expect(await world.until(Promise.all([blind, waker].map(tryAt)))).toEqual([null, [offline]]);
 }, 120_000);
