@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { pack } from "msgpackr/pack";
 import { parseKnownNames } from "../bytes/numeric-names.ts";
-import { Fault, messageOf } from "../errors.ts";
+import { Fault, fetchMessageOf } from "../errors.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
 import { isSealed, seal, unseal } from "../sealed-secrets.ts";
 import { fetchTrusting } from "../tls/trust.ts";
@@ -77,9 +77,7 @@ export class Remote {
         );
         return answer(read.ok ? read.value : null, verb) as Answer<V>;
       } catch (thrown) {
-        // Deno says only "fetch failed", and the rest in the cause.
-        const reason = thrown instanceof TypeError ? (thrown.cause ?? thrown) : thrown;
-        const [message] = messageOf(reason).split(". For more information");
+        const message = fetchMessageOf(thrown);
         // A refusal says more than the silence of another node.
         if (thrown instanceof Fault && thrown.code === "node_unreachable") why ||= message;
         else if (thrown instanceof Fault) why = `${url}: ${message}`;
