@@ -189,6 +189,20 @@ test("connectors are made, listed and dropped", async () => {
   ]);
 }, 60_000);
 
+/** To the next request, this is the node's stop. */
+function stoppingAt(closing: AbortSignal): Disposable {
+  const stack = new DisposableStack();
+  const parts = stack.use(spyOn(ScriptCall.prototype, "parts"));
+  parts.mockImplementation(function (this: ScriptCall) {
+    parts.mockRestore();
+    const { services } = this.call;
+    stack.adopt({ closing: services.closing }, (before) => void Object.assign(services, before));
+    Object.assign(services, { closing });
+    return this.parts();
+  });
+  return stack;
+}
+
 const success = [{ commandStatus: { status: "SUCCESS" } }];
 
 test.each([
@@ -201,15 +215,7 @@ test.each([
   "a statement that is written as the node stops is called done: %s",
   async (ksql, answer) => {
     const closing = new AbortController();
-    using stack = new DisposableStack();
-    using parts = spyOn(ScriptCall.prototype, "parts");
-    parts.mockImplementation(function (this: ScriptCall) {
-      parts.mockRestore();
-      const { services } = this.call;
-      stack.adopt({ closing: services.closing }, (before) => void Object.assign(services, before));
-      Object.assign(services, { closing: closing.signal });
-      return this.parts();
-    });
+    using _ = stoppingAt(closing.signal);
     using change = spyOn(StoredCatalogue.prototype, "change");
     change.mockImplementation(function (this: StoredCatalogue, ...given) {
       change.mockRestore();
@@ -217,6 +223,19 @@ test.each([
       return this.change(...given);
     });
     expect(await (await post("/ksql", { ksql })).json()).toMatchObject(answer);
+  },
+  60_000,
+);
+
+test.each([
+  ["terminate", () => post("/ksql/terminate", {})],
+  ["export", () => fetch(`${broker.url}/v1/sql/export`)],
+])(
+  "what a stop cuts short is no success: %s",
+  async (_name, send) => {
+    expect((await send()).status).toBe(200);
+    using _ = stoppingAt(AbortSignal.abort());
+    expect((await send()).status).toBe(503);
   },
   60_000,
 );

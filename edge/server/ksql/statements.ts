@@ -2,7 +2,7 @@
 
 import { Fault } from "../../../src/errors.ts";
 import { fail } from "../../../src/sql/errors.ts";
-import { Script } from "../../../src/sql/server/script.ts";
+import type { Script } from "../../../src/sql/server/script.ts";
 import type { HttpAnswer } from "../../http/message.ts";
 import type { RouteContext } from "../route-context.ts";
 import { refusalOfSql, ScriptCall } from "../sql/script-call.ts";
@@ -59,7 +59,8 @@ export async function terminate(call: RouteContext): Promise<unknown> {
       "invalid_request",
       "deleteTopicList is not supported: use DROP .. DELETE TOPIC",
     );
-  const script = new Script(await new ScriptCall(call).parts(), { sql: "TERMINATE ALL;" });
-  const events = await Array.fromAsync(script.run());
+  const scriptCall = new ScriptCall(call);
+  const script = await scriptCall.script({ sql: "TERMINATE ALL;" });
+  const events = await Array.fromAsync(scriptCall.whileAllowed(script.run()));
   return events.flatMap((event) => (event.type === "done" ? [entityOf(event)] : []));
 }

@@ -17,7 +17,8 @@ export async function answerExport(call: RouteContext): Promise<HttpAnswer> {
     source?: string;
   };
   try {
-    const { broker, jobs, rights, owner, signal } = await new ScriptCall(call).parts();
+    const scriptCall = new ScriptCall(call);
+    const { broker, jobs, rights, owner, signal } = await scriptCall.parts();
     const { catalogue } = await StoredCatalogue.read(jobs);
     const shown = new Map(
       [...catalogue.sources].filter(([, source]) => showsSource(rights, source)),
@@ -33,7 +34,7 @@ export async function answerExport(call: RouteContext): Promise<HttpAnswer> {
     const registry = originOf(call.context) + registryPath;
     const question: ExportQuestion = { sources, to, kafka, registry };
     const texts = await Array.fromAsync(
-      jobs.transient<string>({ ...owner, kind: "sql" }, question, signal),
+      scriptCall.whileAllowed(jobs.transient<string>({ ...owner, kind: "sql" }, question, signal)),
     );
     return respond(
       call.context,

@@ -106,7 +106,7 @@ export class ScriptCall {
 
   /** All but empty texts. Ends what runs, and throws, when the credential ends or the node stops: a Worker's own key would go on.
    *  A stop hides no change that was made. */
-  async *whileAllowed<Item>(items: AsyncGenerator<Item>): AsyncGenerator<Item> {
+  async *whileAllowed<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item> {
     const stop = this.call.watch((why) => this.end(why));
     const check = ({ isCutShort }: { readonly isCutShort: boolean }): void => {
       if (this.#ending.signal.reason instanceof Fault) throw this.#ending.signal.reason;
