@@ -384,6 +384,19 @@ function captureTests(server: MysqlServer): void {
 
 /** A pooler of transactions gives the server's session to others between any two of them. */
 function poolerTests(server: PostgresServer): void {
+  test("a server that refuses the name array_nulls, as CockroachDB does, is written to", async () => {
+    const query = Reflect.get(Client.prototype, "query") as (sql: unknown) => Promise<QueryResult>;
+    function refusing(this: Client, sql: string | { text: string }) {
+      const text = typeof sql === "string" ? sql : sql.text;
+      if (!text.includes("array_nulls")) return query.call(this, sql);
+      return query.call(this, text.includes("pg_settings") ? "SELECT WHERE false" : "SHOW refused");
+    }
+    using _ = spyOn(Client.prototype, "query").mockImplementation(refusing as never);
+    const settings = { "connection.url": server.url(), "auto.create": "true" };
+    await writeSink(sqlSink, settings, [{ topic: "akin", value: { id: 1 } }]);
+    expect(await server.query("TABLE akin")).toHaveLength(1);
+  });
+
   test("no setting stays behind a transaction, but those that poolers keep for each client", async () => {
     await server.query("CREATE DATABASE pooled");
     await server.query(`CREATE SCHEMA "it's"; CREATE TABLE t (id int PRIMARY KEY)`, "pooled");

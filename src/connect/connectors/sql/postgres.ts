@@ -81,27 +81,28 @@ export async function connect(server: Server): Promise<Database> {
     ssl: server.tls ?? false,
     application_name: "rivulet",
   });
-  const database = databaseOf(client, server);
+  const close = () => void client.connection.stream.destroy();
   try {
-    await inTime(client.connect(), server, () => database.close());
-    return database;
+    await inTime(client.connect(), server, close);
+    return databaseOf(client, server, await inTime(settingsOf(client, server), server, close));
   } catch (thrown) {
-    database.close();
+    close();
     throw thrown;
   }
 }
 
 /** For one transaction: a pooler may give the session to an application next, whose rows would then go to our schema. */
-function settingsOf(client: Client, { schema, timeoutMs }: Server): string {
-  // CockroachDB has no array_nulls to SET.
+async function settingsOf(client: Client, { schema, timeoutMs }: Server): Promise<string> {
+  // CockroachDB refuses this name in SET, and in current_setting() even where it may be missing.
+  const { rows } = await client.query("SELECT 1 FROM pg_settings WHERE name = 'array_nulls'");
   return `SET LOCAL TimeZone = UTC; SET LOCAL DateStyle = ISO; SET LOCAL IntervalStyle = postgres;
     SET LOCAL bytea_output = hex; SET LOCAL extra_float_digits = 3;
-    SET LOCAL idle_in_transaction_session_timeout = ${timeoutMs}; SET LOCAL statement_timeout = ${2 * timeoutMs};
-    SELECT set_config('array_nulls', 'on', true) WHERE current_setting('array_nulls', true) = 'off'
+    SET LOCAL idle_in_transaction_session_timeout = ${timeoutMs}; SET LOCAL statement_timeout = ${2 * timeoutMs}
+    ${rows.length === 0 ? "" : "; SET LOCAL array_nulls = on"}
     ${schema === null ? "" : `; SELECT set_config('search_path', ${client.escapeLiteral(schema)}, true)`}`;
 }
 
-function databaseOf(client: Client, server: Server): Database {
+function databaseOf(client: Client, server: Server, settings: string): Database {
   const close = () => void client.connection.stream.destroy();
   const query = (text: string, cells: readonly Cell[] = [], more = {}) =>
     inTime(
@@ -109,7 +110,6 @@ function databaseOf(client: Client, server: Server): Database {
       server,
       close,
     ).catch(explain);
-  const settings = settingsOf(client, server);
   let isInTransaction = false;
   const run: Database["run"] = async (sql, cells) => {
     if (isInTransaction || sql === "BEGIN") {
