@@ -53,7 +53,8 @@ export const appShapes = {
         warnings: listOf(text),
         report: {
           type: "object",
-          description: "Since it started: records, epochs, late, failed, restored; and its lag",
+          description:
+            "Since it started: records, epochs, late, failed, restored; while it runs, its lag",
         },
       }),
     ),

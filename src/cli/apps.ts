@@ -166,12 +166,7 @@ async function statusOnce(
 async function show({ options, terminal }: Invocation, status: Status): Promise<number> {
   const counts = ["lag", "records", "late", "failed"] as const;
   const rows = status.tasks.map(({ task, state, nodeId, report }) =>
-    [
-      task,
-      state,
-      nodeId,
-      ...counts.map((name) => (name === "lag" && state !== "running" ? null : report[name])),
-    ].map((cell) => String(cell ?? "-")),
+    [task, state, nodeId, ...counts.map((name) => report[name])].map((cell) => String(cell ?? "-")),
   );
   const notes = status.tasks.flatMap(({ task, trace, warnings }) =>
     [trace === null ? [] : withoutOurStack(trace), warnings]

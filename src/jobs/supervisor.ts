@@ -73,7 +73,8 @@ export class Supervisor {
   status(): Omit<TaskStatus, "nodeId"> {
     const state = this.#state();
     const trace = state === "restarting" || state === "failed" ? this.#trace : null;
-    return { task: this.#parts.index, state, trace, ...this.#told };
+    const report = state === "running" ? this.#told.report : withoutLag(this.#told.report);
+    return { task: this.#parts.index, state, trace, ...this.#told, report };
   }
 
   /** The run of the newest spec, which may be just starting. Throws the Fault task_unavailable. */
@@ -134,7 +135,7 @@ export class Supervisor {
     if (ending === null) await run.stop();
     if ((await run.ended).isToBlame === true) this.#processDeaths = processDeathsMax;
     this.#run = null;
-    this.#told = { ...this.#told, warnings: [] };
+    this.#told = { report: withoutLag(this.#told.report), warnings: [] };
     if (world.monotonic() - since > healedMs) this.#failures = 0;
     return ending;
   }
@@ -164,4 +165,10 @@ export class Supervisor {
   #log(line: LogLine): void {
     if (this.lines.push(line) > linesMax) this.lines.shift();
   }
+}
+
+/** Counts stay true when a run ends, but the input goes on growing. */
+function withoutLag(report: TaskStatus["report"]): TaskStatus["report"] {
+  const { lag: _, ...counts } = report;
+  return counts;
 }

@@ -130,10 +130,8 @@ function sourceNote({
 }
 
 function queryRow({ query, state, nodeId, report, trace, warnings }: QueryFacts): Cell[] {
-  // Only a task that runs measures its lag.
-  const known: typeof report = state === "running" ? report : { ...report, lag: null };
   const counts = ["records", "failed", "late", "lag"].map(
-    (name) => (known[name] ?? null) as number | null,
+    (name) => (report[name] ?? null) as number | null,
   );
   return [
     query.id,
