@@ -64,6 +64,22 @@ export class SharedMap<V> {
   }
 }
 
+/** Gives what `read`, which is pure, makes of each shard, and remembers it: after a change only that shard is read again. Not
+ *  of small maps, of which a node may have hundreds of thousands. */
+export function perShard<V, Summary>(
+  read: (shard: ReadonlyMap<string, V>) => Summary,
+): (map: SharedMap<V>) => readonly Summary[] {
+  const known = new WeakMap<object, Summary>();
+  return ({ shards }) =>
+    shards.map((shard) => {
+      let summary = known.get(shard);
+      if (summary !== undefined) return summary;
+      summary = read(shard);
+      if (shards.length > 1) known.set(shard, summary);
+      return summary;
+    });
+}
+
 /** A power of two. */
 function shardsFor(size: number): number {
   return size <= smallSize ? 1 : 2 ** Math.round(Math.log2(size) / 2);

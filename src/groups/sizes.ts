@@ -5,9 +5,11 @@
 import { int32At } from "../bytes/big-endian.ts";
 import { charBytes } from "../coordinator/char-bytes.ts";
 import type { ClassicGroup, ClassicMember } from "./classic/classic-group.ts";
+import { subscriptionsOf } from "./consumer/subscriptions.ts";
 import type { ConfigsState, ConsumerState, GroupState, MemberState } from "./group-state.ts";
 import type { ClassicProtocol } from "./requests.ts";
 import type { ShareMember } from "./share/share-state.ts";
+import { perShard } from "./shared-map.ts";
 import type { Topics } from "./turn.ts";
 
 /** Without its metadata. */
@@ -37,19 +39,28 @@ export function stateBytes(state: GroupState | undefined, topics: Topics): numbe
 }
 
 function consumerGroupBytes(state: ConsumerState, topics: Topics): number {
-  const said = sumOf(state.members.values(), consumerMemberBytes);
-  return textBytes(state.group.rebalanceReason) + said + targetBytes(state, topics);
+  return textBytes(state.group.rebalanceReason) + saidBytes(state) + targetBytes(state, topics);
+}
+
+export const saidBytes = sumOfMembers(consumerMemberBytes);
+const givenBytes = sumOfMembers(({ target }) =>
+  sumOf(target, ({ partitions }) => assignedTopicBytes(partitions.length)),
+);
+
+function sumOfMembers(sizeOf: (member: MemberState) => number) {
+  const sums = perShard<MemberState, number>((shard) => sumOf(shard.values(), sizeOf));
+  return ({ members }: ConsumerState): number => sumOf(sums(members), (sum) => sum);
 }
 
 /** Of a consumer group's partitions, as soon as they are wanted: they are assigned later, when nobody can be refused. Each who
- *  wants a topic may get a part of it. Cost: a walk over what the members say. */
-export function targetBytes({ members, patterns }: ConsumerState, topics: Topics): number {
+ *  wants a topic may get a part of it. Cost: a walk over the subscriptions. */
+export function targetBytes(group: ConsumerState, topics: Topics): number {
+  const { patterns } = group;
   const [readers, searchers] = [new Map<string, number>(), new Map<string, number>()];
-  let assigned = 0;
-  for (const { metadata, target } of members.values()) {
-    for (const name of metadata.subscribedTopicNames) add(readers, name, 1);
-    add(searchers, metadata.subscribedTopicRegex ?? "", 1);
-    assigned += sumOf(target, ({ partitions }) => assignedTopicBytes(partitions.length));
+  const assigned = givenBytes(group);
+  for (const { metadata, count } of subscriptionsOf(group)) {
+    for (const name of metadata.subscribedTopicNames) add(readers, name, count);
+    add(searchers, metadata.subscribedTopicRegex ?? "", count);
   }
   for (const [pattern, count] of searchers)
     for (const name of patterns.get(pattern)?.topics ?? []) add(readers, name, count);

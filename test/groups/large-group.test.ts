@@ -2,7 +2,13 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { ClassicGroup } from "../../src/groups/classic/classic-group.ts";
-import { Club } from "./club.ts";
+import { namesWanted } from "../../src/groups/consumer/assignment.ts";
+import { withoutTaken } from "../../src/groups/consumer/reconciliation.ts";
+import { subscriptionsOf } from "../../src/groups/consumer/subscriptions.ts";
+import { blankConsumer, blankMember, type MemberState } from "../../src/groups/group-state.ts";
+import { SharedMap } from "../../src/groups/shared-map.ts";
+import { stateBytes } from "../../src/groups/sizes.ts";
+import { Club, TrialTopics } from "./club.ts";
 
 const offer = (...names: string[]) => names.map((name) => ({ name, metadata: new Uint8Array() }));
 
@@ -43,3 +49,56 @@ test.each(["joins again", "restarts", "leaves"])(
     expect(club.refused("joinGroup", cem)).toBeUndefined();
   },
 );
+
+function consumerGroupOf(members: readonly MemberState[]) {
+  return { ...blankConsumer, members: SharedMap.of(members.map((one, at) => [`m${at}`, one])) };
+}
+
+test("after a change of a consumer group few members are read again, and the change is seen", () => {
+  const read = new Set<number>();
+  const ownerOf = (partition: number, topic: string): MemberState => {
+    const target = [{ topicId: "t", partitions: [partition], assignmentEpochs: null }];
+    const metadata = { ...blankMember.metadata, subscribedTopicNames: [topic] };
+    const current = { ...blankMember.current, assignedPartitions: target };
+    return new Proxy(
+      { metadata, target, current },
+      { get: (member, part: keyof MemberState) => read.add(partition) && member[part] },
+    );
+  };
+  const topics = new TrialTopics({ orders: 2_000 });
+  const facts = (group: typeof blankConsumer) => ({
+    bytes: stateBytes(group, topics),
+    names: [...namesWanted(group)].sort(),
+    free: withoutTaken(group, "m2", [{ topicId: "t", partitions: [0, 1, 2, 1_000] }])[0].partitions,
+  });
+  const members = Array.from({ length: 1_000 }, (_, at) => ownerOf(at, "orders"));
+  const group = consumerGroupOf(members);
+  expect(facts(group)).toMatchObject({ names: ["orders"], free: [2, 1_000] });
+  read.clear();
+  members[0] = ownerOf(1_000, "audit");
+  const after = facts({ ...group, members: group.members.with([["m0", members[0]]]) });
+  expect(read.size).toBeLessThan(200);
+  const { bytes } = facts(consumerGroupOf(members));
+  expect(after).toEqual({ bytes, names: ["audit", "orders"], free: [0, 2] });
+});
+
+const speaking = (...names: string[]) => ({
+  sessionTimeoutMs: 1,
+  supportedProtocols: offer(...names),
+});
+
+test.each<Partial<MemberState["metadata"]>>([
+  { subscribedTopicNames: ["orders"] },
+  { subscribedTopicRegex: "o.*" },
+  { skipsInternalTopics: true },
+  { forbiddenTopics: ["orders"] },
+  { classicMemberMetadata: null },
+  { classicMemberMetadata: speaking("sticky") },
+])("members are counted together unless one has %j", (other) => {
+  const usual = { ...blankMember.metadata, classicMemberMetadata: speaking("range") };
+  const members = [{}, other, { clientId: "c" }].map((own) => ({
+    ...blankMember,
+    metadata: { ...usual, ...own },
+  }));
+  expect(subscriptionsOf(consumerGroupOf(members)).map(({ count }) => count)).toEqual([2, 1]);
+});

@@ -13,6 +13,7 @@ import type { GroupRecord } from "../record-types.ts";
 import type { KnownTopic, Topics, Turn } from "../turn.ts";
 import { assignors, defaultAssignor, type Shares } from "./assignors.ts";
 import { countAtHome } from "./locality.ts";
+import { subscriptionsOf, type Wanted } from "./subscriptions.ts";
 
 /** The group as it stands, when it is a consumer group. */
 export function consumerState(turn: Turn, groupId: string): ConsumerState | null {
@@ -27,7 +28,7 @@ export function wantedTopics(group: ConsumerState, { metadata }: MemberState): R
 
 function foundBy(
   { patterns }: ConsumerState,
-  { subscribedTopicRegex: pattern, skipsInternalTopics, forbiddenTopics }: MemberState["metadata"],
+  { subscribedTopicRegex: pattern, skipsInternalTopics, forbiddenTopics }: Wanted,
 ): readonly string[] {
   const found = patterns.get(pattern ?? "")?.topics ?? [];
   if (!skipsInternalTopics && forbiddenTopics.length === 0) return found;
@@ -45,8 +46,8 @@ function topicsOf(group: ConsumerState, topics: Topics): readonly KnownTopic[] {
 /** By any member. */
 export function namesWanted(group: ConsumerState): ReadonlySet<string> {
   const names = new Set<string>();
-  const searchers = new Map<string, MemberState["metadata"]>();
-  for (const { metadata } of group.members.values()) {
+  const searchers = new Map<string, Wanted>();
+  for (const { metadata } of subscriptionsOf(group)) {
     for (const name of metadata.subscribedTopicNames) names.add(name);
     if (metadata.subscribedTopicRegex) searchers.set(searchOf(metadata), metadata);
   }
@@ -55,7 +56,7 @@ export function namesWanted(group: ConsumerState): ReadonlySet<string> {
 }
 
 /** The same for members to whom foundBy() gives the same: a thousand may have one pattern that finds thousands of topics. */
-function searchOf(of: MemberState["metadata"]): string {
+function searchOf(of: Wanted): string {
   return `${of.skipsInternalTopics}/${of.forbiddenTopics.join()}/${of.subscribedTopicRegex ?? ""}`;
 }
 

@@ -31,6 +31,7 @@ import {
 import { canBecomeClassic, convertToClassic, withIds, withNames } from "./conversion.ts";
 import { removeMembers } from "./leaving.ts";
 import { memberStates, partitionCount, withoutTaken } from "./reconciliation.ts";
+import { subscriptionsOf } from "./subscriptions.ts";
 
 type Join = RequestOf<"joinGroup">;
 
@@ -80,10 +81,10 @@ export function joinAsClassic(
   };
 }
 
-function speaksWith({ members }: ConsumerState, { protocolType, protocols }: Join): boolean {
-  const others = Array.from(members.values(), ({ metadata }) => metadata.classicMemberMetadata)
-    .filter((classic) => classic !== null)
-    .map(({ supportedProtocols }) => new Set(supportedProtocols.map(({ name }) => name)));
+function speaksWith(group: ConsumerState, { protocolType, protocols }: Join): boolean {
+  const others = subscriptionsOf(group).flatMap((one) =>
+    one.protocols === null ? [] : [new Set(one.protocols.map(({ name }) => name))],
+  );
   return (
     protocolType === consumerProtocolType &&
     protocols.some(({ name }) => others.every((known) => known.has(name)))

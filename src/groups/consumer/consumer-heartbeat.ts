@@ -20,7 +20,7 @@ import {
 } from "../group-state.ts";
 import type { GroupRecord, KeyOf } from "../record-types.ts";
 import type { AnswerOf, OwnedByMember, RequestOf } from "../requests.ts";
-import { consumerMemberBytes, sumOf } from "../sizes.ts";
+import { consumerMemberBytes, saidBytes } from "../sizes.ts";
 import { deadlineName, type Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh, wantedTopics } from "./assignment.ts";
 import { assignors } from "./assignors.ts";
@@ -158,7 +158,7 @@ export function sizeFault(
   const refusal = tooMuchSaid(turn, groupId, {
     bytes: consumerMemberBytes({ metadata }),
     bytesBefore: before === undefined ? 0 : consumerMemberBytes(before),
-    groupBytes: () => sumOf(members.values(), consumerMemberBytes),
+    groupBytes: () => saidBytes(group),
   });
   if (refusal !== null) return refusal;
   // None while it is a classic group, whose partitions are not counted yet.

@@ -31,6 +31,7 @@ import type { Turn } from "../turn.ts";
 import { behindMetadata } from "../unheard-topics.ts";
 import { joinFault, tombstonesOf } from "./consumer-heartbeat.ts";
 import { joined, memberStates } from "./reconciliation.ts";
+import { subscriptionsOf } from "./subscriptions.ts";
 
 /** They keep nothing in assignments. librdkafka's sticky one echoes the subscription's user data there, and that is still
  *  there while the group goes over to another. */
@@ -160,11 +161,8 @@ function memberState(
   };
 }
 
-export function canBecomeClassic({ members }: ConsumerState): boolean {
-  if (members.size === 0) return false;
-  for (const { metadata } of members.values())
-    if (metadata.classicMemberMetadata === null) return false;
-  return true;
+export function canBecomeClassic(group: ConsumerState): boolean {
+  return group.members.size > 0 && subscriptionsOf(group).every((one) => one.protocols !== null);
 }
 
 /** The members that are left join anew and assign by themselves. */

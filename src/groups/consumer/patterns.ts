@@ -7,10 +7,11 @@
 import { refuse, type Refusal } from "../../errors.ts";
 import { compilePattern } from "../../name-pattern.ts";
 import { tooMuchWanted } from "../bounds.ts";
-import type { ConsumerState, MemberState } from "../group-state.ts";
+import type { ConsumerState } from "../group-state.ts";
 import type { GroupRecord } from "../record-types.ts";
 import type { Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh } from "./assignment.ts";
+import { subscriptionsOf, type Wanted } from "./subscriptions.ts";
 
 /** States of a compiled pattern; each may be looked at for each character of a name. 500 take 70 ms for the worst of
  *  names (December 2026). */
@@ -34,16 +35,13 @@ export interface Search {
 }
 
 /** Why a group's member cannot have this pattern; null: it can. */
-export function patternFault(
-  group: ConsumerState,
-  wanted: MemberState["metadata"],
-): Refusal | null {
+export function patternFault(group: ConsumerState, wanted: Wanted): Refusal | null {
   const pattern = wanted.subscribedTopicRegex;
   if (!pattern) return null;
   const keyOf = (of: typeof wanted) =>
     JSON.stringify([of.subscribedTopicRegex, of.subscribedTopicNames]);
   const known = new Set<string>();
-  for (const { metadata } of group.members.values())
+  for (const { metadata } of subscriptionsOf(group))
     if (metadata.subscribedTopicRegex) known.add(keyOf(metadata));
   if (known.has(keyOf(wanted))) return null;
   const compiled = compilePattern(pattern, patternSizeMax);
@@ -108,9 +106,9 @@ export function search(turn: Turn, groupId: string): void {
   if (under.isStale) searchSoon(turn, groupId);
 }
 
-function patternsOf({ members }: ConsumerState): ReadonlySet<string> {
+function patternsOf(group: ConsumerState): ReadonlySet<string> {
   const patterns = new Set<string>();
-  for (const { metadata } of members.values())
+  for (const { metadata } of subscriptionsOf(group))
     if (metadata.subscribedTopicRegex) patterns.add(metadata.subscribedTopicRegex);
   return patterns;
 }

@@ -8,13 +8,15 @@
 // Promise: a partition is given to a member only when nobody else has it, or still has to give it up. Left to others: the
 // target (assignment.ts), who is dropped for being slow (consumer-heartbeat.ts).
 
-import type {
-  ConsumerState,
-  MemberState,
-  OwnedPartitions,
-  TopicPartitions,
+import {
+  blankMember,
+  type ConsumerState,
+  type MemberState,
+  type OwnedPartitions,
+  type TopicPartitions,
 } from "../group-state.ts";
 import type { OwnedByMember } from "../requests.ts";
+import { perShard } from "../shared-map.ts";
 
 export const memberStates = { stable: 0, unrevoked: 1, unreleased: 2 } as const;
 
@@ -124,29 +126,34 @@ export function epochsOf(owned: OwnedPartitions[number] | undefined): readonly n
   return epochs?.length === partitions.length ? epochs : partitions.map(() => 0);
 }
 
-/** Without partitions that a member other than this one has, or still has to give up. Cost: a look at every member. */
+/** Without partitions that a member other than this one has, or still has to give up. Cost: the partitions of these topics. */
 export function withoutTaken(
   { members }: ConsumerState,
   memberId: string,
   wanted: TopicPartitions,
 ): TopicPartitions {
   const left = new Map(wanted.map(({ topicId, partitions }) => [topicId, new Set(partitions)]));
-  const take = (owned: OwnedPartitions): void => {
-    for (const { topicId, partitions } of owned) {
+  for (const taken of takenByShard(members.with([[memberId, blankMember]])))
+    for (const topicId of (left.size < taken.size ? left : taken).keys()) {
       const ofTopic = left.get(topicId);
-      if (ofTopic !== undefined) for (const partition of partitions) ofTopic.delete(partition);
+      for (const partition of taken.get(topicId) ?? []) ofTopic?.delete(partition);
     }
-  };
-  for (const [other, { current }] of members) {
-    if (other === memberId) continue;
-    take(current.assignedPartitions);
-    take(current.partitionsPendingRevocation);
-  }
   return Array.from(left, ([topicId, partitions]) => ({
     topicId,
     partitions: [...partitions],
   })).filter(({ partitions }) => partitions.length > 0);
 }
+
+const takenByShard = perShard((shard: ReadonlyMap<string, MemberState>) => {
+  const taken = new Map<string, number[]>();
+  for (const { current } of shard.values())
+    for (const owned of [...current.assignedPartitions, ...current.partitionsPendingRevocation]) {
+      const ofTopic = taken.get(owned.topicId) ?? [];
+      for (const partition of owned.partitions) ofTopic.push(partition);
+      taken.set(owned.topicId, ofTopic);
+    }
+  return taken;
+});
 
 /** Tells whether the member has had a partition since that epoch; it may still have to give it up. */
 export function heldSince({ current }: MemberState, epoch: number) {
