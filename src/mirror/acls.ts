@@ -3,6 +3,7 @@
 // Promise: an ACL arrives for one mirrored topic or one of their groups by name, whatever prefix it had; only those that arrived
 // are removed. A node that hears the source late, when the mirror is deleted or no longer its to look after, changes none.
 
+import { countWhile } from "../binary-search.ts";
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault } from "../errors.ts";
@@ -66,17 +67,23 @@ export async function copyAcls(
 }
 
 /** By key: one literal ACL for each of the names that one of `acls` applies to. */
-function narrowed(acls: Iterable<Acl>, names: Names): Map<string, Acl> {
+export function narrowed(acls: Iterable<Acl>, names: Names): Map<string, Acl> {
   const found = new Map<string, Acl>();
+  const sorted = new Map(Object.entries(names).map(([type, own]) => [type, [...own].sort()]));
   for (const acl of acls) {
-    const known = names[acl.resourceType];
-    const isExact = acl.patternType === "literal" && acl.name !== "*";
-    for (const name of isExact ? [acl.name] : (known ?? [])) {
+    for (const name of coveredBy(acl, sorted.get(acl.resourceType) ?? [])) {
       // A group may be called "*", which in an ACL means all.
-      if (name === "*" || !known?.has(name) || !appliesTo(acl, name)) continue;
+      if (name === "*") continue;
       const literal: Acl = { ...acl, patternType: "literal", name };
       if (aclFault(literal) === null) found.set(keyOf(literal), literal);
     }
   }
   return found;
+}
+
+/** They lie side by side. To try 3,000 prefixes on each of 5,000 topics held the thread for seconds, at every round. */
+function coveredBy(acl: Acl, sorted: readonly string[]): readonly string[] {
+  const isBefore = (name: string): boolean => name < acl.name && !appliesTo(acl, name);
+  const end = countWhile(sorted, (name) => name < acl.name || appliesTo(acl, name));
+  return sorted.slice(countWhile(sorted, isBefore), end);
 }
