@@ -63,9 +63,16 @@ export class AclMatcher {
 
   constructor(acls: Iterable<Acl>) {
     const byPrincipal = new Map<string, Acl[]>();
-    for (const acl of acls)
-      for (const principal of spellingsOf(acl.principal, acl))
+    // Once for each principal: to respell certificates for each of 50,000 ACLs took a second, at every change.
+    const spellings: Record<Acl["permission"], Map<string, readonly string[]>> = {
+      allow: new Map(),
+      deny: new Map(),
+    };
+    for (const acl of acls) {
+      const known = isDenial(acl) ? spellings.deny : spellings.allow;
+      for (const principal of entry(known, acl.principal, () => spellingsOf(acl.principal, acl)))
         entry(byPrincipal, principal, () => []).push(acl);
+    }
     for (const [principal, own] of byPrincipal) {
       this.#rules.set(principal, new Rules(own));
       const denials = own.filter(isDenial);

@@ -1,9 +1,10 @@
 // The matcher against the cases that Kafka holds its StandardAuthorizer to, and against a loop over all ACLs.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { Action, ResourceType } from "../../src/authorize.ts";
 import { AclMatcher } from "../../src/security/acl-matcher.ts";
 import { aclFault, matchesFilter, type Acl } from "../../src/security/acls.ts";
+import * as spelling from "../../src/security/subject-spelling.ts";
 import { aclOf } from "./secure-node.ts";
 
 /** "allow|deny user operation [type:]name [host]": an ACL, or a question with its answer. */
@@ -201,4 +202,11 @@ test.each([
   { resourceType: "cluster" },
 ] as const)("%j is no ACL", (fields) => {
   expect(aclFault({ ...parse("allow bob read t"), ...fields })).toBeString();
+});
+
+test("a subject is respelled once, however many ACLs name it", () => {
+  using respelled = spyOn(spelling, "respellSubject");
+  const matcher = new AclMatcher(["a", "b"].map((name) => parse(`allow STREET=x read ${name}`)));
+  expect(respelled).toHaveBeenCalledTimes(1);
+  expect(decides(matcher, parse("allow street=x read b"))).toBe(true);
 });
