@@ -62,6 +62,8 @@ export class PeerList {
   >();
   /** Nodes that others told of. */
   readonly #told = new Map<number, Peer>();
+  /** Node ids of those others. */
+  readonly #tellers = new Set<number>();
   /** By node id; until: monotonic ms. */
   readonly #hints = new Map<number, { readonly address: PeerAddress; until: number }>();
   /** null: the node is starting. */
@@ -182,7 +184,7 @@ export class PeerList {
   #askWhenLost(metadata: Metadata): void {
     if (this.#closed) return;
     this.#expireHints(metadata);
-    void (metadata.leaderKnown() ? this.#forgetProvisional(metadata) : this.ask());
+    void (metadata.leaderKnown() ? this.#forgetUntrusted(metadata) : this.ask());
     this.#timer = this.#parts.world.setTimer(askMs, () => this.#askWhenLost(metadata));
   }
 
@@ -192,6 +194,7 @@ export class PeerList {
     const question = { to, verb, head: null, timeoutMs: askMs };
     const answer = await this.#parts.calls.call(question).catch(() => null);
     const peers = peersIn(answer?.head).filter(isWanted);
+    if (peers.length > 0) this.#tellers.add(to);
     if (isProvisional) for (const peer of peers) this.introduce(peer);
     else this.#learn(peers);
   }
@@ -201,10 +204,16 @@ export class PeerList {
     return this.peers.flatMap(({ nodeId, provisional }) => (provisional === true ? [nodeId] : []));
   }
 
-  /** A node that never was a member cannot be removed, and would keep its connections for ever. */
-  async #forgetProvisional({ refresh }: Metadata): Promise<void> {
+  /** A node that never was a member cannot be removed, and would keep its connections for ever. One that was removed while
+   *  this node was away may have made up such nodes, and those others in turn: so all that was told goes with it. */
+  async #forgetUntrusted({ state, refresh }: Metadata): Promise<void> {
     const asked = this.#provisional;
-    if (asked.length === 0 || !(await refresh())) return;
+    const mayBeMisled = [...this.#tellers].some((nodeId) => state().removedNodes.has(nodeId));
+    if ((asked.length === 0 && !mayBeMisled) || !(await refresh())) return;
+    if (mayBeMisled) {
+      this.#told.clear();
+      this.#tellers.clear();
+    }
     for (const nodeId of asked) this.#told.delete(nodeId);
     this.#tell();
   }
