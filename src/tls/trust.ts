@@ -84,6 +84,11 @@ function getUnverified(url: string, world: World): Promise<string> {
     // On Bun the option `timeout` does not end a handshake.
     const timer = world.setTimer(answerMsMax, () => request.destroy(new Error("it is silent")));
     request.on("close", () => timer.cancel());
+    // Unheard, it closes the request with neither an answer nor an error.
+    request.on("upgrade", (_, socket) => {
+      socket.destroy();
+      reject(new Error("it switches protocols"));
+    });
     request.on("error", reject);
   });
 }

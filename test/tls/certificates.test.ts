@@ -180,3 +180,12 @@ test("asking for the authority ends when a node accepts the connection and says 
   world.advance(10_000);
   expect(await asked).toContain("it is silent");
 });
+
+test("asking for the authority ends when a server switches protocols", async () => {
+  const { cert, key } = tlsOf("other");
+  const answer = "HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n";
+  const socket = { data: (one: Bun.Socket) => void one.write(answer) };
+  using server = Bun.listen({ hostname: "127.0.0.1", port: 0, tls: { cert, key }, socket });
+  const asked = fetchAuthority(`https://127.0.0.1:${server.port}`, "").catch(String);
+  expect(await asked).toContain("it switches protocols");
+}, 20_000);
