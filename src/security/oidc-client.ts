@@ -6,6 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import type { JSONWebKeySet, JWTVerifyGetKey } from "jose";
+import { bodyOf } from "../bytes/answer-body.ts";
 import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
@@ -110,13 +111,8 @@ export class OidcClient {
       const answer = await fetch(url, options);
       if (answer.status !== 200 || answer.body === null)
         throw new Error(`${url} answered ${answer.status}`);
-      const chunks: Uint8Array[] = [];
-      let bytes = 0;
-      for await (const chunk of answer.body) {
-        if ((bytes += chunk.length) > answerBytesMax) throw new Error(`${url} answered too much`);
-        chunks.push(chunk);
-      }
-      return Object(parseKnownNames(Buffer.concat(chunks).toString())) as Json;
+      const text = Buffer.from(await bodyOf(answer, answerBytesMax)).toString();
+      return Object(parseKnownNames(text)) as Json;
     } finally {
       timer.cancel();
       over.abort();

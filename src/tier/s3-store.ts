@@ -5,7 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
-import { joinBytes } from "../bytes/join.ts";
+import { bodyOf } from "../bytes/answer-body.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
 import type { ByteRange, CreatingStore, KeyPage } from "./object-store.ts";
 
@@ -145,17 +145,6 @@ function adviceOn({ headers }: Response, code: string, { region }: S3Place): str
     return `; add region=${actual} to the bucket's URL`;
   const wantsName = code === "SecondLevelDomainForbidden" || code === "PathStyleDomainForbidden";
   return wantsName ? "; add style=virtual to the bucket's URL" : "";
-}
-
-async function bodyOf({ body }: Response, bytesMax: number): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of body ?? []) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`the answer has more than ${bytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return joinBytes(chunks);
 }
 
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
