@@ -77,6 +77,8 @@ const special = listOf(
 
 /** Of a name, so many are tried. */
 const addressesMax = 4;
+/** What a shorter chunk counts as: 512 KiB in single bytes held the thread for 0.7 s. */
+const chunkBytesMin = 64;
 /** No connection came about, so nothing was sent. */
 const notConnected = new Set(["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "EADDRNOTAVAIL"]);
 
@@ -117,9 +119,9 @@ export class Outbound {
       ]);
       head = { status: response.statusCode!, headers: response.headers, text: "" };
       const closed = new Promise((resolve) => sent.once("close", resolve));
-      const reading = textOf(response, url, this.#options.answerBytesMax);
-      const text = await Promise.race([reading, ended.promise]);
+      const text = await Promise.race([textOf(response), ended.promise]);
       // A server may answer and never read: the connection and the body would be held for ever.
+      if (!sent.writableFinished && head.status >= 300) sent.destroy();
       if (!sent.writableFinished && !sent.destroyed)
         await Promise.race([closed, ended.promise]).catch(() => sent.destroy());
       return { ...head, text };
@@ -176,7 +178,10 @@ export class Outbound {
         return await new Promise<Begun>((resolve, reject) => {
           const sent = (protocol === "https:" ? tlsRequest : request)(
             { ...options, host },
-            (response) => resolve({ sent, response }),
+            (response) => {
+              boundBody(response, url, this.#options.answerBytesMax);
+              resolve({ sent, response });
+            },
           );
           boundInterim(sent).on("error", reject).end(asked.body);
         });
@@ -259,22 +264,23 @@ async function addressesOf(name: string): Promise<string[]> {
   return (await lookup(name, { all: true })).map(({ address }) => address);
 }
 
-async function textOf(
-  response: IncomingMessage,
-  { host }: URL,
-  answerBytesMax = 32 * 1_048_576,
-): Promise<string> {
-  const chunks: Buffer[] = [];
+/** Counts as the parser delivers: Deno parses megabytes before a reader has its turn. */
+function boundBody(response: IncomingMessage, { host }: URL, bytesMax = 32 * 1_048_576): void {
+  const push = response.push.bind(response);
   let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > answerBytesMax)
-      throw new OutboundError(
-        "too_large",
-        `${host} answers with more than ${answerBytesMax} bytes`,
-      );
-    chunks.push(chunk);
-  }
+  response.push = (chunk: Buffer | null) => {
+    if (response.destroyed) return false;
+    if (chunk !== null) bytes += Math.max(chunk.length, chunkBytesMin);
+    if (bytes <= bytesMax) return push(chunk);
+    const why = `${host} answers with more than ${bytesMax} bytes, or in too many chunks`;
+    response.destroy(new OutboundError("too_large", why));
+    return false;
+  };
+}
+
+async function textOf(response: IncomingMessage): Promise<string> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
   return Buffer.concat(chunks).toString();
 }
 

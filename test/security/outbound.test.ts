@@ -6,6 +6,7 @@ import { createServer, type AddressInfo, type Socket } from "node:net";
 import { guardOf, Outbound, type OutboundError, type OutboundOptions } from "../../src/outbound.ts";
 import { issue, newAuthority, newKeyPair } from "../../src/tls/x509.ts";
 import { systemWorld } from "../../src/world.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 
 const authority = await newAuthority(Date.now());
 const { publicKey, privateKey } = newKeyPair();
@@ -126,12 +127,12 @@ test("a server that sends only interim answers is hung up on", async () => {
 const done = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
 
 /** Answers when a request begins, and then reads on or not. `closed`: the caller has hung up. */
-async function hastyServer(then: "pause" | "resume") {
+async function hastyServer(then: "pause" | "resume", answer = done) {
   const sockets: Socket[] = [];
   const closed = Promise.withResolvers<unknown>();
   const server = createServer((socket) => {
     sockets.push(socket.on("error", () => undefined).on("close", closed.resolve));
-    socket.on("data", (bytes: Buffer) => bytes.includes("HTTP/") && socket[then]().write(done));
+    socket.on("data", (bytes: Buffer) => bytes.includes("HTTP/") && socket[then]().write(answer));
   });
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
   const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
@@ -168,3 +169,21 @@ test("of too many idle connections, the one that was used longest ago is closed"
   expect(a.sockets).toHaveLength(1);
   outbound.close();
 }, 20_000);
+
+test("a refusal does not wait for a body that is not read", async () => {
+  const { url, sockets, closed } = await hastyServer("pause", done.replace("200", "413"));
+  const outbound = new Outbound({ ...lasting, world: new VirtualWorld() });
+  const body = new Uint8Array(2 ** 24);
+  expect((await outbound.send(url, { method: "POST", body })).status).toBe(413);
+  sockets[0].resume();
+  await closed;
+}, 20_000);
+
+test.each([
+  [3, "200 aaa"],
+  [1_000, "too_large"],
+])("an answer in %d chunks of a byte gives %s", async (count, outcome) => {
+  const head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
+  const { url } = await hastyServer("resume", `${head}${"1\r\na\r\n".repeat(count)}0\r\n\r\n`);
+  expect(await get(url.href, { ...loopback, answerBytesMax: 2_000 })).toBe(outcome);
+});
