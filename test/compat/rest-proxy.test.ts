@@ -372,3 +372,11 @@ test("a refusal has the words that programs look for instead of its code", async
   ] as const)
     expect((await ask(request, body)).body["message"]).toContain(words);
 });
+
+test("a commit of the largest offset is out of range like any other behind the end", async () => {
+  await produce("far", "a");
+  const made = await reader("far");
+  const offsets = [{ topic: "far", partition: 0, offset: Number.MAX_SAFE_INTEGER }];
+  await made.ask("POST /offsets", { offsets });
+  expect(await made.values()).toEqual(["a"]);
+});

@@ -274,7 +274,10 @@ async function commit(call: RestCall) {
   const standing = await consumer.standingOf(await consumer.get());
   if (!Array.isArray(body["offsets"])) await consumer.commitPositions(standing);
   else {
-    const next = offsets.map((one) => ({ ...one, offset: one.offset + 1 }));
+    // No larger than at the Kafka port: tokens and mirrors take only safe integers.
+    const next = offsets.map((one) => {
+      return { ...one, offset: Math.min(one.offset + 1, Number.MAX_SAFE_INTEGER) };
+    });
     await consumer.commit(standing, await known(http, "read", next));
   }
   return reply(http, []);
