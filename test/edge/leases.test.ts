@@ -1,6 +1,7 @@
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { createConnection } from "node:net";
 import { connect } from "../../edge/client/client.ts";
+import { defaultEnvironment } from "../../edge/client/environment.ts";
 import { lease, leaseOnce } from "../../edge/client/queues.ts";
 import { Connection } from "../../edge/http/connection.ts";
 import { Outbox } from "../../edge/http/outbox.ts";
@@ -127,25 +128,33 @@ test("lease() keeps its records for longer than a lease lasts, and finishes them
 test("lease() hands back what throws, gives up what is rejected, and lets go of what hangs", async () => {
   const queue = await queueOf("throws", "rejected", "hangs");
   await queue.keepDead();
+  using timers = spyOn(defaultEnvironment, "setTimer");
   const errors: unknown[] = [];
-  const options = {
-    ...queue.names,
-    concurrency: 3,
-    leaseMs: 600,
-    workMsMax: 1,
-    idleMs: 700,
-    retryDelayMs: () => 0,
-  };
-  const worked = await lease(
+  const [stop, hanging] = [new AbortController(), Promise.withResolvers<string>()];
+  // No lease ends, and none is looked at, before the test says so.
+  const times = { leaseMs: 3_000_000, workMsMax: 0, retryDelayMs: () => 0, signal: stop.signal };
+  let again = 0;
+  const working = lease(
     client,
-    { ...options, onError: (error) => errors.push(error) },
+    { ...queue.names, ...times, concurrency: 3, onError: (error) => errors.push(error) },
     async (record) => {
-      if (record.deliveryCount > 1) return;
+      if (record.deliveryCount > 1) return void (again += 1);
       if (record.text() === "throws") throw new Error("once");
       if (record.text() === "rejected") return record.reject("never");
+      hanging.resolve(record.lease);
       await new Promise((resolve) => record.signal.addEventListener("abort", resolve));
     },
   );
+  const leases = [await hanging.promise];
+  await until(() => again === 1, "what threw comes again");
+  const at = timers.mock.calls.findLastIndex(([ms]) => ms === times.leaseMs / 3);
+  const [[, renew], cancel] = [timers.mock.calls[at], timers.mock.results[at].value as () => void];
+  cancel();
+  renew();
+  expect(await queue.post("extend", { leases, leaseMs: 100 })).toMatchObject({ settled: 1 });
+  await until(() => again === 2, "what hung comes again");
+  stop.abort();
+  const worked = await working;
   expect([worked, errors]).toEqual([{ acknowledged: 2, failed: 2, lost: 1 }, [new Error("once")]]);
   expect((await broker.waitFor(`${queue.group}.dead`, 1))[0].value).toBe("rejected");
 });
