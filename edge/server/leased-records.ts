@@ -55,16 +55,18 @@ export async function decodeLeased(
 export async function handBack(
   broker: Decoding["services"]["broker"],
   groupId: string,
-  records: readonly Pick<LeasedRecord, "lease">[],
+  records: readonly LeasedRecord[],
 ): Promise<void> {
   const settlements = records.map(({ lease }): Settlement => ({ lease, type: "return" }));
   if (settlements.length > 0) await (await broker.shares()).settle({ groupId, settlements });
 }
 
-/** handBack() for later, which keeps none of the records' bytes. */
+/** For an answer that may be broken off; keeps none of the records' bytes. They do not come again at once: their next answer would
+ *  push out another one, and behind a slow link none would ever arrive. */
 export function handingBack(...[broker, groupId, records]: Parameters<typeof handBack>) {
-  const leases = records.map(({ lease }) => ({ lease }));
-  return (): void => void handBack(broker, groupId, leases);
+  const how = { type: "return", waitsOutLease: true } as const;
+  const settlements = records.map(({ lease }) => ({ lease, ...how }));
+  return (): void => void broker.shares().then((shares) => shares.settle({ groupId, settlements }));
 }
 
 /** With its topic, lease and deliveryCount, in pieces for encodeUtf8All(): a large value never becomes a string. */

@@ -91,8 +91,8 @@ export type Settlement = { readonly lease: string } & (
   | { readonly type: "nack"; readonly delayMs?: number; readonly reason?: string }
   /** It is given up now. */
   | { readonly type: "reject"; readonly reason?: string }
-  /** It comes again at once, and this was no delivery. */
-  | { readonly type: "return" }
+  /** It comes again at once, or when the lease would have ended, and this was no delivery. */
+  | { readonly type: "return"; readonly waitsOutLease?: boolean }
   /** The lease ends `leaseMs` from now; left out: as long as it was given for. */
   | { readonly type: "extend"; readonly leaseMs?: number }
 );

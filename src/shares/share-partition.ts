@@ -53,6 +53,8 @@ export interface Acknowledgement {
   /** The delay of a release, the new length of a renewed lease. */
   readonly ms?: number | undefined;
   readonly reason?: string | undefined;
+  /** Of a return: they come again when the lease would have ended. At older nodes at once. */
+  readonly waitsOutLease?: boolean | undefined;
 }
 
 export interface DeadLetter {
@@ -262,7 +264,7 @@ export class SharePartition {
       case "return":
         slot.count -= 1;
         this.#deliveries -= 1;
-        return this.#become(slot, "available");
+        return this.#become(slot, ack.waitsOutLease ? "delayed" : "available");
     }
   }
 

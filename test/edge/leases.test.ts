@@ -5,6 +5,7 @@ import { defaultEnvironment } from "../../edge/client/environment.ts";
 import { lease, leaseOnce } from "../../edge/client/queues.ts";
 import { Connection } from "../../edge/http/connection.ts";
 import { Outbox } from "../../edge/http/outbox.ts";
+import { SharePartition } from "../../src/shares/share-partition.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { ask } from "../push/receiver.ts";
@@ -59,9 +60,10 @@ test("two workers share a partition, and what one does not acknowledge in time g
 });
 
 test.each(["identity", "gzip"])(
-  "an answer that the node breaks off is no delivery: %s",
+  "an answer that the node breaks off is no delivery, and does not push out the next: %s",
   async (encoding) => {
     const { take, group, topics } = await queueOf("a".repeat(900_000));
+    using settled = spyOn(SharePartition.prototype, "acknowledge");
     using asked = spyOn(Connection.prototype, "data");
     using clogged = spyOn(Outbox.prototype, "write").mockImplementation(function (this: Outbox) {
       this.unsentBytes += 1;
@@ -77,7 +79,8 @@ test.each(["identity", "gzip"])(
     await until(() => clogged.mock.calls.length > 1, "its answer waits");
     clogged.mockRestore();
     (asked.mock.contexts[0] as Connection).drop();
-    expect((await take()).map(({ deliveryCount }) => deliveryCount)).toEqual([1]);
+    expect(await take()).toEqual([]);
+    expect(settled.mock.calls).toMatchObject([[{ type: "return" }, expect.any(Number)]]);
   },
 );
 

@@ -265,3 +265,12 @@ test("the metric counts leases that were settled or ran out, and none that was h
   await queue.pass(2_000);
   expect(queue.broker.metrics()["share_deliveries_total"]).toBe(2);
 });
+
+test("a return that waits out its lease comes again then, uncounted", async () => {
+  const queue = await Queue.of({ nodes: 3 });
+  await queue.send(["a"]);
+  const leased = await queue.lease({ leaseMs: 5_000 });
+  await queue.settle(leased, { type: "return", waitsOutLease: true });
+  expect(await queue.lease({ waitMs: 4_000 })).toEqual([]);
+  expect(await queue.lease({ waitMs: 2_000 })).toMatchObject([{ deliveryCount: 1 }]);
+});

@@ -57,7 +57,7 @@ export function readSettlement(
   const found = leaseForm.exec(settlement.lease);
   if (found === null) return refuse("invalid_request", "Cannot settle: that is no lease");
   const [, topicId, partition, holder, offset] = found;
-  const { delayMs, leaseMs, reason }: Partial<Details> = settlement as Partial<Details>;
+  const { delayMs, leaseMs, reason, waitsOutLease } = settlement as Partial<Details>;
   const refusal =
     outside("delayMs", delayMs, [0, leaseLimits.delayMsMax]) ??
     outside("leaseMs", leaseMs, [leaseLimits.leaseMsMin, leaseLimits.leaseMsMax]);
@@ -69,6 +69,7 @@ export function readSettlement(
     type: types[settlement.type],
     ms: settlement.type === "extend" ? leaseMs : delayMs,
     reason: reason?.slice(0, leaseLimits.reasonLengthMax).toWellFormed(),
+    waitsOutLease,
   };
   return { topicId, partition: Number(partition), ack };
 }
@@ -77,6 +78,7 @@ interface Details {
   readonly delayMs: number;
   readonly leaseMs: number;
   readonly reason: string;
+  readonly waitsOutLease: boolean;
 }
 
 /** Why it is beyond the bounds; null: it is not. */
