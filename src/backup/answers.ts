@@ -41,12 +41,14 @@ export type AnswerBackup = (
   by: Pick<Asked, "caller" | "signal">,
 ) => Promise<Uint8Array>;
 
+/** A group with an offset in every partition has a tenth of that. */
+const changeValuesMax = 2_000_000;
 /** A connector may have a setting named toJSON. */
 const packr = new Packr({ useRecords: false, useToJSON: false });
 
 export function backupAnswers(parts: MirrorParts): AnswerBackup {
   return async (route, body, by) => {
-    const unpacked = unpackFromStranger(body);
+    const unpacked = unpackFromStranger(body, route === "changes" ? changeValuesMax : undefined);
     const { clusterId, verb, question } = envelope(unpacked.ok ? unpacked.value : null, "body");
     const own = clusterIdOf(parts);
     if ((clusterId ?? own) !== own)

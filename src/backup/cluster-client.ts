@@ -53,7 +53,7 @@ async function send<V extends Verb>(
     throw new Fault("node_unreachable", "The node's answer broke off", { cause });
   });
   if (!response.ok) throw problemOf(response.status, Buffer.from(body).toString());
-  const read = unpackFromStranger(new Uint8Array(body));
+  const read = unpackFromStranger(new Uint8Array(body), Infinity);
   return answer(read.ok ? read.value : null, asked.verb) as Answer<V>;
 }
 

@@ -23,8 +23,9 @@ const withMaps = new Unpackr({ useRecords: false, mapsAsObjects: false });
 /** What a peer sent; its shape is the reader's to check. Refers to the bytes. */
 export const unpackFromPeer = (bytes: Uint8Array): Unpacked => checked(bytes, unpack);
 
-/** The same from anybody who is not a proven member. Slower, but safe from numeric names (numeric-names.ts). */
-export const unpackFromStranger = (bytes: Uint8Array, valuesMax?: number): Unpacked =>
+/** The same from anybody who is not a proven member. Slower, but safe from numeric names (numeric-names.ts).
+ *  Names count as values. One byte can be a value, and then costs 125 bytes and 0.7 µs. */
+export const unpackFromStranger = (bytes: Uint8Array, valuesMax = 200_000): Unpacked =>
   checked(bytes, () => withObjects(withMaps.unpack(bytes)), valuesMax);
 
 function checked(

@@ -4,6 +4,7 @@
 
 import { Buffer } from "node:buffer";
 import { pack } from "msgpackr/pack";
+import { bodyOf } from "../bytes/answer-body.ts";
 import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { Fault, fetchMessageOf } from "../errors.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
@@ -32,6 +33,8 @@ const answerMsMax = 30_000;
 /** With each so many bytes an answer gets its time anew: on a slow link a full page would never arrive. */
 const progressBytes = 65_536;
 const answerBytesMax = 64 * 2 ** 20;
+/** A committed offset has nine. */
+const answerValuesMax = 4_000_000;
 
 export class Remote {
   readonly #parts: MirrorParts;
@@ -74,8 +77,14 @@ export class Remote {
           await this.#within(timeoutMs, (signal, progressed) =>
             send({ url, route, signal, progressed }, body),
           ),
+          answerValuesMax,
         );
-        return answer(read.ok ? read.value : null, verb) as Answer<V>;
+        if (!read.ok)
+          throw new Fault(
+            "mirror_source_failed",
+            `Its answer to ${verb} is no MessagePack of at most ${answerValuesMax} values`,
+          );
+        return answer(read.value, verb) as Answer<V>;
       } catch (thrown) {
         const message = fetchMessageOf(thrown);
         // A refusal says more than the silence of another node.
@@ -171,26 +180,19 @@ const overHttp: Connect = ({ token, ca }) => {
     const body = new Uint8Array(bytes);
     const init = withPlainAnswer({ method: "POST", headers, body, signal, redirect: "error" });
     const response = await request(`${url}/v1/mirroring/${route}`, init);
-    const answer = await readBounded(response, progressed);
+    const answer = await bodyOf(response, answerBytesMax, (at, length) => {
+      if ((at % progressBytes) + length >= progressBytes) progressed();
+    });
     if (response.ok) return answer;
     const isProblem = response.headers.get("content-type")?.includes("problem+json") === true;
     if (!isProblem) throw new Error(`status ${response.status}; is a Rivulet node there?`);
-    const { detail, code } = parseKnownNames(answer.toString()) as Record<string, string>;
+    const { detail, code } = parseKnownNames(Buffer.from(answer).toString()) as Record<
+      string,
+      string
+    >;
     throw new Fault(
       "mirror_source_failed",
       code === "mirror_source_failed" ? detail : `${detail} (${code})`,
     );
   };
 };
-
-async function readBounded({ body }: Response, progressed: () => void): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of body ?? []) {
-    if ((length % progressBytes) + chunk.length >= progressBytes) progressed();
-    length += chunk.length;
-    if (length > answerBytesMax) throw new Error("its answer is too long");
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
-}

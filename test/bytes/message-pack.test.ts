@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { pack } from "msgpackr/pack";
-import { lengthsFit, unpackFromPeer } from "../../src/bytes/message-pack.ts";
+import { lengthsFit, unpackFromPeer, unpackFromStranger } from "../../src/bytes/message-pack.ts";
 
 const plain = fc.anything({
   withDate: true,
@@ -68,6 +68,12 @@ describe("MessagePack of a peer", () => {
     for (let type = 0; type <= 0xff; type += 1)
       for (const form of extensionsOf(type))
         expect([form, lengthsFit(Uint8Array.from(form))]).toEqual([form, type % 0xff === 0]);
+  });
+
+  test("of a stranger has a bounded number of values, unless the reader expects more", () => {
+    const bytes = pack(Array.from({ length: 200_000 }, () => 0));
+    expect(unpackFromStranger(bytes).ok).toBe(false);
+    expect(unpackFromStranger(bytes, 200_001).ok).toBe(true);
   });
 
   test("is refused or read, and never thrown at, whatever the bytes are", () => {
