@@ -47,7 +47,7 @@ export async function lacks(
   const own = await lookInto(parts, place, { from: theirs.offset, end: theirs.offset + 1 });
   if (typeof own === "object") return !isSameRecord(own, theirs);
   const mayBeGone = theirs.isFleeting || theirs.mayBeReplaced === true;
-  return own === "hole" && !(mayBeGone && isCompacted(parts, place.topic));
+  return own !== "expired" && !(mayBeGone && isCompacted(parts, place.topic));
 }
 
 export const isCompacted = ({ broker }: MirrorParts, topic: string): boolean =>

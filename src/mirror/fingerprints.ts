@@ -3,14 +3,13 @@
 // Promise: a fingerprint is the same however its batch was packed or compacted. What cannot be read is thrown, and never taken
 // for a hole. Left to others: what follows from them (divergence.ts).
 
+import { visibleBatches } from "../broker/visible-batches.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { VarintReader } from "../bytes/varint.ts";
 import { Fault, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { AbortedTransactions } from "../partition/aborted-transactions.ts";
-import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
+import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import { openRecords, type RecordCursor } from "../records/record-iterator.ts";
-import { committedBatches } from "./committed-batches.ts";
 import type { MirrorParts } from "./site.ts";
 
 export interface Place {
@@ -29,8 +28,8 @@ export interface Fingerprint {
 
 type Span = Readonly<Record<"from" | "end", number>>;
 
-/** A guess, by which a read is sized. */
-const bytesPerOffset = 256;
+/** A read is sized by it. Records that are larger cost two reads each. */
+const bytesPerOffset = 64 * 1_024;
 
 export const isSameRecord = (one: Fingerprint, other: Partial<Fingerprint> | null): boolean =>
   one.offset === other?.offset && one.timestamp === other.timestamp && one.crc === other.crc;
@@ -45,37 +44,39 @@ export async function lastBefore(
     const from = Math.max(0, end - step);
     const found = await lookInto(parts, place, { from, end });
     if (typeof found === "object") return found;
-    if (found === "hole") [end, step] = [from, step * 2];
+    if (typeof found === "number") [end, step] = [found, step * 2];
     else if (step === 1) return null;
     else step /= 2;
   }
   return null;
 }
 
-/** The span's last record, by one read. "expired": it begins below the log start. One offset is never "too long". */
+/** The span's last record, by one read. A number: there is none from that offset on, which may lie before the span.
+ *  "expired": it begins below the log start. One offset is never "too long". */
 export async function lookInto(
   parts: MirrorParts,
   { topic, partition }: Place,
   { from, end }: Span,
-): Promise<Fingerprint | "hole" | "expired" | "too long"> {
-  const maxBytes = Math.min((end - from) * bytesPerOffset, limits.entryBytesMax);
+): Promise<Fingerprint | number | "expired" | "too long"> {
+  const maxBytes = Math.min(1 + (end - from - 1) * bytesPerOffset, limits.entryBytesMax);
   const positions = [{ topic, partition, offset: from, maxBytes }];
   const now = { maxBytes, minBytes: 0, maxWaitMs: 0 };
   const read = granted(await parts.broker.records.fetch({ positions, ...now }));
   try {
     const [page] = read.partitions;
     if (!page.ok && from < Number(page.members?.logStartOffset ?? 0)) return "expired";
-    const { batches, aborted } = granted(page);
+    const { batches } = granted(page);
     if (batches.length === 0) {
       const detail = `Cannot compare ${topic}-${partition}: offset ${from} is not stable yet`;
       throw new Fault("precondition_failed", detail);
     }
     if (nextOffsetAt(batches.at(-1)!, 0) < end) return "too long";
-    for (const batch of committedBatches(batches, new AbortedTransactions(aborted)).reverse()) {
+    const visible = visibleBatches(granted(page)).filter((batch) => recordCountAt(batch, 0) > 0);
+    for (const batch of visible.filter((one) => baseOffsetAt(one, 0) < end).reverse()) {
       const found = await lastIn(parts, batch, { from, end });
       if (found !== null) return found;
     }
-    return "hole";
+    return visible[0] === batches[0] ? from : Math.min(from, baseOffsetAt(batches[0], 0));
   } finally {
     read.release();
   }
@@ -83,14 +84,17 @@ export async function lookInto(
 
 /** The batch's last record within the span. Throws refusals, also for a batch that is garbage. */
 export async function lastIn(
-  { broker }: MirrorParts,
+  parts: MirrorParts,
   batch: Uint8Array,
   span: Span = { from: 0, end: Infinity },
 ): Promise<Fingerprint | null> {
   const end = Math.min(span.end, nextOffsetAt(batch, 0));
-  let last: Fingerprint | null = null;
-  for (let from = Math.max(span.from, baseOffsetAt(batch, 0)); from < end;) {
-    const [part] = granted(await broker.forMirrors.large.plain([batch], from));
+  let from = Math.max(span.from, baseOffsetAt(batch, 0));
+  // It is nearly always at the last offset. A walk may unpack the whole batch again for each of its parts.
+  let last = from < end - 1 ? await lastIn(parts, batch, { from: end - 1, end }) : null;
+  if (last !== null) return last;
+  while (from < end) {
+    const [part] = granted(await parts.broker.forMirrors.large.plain([batch], from));
     const open = (fromOffset: number) =>
       granted(openRecords(part, 0, { decodedBytesMax: limits.decodedBytesMax, fromOffset }));
     let offset = -1;

@@ -50,7 +50,7 @@ interface Tier {
 /** A read that fails sooner was refused, which may be so for one object alone. */
 const silenceMs = 3_000;
 /** For the record before a page: a long run of aborted ones must not make every answer too late. */
-const readsMax = 1_000;
+const readsMax = 200;
 
 /** Which names a mirror's pattern takes. Throws invalid_regular_expression. */
 export function matcherOf(topics: string): (name: string) => boolean {
