@@ -159,7 +159,8 @@ test("configs and partitions follow the owner, deletions do not", async () => {
   expect(b.broker.topics.named("t")).toMatchObject({ partitions: 3, retentionMs: null });
   await world.until(a.broker.topics.delete("t"));
   await world.until(a.broker.topics.create({ name: "t" }));
-  for (const value of "xyz") await write(a, value);
+  // It begins as the old one did, so only its id tells them apart.
+  for (const value of "abz") await write(a, value);
   await world.run(3_000);
   expect(await b.read()).toEqual(["0 a", "1 b"]);
   expect(b.mirrors.list()[0].problems[0].detail).toContain("last copy of the old records");
