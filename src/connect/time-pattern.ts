@@ -29,6 +29,7 @@ export function timePattern(pattern: string, zone = "UTC"): TimePattern {
   const offsetAt = offsetsOf(zone);
   const runs = tokens.filter((token) => typeof token !== "string");
   const isWeekly = runs.some(({ letter }) => letter === "w");
+  const hasFraction = runs.some(({ letter, count }) => letter === "S" && count > 3);
   const form = new RegExp(`^${tokens.map((one, at) => formOf(one, tokens[at + 1])).join("")}`, "i");
   return {
     format(ms) {
@@ -38,7 +39,10 @@ export function timePattern(pattern: string, zone = "UTC"): TimePattern {
     },
     parse(text) {
       const found = form.exec(text);
-      return found && instantOf(new Map(runs.map(({ letter }, at) => [letter, found[at + 1]])));
+      if (found === null) return null;
+      const parts = new Map(runs.map(({ letter }, at) => [letter, found[at + 1]]));
+      if (hasFraction) parts.set("S", parts.get("S")!.padEnd(3, "0"));
+      return instantOf(parts);
     },
   };
 }

@@ -84,6 +84,16 @@ test.each([
   },
 );
 
+test("bytes are sent as they are, however many share a request", async () => {
+  await using server = serve();
+  const bytes = ["a", "é", "c"].map((text) => ({
+    topic: "t",
+    value: new TextEncoder().encode(text),
+  }));
+  await writeSink(httpSink, { "http.api.url": server.url, "batch.max.size": "2" }, bytes);
+  expect(server.heard).toEqual(["POST / a,é", "POST / c"]);
+});
+
 test("a service that hangs, a key that would climb the path, and a placeholder in the host are told", async () => {
   await using server = serve(() => new Promise(() => {}));
   const hanging = writeSink(
@@ -160,6 +170,19 @@ test.each([
   items.push({ id: 4 }, { id: 5 });
   const second = await readSource(httpSource, settings, { count: 2, offsets: first.offsets });
   expect([...first.records, ...second.records].map(({ value }) => value)).toEqual(items);
+});
+
+test("a new record is not taken for the repeated one, wherever that stands", async () => {
+  const pages = [[1], [2, 1]];
+  await using server = serve(() => Response.json(pages.shift()!.map((id) => ({ id }))));
+  const settings = {
+    url: `${server.url}/?since=\${offset}`,
+    topic: "t",
+    "http.offset.mode": "CHAINING",
+    "http.offset.json.pointer": "/id",
+  };
+  const read = await readSource(httpSource, settings, { count: 2 });
+  expect(read.records.map(({ value }) => value)).toEqual([{ id: 1 }, { id: 2 }]);
 });
 
 test("a node calls no private address but those that its operator allows", async () => {

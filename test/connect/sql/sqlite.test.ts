@@ -116,6 +116,20 @@ test.each([
   expect(await failureOf(polled(`odd_${type}`))).toContain("column v");
 });
 
+test("a row's time may be a text, seconds or ms", async () => {
+  database.exec(`CREATE TABLE stamps (id INTEGER, at TIMESTAMP);
+    INSERT INTO stamps VALUES (1, 1700000000), (2, 1700000000001), (3, '2024-01-01'), (4, 'soon')`);
+  const settings = {
+    "connection.url": `jdbc:sqlite:${path}`,
+    mode: "timestamp",
+    "timestamp.column.name": "at",
+    "table.whitelist": "stamps",
+  };
+  const { records, offsets } = await readSource(sqlSource, settings, { count: 2 });
+  expect(records).toMatchObject([{ value: { id: 1 } }, { value: { id: 2 } }]);
+  expect([...offsets.values()]).toEqual([{ timestamp: "2023-11-14 22:13:20.001" }]);
+});
+
 test("a BOOLEAN is true by any number but 0, and by its name", async () => {
   database.exec(
     "CREATE TABLE flags (v BOOLEAN); INSERT INTO flags VALUES (-1), ('True'), (0), ('f')",

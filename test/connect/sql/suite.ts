@@ -46,6 +46,7 @@ export function sqlSuite(target: Target): void {
   partialTests(target);
   refusalTests(target);
   sourceTests(target);
+  resultTests(target);
 }
 
 function typeTests(target: Target): void {
@@ -396,4 +397,32 @@ function sourceTests(target: Target): void {
     );
     expect(await failureOf(wrong)).toContain("There is no column nr in the query");
   });
+}
+
+function resultTests(target: Target): void {
+  const read = (settings: RawConfig) =>
+    readSource(sqlSource, { ...target.connection, "topic.prefix": "q", ...settings }, { count: 1 });
+
+  test("of two columns of one name, neither takes the other's value", async () => {
+    const both = read({ mode: "bulk", query: "SELECT 'kettle' AS name, 'Ann' AS name" });
+    if (target.kind === "sqlite")
+      expect(Object.values((await both).records[0].value!)).toEqual(["kettle", "Ann"]);
+    else expect(await failureOf(both)).toMatch(/two columns|Duplicate column/);
+  });
+
+  test.skipIf(target.kind === "sqlite")(
+    "a row with a date waits until its day is over",
+    async () => {
+      const days = [3, 2, 0].map(
+        (ago) => `SELECT CAST(CURRENT_DATE - INTERVAL '${ago}' DAY AS DATE) AS changed`,
+      );
+      const settings = {
+        mode: "timestamp",
+        "timestamp.column.name": "changed",
+        query: days.join(" UNION "),
+      };
+      // The first batch has all rows but those of the last time.
+      expect((await read(settings)).records).toHaveLength(1);
+    },
+  );
 }

@@ -126,3 +126,12 @@ test.each([
 ])("%s in %s", (pattern, zone, time, text) => {
   expect(timePattern(pattern, zone).format(Date.parse(time))).toBe(text);
 });
+
+test.each([
+  ["s.SSSSSS", "0.844195", 844],
+  ["s.SSSSSS", "0.84", 840],
+  ["s.SSSSSS", "0.05", 50],
+  ["s.SSS", "0.84", 84],
+])("%s reads %s as %d ms", (pattern, text, ms) => {
+  expect(timePattern(pattern).parse(text)).toBe(ms);
+});

@@ -3,9 +3,11 @@
 // Promise: at least once, one request at a time, in each partition's order. A request says which records it holds in its
 // Idempotency-Key, by which a receiver can take each once.
 
+import { Buffer } from "node:buffer";
 import { bool, int, oneOf, text, type ConfigOf } from "../../config.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import { readableJson } from "../../converters/readable.ts";
+import { bytesOf } from "../../converters/wire.ts";
 import { DataError, type SinkRecord } from "../../data.ts";
 import { defineSink, type SinkContext, type SinkWriter } from "../../plugin.ts";
 import { isOk, toldBy, unsupported } from "../../remote.ts";
@@ -172,12 +174,15 @@ function bodyOf(
   const isAlone = records.length === 1 && prefix + suffix === "";
   if (isAlone && value instanceof Uint8Array)
     return { body: value, type: "application/octet-stream" };
-  const texts = records.map((record) =>
-    typeof record.value === "string" ? record.value : readableJson(record),
-  );
+  const parts = records.flatMap((record, at) => [
+    at === 0 ? prefix : config["batch.separator"],
+    typeof record.value === "string" || record.value instanceof Uint8Array
+      ? record.value
+      : readableJson(record),
+  ]);
   const isJson = typeof value !== "string" && (config["batch.max.size"] === 1 || prefix !== "");
   return {
-    body: prefix + texts.join(config["batch.separator"]) + suffix,
+    body: Buffer.concat([...parts, suffix].map(bytesOf)),
     type: isJson ? json : "text/plain; charset=utf-8",
   };
 }

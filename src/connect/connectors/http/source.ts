@@ -181,12 +181,14 @@ function pageOf(
   }
   const tokens = all.map(tokenIn);
   if (tokens.includes("")) throw new Error("A record has nothing at http.offset.json.pointer");
-  // Many APIs give the records at the offset again, before those behind it.
-  const repeated = tokens.filter((token) => token === offset).length;
+  // Many APIs give the records at the offset again.
+  const repeated = new Set(
+    tokens.flatMap((token, index) => (token === offset ? [index] : [])).slice(0, seen),
+  );
   const last = tokens.at(-1) ?? offset;
   const atLast = tokens.filter((token) => token === last).length;
   return {
-    items: all.slice(Math.min(repeated, seen)),
+    items: all.filter((_, index) => !repeated.has(index)),
     next: { offset: last, seen: last === offset ? Math.max(seen, atLast) : atLast },
   };
 }

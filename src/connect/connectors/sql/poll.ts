@@ -4,6 +4,7 @@
 // differ in it: rows of the same time come together, or again.
 
 import { inBatches } from "../../batches.ts";
+import { dayMs } from "../../converters/value-text.ts";
 import { int64, logical, scaleOf, structSchema, type Schema } from "../../data.ts";
 import type { Position, SourceBatch } from "../../plugin.ts";
 import { quoted, select, type Column, type Database } from "./database.ts";
@@ -78,7 +79,7 @@ export class Poll {
     const from = `${this.#polled.from} polled`;
     if (this.#parts.length === 0) return `SELECT * FROM ${from}`;
     const { columns } = await select(this.#database, `SELECT * FROM ${from} WHERE 1 = 0`);
-    const named = (name: string) => `polled.${quoted(dialect, this.#columnIn(columns, name))}`;
+    const named = (name: string) => `polled.${quoted(dialect, this.#columnIn(columns, name).name)}`;
     const { timestamp = null, incrementing = null } = this.#position ?? {};
     const id = this.#parts.includes("incrementing")
       ? named(config["incrementing.column.name"]!)
@@ -95,7 +96,10 @@ export class Poll {
         ? new Date(timestamp).toISOString().slice(0, -1).replace("T", " ")
         : timestamp;
     // Only seconds that are over: a column of whole seconds gives later rows of the present one the same time.
-    const delaySeconds = Math.ceil(config["timestamp.delay.interval.ms"] / 1_000);
+    // So it is with days, unless a number tells their rows apart.
+    const isDate = (name: string) => this.#columnIn(columns, name).schema?.name === logical.date;
+    const openMs = id === null && config["timestamp.column.name"].every(isDate) ? dayMs : 0;
+    const delaySeconds = Math.ceil((openMs + config["timestamp.delay.interval.ms"]) / 1_000);
     const conditions = [`${time} < ${dialect.ago(delaySeconds)}`];
     if (since !== null && id === null) conditions.push(`${time} > ${literalOf(since)}`);
     if (since !== null && id !== null)
@@ -107,11 +111,11 @@ export class Poll {
     return `SELECT polled.*, ${dialect.asText(given)} AS polled_at${also} FROM ${from} WHERE ${conditions.join(" AND ")} ORDER BY ${time}${also}`;
   }
 
-  #columnIn(columns: readonly Column[], name: string): string {
+  #columnIn(columns: readonly Column[], name: string): Column {
     const found =
       columns.find((one) => one.name === name) ??
       columns.find((one) => one.name.toLowerCase() === name.toLowerCase());
-    if (found !== undefined) return found.name;
+    if (found !== undefined) return found;
     const where = this.#polled.name?.join(".") ?? "the query";
     throw new Error(
       `There is no column ${name} in ${where}. See to incrementing.column.name, timestamp.column.name and table.whitelist`,
@@ -160,6 +164,11 @@ export class Poll {
   #schemaOf(columns: readonly Column[]): Schema | undefined {
     const text = JSON.stringify(columns.map(({ name, schema }) => [name, schema]));
     if (this.#shape?.text !== text) {
+      const twice = columns.map(({ name }) => name).find((name, at, all) => all.indexOf(name) < at);
+      if (twice !== undefined)
+        throw new Error(
+          `The query has two columns named ${twice}: leave one out, or rename it by AS`,
+        );
       const isTyped = columns.every(({ schema }) => schema !== undefined);
       const fields = columns.map(({ name, schema }) => [name, schema!] as const);
       this.#shape = {

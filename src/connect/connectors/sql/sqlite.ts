@@ -48,7 +48,9 @@ const dialect: Dialect = {
   hasArrays: false,
   onConflict: onConflictOfPostgres,
   tables: `SELECT 'main', name, 1, upper(type) FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite!_%' ESCAPE '!'`,
-  asText: (expression) => `strftime('%Y-%m-%d %H:%M:%f', ${expression}, 'auto')`,
+  // A number beyond the year 9999 in seconds is ms, as JavaScript and the JDBC driver write them.
+  asText: (time) =>
+    `strftime('%Y-%m-%d %H:%M:%f', iif(${time} + 0 > 253402300799, ${time} / 1000.0, ${time}), 'auto')`,
   comparable: (expression) => dialect.asText(expression),
   ago: (seconds) => `strftime('%Y-%m-%d %H:%M:%S.000', 'now', '-${seconds} seconds')`,
 };
