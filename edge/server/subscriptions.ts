@@ -268,7 +268,9 @@ async function withStatus(call: Call, push: Push, subscription: Subscription) {
     lagOf(call, subscription.settings),
   ]);
   const last = attempts.at(0) ?? null;
-  const lastAttempt = last && !mayChange(call, subscription) ? { ...last, error: null } : last;
+  // Not null, which means success.
+  const isHidden = typeof last?.error === "string" && !mayChange(call, subscription);
+  const lastAttempt = isHidden ? { ...last, error: "(hidden)" } : last;
   return { ...jsonOf(call, push, subscription), status: { ...report, lag, lastAttempt } };
 }
 

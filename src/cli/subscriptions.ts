@@ -55,11 +55,14 @@ export const put: Run = async (call) => {
 };
 
 export const list: Run = async ({ options, terminal }) => {
-  const all = await Array.fromAsync(new Client(options).items<Subscription>("/v1/subscriptions"));
+  const all = await Array.fromAsync(
+    new Client(options).items<Subscription>("/v1/subscriptions", { status: "true" }),
+  );
   if (all.length === 0 && !options.json)
     terminal.say("There are no subscriptions. See: rivulet subscriptions put --help");
   for (const one of all) {
-    const cells = [one.name, one.state, one.topics.join(), one.url];
+    const state = isFailing(one) ? "failing" : one.state;
+    const cells = [one.name, state, one.topics.join(), one.url];
     await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
   }
   return 0;
@@ -71,9 +74,8 @@ export const byVerb = {
   async describe(call) {
     const one = await ask<Subscription>(call, "");
     const { node, problem, lag, lastAttempt } = one.status;
-    const isFailing = one.state === "active" && typeof lastAttempt?.error === "string";
     const rows = [
-      ["  state", `${one.state}${isFailing ? " and failing" : ""}, at node ${node}`],
+      ["  state", `${one.state}${isFailing(one) ? " and failing" : ""}, at node ${node}`],
       ["  pushes", `${one.topics.join(", ")} to ${one.url}`],
       ["  reads as", `${one.owner}, in the group ${one.group}`],
       ["  lag", lag === null ? "not known" : plural(lag, "record")],
@@ -81,7 +83,7 @@ export const byVerb = {
       ...(problem === null ? [] : [["  problem", problem]]),
     ];
     await print(call, one, [one.name, ...tableLines(rows)]);
-    return problem === null && !isFailing && one.state !== "ended" ? 0 : 1;
+    return problem === null && !isFailing(one) && one.state !== "ended" ? 0 : 1;
   },
   async attempts(call) {
     const answer = await ask<{ readonly items: readonly Attempt[] }>(call, "/attempts");
@@ -104,6 +106,9 @@ export const byVerb = {
   },
   delete: async (call) => await tell(call, await ask(call, "", { method: "DELETE" }), "Deleted"),
 } satisfies Record<string, Run>;
+
+const isFailing = ({ state, status: { problem, lastAttempt } }: Subscription): boolean =>
+  state === "active" && (problem !== null || typeof lastAttempt?.error === "string");
 
 const cellsOf = (one: Attempt): readonly string[] => [
   new Date(one.time).toISOString(),

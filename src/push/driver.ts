@@ -141,7 +141,7 @@ export class Driver {
       isCurrent: () => this.#isCurrent(),
       send: (records, attempt) => this.#send(() => target.deliver(records, attempt)),
       settle: (settlements) => this.#settle(settlements),
-      decided: (verdict) => this.#history.count(verdict),
+      decided: (verdict) => this.#history.count(verdict, world.now()),
     };
     while (this.#goesOn) {
       await this.#room();

@@ -44,8 +44,8 @@ export class Drivers {
   failing(): (readonly [string, number])[] {
     const now = this.#parts.world.now();
     return [...this.#running.keys()].flatMap((name) => {
-      const since = this.#histories.get(name)?.failingSince ?? null;
-      return since === null ? [] : [[name, Math.max(0, now - since)] as const];
+      const ms = this.#histories.get(name)?.failingMs(now) ?? null;
+      return ms === null ? [] : [[name, Math.max(0, ms)] as const];
     });
   }
 

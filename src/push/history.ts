@@ -4,6 +4,8 @@ import type { Attempt } from "./target.ts";
 import type { Verdict } from "./verdict.ts";
 
 const attemptsMax = 32;
+/** Without more records nobody learns whether the target is back, and one bad record must not be an alert for ever. */
+const toldAfterGivingUpMs = 300_000;
 
 export interface Report {
   /** What keeps records from being leased; null: nothing. */
@@ -22,14 +24,19 @@ export class History implements Report {
 
   #fault: { readonly problem: string; readonly since: number } | null = null;
   #refusedSince: number | null = null;
+  /** When all records of the last request were given up; null: they were not. */
+  #gaveUpAt: number | null = null;
 
   get problem(): string | null {
     return this.#fault?.problem ?? null;
   }
 
-  /** Since when it cannot lease, or its requests fail without an acknowledgement; ms since the Unix epoch. */
-  get failingSince(): number | null {
-    return this.#refusedSince ?? this.#fault?.since ?? null;
+  /** For how long its requests have failed without an acknowledgement, or it cannot lease; null: neither. */
+  failingMs(now: number): number | null {
+    const until = this.#gaveUpAt ?? now;
+    if (this.#refusedSince !== null && now - until < toldAfterGivingUpMs)
+      return until - this.#refusedSince;
+    return this.#fault && now - this.#fault.since;
   }
 
   cannotLease(problem: string, now: number): void {
@@ -45,8 +52,9 @@ export class History implements Report {
     if (this.attempts.unshift(attempt) > attemptsMax) this.attempts.pop();
   }
 
-  count({ acknowledged, givenUp, again }: Verdict<unknown>): void {
-    if (acknowledged.length > 0 || again.length === 0) this.#refusedSince = null;
+  count({ acknowledged, givenUp, again }: Verdict<unknown>, now: number): void {
+    if (acknowledged.length > 0) this.#refusedSince = null;
+    this.#gaveUpAt = acknowledged.length + again.length === 0 ? now : null;
     this.acknowledged += acknowledged.length;
     this.givenUp += givenUp.length;
   }

@@ -383,7 +383,21 @@ test("describe tells of a target that fails, and rotate needs no body", async ()
   const describe = () => runLine(`subscriptions describe ${one.name} --url ${broker.url}`);
   await until(async () => (await describe()).out.includes("#1"), "an attempt");
   expect(await describe()).toMatchObject({ code: 1, out: expect.stringContaining("failing") });
+  const { out } = await runLine(`subscriptions list --url ${broker.url}`);
+  expect(out).toContain(`${one.name}\tfailing\t`);
   expect((await fetch(`${broker.url}${one.path}/rotate`, { method: "POST" })).status).toBe(200);
+});
+
+test("a target still counts as failing when its records are given up", async () => {
+  await using one = await subscribe(["a"], { retry: { attempts: 1 } }, () => status(500));
+  const series = `rivulet_subscription_failing_seconds{subscription="${one.name}"}`;
+  const isTold = async () => (await (await fetch(`${broker.url}/metrics`)).text()).includes(series);
+  await one.done();
+  expect(await isTold()).toBe(true);
+  one.receiver.answer = () => status(200);
+  await one.send("b");
+  await one.done();
+  expect(await isTold()).toBe(false);
 });
 
 test("leases and deliveries decode by schemas, and filters see what was decoded", async () => {

@@ -70,6 +70,7 @@ export interface Json {
     readonly lag: number | null;
     readonly problem: string | null;
     readonly givenUp: number;
+    readonly lastAttempt: object | null;
   };
 }
 

@@ -84,6 +84,19 @@ test("nobody subscribes beyond their rights, or touches another's subscription",
   expect((await ask(one.user, "POST /v1/groups/bob/lease", { topics: ["bob"] })).http).toBe(403);
 });
 
+test("who may only look at a subscription sees that it fails, but not the target's words", async () => {
+  await using receiver = startReceiver(() => new Response("private", { status: 500 }));
+  const path = "/v1/subscriptions/watched";
+  await write("watched", "a");
+  await ask(admin, `PUT ${path}`, { group: "watched", topics: ["watched"], url: receiver.url });
+  await node.allow("watcher", "describe", "group", "watched");
+  const watcher = { url: node.url, key: await node.keyOf("watcher") };
+  const last = async () => (await ask(watcher, `GET ${path}`)).status.lastAttempt;
+  await until(async () => (await last()) !== null, "an attempt");
+  expect(await last()).toMatchObject({ status: 500, error: "(hidden)" });
+  await ask(admin, `DELETE ${path}`);
+});
+
 test("the log holds neither secret nor path, and nobody writes to it", async () => {
   await using one = await subscriber("sealed");
   const stored = JSON.stringify(await ask(admin, "GET /v1/topics/__subscriptions/records"));
