@@ -22,7 +22,7 @@ export const appCommands: readonly Command[] = [
     summary: "List the deployed apps",
     about: "Apps that run in processes of their own are not among them: see `rivulet groups list`.",
     options,
-    examples: [["rivulet apps list", "name, target, shards, whose rights"]],
+    examples: [["rivulet apps list", "name, state, shards, whose rights"]],
     load: async () => (await import("./apps.ts")).listApps,
   },
   {

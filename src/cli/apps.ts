@@ -56,7 +56,15 @@ export async function listApps({ options, terminal }: Invocation): Promise<numbe
   if (items.length === 0 && !options.json)
     terminal.say("No app is deployed. See: rivulet apps deploy --help");
   for (const one of items) {
-    const cells = [one.name, one.target, plural(one.shards, "shard"), one.principal];
+    // One that was deleted meanwhile has no tasks.
+    const { json } = await new Client(options).ask(pathOf(one.name), { accept: [404] });
+    const amiss = (json as Partial<Status>).tasks?.find(({ state }) => state !== one.target);
+    const cells = [
+      one.name,
+      amiss?.state ?? one.target,
+      plural(one.shards, "shard"),
+      one.principal,
+    ];
     await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
   }
   return 0;

@@ -76,7 +76,12 @@ export class Ownership {
         const gathered = await this.#epochs.gather(search.countMax, signal);
         await this.#end(gathered);
         file.writeIfDue();
-        if (gathered.stop !== undefined) throw gathered.stop;
+        if (gathered.count > 0 || !inputs.isHeldUp) this.#task.warn("commit", null);
+        if (gathered.stop !== undefined) {
+          // Else an app that fails in its first epoch has no group, and no lag that anybody hears of.
+          await progress.tellLast(inputs.positions);
+          throw gathered.stop;
+        }
         progress.tellIfDue(() => inputs.positions);
       }
       file.write();

@@ -62,7 +62,16 @@ export async function runTask(options: TaskOptions): Promise<void> {
   signal.addEventListener("abort", stop);
   try {
     await persist(task, async (file) => {
-      if (await task.owns()) await new Ownership(task, { file, search, over: over.signal }).run();
+      try {
+        if (await task.owns()) await new Ownership(task, { file, search, over: over.signal }).run();
+      } catch (error) {
+        if (mayPass(error) && !signal.aborted)
+          task.warn(
+            "commit",
+            `Cannot commit, so its lag may be higher than told: ${messageOf(error)}`,
+          );
+        throw error;
+      }
     });
   } finally {
     signal.removeEventListener("abort", stop);

@@ -125,6 +125,7 @@ test("a deployed app runs on the node, says when its state does not fit, and is 
 
   const other = await deploy(rig, '.count({ name: "other" }).mapValues((count) => 10 * count)');
   expect(other).toEqual({ code: 1, said: expect.stringContaining("rivulet apps reset words") });
+  expect((await apps("list")).out).toMatch(/^words\t(restarting|failed)\t/);
   expect(other.said).not.toMatch(/^ +at /m);
   expect((await apps("status words --json")).out).not.toContain('"lag"');
   expect((await apps("reset words")).err).toContain(

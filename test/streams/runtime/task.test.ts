@@ -113,6 +113,28 @@ test("a record that fails stops the task behind those before it", async () => {
     message: "Cannot process the record at offset 2 of in-0: three is bad luck",
   });
   expect(await valuesOf(rig, "out")).toEqual([1, 2]);
+  expect(await rig.broker.lagOf("bank")).toBe(6);
+});
+
+test("a task warns for as long as it cannot commit", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.createTopic("in");
+  const warnings = new Map<string, string | null>();
+  let isCut = false;
+  const task = rig.run({
+    graph: counts,
+    network: (step, send) =>
+      isCut && step === "commit" ? Promise.reject(new TypeError("cut")) : send(),
+    warn: (name, message) => warnings.set(name, message),
+  });
+  await dealtWith(task, 0);
+  isCut = true;
+  await rig.broker.send("in", keyed("x"));
+  await until("a failure", () => task.lines.some((line) => line.startsWith("Going back")));
+  expect(warnings.get("commit")).toContain("Cannot commit");
+  isCut = false;
+  await dealtWith(task, 1);
+  expect(warnings.get("commit")).toBeNull();
 });
 
 test("a record that throws, and one whose result the log refuses, become dead letters", async () => {
