@@ -43,7 +43,8 @@ export const connectCommands: readonly Command[] = [
     name: "connect status",
     positionals: ["NAME"],
     summary: "Show a connector's tasks, warnings and errors",
-    about: "Exits with 1 while a task is failing.",
+    about:
+      "Exits with 1 while a task is failing. A warning does not count, not even that a sink's target is away.",
     options: usual,
     examples: [["rivulet connect status shop", "a line a task"]],
     load: async () => (await load()).showConnector,

@@ -126,7 +126,8 @@ function statusLines(connector: Connector): string[] {
 }
 
 function stateOf({ tasks }: Connector): string {
-  return worstFirst.find((state) => tasks.some((task) => task.state === state)) ?? "running";
+  const worst = worstFirst.find((state) => tasks.some((task) => task.state === state)) ?? "running";
+  return tasks.some(({ warnings }) => warnings.length > 0) ? `${worst}, with warnings` : worst;
 }
 
 /** JSON as Connect takes it, with or without {name, config} around it, or a properties file; then --set. */

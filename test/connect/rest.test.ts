@@ -328,6 +328,7 @@ test.concurrent("a sink waits for its topic and its target, and can be rewound",
   await task("late", ({ warnings }) => warnings.includes("Waiting for a topic: late"));
   await broker.send("late", numbered(1, 2));
   await task("late", ({ warnings }) => String(warnings).includes("The target is away"));
+  expect((await rivulet("status late")).out).toContain("running, with warnings");
   rmSync(join(files.path, "late.away"));
   await broker.waitForLag("connect-late", 0, { timeoutMs: 45_000 });
   await files.lines("late", 2);
