@@ -25,6 +25,7 @@ class Watches {
   readonly broken = new Set<number>();
   /** The rule whose alerts the receiver does not take. */
   refused = "";
+  lagSeconds = 0;
   hasWebhook = true;
   isAlertmanager = false;
 
@@ -86,6 +87,7 @@ class Watches {
     const peers = this.#peersOf(own);
     const values = {
       rivulet_majority_lost: Number(!peers.some(({ isReached }) => isReached)),
+      rivulet_group_lag_seconds: this.lagSeconds,
       rivulet_disk_full: Number(this.fullDisks.has(own)),
     };
     const ofPeers = peers.flatMap(({ nodeId: node, isReached }) =>
@@ -217,4 +219,15 @@ test("each rule has calls of its own, so one that the receiver refuses holds up 
   watches.fullDisks.add(2);
   watches.kill(3);
   expect(await watches.hears(5 * minute)).toEqual(["+NodeDown 3"]);
+});
+
+test("a group that falls back no further is shown with its lag of now, not that of the alert's start", async () => {
+  const watches = await Watches.start();
+  for (const seconds of [400, 500, 600, 700, 9_000, 8_000, 7_000, 6_000]) {
+    watches.lagSeconds = seconds;
+    await watches.world.run(minute);
+  }
+  const shown = watches.running.get(1)!.alerts();
+  await watches.world.run(minute);
+  expect((await shown)[0].summary).toContain("6000 seconds");
 });

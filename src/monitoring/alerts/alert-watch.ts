@@ -111,8 +111,11 @@ export class AlertWatch {
         .filter(({ verdict }) => verdict === "holds")
         .map((finding) => [finding.key, alertOf(finding, world.now())]),
     );
+    const beyond = new Map(
+      this.#findings.filter((one) => one.isBeyond).map((one) => [one.key, one]),
+    );
     const firing = this.#shown.firing.map((alert): ShownAlert => {
-      const { summary } = holding.get(alert.key) ?? alert;
+      const { summary } = beyond.get(alert.key) ?? alert;
       holding.delete(alert.key);
       return { ...alert, summary, state: "firing" };
     });

@@ -17,6 +17,8 @@ export interface Finding {
   readonly summary: string;
   /** "unknown": too few points, a graver cause, or the condition holds and `also` does not. */
   readonly verdict: Verdict;
+  /** The value in the summary is beyond the threshold, whatever `also` says. */
+  readonly isBeyond: boolean;
   /** For how long the verdict has been the same; 0 while it is unknown. */
   readonly seconds: number;
 }
@@ -117,5 +119,6 @@ function findingOf(rule: Rule, subject: string, all: readonly Judged[]): Omit<Fi
     labels: rule.by === undefined ? {} : { [rule.by]: subject },
     summary: summaryOf(rule, (name) => (name === "value" ? worst.toFixed(0) : subject)),
     verdict: judged[0].verdict,
+    isBeyond: meets(rule, worst),
   };
 }

@@ -144,7 +144,7 @@ export const rules: readonly Rule[] = [
     forSeconds: 5 * minutes,
     summary: "Retention is about to delete records that group {group} has not read",
     meaning:
-      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it.",
+      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it. Only a group with members raises this.",
     steps: [
       "`rivulet groups describe GROUP` shows the topic. Gain time first: `rivulet topics alter TOPIC --set retention.ms=1209600000` keeps two weeks.",
       "Then go on as for ConsumerBehind.",
@@ -164,10 +164,10 @@ export const rules: readonly Rule[] = [
       "Its consumers are gone, stuck, or slower than the writers. Nothing is lost while the records are within retention.",
     steps: [
       "Open the group in the console, which says why, or run `rivulet groups describe GROUP`.",
-      "No members: start the application. A group that nobody needs any more: `rivulet groups delete GROUP`.",
+      "The groups of sinks (`connect-NAME`), Streams apps and subscriptions never have members: do not delete them. See `rivulet connect status NAME`, `rivulet apps status NAME` or `rivulet subscriptions describe NAME`.",
+      "Another without members: start the application. A group that nobody needs any more: `rivulet groups delete GROUP`.",
       "One partition stands still: its consumer fails at one record. Read that application's log.",
       "All move, but slowly: add consumers, up to one for each partition.",
-      "The group of a subscription: `rivulet subscriptions list` shows whether that is paused or failing.",
     ],
   },
   {
