@@ -241,7 +241,14 @@ async function readValue(text: string, config = {}) {
 test("where no converter is named, Kafka's envelope is read as one", async () => {
   const envelope = '{"schema":{"type":"int32"},"payload":1}';
   expect(await readValue(envelope)).toEqual({ schema: { type: "int32" }, value: 1 });
-  for (const text of ['{"schema":"public","payload":1}', '{"schema":null,"payload":1,"id":2}'])
+  expect((await readValue('{"payload":1,"schema":{"type":"int32"}}')).value).toBe(1);
+  const misfit = envelope.replace("1}", '"1"}');
+  expect(await readValue(misfit).catch(String)).toContain("must be an int32");
+  for (const text of [
+    '{"payload":1,"schema":"v2"}',
+    '{"schema":"public","payload":1}',
+    '{"schema":null,"payload":1,"id":2}',
+  ])
     expect(await readValue(text)).toEqual({ value: JSON.parse(text) });
   expect(await readValue(envelope, { "value.converter.schemas.enable": "false" })).toEqual({
     value: JSON.parse(envelope),

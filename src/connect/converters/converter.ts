@@ -149,9 +149,11 @@ function plainOrEnvelope(options: JsonOptions): Converter {
     decode(topic, wire) {
       const text = wire === null ? null : textOf(wire);
       try {
-        if (text !== null && /^\s*\{\s*"schema"/.test(text)) return enveloped.decode(topic, text);
+        if (text !== null && /^\s*\{\s*("payload".*)?"schema"/s.test(text))
+          return enveloped.decode(topic, text);
       } catch (thrown) {
-        if (!(thrown instanceof Mismatch)) throw thrown;
+        // With a valid schema it is an envelope, also if its payload does not fit.
+        if (!(thrown instanceof Mismatch) || thrown.path.startsWith("/payload")) throw thrown;
       }
       return bare.decode(topic, text);
     },
