@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { unavailableValue } from "../../../src/connect/change-event.ts";
-import { withoutUnavailable } from "../../../src/connect/connectors/search/documents.ts";
+import { idOf, withoutUnavailable } from "../../../src/connect/connectors/search/documents.ts";
 import { structSchema, type Schema } from "../../../src/connect/data.ts";
 
 const text: Schema = { type: "string" };
@@ -23,4 +23,10 @@ test("no placeholder replaces a large value in a change event that was not unwra
   const partial = event({ a: "new", b: unavailableValue });
   expect(() => withoutUnavailable(partial, "insert")).toThrow("lacks b");
   expect(withoutUnavailable(partial, "upsert")).toEqual(event({ a: "new" }));
+});
+
+test("records whose keys hold nothing do not become one document", () => {
+  for (const key of [{ id: null }, { a: null, b: null }])
+    expect(() => idOf(key)).toThrow("all null");
+  expect(idOf({ a: 0, b: null })).toBe('{"a":0,"b":null}');
 });

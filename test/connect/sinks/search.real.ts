@@ -60,6 +60,15 @@ test("a schema becomes the mapping, a key of one field the id, and no key the re
   });
 });
 
+test("a document that was deleted by hand comes back with its next record", async () => {
+  const [first, next] = placed({ topic: "hand" }, [set("a", 1), set("a", 2)]);
+  await using sink = await open("hand");
+  await sink.write([first]);
+  await server.ask("DELETE /hand/_doc/a");
+  await sink.write([next]);
+  expect(await server.documents("hand")).toEqual({ a: { v: 2 } });
+});
+
 test("a task that wakes late neither puts an old document back nor raises a deleted one", async () => {
   const log = placed({ topic: "late" }, [
     set("a", 1),

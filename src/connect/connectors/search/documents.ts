@@ -17,6 +17,9 @@ const idBytesMax = 512;
 /** A key of one field, as a change event has it, is that field's value; one of several is JSON. Throws DataError. */
 export function idOf(key: unknown): string {
   const members = isStruct(key) ? Object.values(key) : [];
+  // As ValueToKey makes it of missing fields: each such record would replace the one before.
+  if (members.length > 0 && members.every((member) => member === null))
+    throw new DataError("The key's fields are all null: see to the key, or set key.ignore=true");
   const part = members.length === 1 ? members[0] : key;
   const id =
     typeof part === "string" ? part : part instanceof Uint8Array ? part.toBase64() : anyJson(part);

@@ -1,4 +1,4 @@
-// A document's version is generation x 2^48 + offset, and the index refuses one that is not higher than what it has. So
+// A document's version is generation x 2^48 + offset, and the index refuses one that is lower than what it has. So
 // neither a replay nor a task that slept can put an old document over a new one.
 //
 // Offsets alone stop rising for a key when its topic is made anew, is read again from the start, or gets partitions; all its

@@ -97,9 +97,10 @@ class SearchWriter implements SinkWriter {
     const id = isKeyed ? idOf(key) : `${origin.topic}+${origin.partition}+${origin.offset}`;
     const place = `"_index":${JSON.stringify(indexOf(record))},"_id":${JSON.stringify(id)}`;
     const isMerged = config["write.method"] === "upsert";
+    // An equal version is taken: a delete by hand raises a document's by one, to that of the next record.
     const version = isMerged
       ? ""
-      : `,"version":${this.#versions.of(origin)},"version_type":"external"`;
+      : `,"version":${this.#versions.of(origin)},"version_type":"external_gte"`;
     if (value === null) {
       const behavior = config["behavior.on.null.values"];
       if (behavior === "fail")
@@ -157,7 +158,7 @@ class SearchWriter implements SinkWriter {
 
   #check(action: string, item: Item): void {
     const { status, error } = item;
-    // The index has this version, or a later one.
+    // The index has a later version.
     const isOvertaken = status === 409 && action !== "update";
     if (isOk(item) || isOvertaken || (status === 404 && action === "delete")) return;
     const told = `${status} ${error?.type}: ${error?.reason.slice(0, 300)}`;
