@@ -33,6 +33,15 @@ export function schemaOfRows(rows: readonly unknown[]): Schema {
   return { type: "struct", fields };
 }
 
+/** It is a whole number of which a float64 would lose digits. */
+export function isRoundedByDouble(value: unknown): boolean {
+  if (typeof value !== "bigint") return false;
+  const double = Number(value);
+  const isExact = Number.isFinite(double) && BigInt(double) === value;
+  // JSON has a large double as its shortest digits, and zeros.
+  return !isExact && String(double) !== String(value);
+}
+
 function wider(one: Schema, other: Schema): Schema {
   if (one === other) return one;
   return [one, other].every((it) => it === int64 || it === float64) ? float64 : nestedSchema;

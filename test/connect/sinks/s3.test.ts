@@ -137,3 +137,24 @@ test("in Parquet, infinities are the ends of their type", async () => {
 test.each([-1, 86_400_000_001])("in Parquet, the time %d would spoil its file", async (v) => {
   expect(await failureOf(parquetCell("int64", "MicroTime", v))).toContain("within a day");
 });
+
+test("a Parquet file without a schema rounds no whole number", async () => {
+  const rows = [
+    { hash: 2n ** 64n - 59n, mixed: 2n ** 53n + 1n, double: 10n ** 20n },
+    { hash: 1, mixed: 0.5, double: 0.5 },
+  ];
+  const format = await parquetFormat({ "parquet.codec": "none" } as never);
+  const file = new Uint8Array(format.fileOf(rows, undefined)).buffer;
+  expect(await parquetReadObjects({ file })).toEqual([
+    { hash: "18446744073709551557", mixed: "9007199254740993", double: 1e20 },
+    { hash: "1", mixed: "0.5", double: 0.5 },
+  ]);
+});
+
+test("a field names its folder, nested or flattened", async () => {
+  const settings = { "partitioner.class": "Field", "partition.field.name": "a.b" };
+  const records = [{ a: { b: 1 } }, { "a.b": 2 }].map((value) => ({ topic: "flat", value }));
+  await writeSink(s3Sink, { ...bucket.settings, ...settings }, records);
+  const keys = [...(await bucket.files("topics/flat/")).keys()];
+  expect(keys.map((key) => key.split("/")[0])).toEqual(["a.b=1", "a.b=2"]);
+});

@@ -7,10 +7,10 @@ import type { SchemaElement } from "hyparquet-writer";
 import { infiniteDays, infiniteUnits } from "../../change-event.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import { readableJson } from "../../converters/readable.ts";
-import { DataError, isStruct, kindOf, memberOf, oncePerSchema } from "../../data.ts";
+import { DataError, isStruct, kindOf, memberOf, oncePerSchema, optional } from "../../data.ts";
 import type { Schema, SchemaType, Struct } from "../../data.ts";
 import { unscaledOf } from "../../decimal.ts";
-import { nestedSchema, schemaOfRows } from "../../infer.ts";
+import { isRoundedByDouble, nestedSchema, schemaOfRows } from "../../infer.ts";
 import { digitsOfDecimal, meaningOf } from "../../meaning.ts";
 import { driver } from "../../plugin.ts";
 import type { FileFormat } from "./formats.ts";
@@ -103,12 +103,14 @@ function countOf(rows: readonly Struct[]): number {
   return rows.length;
 }
 
-/** A file needs a column, also when all its rows are {}. */
 function inferred(rows: readonly Struct[]): Schema {
-  const schema = schemaOfRows(rows);
-  return schema.fields!.length > 0
-    ? schema
-    : { ...schema, fields: [{ name: "empty", schema: { type: "string", optional: true } }] };
+  const fields = schemaOfRows(rows).fields!.map(({ name, schema }) => {
+    const isRounded = schema.type === "float64" && rows.some((row) => isRoundedByDouble(row[name]));
+    return { name, schema: isRounded ? optional(nestedSchema) : schema };
+  });
+  // A file needs a column, also when all its rows are {}.
+  if (fields.length === 0) fields.push({ name: "empty", schema: optional({ type: "string" }) });
+  return { type: "struct", fields };
 }
 
 function columnOf(name: string, schema: Schema): Column {

@@ -101,7 +101,9 @@ function stepOf(record: SinkRecord, name: string): string {
 }
 
 function fieldOf(record: SinkRecord, path: string): Typed {
-  return path.split(".").reduce<Typed>(
+  // Flatten leaves names with dots.
+  const isFlat = isStruct(record.value) && Object.hasOwn(record.value, path);
+  return (isFlat ? [path] : path.split(".")).reduce<Typed>(
     ({ schema, value }, name) => ({
       schema: schema?.fields?.find((field) => field.name === name)?.schema,
       value: isStruct(value) ? memberOf(value, name) : null,

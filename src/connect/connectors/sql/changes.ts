@@ -96,8 +96,9 @@ export function reduced(changes: readonly Change[]): Change[] {
   );
 }
 
-/** Equal for changes of one row. */
-export const identityOf = ({ key }: Change): string => anyJson(key.map(({ value }) => value));
+/** Equal for changes of one row, in whatever order a key without a schema has its members. */
+export const identityOf = ({ key }: Change): string =>
+  anyJson(key.toSorted((one, other) => (one.name < other.name ? -1 : 1)).map(({ value }) => value));
 
 export const namesOf = (members: readonly Member[]): Set<string> =>
   new Set(members.map(({ name }) => name));

@@ -13,6 +13,8 @@ export interface Column {
   readonly schema: Schema | undefined;
   /** Of PostgreSQL's intervals, which take a bare number for seconds. */
   readonly isInterval?: boolean;
+  /** Of PostgreSQL's json and jsonb, which would take the empty array {} for an object. */
+  readonly isJson?: boolean;
   /** Behind the placeholder of plain numbers, which PostgreSQL's money would read by lc_monetary: 1.50 as 150 in German. */
   readonly numberCast?: string | undefined;
   /** Of BIT(n): the database takes so many digits, or bytes; the highest first. */

@@ -65,6 +65,7 @@ const types: Readonly<Record<number, Reading>> = {
 const [bitOid, numericOid] = [1560, 1700];
 /** interval and interval[] */
 const intervalOids = new Set([1186, 1187]);
+const jsonOids = new Set([114, 3802]);
 const numberCasts: Readonly<Record<number, string>> = {
   790: "::numeric::money",
   791: "::numeric[]::money[]",
@@ -141,6 +142,7 @@ function databaseOf(client: Client, server: Server, settings: string): Database 
           fields.map((field) => ({
             name: field.name,
             isInterval: intervalOids.has(field.dataTypeID),
+            isJson: jsonOids.has(field.dataTypeID),
             numberCast: numberCasts[field.dataTypeID],
             bits: field.dataTypeID === bitOid ? field.dataTypeModifier : undefined,
             ...readingOf(field),

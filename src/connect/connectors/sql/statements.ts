@@ -2,6 +2,7 @@
 
 import { weightOf } from "../../batches.ts";
 import { DataError, type Schema } from "../../data.ts";
+import { isRoundedByDouble } from "../../infer.ts";
 import { meaningOf } from "../../meaning.ts";
 import { cellOf } from "./cells.ts";
 import { identityOf, type Change, type Member } from "./changes.ts";
@@ -121,7 +122,8 @@ function refuseBitKey(table: Table, key: readonly Member[]): void {
 }
 
 function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
-  const { schema: column, isInterval, bits } = columnOf(table, name)!;
+  const { schema: column, isInterval, isJson, bits } = columnOf(table, name)!;
+  if (isJson && schema?.items) return cellOf({ ...dialect, hasArrays: false }, schema, value);
   // MySQL compares a FLOAT as a double, so 0.1 would not find its row.
   if (column?.type === "float32" && typeof value === "number" && Math.fround(value) !== 0)
     return Number.isFinite(Math.fround(value)) ? Math.fround(value) : value;
@@ -148,12 +150,7 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
 /** What a column of plain numbers would round without a word; null: nothing. */
 function lossOf({ roundsFractions }: Dialect, { type }: Schema, cell: Cell): string | null {
   const tooLong = "cannot hold all digits of the record's number";
-  if (type === "float64" && typeof cell === "bigint") {
-    // JSON has a large double as its shortest digits, and zeros.
-    const double = Number(cell);
-    const isExact = Number.isFinite(double) && BigInt(double) === cell;
-    return isExact || String(double) === String(cell) ? null : tooLong;
-  }
+  if (type === "float64") return isRoundedByDouble(cell) ? tooLong : null;
   if (!type.startsWith("int") || Number.isInteger(cell)) return null;
   const text = String(cell);
   if (roundsFractions && (typeof cell === "number" || /^-?\d*\.0*[1-9]\d*$/.test(text)))
