@@ -25,6 +25,9 @@ export interface JoinQuestion extends PeerAuthOptions {
   readonly timeoutMs?: number;
 }
 
+/** A member that begins anew is told its sole replicas: 11 values and up to 360 bytes for each. */
+const answerMax = { bytes: 16 * 2 ** 20, values: 1_000_000 } as const;
+
 /** What the member's onJoin() answered. Throws Fault: what it threw, peer_authentication_failed, node_unreachable,
  *  request_timed_out (member `isSilent`: not even the handshake was answered). The question is safe to repeat as far as its request is. */
 export async function askToJoin(question: JoinQuestion): Promise<unknown> {
@@ -70,8 +73,8 @@ async function ask(
     timer = closeAfter(answerTimes * timeoutMs);
     const body = encodeHead(request);
     const headers = handshake.headersFor(`join ${sha256(body)}`);
-    const answer = await wire.ask("/peer/v1/join", headers, body);
-    const read = unpackFromStranger(answer.body);
+    const answer = await wire.ask("/peer/v1/join", headers, body, answerMax.bytes);
+    const read = unpackFromStranger(answer.body, answerMax.values);
     if (answer.status !== 200 || !read.ok) throw answeredFault(target, answer);
     return read.value;
   } catch (thrown) {

@@ -7,7 +7,7 @@
 
 import { Agent as HttpAgent, type ClientRequest, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
-import { lengthOf } from "../bytes/join.ts";
+import { appendPiece, lengthOf } from "../bytes/join.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
@@ -56,8 +56,8 @@ export class Http1Wire implements PeerClient {
     return this.#reached;
   }
 
-  ask(path: string, headers: Headers, body: Uint8Array): Promise<WireAnswer> {
-    return this.#post(path, headers, [body]);
+  ask(path: string, headers: Headers, body: Uint8Array, bytesMax?: number): Promise<WireAnswer> {
+    return this.#post(path, headers, [body], bytesMax);
   }
 
   async openLane(lane: Lane, headers: Headers, events: LaneEvents): Promise<LaneWire> {
@@ -85,7 +85,12 @@ export class Http1Wire implements PeerClient {
     return read.value;
   }
 
-  #post(path: string, headers: Headers, parts: readonly Uint8Array[]): Promise<WireAnswer> {
+  #post(
+    path: string,
+    headers: Headers,
+    parts: readonly Uint8Array[],
+    bytesMax: number = limits.helloBytesMax,
+  ): Promise<WireAnswer> {
     const { host, port, tls } = this.#target;
     if (this.#closed) return Promise.reject(unreachable(this.#target, "the connection ended"));
     return new Promise((resolve, reject) => {
@@ -103,9 +108,11 @@ export class Http1Wire implements PeerClient {
       request.on("response", (response) => {
         this.#reached = true;
         const got: Uint8Array[] = [];
+        let bytes = 0;
         response.on("data", (part: Uint8Array) => {
-          got.push(Buffer.from(part));
-          if (lengthOf(got) > limits.helloBytesMax) request.destroy();
+          appendPiece(got, Buffer.from(part));
+          bytes += part.length;
+          if (bytes > bytesMax) request.destroy();
         });
         response.on("error", fail);
         response.on("end", () => {

@@ -44,7 +44,7 @@ export interface Http2TransportOptions extends PeerAuthOptions {
   /** Port 0: any free one. */
   readonly listen: { readonly host: string; readonly port: number };
   readonly log: PeerLog;
-  /** Answers a node that wants to become a member: plain data for msgpackr, both ways, at most limits.helloBytesMax. */
+  /** Answers a node that wants to become a member: plain data for msgpackr, both ways; a request has at most limits.helloBytesMax. */
   readonly onJoin?: (request: unknown, asker: Asker) => Promise<unknown>;
   /** Why a node of the cluster may not connect, e.g. because it was removed; null: it may. Default: every node may. */
   readonly admit?: (nodeId: number) => Refusal | null;

@@ -5,6 +5,7 @@
 // Left to others: hello and proofs, reconnecting, deadlines.
 
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
+import { appendPiece } from "../bytes/join.ts";
 import type { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { AckReader } from "./acks.ts";
@@ -58,7 +59,12 @@ export class Http2Wire implements PeerClient {
     return this.#reached;
   }
 
-  ask(path: string, headers: Headers, body: Uint8Array): Promise<WireAnswer> {
+  ask(
+    path: string,
+    headers: Headers,
+    body: Uint8Array,
+    bytesMax: number = limits.helloBytesMax,
+  ): Promise<WireAnswer> {
     return new Promise((resolve, reject) => {
       const stream = this.#request(path, headers, reject);
       if (stream === null) return;
@@ -70,9 +76,8 @@ export class Http2Wire implements PeerClient {
       });
       stream.on("data", (part: Uint8Array) => {
         bytes += part.length;
-        if (bytes <= limits.helloBytesMax) parts.push(Buffer.from(part));
-        else
-          this.#end(unreachable(this.#target, `an answer is over ${limits.helloBytesMax} bytes`));
+        if (bytes <= bytesMax) appendPiece(parts, Buffer.from(part));
+        else this.#end(unreachable(this.#target, `an answer is over ${bytesMax} bytes`));
       });
       stream.on("end", () => {
         this.#ends.delete(reject);

@@ -33,11 +33,12 @@ export interface PeerClient {
   readonly protocol: "HTTP/2" | "HTTP/1.1";
   /** Something takes connections there, whatever it speaks. */
   readonly reached: boolean;
-  /** The whole answer, at most limits.helloBytesMax of it. Rejects with a Fault alone. */
+  /** The whole answer, at most `bytesMax` of it (default: limits.helloBytesMax). Rejects with a Fault alone. */
   ask(
     path: string,
     headers: Readonly<Record<string, string>>,
     body: Uint8Array,
+    bytesMax?: number,
   ): Promise<WireAnswer>;
   /** Resolves once the peer took the lane. Rejects with a Fault alone. */
   openLane(
