@@ -11,7 +11,7 @@ import { damageOf, type Archive } from "./archive.ts";
 import type { Cluster } from "./cluster-client.ts";
 import { objectKey, objectsOf, type Manifest, type SavedTopic } from "./manifest.ts";
 import { PartitionCopy, type CopyParts } from "./partition-copy.ts";
-import { isSelected, type Answer, type Question } from "./protocol.ts";
+import { selectorOf, type Answer, type Question } from "./protocol.ts";
 import { inLanes } from "./tries.ts";
 
 export interface BackupParts {
@@ -115,7 +115,8 @@ export function checkSelection(
   patterns: readonly string[],
   { topics }: { readonly topics: readonly { readonly name: string }[] },
 ): void {
-  const vain = patterns.find((one) => !topics.some(({ name }) => isSelected([one], name)));
+  const names = topics.map(({ name }) => name);
+  const vain = patterns.find((one) => !names.some(selectorOf([one])));
   if (vain !== undefined)
     throw new Fault("unknown_topic_or_partition", `--topic ${vain} matches no topic`);
 }

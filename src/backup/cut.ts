@@ -26,7 +26,7 @@ import { requireAuth, savedAccess } from "./access.ts";
 import { lastBackupChange, takesOver } from "./age.ts";
 import { notesOnLeftOut, savedDefinitions } from "./definitions.ts";
 import { savedGroups, withConfigs } from "./groups.ts";
-import { isSelected, type Answer, type CutTopic, type Question } from "./protocol.ts";
+import { selectorOf, type Answer, type CutTopic, type Question } from "./protocol.ts";
 import { savedStreams } from "./durable-streams.ts";
 import { savedS2Streams } from "./s2-streams.ts";
 
@@ -110,9 +110,10 @@ function selected(asked: Asked, { topics: patterns, storedIn }: Selection) {
   const { broker, security, caller } = asked;
   const { state } = broker.controller;
   const mayRead = (name: string) => security.allows(caller, "read", { type: "topic", name });
+  const isSelected = selectorOf(patterns);
   const wanted = state.names
     .filter((name) => !isInternalTopic(name))
-    .filter((name) => isSelected(patterns, name) || (name === schemasTopic && mayRead(name)));
+    .filter((name) => isSelected(name) || (name === schemasTopic && mayRead(name)));
   const hidden = wanted.filter((name) => !mayRead(name)).length;
   if (hidden > 0)
     throw new Fault(

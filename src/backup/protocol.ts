@@ -152,9 +152,14 @@ export const envelope = shape({
   question: (value: unknown) => value,
 });
 
-/** Whether --topic takes the name: "orders.*" is a prefix, as in ACLs. No pattern takes all. */
-export function isSelected(patterns: readonly string[], name: string): boolean {
-  const takes = (one: string) =>
-    one.endsWith("*") ? name.startsWith(one.slice(0, -1)) : one === name;
-  return patterns.length === 0 || patterns.some(takes);
+/** Which names --topic takes: "orders.*" is a prefix, as in ACLs. No pattern takes all. A name costs by its length, however
+ *  many patterns there are. */
+export function selectorOf(patterns: readonly string[]): (name: string) => boolean {
+  const all = new Set(patterns);
+  const lengths = new Set(patterns.filter((one) => one.endsWith("*")).map((one) => one.length - 1));
+  return (name) => {
+    for (let end = 0; lengths.size > 0 && end <= name.length; end += 1)
+      if (lengths.has(end) && all.has(`${name.slice(0, end)}*`)) return true;
+    return all.size === 0 || all.has(name);
+  };
 }

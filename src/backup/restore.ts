@@ -23,7 +23,7 @@ import {
   type SavedRow,
   type SavedTopic,
 } from "./manifest.ts";
-import { isSelected, pageBatchesMax, pageBytes, rowsMax } from "./protocol.ts";
+import { pageBatchesMax, pageBytes, rowsMax, selectorOf } from "./protocol.ts";
 import type { Answer, RestoredTopic } from "./protocol.ts";
 import { inLanes } from "./tries.ts";
 
@@ -85,7 +85,8 @@ export async function planRestore(
       "invalid_request",
       "--keep-id is for a new cluster, and this one has made the backup",
     );
-  const isNamed = ({ name }: SavedTopic) => isSelected(wish.topics, name);
+  const isSelected = selectorOf(wish.topics);
+  const isNamed = ({ name }: SavedTopic) => isSelected(name);
   const wanted = manifest.topics.filter(
     (one) => isNamed(one) || (one.name === schemasTopic && wish.as === null),
   );

@@ -1,6 +1,7 @@
 // What a cluster takes, a restore takes too: the largest and the emptiest.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { selectorOf } from "../../src/backup/protocol.ts";
 import { granted } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { newFolder, startSite } from "./site.ts";
@@ -8,6 +9,15 @@ import { newFolder, startSite } from "./site.ts";
 setDefaultTimeout(60_000);
 
 const anywhere = { where: "anywhere" } as const;
+
+test.each([
+  [[], "a ab abc b"],
+  [["*"], "a ab abc b"],
+  [["ab*", "b"], "ab abc b"],
+  [["ab", "a*c", "abcd*"], "ab"],
+])("the patterns %j take %s", (patterns, taken) => {
+  expect(["a", "ab", "abc", "b"].filter(selectorOf(patterns)).join(" ")).toBe(taken);
+});
 
 test("a batch as large as a request comes back", async () => {
   using folder = newFolder();
