@@ -5,6 +5,7 @@
 // written out. Promise: such patterns are refused by their text, before they are compiled.
 
 import { RE2JS, RE2JSException } from "re2js";
+import { nextTurn, type World } from "./world.ts";
 
 /** Code points of all ranges under (?i): 3 ms. */
 const foldedMax = 20_000;
@@ -13,6 +14,8 @@ const unicodeClassesMax = 4;
 const expandedMax = { plain: 20_000, unicode: 100 } as const;
 /** For a pattern that begins with ^, re2js builds a one-pass table in cubic time: 1.7 s for 1,000 characters. */
 const onePassExpandedMax = 100;
+/** Matching gives way to other requests after so long, ms. */
+const sliceMs = 5;
 
 /** The compiled pattern, or why there is none. `sizeMax` bounds its characters and its compiled states. */
 export function compilePattern(pattern: string, sizeMax: number): RE2JS | string {
@@ -36,6 +39,25 @@ export function compilePattern(pattern: string, sizeMax: number): RE2JS | string
     if (thrown instanceof RE2JSException) return thrown.message.replace(text, () => pattern);
     throw thrown;
   }
+}
+
+/** Those that match, found between other requests: one name can take milliseconds. null: the caller has left.
+ *  Match by matcher(): RE2JS.matches() builds a table of megabytes, which each search under way would hold. */
+export async function filterInSlices<T>(
+  all: readonly T[],
+  matches: (one: T) => boolean,
+  { world, signal }: { readonly world: World; readonly signal?: AbortSignal },
+): Promise<T[] | null> {
+  const found: T[] = [];
+  let until = world.monotonic() + sliceMs;
+  for (const one of all) {
+    if (matches(one)) found.push(one);
+    if (world.monotonic() < until) continue;
+    await nextTurn(world);
+    if (signal?.aborted) return null;
+    until = world.monotonic() + sliceMs;
+  }
+  return found;
 }
 
 /** An equal pattern whose first state is not the text's start: re2js has no option against the table. */

@@ -11,7 +11,7 @@ import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isMirroredConfig } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, faultOf, refusalOf, granted, type Refusal } from "../errors.ts";
-import { compilePattern } from "../name-pattern.ts";
+import { compilePattern, filterInSlices } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
 import { configsOf } from "./clients.ts";
 import { differs, sourceHasLost } from "./divergence.ts";
@@ -60,7 +60,7 @@ export function matcherOf(topics: string): (name: string) => boolean {
       "invalid_regular_expression",
       `Cannot use the pattern of topics, a regular expression like orders.*: ${pattern}`,
     );
-  return (name) => isMirrorable(name) && pattern.matches(name);
+  return (name) => isMirrorable(name) && pattern.matcher(name).matches();
 }
 
 const isMirrorable = (name: string): boolean => !isInternalTopic(name);
@@ -71,7 +71,7 @@ export async function describe(
 ): Promise<Answer<"describe">> {
   const { broker } = asked;
   granted(await broker.cluster.catchUp());
-  const topics = await mapBounded(matching(asked, question.topics), async (topic) => {
+  const topics = await mapBounded(await matching(asked, question.topics), async (topic) => {
     const { name, assignments } = topic;
     const { originId, other, history } = ownerOf(asked, topic);
     return {
@@ -94,13 +94,17 @@ function mirroredConfigsOf({ broker }: Asked, topic: TopicState) {
     .map((config) => [config.name, config.value] as const);
 }
 
-function matching({ broker, security, caller }: Asked, topics: string): TopicState[] {
+async function matching(asked: Asked, topics: string): Promise<TopicState[]> {
+  const { broker, security, caller } = asked;
   const { state } = broker.controller;
-  return state.names
+  const matches = matcherOf(topics);
+  const readable = state.names
     .filter((name) => security.allows(caller, "read", { type: "topic", name }))
-    .filter(matcherOf(topics))
     .map((name) => state.topic(name)!)
     .filter(({ owner }) => owner?.history.length !== 0);
+  const found = await filterInSlices(readable, ({ name }) => matches(name), asked);
+  if (found === null) throw new Fault("request_timed_out", "The search was cut short");
+  return found;
 }
 
 /** Its batches are borrowed until `held` is disposed. */
@@ -109,6 +113,9 @@ export async function fetchPages(
   { positions, waitMs }: Question<"fetch">,
   held: DisposableStack,
 ): Promise<Answer<"fetch">> {
+  // Each would have the batch before it unpacked again.
+  if (new Set(positions.map((one) => `${one.partition} ${one.topic}`)).size < positions.length)
+    throw new Fault("invalid_request", "Cannot fetch: a partition is named twice");
   const before = positions.map((position) => problemOf(asked, position));
   const allowed = positions.filter((_, at) => before[at] === null);
   const read =
@@ -213,7 +220,7 @@ export async function clients(
     return [];
   };
   if (question.awaitsMarkers === true) await awaitOffsetMarkers(asked).catch(leaveOut);
-  const names = new Set(matching(asked, question.topics).map(({ name }) => name));
+  const names = new Set((await matching(asked, question.topics)).map(({ name }) => name));
   const lists = (await listByCoordinator(asked)).flatMap((one) =>
     one.ok ? [one] : leaveOut(faultOf(one)),
   );

@@ -2,7 +2,6 @@
 
 import type { ListedTransaction } from "../../broker/transactions.ts";
 import { refuse, type Refusal } from "../../errors.ts";
-import { nextTurn } from "../../world.ts";
 import { api, type Call } from "../api.ts";
 import { longList, shortList } from "../request-lists.ts";
 import { groupErrorCode } from "../errors.ts";
@@ -60,8 +59,6 @@ export const listTransactions = api({
 const kafkaStates = /^(Empty|Ongoing|(Prepare|Complete)(Commit|Abort)|PrepareEpochFence|Dead)$/;
 /** Characters of a pattern, and its compiled states: each may be looked at for each character of an id. */
 const patternSizeMax = 200;
-/** Matching gives way to other requests after so long, ms. */
-const sliceMs = 5;
 
 /** In Kafka's dialect, RE2; "": all. */
 async function matching(
@@ -70,18 +67,14 @@ async function matching(
   { services: { world }, signal }: Call,
 ): Promise<readonly ListedTransaction[] | Refusal> {
   if (pattern === "") return all;
-  const { compilePattern } = await import("../../name-pattern.ts");
+  const { compilePattern, filterInSlices } = await import("../../name-pattern.ts");
   const compiled = compilePattern(pattern, patternSizeMax);
   if (typeof compiled === "string")
     return refuse("invalid_regular_expression", `Cannot use the pattern: ${compiled}`);
-  const found: ListedTransaction[] = [];
-  let until = world.monotonic() + sliceMs;
-  for (const one of all) {
-    if (compiled.matches(one.transactionalId)) found.push(one);
-    if (world.monotonic() < until) continue;
-    await nextTurn(world);
-    if (signal.aborted) return refuse("coordinator_not_available", "The search was cut short");
-    until = world.monotonic() + sliceMs;
-  }
-  return found;
+  const found = await filterInSlices(
+    all,
+    (one) => compiled.matcher(one.transactionalId).matches(),
+    { world, signal },
+  );
+  return found ?? refuse("coordinator_not_available", "The search was cut short");
 }
