@@ -8,6 +8,7 @@ import { sqlSource } from "../../../src/connect/connectors/sql/source.ts";
 import { readSource, writeSink, type Read } from "../../../src/connect/harness.ts";
 import { failureOf, openSink, partitionOf, placed } from "../sinks/open-sink.ts";
 import { typedRow } from "../sinks/typed-row.ts";
+import { watchSource } from "../watch-source.ts";
 
 export interface Target {
   readonly kind: "postgres" | "mysql" | "sqlite";
@@ -47,6 +48,7 @@ export function sqlSuite(target: Target): void {
   refusalTests(target);
   sourceTests(target);
   resultTests(target);
+  unreadTests(target);
 }
 
 function typeTests(target: Target): void {
@@ -410,6 +412,18 @@ function resultTests(target: Target): void {
     else expect(await failureOf(both)).toMatch(/two columns|Duplicate column/);
   });
 
+  test.if(target.kind === "postgres")("the two sides of a join's key are one field", async () => {
+    const query = "SELECT * FROM (SELECT 1 AS k) a JOIN (SELECT 1 AS k) b ON a.k = b.k";
+    expect((await read({ mode: "bulk", query })).records).toMatchObject([{ value: { k: 1 } }]);
+  });
+
+  test.each(["1.5", "'a'", "CURRENT_DATE"])("%s is no incrementing number", async (id) => {
+    const settings = { mode: "incrementing", "incrementing.column.name": "id" };
+    expect(await failureOf(read({ ...settings, query: `SELECT ${id} AS id` }))).toContain(
+      "whole numbers",
+    );
+  });
+
   test.skipIf(target.kind === "sqlite")(
     "a row with a date waits until its day is over",
     async () => {
@@ -425,4 +439,43 @@ function resultTests(target: Target): void {
       expect((await read(settings)).records).toHaveLength(1);
     },
   );
+}
+
+function unreadTests(target: Target): void {
+  const [day, both] = ["'2020-01-01 00:00:00'", "timestamp+incrementing"];
+  const time = target.kind === "postgres" ? "TIMESTAMP" : "DATETIME";
+  const cases = [
+    { mode: "incrementing", late: `2, ${day}`, told: null },
+    { mode: "timestamp", late: "1, '2020-01-02'", told: null },
+    { mode: both, late: `2, ${day}`, told: null },
+    { mode: "incrementing", late: `1, ${day}`, told: "must be unique" },
+    { mode: "incrementing", late: `NULL, ${day}`, told: "is null" },
+    { mode: "incrementing", late: `2, ${day}`, told: "LIMIT", end: "LIMIT 2" },
+    { mode: "incrementing", late: `2, ${day}`, told: "is a text", id: "TEXT" },
+    { mode: "timestamp", late: `2, ${day}`, told: "is coarse" },
+    { mode: "timestamp", late: "2, NULL", told: "is null" },
+    { mode: "timestamp", late: "2, '2999-01-01'", told: "future" },
+    { mode: both, late: "NULL, '2020-01-02'", told: "has nulls" },
+  ];
+  for (const [at, { mode, late, told, id = "INTEGER", end = "" }] of cases.entries()) {
+    // It refuses to compare them.
+    if (id === "TEXT" && target.kind === "postgres") continue;
+    test(`by ${mode}, with a later row (${late}), the warning is: ${told}`, async () => {
+      await target.query(`CREATE TABLE unread${at} (id ${id}, changed ${time})`);
+      await target.query(`INSERT INTO unread${at} VALUES (1, ${day}), (1, ${day})`);
+      const settings = {
+        ...target.connection,
+        mode,
+        query: `SELECT * FROM unread${at} ${end}`,
+        "topic.prefix": "q",
+        "incrementing.column.name": "id",
+        "timestamp.column.name": "changed",
+      };
+      const { warnings } = await watchSource(sqlSource, settings, {
+        pauses: 21,
+        meanwhile: () => target.query(`INSERT INTO unread${at} VALUES (${late})`),
+      });
+      expect(warnings).toEqual(told === null ? [] : [expect.stringContaining(told)]);
+    });
+  }
 }

@@ -11,6 +11,8 @@ export interface Column {
   readonly name: string;
   /** undefined: SQLite does not know it. */
   readonly schema: Schema | undefined;
+  /** It sorts 10 before 9, and yet the database compares it with a number. */
+  readonly isText?: boolean;
   /** Of PostgreSQL's intervals, which take a bare number for seconds. */
   readonly isInterval?: boolean;
   /** Of PostgreSQL's json and jsonb, which would take the empty array {} for an object. */

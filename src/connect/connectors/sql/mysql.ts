@@ -147,6 +147,7 @@ function databaseOf(connection: Connection, server: Server): Database {
         .on("fields", (fields: FieldPacket[]) => {
           columns = fields.map((field) => ({
             name: field.name,
+            isText: readingOf(field) === readings.string,
             bits: field.columnType === bitType ? "bytes" : undefined,
             ...readingOf(field),
           }));

@@ -1,13 +1,14 @@
 // The new rows of one table or query, and the position behind them.
 //
 // A position's time is the database's own text, so that no microsecond is lost. It is committed only between two rows that
-// differ in it: rows of the same time come together, or again.
+// differ in it: rows of the same time come together, or again. Rows that no position can reach are told by a warning.
 
+import { isDeepStrictEqual } from "node:util";
 import { inBatches } from "../../batches.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import { int64, logical, scaleOf, structSchema, type Schema } from "../../data.ts";
 import type { Position, SourceBatch } from "../../plugin.ts";
-import { quoted, select, type Column, type Database } from "./database.ts";
+import { quoted, select, type Column, type Database, type Rows } from "./database.ts";
 import type { SqlSourceContext } from "./source.ts";
 
 export interface Polled {
@@ -19,6 +20,20 @@ export interface Polled {
 
 type Row = readonly unknown[];
 
+/** Expressions for the parts of a position; null: the mode has none. */
+interface Order {
+  readonly id: string | null;
+  readonly time: {
+    readonly compared: string;
+    readonly text: string;
+    readonly isDate: boolean;
+  } | null;
+}
+
+/** The search for unread rows may cost as much as three polls. */
+const pollsPerSearch = 20;
+/** More than clocks differ, less than time zones do. */
+const aheadSeconds = 1_800;
 /** Rows of one time that wait for the last of them. */
 const tiedMax = 10_000;
 
@@ -26,16 +41,22 @@ export class Poll {
   readonly #context: SqlSourceContext;
   readonly #database: Database;
   readonly #polled: Polled;
+  /** For messages. */
+  readonly #where: string;
   readonly #partition: Position;
   /** Of `timestamp` and `incrementing`, those that the mode has, in this order. */
   readonly #parts: readonly string[];
   #position: Position | null;
+  /** Of the last rows that this task has read: their mark, and how many had it. */
+  #tied = { mark: "", count: 0 };
+  #polls = 0;
   #shape: { readonly text: string; readonly schema: Schema | undefined } | null = null;
 
   constructor(context: SqlSourceContext, database: Database, polled: Polled) {
     this.#context = context;
     this.#database = database;
     this.#polled = polled;
+    this.#where = polled.name?.join(".") ?? "the query";
     this.#partition =
       polled.name === null ? { query: "query" } : { protocol: "1", table: polled.name.join(".") };
     this.#parts = context.config.mode.split("+").filter((part) => part !== "bulk");
@@ -53,7 +74,16 @@ export class Poll {
       this.#position = { timestamp: initial < 0 ? this.#context.world.now() : initial };
       yield { records: [], partition: this.#partition, offset: this.#position };
     }
-    const sql = await this.#query();
+    const order = await this.#order();
+    const [position, { count }] = [this.#position, this.#tied];
+    yield* this.#read(this.#query(order));
+    if (this.#parts.length === 0 || this.#polls++ % pollsPerSearch !== 0) return;
+    await this.#warnOfUnreachable(order);
+    if (position !== null && count > 0) await this.#warnOfMissed(order, position, count);
+  }
+
+  async *#read(sql: string): AsyncGenerator<SourceBatch> {
+    const { config } = this.#context;
     let held: Row[] = [];
     let columns: readonly Column[] = [];
     for await (const part of this.#database.scan(sql, [], config["batch.max.rows"])) {
@@ -72,33 +102,49 @@ export class Poll {
     yield* this.#batchesOf(held, columns, "behind");
   }
 
+  async #order(): Promise<Order> {
+    if (this.#parts.length === 0) return { id: null, time: null };
+    const { dialect } = this.#database;
+    const { config } = this.#context;
+    const { columns } = await this.#select("*", "1 = 0");
+    const named = ({ name }: Column) => `polled.${quoted(dialect, name)}`;
+    const counter = this.#parts.includes("incrementing")
+      ? this.#columnIn(columns, config["incrementing.column.name"]!)
+      : null;
+    // Dates and times are read as numbers, which the database does not take them for.
+    if ((counter?.schema?.name ?? logical.decimal) !== logical.decimal) throw this.#notWhole();
+    this.#warn(
+      "text",
+      counter?.isText === true &&
+        "the incrementing column is a text, which sorts 10 before 9: rows may be missed or repeated. Cast it to an integer in a view or in query",
+    );
+    const id = counter && named(counter);
+    if (this.#parts[0] !== "timestamp") return { id, time: null };
+    const times = config["timestamp.column.name"].map((name) => this.#columnIn(columns, name));
+    const given = times.length === 1 ? named(times[0]) : `COALESCE(${times.map(named).join(", ")})`;
+    const isDate = times.every(({ schema }) => schema?.name === logical.date);
+    const compared = dialect.comparable?.(given) ?? given;
+    return { id, time: { compared, text: dialect.asText(given), isDate } };
+  }
+
   /** The position's parts are the last columns. It has no parameters: MySQL's driver would also fill in a ? of the user's query. */
-  async #query(): Promise<string> {
+  #query({ id, time: by }: Order): string {
     const { dialect } = this.#database;
     const { config } = this.#context;
     const from = `${this.#polled.from} polled`;
     if (this.#parts.length === 0) return `SELECT * FROM ${from}`;
-    const { columns } = await select(this.#database, `SELECT * FROM ${from} WHERE 1 = 0`);
-    const named = (name: string) => `polled.${quoted(dialect, this.#columnIn(columns, name).name)}`;
     const { timestamp = null, incrementing = null } = this.#position ?? {};
-    const id = this.#parts.includes("incrementing")
-      ? named(config["incrementing.column.name"]!)
-      : null;
     const idAfter = () =>
-      incrementing === null ? `${id} IS NOT NULL` : `${id} > ${BigInt(incrementing)}`;
-    if (this.#parts[0] !== "timestamp")
-      return `SELECT polled.*, ${id} FROM ${from} WHERE ${idAfter()} ORDER BY ${id}`;
-    const times = config["timestamp.column.name"].map(named);
-    const given = times.length === 1 ? times[0] : `COALESCE(${times.join(", ")})`;
-    const time = dialect.comparable?.(given) ?? given;
+      incrementing === null ? `${id} IS NOT NULL` : `${id} > ${this.#whole(incrementing)}`;
+    if (by === null) return `SELECT polled.*, ${id} FROM ${from} WHERE ${idAfter()} ORDER BY ${id}`;
+    const time = by.compared;
     const since =
       typeof timestamp === "number"
         ? new Date(timestamp).toISOString().slice(0, -1).replace("T", " ")
         : timestamp;
     // Only seconds that are over: a column of whole seconds gives later rows of the present one the same time.
     // So it is with days, unless a number tells their rows apart.
-    const isDate = (name: string) => this.#columnIn(columns, name).schema?.name === logical.date;
-    const openMs = id === null && config["timestamp.column.name"].every(isDate) ? dayMs : 0;
+    const openMs = id === null && by.isDate ? dayMs : 0;
     const delaySeconds = Math.ceil((openMs + config["timestamp.delay.interval.ms"]) / 1_000);
     const conditions = [`${time} < ${dialect.ago(delaySeconds)}`];
     if (since !== null && id === null) conditions.push(`${time} > ${literalOf(since)}`);
@@ -108,7 +154,69 @@ export class Poll {
         `(${time} > ${literalOf(since)} OR ${idAfter()})`,
       );
     const also = id === null ? "" : `, ${id}`;
-    return `SELECT polled.*, ${dialect.asText(given)} AS polled_at${also} FROM ${from} WHERE ${conditions.join(" AND ")} ORDER BY ${time}${also}`;
+    return `SELECT polled.*, ${by.text} AS polled_at${also} FROM ${from} WHERE ${conditions.join(" AND ")} ORDER BY ${time}${also}`;
+  }
+
+  async #warnOfUnreachable({ id, time }: Order): Promise<void> {
+    const has = async (condition: string) =>
+      (await this.#select("1", `${condition} LIMIT 1`)).rows.length > 0;
+    const what =
+      time === null ? "incrementing column is null" : "timestamp column is null or no time";
+    this.#warn(
+      "nulls",
+      (await has(`${time?.compared ?? id} IS NULL`)) &&
+        `rows whose ${what} are not read. Give them a value, or leave them out in a view or in query`,
+    );
+    if (time === null || time.isDate) return;
+    this.#warn(
+      "future",
+      (await has(`${time.compared} > ${this.#database.dialect.ago(-aheadSeconds)}`)) &&
+        "rows have a time in the future, and are not read before it. A time without a zone is taken for UTC: convert it in a view or in query",
+    );
+  }
+
+  /** `count`: the rows that were read at this position. The warning stays, as the gap does. */
+  async #warnOfMissed({ id, time }: Order, position: Position, count: number): Promise<void> {
+    if (position["incrementing"] === null) return;
+    const same = [
+      time && `${time.compared} = ${literalOf(String(position["timestamp"]))}`,
+      id && `${id} = ${this.#whole(position["incrementing"])}`,
+    ];
+    const { rows } = await this.#select("COUNT(*)", same.filter(Boolean).join(" AND "));
+    if (Number(rows[0][0]) <= count) return;
+    const cure =
+      id === null
+        ? "The time is coarse, behind UTC or committed late: use timestamp+incrementing, or raise timestamp.delay.interval.ms"
+        : "The incrementing column must be unique";
+    this.#warn(
+      "missed",
+      `rows were missed: they came after others of their position had been read. ${cure}`,
+    );
+  }
+
+  #select(what: string, condition: string): Promise<Rows> {
+    return select(
+      this.#database,
+      `SELECT ${what} FROM ${this.#polled.from} polled WHERE ${condition}`,
+    );
+  }
+
+  #warn(name: string, message: string | false): void {
+    this.#context.warn(
+      `${name} in ${this.#where}`,
+      message ? `In ${this.#where}, ${message}` : null,
+    );
+  }
+
+  #whole(id: Position[string]): bigint {
+    if (Number.isInteger(id) || /^\s*[+-]?\d+\s*$/.test(String(id))) return BigInt(id!);
+    throw this.#notWhole();
+  }
+
+  #notWhole(): Error {
+    return new Error(
+      `The incrementing column of ${this.#where}, and its offset, must be whole numbers. See to incrementing.column.name and mode`,
+    );
   }
 
   #columnIn(columns: readonly Column[], name: string): Column {
@@ -116,9 +224,8 @@ export class Poll {
       columns.find((one) => one.name === name) ??
       columns.find((one) => one.name.toLowerCase() === name.toLowerCase());
     if (found !== undefined) return found;
-    const where = this.#polled.name?.join(".") ?? "the query";
     throw new Error(
-      `There is no column ${name} in ${where}. See to incrementing.column.name, timestamp.column.name and table.whitelist`,
+      `There is no column ${name} in ${this.#where}. See to incrementing.column.name, timestamp.column.name and table.whitelist`,
     );
   }
 
@@ -137,6 +244,8 @@ export class Poll {
     const columns = all
       .slice(0, all.length - this.#parts.length)
       .map((one) => fitted(one, config["numeric.mapping"]));
+    refuseTwins(columns, rows);
+    if (this.#parts.length > 0) this.#noteMarks(rows);
     const valueSchema = this.#schemaOf(columns);
     const records = rows.map((row) => ({
       topic: config["topic.prefix"] + (table ?? ""),
@@ -160,23 +269,42 @@ export class Poll {
     yield* inBatches(records, { partition: this.#partition, offset: this.#position });
   }
 
+  #noteMarks(rows: readonly Row[]): void {
+    const mark = this.#markOf(rows.at(-1)!);
+    const count = rows.length - 1 - rows.findLastIndex((row) => this.#markOf(row) !== mark);
+    this.#tied = { mark, count: count + (mark === this.#tied.mark ? this.#tied.count : 0) };
+    if (!this.#parts.includes("incrementing")) return;
+    // Before it is committed: no poll could go on from it.
+    this.#whole((rows.at(-1)!.at(-1) ?? 0) as string | number);
+    if (rows.some((row) => row.at(-1) === null))
+      this.#warn(
+        "null numbers",
+        "the incrementing column has nulls: rows of their time may be missed or repeated",
+      );
+  }
+
   /** The same object while the columns stay as they are. */
   #schemaOf(columns: readonly Column[]): Schema | undefined {
     const text = JSON.stringify(columns.map(({ name, schema }) => [name, schema]));
     if (this.#shape?.text !== text) {
-      const twice = columns.map(({ name }) => name).find((name, at, all) => all.indexOf(name) < at);
-      if (twice !== undefined)
-        throw new Error(
-          `The query has two columns named ${twice}: leave one out, or rename it by AS`,
-        );
       const isTyped = columns.every(({ schema }) => schema !== undefined);
-      const fields = columns.map(({ name, schema }) => [name, schema!] as const);
+      const fields = [...new Map(columns.map(({ name, schema }) => [name, schema!]))];
       this.#shape = {
         text,
         schema: isTyped ? structSchema(this.#polled.name?.[1], fields) : undefined,
       };
     }
     return this.#shape.schema;
+  }
+}
+
+/** Columns of one name are one field, which is right only while they agree, as the two sides of a join's key do. */
+function refuseTwins(columns: readonly Column[], rows: readonly Row[]): void {
+  const names = columns.map(({ name }) => name);
+  for (const [at, name] of names.entries()) {
+    const first = names.indexOf(name);
+    if (first < at && rows.some((row) => !isDeepStrictEqual(row[first], row[at])))
+      throw new Error(`The query has two columns named ${name}: leave one out, or rename it by AS`);
   }
 }
 

@@ -76,6 +76,9 @@ const settings = {
   }),
 };
 
+/** Not that of a subquery. */
+const lastLimit = /\b(LIMIT\s+\d|FETCH\s+(FIRST|NEXT)\b)[^)']{0,200}$/i;
+
 export type SqlSourceContext = SourceContext<ConfigOf<typeof settings>>;
 
 export const sqlSource = defineSource({
@@ -115,6 +118,11 @@ function validate(config: ConfigOf<typeof settings>, raw: RawConfig): ConfigErro
 
 async function* read(context: SqlSourceContext): AsyncGenerator<SourceBatch> {
   const { config, signal } = context;
+  if (config.mode !== "bulk" && lastLimit.test(config.query ?? ""))
+    context.warn(
+      "limit",
+      "New rows are looked for in the query's result, so those beyond its LIMIT are never read. Leave it out: batch.max.rows bounds a fetch",
+    );
   const database = await openDatabase(context, "read");
   const close = () => database.close();
   signal.addEventListener("abort", close);

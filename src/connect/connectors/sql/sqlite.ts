@@ -52,7 +52,7 @@ const dialect: Dialect = {
   asText: (time) =>
     `strftime('%Y-%m-%d %H:%M:%f', iif(${time} + 0 > 253402300799, ${time} / 1000.0, ${time}), 'auto')`,
   comparable: (expression) => dialect.asText(expression),
-  ago: (seconds) => `strftime('%Y-%m-%d %H:%M:%S.000', 'now', '-${seconds} seconds')`,
+  ago: (seconds) => `strftime('%Y-%m-%d %H:%M:%S.000', 'now', '${-seconds} seconds')`,
 };
 
 /** By what a declared type has in it, in SQLite's own order. */
@@ -104,7 +104,8 @@ export function openFile(path: string, access: "read" | "write"): Database {
       guarded(action, () => db.exec("SELECT 1 FROM sqlite_schema LIMIT 1"));
       const columns = guarded(action, () => db.prepare(sql).columns()).map(({ name, type }) => {
         const reading = declared.find(([form]) => form.test(type ?? ""))?.[1];
-        return { name, ...(reading ?? { schema: undefined, read: plain }) };
+        const isText = /CHAR|CLOB|TEXT/i.test(type ?? "");
+        return { name, isText, ...(reading ?? { schema: undefined, read: plain }) };
       });
       const all = readRows(db, { sql, cells, width: columns.length });
       const rest = { next: () => all.next() };
