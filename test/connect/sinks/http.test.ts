@@ -4,6 +4,7 @@ import { httpSource } from "../../../src/connect/connectors/http/source.ts";
 import { readSource, writeSink } from "../../../src/connect/harness.ts";
 import { startBroker } from "../../../src/testing/index.ts";
 import { connectAt, eventually } from "../rest.ts";
+import { watchSource } from "../watch-source.ts";
 import { failureOf, openSink, partitionOf, placed } from "./open-sink.ts";
 
 /** `heard`: "METHOD /path body" of each request. */
@@ -183,6 +184,42 @@ test("a new record is not taken for the repeated one, wherever that stands", asy
   };
   const read = await readSource(httpSource, settings, { count: 2 });
   expect(read.records.map(({ value }) => value)).toEqual([{ id: 1 }, { id: 2 }]);
+});
+
+const [counted, chained, cursor] = ["SIMPLE_INCREMENTING", "CHAINING", "CURSOR_PAGINATION"];
+const upTo5 = (from: number) => [1, 2, 3, 4, 5].filter((id) => id > from).slice(0, 2);
+test.each<[string, string, string | null, (at: number) => [number[], unknown?], string?]>([
+  ["counts", counted, null, (at) => [upTo5(at)]],
+  ["repeats the offset's record", chained, null, (at) => [upTo5(at - 1)]],
+  ["ends with false", cursor, null, (at) => [upTo5(at), at < 4 && at + 2]],
+  ["has a new token each time", cursor, null, (at) => [[], at + 1]],
+  ["ignores the offset", counted, "again", () => [[1, 2]]],
+  ["ends with 0", cursor, "again", (at) => [upTo5(at), (at + 2) % 6]],
+  ["has the newest first", chained, "again", (at) => [upTo5(at).toReversed()]],
+  ["fills a page with ties", chained, "larger", () => [Array.from({ length: 10 }, () => 1)]],
+  ["goes on behind ties", chained, "unique", (at) => [at === 0 ? [1, 1] : upTo5(at)]],
+  ["has its token elsewhere", cursor, "first page", (at) => [upTo5(at)]],
+  ["numbers its pages", counted, "passes over", (at) => [upTo5(2 * at)], "page=${offset}"],
+  ["is not given the token", cursor, "never asks", (at) => [upTo5(at), 2], "at=0"],
+])("an API that %s is left in peace by %s, with the warning: %p", async (...given) => {
+  const [, mode, told, pageAt, query = "at=${offset}"] = given;
+  await using server = serve(({ url }): Response => {
+    const [ids, next] = pageAt(Number(url.split("=")[1]) || 0);
+    return server.heard.length > 20
+      ? status(400)
+      : Response.json({ data: ids.map((id) => ({ id })), next });
+  });
+  const settings = {
+    url: `${server.url}/?${query}`,
+    topic: "t",
+    "http.offset.mode": mode,
+    "http.response.data.json.pointer": "/data",
+    "http.offset.json.pointer": "/id",
+    "http.next.page.json.pointer": "/next",
+    "request.interval.ms": "10",
+  };
+  const { warnings } = await watchSource(httpSource, settings, { pauses: 3 });
+  expect(warnings).toEqual(told === null ? [] : [expect.stringContaining(told)]);
 });
 
 test("a node calls no private address but those that its operator allows", async () => {

@@ -14,6 +14,7 @@ import { defineSource, pause, type SourceBatch, type SourceContext } from "../..
 import { isOk, toldBy } from "../../remote.ts";
 import { inBatches } from "../../batches.ts";
 import { Endpoint, endpointErrors, endpointSettings, filled, templateFault } from "./endpoint.ts";
+import { Paging, type Page, type Place } from "./paging.ts";
 
 const pointer = (doc: string) =>
   text({
@@ -65,8 +66,8 @@ const pointerOfMode = {
   CURSOR_PAGINATION: "http.next.page.json.pointer",
 } as const;
 
-/** `seen`: records that were taken from the answer to this very offset. */
-type Place = { readonly offset: string; readonly seen: number };
+/** Behind an empty page with a new token: there may be more, or the API gives a new token each time. */
+const emptyPageWaitMs = 250;
 
 export const httpSource = defineSource({
   name: "http-source",
@@ -96,17 +97,24 @@ async function* read(context: SourceContext<Settings>): AsyncGenerator<SourceBat
     return { offset: String(offset), seen: Number(seen) };
   });
   // A request without ${offset} is the same each time: it is a reading, taken once an interval.
-  const isPaged = [config.url, config["http.request.parameters"], config["http.request.body"]]
-    .join()
-    .includes("${offset}");
+  const isPaged = requestOf(config).includes("${offset}");
+  const warners = names.map(
+    (entity) => (name: string, message: string | null) =>
+      context.warn(`${name} ${entity}`, message && (entity && `${entity}: `) + message),
+  );
+  const pagings = warners.map((warn) => new Paging(warn));
   const endpoint = new Endpoint(context);
   try {
     while (!signal.aborted) {
-      let hasMore = false;
+      let waitMs = config["request.interval.ms"];
       for (const [index, entityName] of names.entries()) {
         const answer = await ask(endpoint, config, { entityName, offset: places[index].offset });
-        const { items, next } = pageOf(answer, places[index], config);
-        hasMore ||= isPaged && next.offset !== places[index].offset;
+        const page = pageOf(answer, places[index], config);
+        const { items, next } = page;
+        const isMoved = next.offset !== places[index].offset;
+        if (items.length > 0 || isMoved) warners[index]("pages", unreadPages(answer, next, config));
+        if (isPaged && pagings[index].follow(places[index], page) === "onward" && isMoved)
+          waitMs = Math.min(waitMs, items.length > 0 ? 0 : emptyPageWaitMs);
         places[index] = next;
         const topic = filled(config["topic.name.pattern"], { entityName });
         yield* inBatches(
@@ -114,7 +122,7 @@ async function* read(context: SourceContext<Settings>): AsyncGenerator<SourceBat
           { partition: { entityName }, offset: next },
         );
       }
-      if (!hasMore) await pause(context, config["request.interval.ms"]);
+      if (waitMs > 0) await pause(context, waitMs);
     }
   } finally {
     endpoint.close();
@@ -156,11 +164,7 @@ async function ask(
   }
 }
 
-function pageOf(
-  answer: unknown,
-  { offset, seen }: Place,
-  config: Settings,
-): { items: unknown[]; next: Place } {
+function pageOf(answer: unknown, { offset, seen }: Place, config: Settings): Page {
   const data = answer === null ? null : at(answer, config["http.response.data.json.pointer"]);
   if (data === undefined)
     throw new Error("The answer has nothing at http.response.data.json.pointer");
@@ -173,7 +177,7 @@ function pageOf(
     return typeof token === "string" ? token : anyJson(token);
   };
   if (mode === "CURSOR_PAGINATION") {
-    const token = tokenIn(answer) || offset;
+    const token = (at(answer, config[pointerOfMode[mode]]) !== false && tokenIn(answer)) || offset;
     return {
       items: all.slice(seen),
       next: { offset: token, seen: token === offset ? Math.max(seen, all.length) : 0 },
@@ -189,9 +193,29 @@ function pageOf(
   const atLast = tokens.filter((token) => token === last).length;
   return {
     items: all.filter((_, index) => !repeated.has(index)),
+    tokens,
     next: { offset: last, seen: last === offset ? Math.max(seen, atLast) : atLast },
   };
 }
+
+/** A warning, if the settings do not lead to each page. */
+function unreadPages(answer: unknown, next: Place, config: Settings): string | null {
+  const [mode, request] = [config["http.offset.mode"], requestOf(config)];
+  if (mode === "SIMPLE_INCREMENTING")
+    return /\bpage(_?(number|num|no))?["=: ]+\$\{offset/i.test(request) &&
+      Array.isArray(at(answer, config["http.response.data.json.pointer"]))
+      ? `\${offset} counts records in ${mode}: as a page's number, it passes over pages`
+      : null;
+  if (!request.includes("${offset}"))
+    return `The request has no \${offset}, so ${mode} never asks for another page`;
+  const isFirst = mode === "CURSOR_PAGINATION" && next.offset === config["http.initial.offset"];
+  return isFirst && at(answer, config[pointerOfMode[mode]]) === undefined
+    ? "The first page has nothing at http.next.page.json.pointer. If there are more, they are not read"
+    : null;
+}
+
+const requestOf = (config: Settings): string =>
+  [config.url, config["http.request.parameters"], config["http.request.body"]].join();
 
 /** RFC 6901; undefined: it is not there. */
 function at(json: unknown, path: string | null): unknown {
