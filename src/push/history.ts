@@ -26,6 +26,8 @@ export class History implements Report {
   #refusedSince: number | null = null;
   /** When all records of the last request were given up; null: they were not. */
   #gaveUpAt: number | null = null;
+  /** When requests began again long after that. The quiet time counts only if their records are given up too. */
+  #resumedAt: number | null = null;
 
   get problem(): string | null {
     return this.#fault?.problem ?? null;
@@ -35,7 +37,7 @@ export class History implements Report {
   failingMs(now: number): number | null {
     const until = this.#gaveUpAt ?? now;
     if (this.#refusedSince !== null && now - until < toldAfterGivingUpMs)
-      return until - this.#refusedSince;
+      return until - (this.#resumedAt ?? this.#refusedSince);
     return this.#fault && now - this.#fault.since;
   }
 
@@ -49,12 +51,15 @@ export class History implements Report {
 
   add(attempt: Attempt): void {
     this.#refusedSince ??= attempt.time;
+    if (attempt.time - (this.#gaveUpAt ?? Infinity) >= toldAfterGivingUpMs)
+      this.#resumedAt = attempt.time;
     if (this.attempts.unshift(attempt) > attemptsMax) this.attempts.pop();
   }
 
   count({ acknowledged, givenUp, again }: Verdict<unknown>, now: number): void {
     if (acknowledged.length > 0) this.#refusedSince = null;
     this.#gaveUpAt = acknowledged.length + again.length === 0 ? now : null;
+    if (acknowledged.length > 0 || again.length === 0) this.#resumedAt = null;
     this.acknowledged += acknowledged.length;
     this.givenUp += givenUp.length;
   }
