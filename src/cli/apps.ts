@@ -56,6 +56,10 @@ export async function listApps({ options, terminal }: Invocation): Promise<numbe
   if (items.length === 0 && !options.json)
     terminal.say("No app is deployed. See: rivulet apps deploy --help");
   for (const one of items) {
+    if (options.json) {
+      await terminal.out(`${JSON.stringify(one)}\n`);
+      continue;
+    }
     // One that was deleted meanwhile has no tasks.
     const { json } = await new Client(options).ask(pathOf(one.name), { accept: [404] });
     const amiss = (json as Partial<Status>).tasks?.find(({ state }) => state !== one.target);
@@ -65,7 +69,7 @@ export async function listApps({ options, terminal }: Invocation): Promise<numbe
       plural(one.shards, "shard"),
       one.principal,
     ];
-    await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
+    await terminal.out(`${cells.join("\t")}\n`);
   }
   return 0;
 }
