@@ -44,6 +44,8 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_group_lag_records: gauge("Offsets that wait for the group"),
   rivulet_group_lag_seconds: gauge("Age of the oldest record that waits, by its timestamp"),
   rivulet_group_retention_used_ratio: gauge("That age over retention.ms: at 1 records go unread"),
+  rivulet_group_hosted: gauge("1: a sink, app, query or subscription is meant to read for it"),
+  rivulet_connector_tasks_failing: gauge("Its tasks here that failed, until a try lasts a minute"),
   rivulet_subscription_failing_seconds: gauge(
     "How long a subscription has delivered nothing for failures, told by the node that drives it",
   ),

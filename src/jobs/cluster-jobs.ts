@@ -30,6 +30,7 @@ import type { JobKind } from "./kinds.ts";
 import { Launcher, type LauncherParts } from "./launcher.ts";
 import { LocalTasks, type LocalTasksParts } from "./local-tasks.ts";
 import { jobVerb, messageCharsMax, stopMs } from "./messages.ts";
+import { readersOf } from "./readers.ts";
 import type { PieceWanted } from "./state-transfer.ts";
 import { Talks, talkWaitMs, type Fetched } from "./talks.ts";
 import { TransientPlaces } from "./transient-places.ts";
@@ -165,6 +166,22 @@ export class ClusterJobs implements Jobs {
       const stopped = starting.then((run) => run.stop()).catch(() => undefined);
       void stopped.then(() => place.release());
     }
+  }
+
+  /** Of the connectors that have a task on this node. */
+  samples() {
+    const connectors = this.#local.specs.filter(({ kind }) => kind === "connector");
+    return connectors.flatMap((spec) => {
+      const here = Array.from({ length: spec.tasks }, (_, task) => this.#local.find(spec, task));
+      if (!here.some(Boolean)) return [];
+      const value = here.filter((one) => one?.isFailing).length;
+      return { name: "rivulet_connector_tasks_failing", labels: { connector: spec.name }, value };
+    });
+  }
+
+  /** Of the whole cluster; nobody is asked. */
+  readers() {
+    return this.#local.specs.flatMap(readersOf);
   }
 
   /** Another node's request. */

@@ -57,6 +57,11 @@ export class LocalTasks {
     this.#removeFolders();
   }
 
+  /** Of the whole cluster, as far as this node has heard. */
+  get specs(): readonly JobSpec[] {
+    return [...(this.#table?.specs.values() ?? [])];
+  }
+
   find(spec: JobSpec, task: number): Supervisor | undefined {
     return this.#tasks.get(folderOf(spec, task));
   }

@@ -77,6 +77,11 @@ export class Supervisor {
     return { task: this.#parts.index, state, trace, ...this.#told, report };
   }
 
+  /** It has failed, and no run has lasted since. Unlike its state, this does not flicker with each try. */
+  get isFailing(): boolean {
+    return this.#trace !== null && this.#livedMs <= healedMs;
+  }
+
   /** The run of the newest spec, which may be just starting. Throws the Fault task_unavailable. */
   async running(): Promise<Run> {
     const isDue = this.#wanted?.target === "running" && this.#trace === null;
@@ -92,9 +97,12 @@ export class Supervisor {
     if (spec === null) return "unassigned";
     if (spec.target !== "running") return run === null ? spec.target : "running";
     if (this.#trace === null) return run?.spec === spec ? "running" : "unassigned";
-    const livedMs = run === null ? 0 : this.#parts.world.monotonic() - run.since;
-    if (this.#failures >= failuresToFail) return livedMs > healedMs ? "running" : "failed";
-    return livedMs > trialMs ? "running" : "restarting";
+    if (this.#failures >= failuresToFail) return this.isFailing ? "failed" : "running";
+    return this.#livedMs > trialMs ? "running" : "restarting";
+  }
+
+  get #livedMs(): number {
+    return this.#run === null ? 0 : this.#parts.world.monotonic() - this.#run.since;
   }
 
   async #supervise(): Promise<void> {

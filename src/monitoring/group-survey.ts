@@ -28,6 +28,13 @@ export interface GroupLag extends Pick<GroupOverview, "partitions" | "lag" | "la
   readonly members: number;
 }
 
+/** A sink, app, query or subscription that is meant to run: it has a group, but is no member of it. */
+export interface Reader {
+  readonly group: string;
+  /** The group also keeps offsets of topics that were read once. */
+  readonly reads: (topic: string) => boolean;
+}
+
 interface SurveyParts {
   readonly broker: Broker;
   readonly world: World;
@@ -77,12 +84,22 @@ function lagOf({ group: { groupId }, members, partitions, lag, lagMs }: GroupOve
   return { groupId, members: members.length, partitions, lag, lagMs };
 }
 
-export function groupSamples(broker: Broker, { count, groups }: SurveyedGroups): readonly Sample[] {
+export function groupSamples(
+  broker: Broker,
+  { count, groups }: SurveyedGroups,
+  readers: readonly Reader[] = [],
+): readonly Sample[] {
+  const readersByGroup = Map.groupBy(readers, ({ group }) => group);
   const ofGroup = (group: GroupLag): readonly Sample[] => {
     const { groupId, members, lag, lagMs } = group;
+    const own = members > 0 ? undefined : readersByGroup.get(groupId);
+    const read = group.partitions.filter(
+      ({ topic }) => own?.some((one) => one.reads(topic)) ?? true,
+    );
     const timed = {
       rivulet_group_lag_seconds: (lagMs ?? 0) / 1_000,
-      rivulet_group_retention_used_ratio: retentionUsed(broker, group),
+      rivulet_group_retention_used_ratio: retentionUsed(broker, read),
+      ...(own && { rivulet_group_hosted: 1 }),
     };
     const values = { rivulet_group_members: members, rivulet_group_lag_records: lag };
     return samplesOf({ ...values, ...(lagMs === null ? {} : timed) }, { group: groupId });
@@ -91,7 +108,7 @@ export function groupSamples(broker: Broker, { count, groups }: SurveyedGroups):
 }
 
 /** The age of an unread record over the age at which it is deleted, the worst of all partitions. */
-function retentionUsed({ topics }: Broker, { partitions }: GroupLag): number {
+function retentionUsed({ topics }: Broker, partitions: GroupLag["partitions"]): number {
   return partitions.reduce((most, { topic, lagMs }) => {
     const retentionMs = topics.named(topic)?.retentionMs ?? 0;
     return retentionMs > 0 ? Math.max(most, (lagMs ?? 0) / retentionMs) : most;

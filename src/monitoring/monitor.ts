@@ -11,7 +11,7 @@ import type { World } from "../world.ts";
 import { AlertWatch, type AlertWatchParts, type ShownAlert } from "./alerts/alert-watch.ts";
 import { metricsOf } from "./alerts/evaluation.ts";
 import { rules, runbookUrl } from "./alerts/rules.ts";
-import { GroupSurvey, groupSamples } from "./group-survey.ts";
+import { GroupSurvey, groupSamples, type Reader } from "./group-survey.ts";
 import { kafkaRows, kafkaSamples } from "./kafka-names.ts";
 import { surveyForKafka } from "./kafka-survey.ts";
 import { healthSamples, trafficSamples } from "./node-samples.ts";
@@ -29,6 +29,8 @@ export interface MonitorParts extends Pick<AlertWatchParts, "webhook" | "ask" | 
   readonly rules?: AlertWatchParts["rules"] | undefined;
   /** Of other parts of the node. Each answers within a second or two. */
   readonly sources: readonly (() => readonly Sample[] | Promise<readonly Sample[]>)[];
+  /** Left out: there are none. */
+  readonly readers?: (() => Promise<readonly Reader[]>) | undefined;
 }
 
 /** By the table as it is: another node may have rules on that are off here. */
@@ -108,9 +110,9 @@ export class Monitor {
   }
 
   async #health(): Promise<readonly Sample[]> {
-    const { broker, sources } = this.#parts;
+    const { broker, sources, readers } = this.#parts;
     const [groups, ...others] = await Promise.all([
-      this.#groups.read().then((surveyed) => groupSamples(broker, surveyed)),
+      this.#groups.read().then(async (found) => groupSamples(broker, found, await readers?.())),
       ...sources.map(async (source) => await source()),
     ]);
     return [...healthSamples(broker), ...groups, ...others.flat()];

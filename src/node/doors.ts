@@ -76,7 +76,8 @@ async function openDoor(
   const { secrets } = options.jobs ?? {};
   const site = { world, broker, security, secrets, warn };
   const lazy = lazyParts(parts, { site, codecs: () => door.codecs });
-  const monitoring = new NodeMonitoring(parts, broker, { tls: told, push: lazy.push, security });
+  const watched = { tls: told, push: lazy.push, jobs, security };
+  const monitoring = new NodeMonitoring(parts, broker, watched);
   const door: Door = createDoor({
     broker,
     slabs,

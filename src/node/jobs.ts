@@ -79,6 +79,11 @@ export class NodeJobs {
     return { ...ports, stop, jobs: () => this.open() };
   }
 
+  /** null: nobody has needed them yet. */
+  get loading(): Promise<ClusterJobs> | null {
+    return this.#jobs.loading;
+  }
+
   open(): Promise<ClusterJobs> {
     return this.#jobs.open();
   }

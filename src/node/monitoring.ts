@@ -13,6 +13,7 @@ import type { Monitor, MonitorParts } from "../monitoring/monitor.ts";
 import type { Tracer } from "../monitoring/tracer.ts";
 import type { Push } from "../push/push.ts";
 import type { Security } from "../security/security.ts";
+import type { NodeJobs } from "./jobs.ts";
 import { Lazy } from "./lazy.ts";
 import type { Parts } from "./node.ts";
 
@@ -31,6 +32,7 @@ interface Watched {
   readonly tls: DoorTls | undefined;
   readonly security: Security;
   readonly push: Lazy<Push>;
+  readonly jobs: NodeJobs;
 }
 
 /** Longer than a node takes for its samples. */
@@ -40,11 +42,12 @@ export class NodeMonitoring {
   readonly #parts: Parts;
   readonly #broker: LocalBroker;
   readonly #sources: MonitorParts["sources"];
+  readonly #readers: MonitorParts["readers"];
   readonly #reports: JsonCall<NodeReport>;
   readonly #monitor: Lazy<Monitor>;
   #url = "";
 
-  constructor(parts: Parts, broker: LocalBroker, { tls, push, security }: Watched) {
+  constructor(parts: Parts, broker: LocalBroker, { tls, push, jobs, security }: Watched) {
     this.#parts = parts;
     this.#broker = broker;
     this.#monitor = new Lazy(parts.world, {
@@ -54,9 +57,12 @@ export class NodeMonitoring {
     this.#sources = [
       () => certificateSamples(tls, parts.world.now()),
       async () => (await push.loading)?.samples() ?? [],
+      async () => (await jobs.loading)?.samples() ?? [],
       // Every node knows it, and one tells it.
       () => (broker.controller.leads ? backupSamples(security) : []),
     ];
+    this.#readers = async () =>
+      [await push.loading, await jobs.loading].flatMap((part) => part?.readers() ?? []);
     const { calls, nodeId } = broker.forMonitoring;
     this.#reports = new JsonCall(
       { calls, nodeId, verb: "alert-report", timeoutMs: askMs },
@@ -94,6 +100,7 @@ export class NodeMonitoring {
       rules,
       webhook,
       sources: this.#sources,
+      readers: this.#readers,
       ask: (nodeId) => this.#reports.ask(nodeId),
       log: (level, message, fields) => log.write(level, message, fields),
     });

@@ -36,6 +36,11 @@ export class Drivers {
     return this.#nodes.reduce((best, node) => (rank(node) > rank(best) ? node : best));
   }
 
+  /** Of the whole cluster, as far as this node has heard. */
+  get active() {
+    return [...(this.#table?.byName.values() ?? [])].filter(({ state }) => state === "active");
+  }
+
   historyOf(name: string): History | undefined {
     return this.#histories.get(name);
   }

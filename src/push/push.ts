@@ -190,6 +190,13 @@ export class Push {
     });
   }
 
+  /** Of the whole cluster; nobody is asked. */
+  readers() {
+    return this.#drivers.active.map(({ settings: { group, topics } }) => {
+      return { group, reads: (topic: string) => topics.includes(topic) };
+    });
+  }
+
   /** Another node asks for a report. */
   answer({ head }: IncomingCall): CallResult {
     return { head: this.#reportHere((head as { readonly name: string }).name) };

@@ -101,10 +101,13 @@ test.concurrent(
     await put("pin", counter("pin", { pin: "s3cret-pin", trouble: "throw" }));
     const failed = await task("pin", ({ trace }) => trace !== null);
     expect(failed.trace).toStartWith("Error: Wrong pin ********");
+    const metrics = async () => await (await fetch(`${broker.url}/metrics`)).text();
+    expect(await metrics()).toContain('rivulet_connector_tasks_failing{connector="pin"} 1');
     const { json: shown } = await ask("GET /connectors/pin/config");
     expect(shown["pin"]).toBe("********");
     await put("pin", { ...shown, trouble: null });
     await valuesOf("pin", 3);
+    expect(await metrics()).toContain('rivulet_connector_tasks_failing{connector="pin"} 0');
     expect((await rivulet("logs pin")).out).toMatch(/^20\S+Z  task 0 .* pin \*{8} of 10$/m);
     expect(JSON.stringify(await broker.read("__jobs"))).not.toContain("s3cret");
     await put("pin", counter("pin", { pin: "${file:db.properties:pin}" }));

@@ -119,6 +119,44 @@ export const ruleCases: readonly RuleCase[] = [
     ],
   },
   {
+    title: "retention nears a sink, which is no member of its group",
+    series: [
+      ["rivulet_group_retention_used_ratio", () => 0.9, billing],
+      ["rivulet_group_members", zero, billing],
+      ["rivulet_group_hosted", one, billing],
+    ],
+    seconds: 300,
+    fires: [
+      [
+        "ConsumerLosingRecords",
+        "billing",
+        "Retention is about to delete records that group billing has not read",
+      ],
+    ],
+  },
+  {
+    title: "one connector fails on one of its nodes, one failed for a while",
+    series: [
+      ["rivulet_connector_tasks_failing", one, { connector: "shop" }],
+      ["rivulet_connector_tasks_failing", zero, { ...n2, connector: "shop" }],
+      ["rivulet_connector_tasks_failing", (at) => Number(at < 240), { connector: "mail" }],
+    ],
+    seconds: 300,
+    fires: [["ConnectorFailing", "shop", "Connector shop keeps failing"]],
+  },
+  {
+    title: "every upload to the tier times out",
+    series: [["rivulet_tier_task_failures_total", (at) => Math.floor(at / 150)]],
+    seconds: 1_200,
+    fires: [["TierFailing", "", "Uploads to the tier, or deletions there, keep failing"]],
+  },
+  {
+    title: "the tier was away for ten minutes",
+    series: [["rivulet_tier_task_failures_total", (at) => Math.min(at, 600)]],
+    seconds: 930,
+    fires: [],
+  },
+  {
     title: "damage stays on one disk; another's counter only began anew",
     series: [
       ["rivulet_replicas_with_damage", one],

@@ -400,6 +400,15 @@ test("a target still counts as failing when its records are given up", async () 
   expect(await isTold()).toBe(false);
 });
 
+test("the group of a subscription counts as hosted until that is paused", async () => {
+  await using one = await subscribe(["a"]);
+  const series = `rivulet_group_hosted{group="${one.name}"} 1`;
+  const isTold = async () => (await (await fetch(`${broker.url}/metrics`)).text()).includes(series);
+  await until(isTold, "the series");
+  await ask(broker, `POST ${one.path}/pause`, {});
+  await until(async () => !(await isTold()), "its end");
+});
+
 test("leases and deliveries decode by schemas, and filters see what was decoded", async () => {
   const fields = [
     { name: "id", type: "long" },

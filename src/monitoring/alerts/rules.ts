@@ -3,7 +3,7 @@
 // A rule says what is broken for users, not what is busy. "page": somebody must get up. "ticket": it can wait for the morning.
 // One fault is one alert: a rule is silent at a node that has a graver cause to tell of (`unless`).
 
-import { delta, increase, now, percent, predicted, type Term } from "./terms.ts";
+import { delta, either, increase, now, percent, predicted, type Term } from "./terms.ts";
 
 export interface Condition {
   readonly term: Term;
@@ -139,15 +139,16 @@ export const rules: readonly Rule[] = [
     term: now("rivulet_group_retention_used_ratio"),
     is: ">",
     threshold: 0.8,
-    also: isSet("rivulet_group_members"),
+    also: { term: either("rivulet_group_hosted", "rivulet_group_members"), is: ">", threshold: 0 },
     by: "group",
     forSeconds: 5 * minutes,
     summary: "Retention is about to delete records that group {group} has not read",
     meaning:
-      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it. Only a group with members raises this.",
+      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it. Only a group with members raises this, or that of a sink, deployed app, SQL query or subscription that is not paused or stopped.",
     steps: [
       "`rivulet groups describe GROUP` shows the topic. Gain time first: `rivulet topics alter TOPIC --set retention.ms=1209600000` keeps two weeks.",
       "Then go on as for ConsumerBehind.",
+      "A group keeps its offsets in topics that it reads no more, and outlives its reader. If only those are behind, delete them or the group.",
     ],
   },
   {
@@ -185,6 +186,37 @@ export const rules: readonly Rule[] = [
       "`rivulet subscriptions attempts NAME` shows what the target answered.",
       "Mend the target, then try it: `rivulet subscriptions test NAME`. Delivery goes on by itself.",
       "If that takes long, spend no attempts meanwhile: `rivulet subscriptions pause NAME`.",
+    ],
+  },
+  {
+    name: "ConnectorFailing",
+    severity: "ticket",
+    ...isSet("rivulet_connector_tasks_failing"),
+    by: "connector",
+    unless: [noMajority],
+    forSeconds: 5 * minutes,
+    summary: "Connector {connector} keeps failing",
+    meaning:
+      "A task of it is started again and again, and no try lasts a minute. Meanwhile a source's database may pile up its log, or drop changes that were not read.",
+    steps: [
+      "`rivulet connect status NAME` shows the error.",
+      "Mend what it names. The next try comes within five minutes.",
+    ],
+  },
+  {
+    name: "TierFailing",
+    severity: "ticket",
+    term: increase("rivulet_tier_task_failures_total", 5 * minutes),
+    is: ">",
+    threshold: 0,
+    unless: [noMajority],
+    forSeconds: 15 * minutes,
+    summary: "Uploads to the tier, or deletions there, keep failing",
+    meaning:
+      "Records that are not uploaded stay on the disks, which fill. While the bucket is away, what only it holds cannot be read.",
+    steps: [
+      "`rivulet_tier_task_failures_total` in /metrics shows at which node. Its log says why.",
+      "Most often the bucket, its credentials or the way to it must be mended. The work goes on by itself, and this ends five minutes later.",
     ],
   },
   {

@@ -26,6 +26,13 @@ export function now(metric: string): Term {
   return { promql: metric, metrics: [metric], seconds: 0, valueOf };
 }
 
+/** The first metric, and the second where that has no series. */
+export function either(...metrics: readonly [string, string]): Term {
+  const [first, second] = metrics.map(now);
+  const valueOf = (pointsOf: PointsOf) => first.valueOf(pointsOf) ?? second.valueOf(pointsOf);
+  return { promql: `(${metrics.join(" or ")})`, metrics, seconds: 0, valueOf };
+}
+
 /** By how much a gauge has risen. */
 export function delta(metric: string, seconds: number): Term {
   const promql = `delta(${metric}[${timeOf(seconds)}])`;
