@@ -5,6 +5,7 @@ import type { RouteName } from "../../src/backup/protocol.ts";
 import { refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
+import { recordsInTurn } from "./page.ts";
 import { endTurn } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import { forCaller } from "./leaving.ts";
@@ -64,7 +65,13 @@ async function answer(call: RouteContext, name: RouteName): Promise<HttpAnswer> 
   context.request.body?.keep(body.length);
   const lapsed = call.lapsed();
   if (lapsed !== null) return call.refuse(lapsed);
-  const answered = await backups(name, body, { caller, signal: context.request.signal });
+  const answered = await backups(name, body, {
+    caller,
+    signal: context.request.signal,
+    records: recordsInTurn(call),
+  });
   call.charge("consumer_byte_rate", answered.length);
+  const ended = name === "reads" ? call.lapsed() : null;
+  if (ended !== null) return call.refuse(ended);
   return respond(context, { status: 200, type: messagePack }, answered);
 }

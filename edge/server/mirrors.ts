@@ -6,6 +6,7 @@ import type { RouteName } from "../../src/mirror/protocol.ts";
 import type { EndpointBody } from "../contract/mirror-schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { confirmCaller } from "./leaving.ts";
+import { recordsInTurn } from "./page.ts";
 import { endTurn } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -166,7 +167,11 @@ async function answerMirror(call: RouteContext, name: RouteName): Promise<HttpAn
   const mirrors = await mirrorsOf(call);
   const lapsed = call.lapsed();
   if (lapsed !== null) return call.refuse(lapsed);
-  const answer = await mirrors.answer(name, body, { caller, signal: context.request.signal });
+  const answer = await mirrors.answer(name, body, {
+    caller,
+    signal: context.request.signal,
+    records: recordsInTurn(call),
+  });
   call.charge("consumer_byte_rate", answer.length);
   const ended = call.lapsed();
   return ended === null

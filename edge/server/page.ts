@@ -317,6 +317,16 @@ export async function readInTurn<T>(
   }
 }
 
+/** For who may wait for other things between a fetch and its answer: each turn ends with its fetch, and has one step. */
+export const recordsInTurn = ({ services, context }: RouteContext): Pick<RecordVerbs, "fetch"> => ({
+  fetch: (request) =>
+    fetchInTurn(services, context, {
+      fetch: (again) =>
+        services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request),
+      minBytes: request.minBytes,
+    }).finally(() => endTurn(context)),
+});
+
 async function fetchAfterWait(
   { steps, largeReads }: Services,
   context: PageRequest["context"],

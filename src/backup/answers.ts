@@ -3,7 +3,7 @@
 import { Packr } from "msgpackr";
 import { Fault } from "../errors.ts";
 import { clusterIdOf, type MirrorParts } from "../mirror/site.ts";
-import type { Asked } from "../mirror/source.ts";
+import type { Asked, Asker } from "../mirror/source.ts";
 import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { restoreAccess, setAudience } from "./access.ts";
 import { finish, takeCut } from "./cut.ts";
@@ -35,11 +35,7 @@ const handlers: {
 };
 
 /** The door has asked for the route's right. The answer is owned by the caller. Throws Fault. */
-export type AnswerBackup = (
-  route: RouteName,
-  body: Uint8Array,
-  by: Pick<Asked, "caller" | "signal">,
-) => Promise<Uint8Array>;
+export type AnswerBackup = (route: RouteName, body: Uint8Array, by: Asker) => Promise<Uint8Array>;
 
 /** A group with an offset in every partition has a tenth of that. */
 const changeValuesMax = 2_000_000;

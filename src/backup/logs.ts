@@ -39,8 +39,11 @@ async function ofSameTopic<T>(
   { topic, topicId }: Pick<Question<"read">, "topic" | "topicId">,
   work: () => Promise<T>,
 ): Promise<T> {
-  if (!security.authorize(caller, "read", { type: "topic", name: topic }))
-    throw new Fault("topic_authorization_failed", `${caller.principal} may not read ${topic}`);
+  const checkRight = (): void => {
+    if (!security.authorize(caller, "read", { type: "topic", name: topic }))
+      throw new Fault("topic_authorization_failed", `${caller.principal} may not read ${topic}`);
+  };
+  checkRight();
   const isSame = () => broker.topics.named(topic)?.topicId === topicId;
   const check = (): void => {
     if (!isSame()) throw new Fault("topic_recreated", `${topic} was deleted`);
@@ -54,6 +57,8 @@ async function ofSameTopic<T>(
     throw thrown;
   });
   check();
+  // It may have waited long for its turn.
+  checkRight();
   return done;
 }
 
@@ -61,11 +66,12 @@ interface Wanted extends Pick<Question<"read">, "topic" | "partition" | "offset"
   readonly isolation: Isolation;
 }
 
-async function pageAt({ broker, signal }: Asked, wanted: Wanted): Promise<Answer<"read">> {
+async function pageAt(asked: Asked, wanted: Wanted): Promise<Answer<"read">> {
+  const { records = asked.broker.records, signal } = asked;
   const { topic, partition, offset, isolation } = wanted;
   const positions = [{ topic, partition, offset, maxBytes: pageBytes }];
   const wait = { maxBytes: pageBytes, minBytes: 1, maxWaitMs: 1_000, signal };
-  const fetched = granted(await broker.records.fetch({ positions, isolation, ...wait }));
+  const fetched = granted(await records.fetch({ positions, isolation, ...wait }));
   try {
     const [page] = fetched.partitions;
     if (!page.ok) {

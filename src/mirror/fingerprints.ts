@@ -28,6 +28,13 @@ export interface Fingerprint {
 
 type Span = Readonly<Record<"from" | "end", number>>;
 
+interface Search {
+  readonly end: number;
+  readonly readsMax?: number;
+  /** Its caller has left. */
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** A read is sized by it. Records that are larger cost two reads each. */
 const bytesPerOffset = 64 * 1_024;
 
@@ -38,9 +45,10 @@ export const isSameRecord = (one: Fingerprint, other: Partial<Fingerprint> | nul
 export async function lastBefore(
   parts: MirrorParts,
   place: Place,
-  { end, readsMax = Infinity }: { readonly end: number; readonly readsMax?: number },
+  { end, readsMax = Infinity, signal }: Search,
 ): Promise<Fingerprint | null> {
   for (let [step, reads] = [1, 0]; end > 0 && reads < readsMax; reads += 1) {
+    if (signal?.aborted) throw new Fault("request_timed_out", "The search was cut short");
     const from = Math.max(0, end - step);
     const found = await lookInto(parts, place, { from, end });
     if (typeof found === "object") return found;

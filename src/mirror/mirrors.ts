@@ -2,7 +2,6 @@
 //
 // Every method throws a Fault where it refuses. Left to others: whether the caller may (the door), but for what source.ts shows.
 
-import type { Caller } from "../authorize.ts";
 import { packApart } from "../bytes/pack-apart.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
@@ -39,6 +38,7 @@ import {
   matcherOf,
   release,
   type Asked,
+  type Asker,
 } from "./source.ts";
 import { stallRemovals } from "./stalls.ts";
 import { groupsAheadOf, summaryOf, topicStatuses } from "./status.ts";
@@ -168,11 +168,7 @@ export class Mirrors {
   }
 
   /** To another cluster's mirror (protocol.ts); owned by the caller. */
-  async answer(
-    route: RouteName,
-    body: Uint8Array,
-    by: { caller: Caller; signal?: AbortSignal },
-  ): Promise<Uint8Array> {
+  async answer(route: RouteName, body: Uint8Array, by: Asker): Promise<Uint8Array> {
     const read = unpackFromStranger(body);
     const { version, clusterId, verb, question } = envelope(read.ok ? read.value : null, "body");
     const own = clusterIdOf(this.#parts);

@@ -6,7 +6,12 @@
 // Transactions end at the source: a copy never has one open, which nobody could end after the source's death. Promise: a
 // batch is appended at its own offset or not at all, however many copy at once.
 
-import type { FetchPosition, FetchedPartition, FetchRequest } from "../broker/broker.ts";
+import type {
+  FetchPosition,
+  FetchedPartition,
+  FetchRequest,
+  RecordVerbs,
+} from "../broker/broker.ts";
 import type { PartitionLog } from "../broker/partition-log.ts";
 import { verbs } from "../broker/partition-verbs.ts";
 import { Fault, granted } from "../errors.ts";
@@ -64,7 +69,7 @@ export const bytesOf = (pages: readonly Page[]): number =>
 /** One page a position, up to the last stable offset, borrowed until `held` is disposed. A position below the log start reads
  *  from there. */
 export async function readPages(
-  parts: MirrorParts,
+  parts: MirrorParts & { readonly records?: Pick<RecordVerbs, "fetch"> },
   wanted: readonly Omit<FetchPosition, "maxBytes">[],
   {
     held,
@@ -78,7 +83,7 @@ export async function readPages(
     maxBytes: readBytesMax,
   }));
   const request = { positions, maxBytes: readBytesMax, minBytes: 1, skipsOffline: true, ...wait };
-  const read = granted(await parts.broker.records.fetch(request));
+  const read = granted(await (parts.records ?? parts.broker.records).fetch(request));
   held.defer(() => read.release());
   const pages = read.partitions.map((one, at) =>
     one.ok ? pageOf(one, wanted[at].offset) : noPage(one.detail),

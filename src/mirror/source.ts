@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { theCluster, type Caller } from "../authorize.ts";
+import type { RecordVerbs } from "../broker/broker.ts";
 import { startConfig } from "../broker/shares.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
@@ -37,10 +38,15 @@ import {
 } from "./site.ts";
 import { mirrorTable } from "./tables.ts";
 
-export interface Asked extends MirrorParts {
+/** What the door knows of a question. */
+export interface Asker {
   readonly caller: Caller;
   readonly signal?: AbortSignal;
+  /** Fetches a page in its turn among the door's readers; one at a time. Left out: at once. */
+  readonly records?: Pick<RecordVerbs, "fetch">;
 }
+
+export type Asked = MirrorParts & Asker;
 
 /** As one answer has found it. A silent store is not asked again: it takes 4 s for each 16 reads, and a mirror waits for 30. */
 interface Tier {
@@ -182,7 +188,7 @@ export async function compare(
   );
   if (found.includes(true)) return { differs: true, lasts: undefined };
   const lasts = await mapBounded([...ends.entries()], ([partition, end]) =>
-    lastBefore(asked, { topic, partition }, { end }),
+    lastBefore(asked, { topic, partition }, { end, signal: asked.signal }),
   );
   return { differs: false, lasts };
 }

@@ -1,9 +1,13 @@
 // What a reader of topics can make a source do with a short question.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { pack } from "msgpackr";
+import { Steps } from "../../edge/server/steps.ts";
 import { anonymous } from "../../src/authorize.ts";
-import { describe, fetchPages } from "../../src/mirror/source.ts";
-import { partsOf, twoSites } from "./two-sites.ts";
+import { compare, describe, fetchPages } from "../../src/mirror/source.ts";
+import { Security } from "../../src/security/security.ts";
+import { startSecureNode } from "../security/secure-node.ts";
+import { partsOf, twoSites, write } from "./two-sites.ts";
 
 test("a slow pattern gives way to others, and ends when its caller has left", async () => {
   const { world, a } = await twoSites();
@@ -29,3 +33,48 @@ test("a fetch names each partition once", async () => {
     code: "invalid_request",
   });
 }, 120_000);
+
+test("a comparison reads no more when its caller has left", async () => {
+  const { world, a } = await twoSites();
+  await write(a, "a");
+  const asked = { ...partsOf(a), caller: anonymous, signal: AbortSignal.abort() };
+  const compared = compare(asked, { topic: "t", samples: [], ends: [1] });
+  expect(await world.until(compared.catch(String))).toContain("cut short");
+}, 120_000);
+
+test.each([
+  ["mirroring", "fetch"],
+  ["backups", "read"],
+])(
+  "a large page waits for its turn, and then needs its right: %s",
+  async (route, verb) => {
+    await using node = await startSecureNode();
+    const { broker } = node.node;
+    await node.send(node.admin, "POST /v1/topics", { name: "t", partitions: 1 });
+    await node.send(node.admin, "POST /v1/topics/t/records", {
+      records: [{ value: "x".repeat(100_000) }],
+    });
+    const [{ topicId }, { clusterId }] = [broker.topics.named("t")!, broker.status()];
+    const place = { topic: "t", partition: 0, offset: 0 };
+    const positions = [{ ...place, originId: topicId, epoch: 0, clusterId, regions: [] }];
+    const question =
+      verb === "fetch" ? { positions, waitMs: 0 } : { ...place, topicId, isolation: "committed" };
+    const read = () =>
+      fetch(`${node.url}/v1/${route}/reads`, {
+        method: "POST",
+        headers: {
+          authorization: `Bearer ${node.admin}`,
+          "content-type": "application/vnd.msgpack",
+        },
+        body: new Uint8Array(pack({ version: 1, verb, question })),
+      }).then((answer) => answer.text());
+    expect((await read()).length).toBeGreaterThan(100_000);
+    using rights = spyOn(Security.prototype, "authorize");
+    using _ = spyOn(Steps.prototype, "next").mockImplementation(async (_address, options) => {
+      if (options?.kind === "page")
+        rights.mockImplementation((_who, _action, { type }) => type !== "topic");
+    });
+    expect((await read()).slice(0, 500)).toContain("may not read");
+  },
+  60_000,
+);
