@@ -215,6 +215,8 @@ export interface FoundOffset {
   readonly offset: number;
   /** The found record's timestamp, -1 for earliest and latest. */
   readonly timestamp: number;
+  /** -1 before the high watermark, where the record may be of an earlier epoch than the leader's. Clients order places by
+   *  epoch first: behind a commit with too late a one, librdkafka and franz-go commit none of those records. */
   readonly leaderEpoch: number;
 }
 

@@ -247,11 +247,11 @@ async function find(
     if ("ok" in bounds) return { ...bounds, partition };
     const { offset, timestamp } =
       isShown || found.offset < bounds.lastStableOffset ? found : { offset: -1, timestamp: -1 };
-    return { ok: true, partition, offset, timestamp, leaderEpoch: bounds.leaderEpoch };
+    return { ok: true, partition, offset, timestamp, leaderEpoch: -1 };
   }
   const bounds = await log.currentBounds(freshness, at === "earliest" ? "uncommitted" : isolation);
   if ("ok" in bounds) return { ...bounds, partition };
-  const { logStartOffset, leaderEpoch, tier } = bounds;
+  const { logStartOffset, tier } = bounds;
   const offset = {
     earliest: logStartOffset,
     latest: readEnd(bounds, isolation),
@@ -259,5 +259,6 @@ async function find(
     latestTiered: (tier?.endOffset ?? 0) - 1,
     earliestUntiered: tier?.endOffset ?? -1,
   }[at];
+  const leaderEpoch = offset === bounds.highWatermark ? bounds.leaderEpoch : -1;
   return { ok: true, partition, offset, timestamp: -1, leaderEpoch };
 }

@@ -180,3 +180,18 @@ test("a consumer of a former topic is not sent to the end of the new one: its Fe
     expect(answer).toMatchObject({ responses: [{ partitions: [{ errorCode }] }] });
   }
 }, 30_000);
+
+test("ListOffsets gives no offset a later epoch than its record has (redpanda 30101)", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await cluster.send("t", { value: "of epoch 1" });
+  await cluster.kill(1);
+  await cluster.restart(1);
+  await cluster.send("t", { value: "of epoch 2" });
+  await using client = await WireClient.connect(cluster.kafka);
+  const first = { offset: 0, leaderEpoch: -1 };
+  const partitions = [-2, -4, 0, -1].map((timestamp) => ({ partitionIndex: 0, timestamp }));
+  const body = { replicaId: -1, topics: [{ name: "t", partitions }] };
+  expect(await client.ask({ name: "ListOffsets", version: 8, body })).toMatchObject({
+    topics: [{ partitions: [first, first, first, { offset: 2, leaderEpoch: 2 }] }],
+  });
+}, 30_000);
