@@ -1,4 +1,4 @@
-// Why a peer's packet is not believed: returned by the codecs, counted and logged by the host, never thrown.
+// Why a peer's packet is not believed: returned by the codecs, counted by the host, never thrown.
 
 /** Stable names. */
 export type PacketFault =
@@ -14,7 +14,7 @@ export type PacketFault =
 export interface PacketRefusal {
   readonly ok: false;
   readonly fault: PacketFault;
-  /** Wanted, found; for the log. */
+  /** Wanted, found. */
   readonly detail: string;
 }
 
