@@ -8,6 +8,7 @@ import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
+import { printEach } from "./outcome.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 export async function addAcl(call: Invocation): Promise<number> {
@@ -28,7 +29,7 @@ export async function listAcls(call: Invocation): Promise<number> {
   const { options, positionals, terminal } = call;
   const query = new URLSearchParams(positionals.map((name) => ["principal", principalOf(name)]));
   const { json } = await new Client(options).ask(`/v1/acls?${query}`);
-  if ((await print(call, json)) === 0 && !options.json)
+  if ((await printAcls(call, json)) === 0 && !options.json)
     terminal.say("There are no ACLs. Add one: rivulet acl add NAME --allow read --topic TOPIC");
   return 0;
 }
@@ -46,7 +47,7 @@ async function change(call: Invocation, path: string): Promise<number> {
   const body = { acls: aclsOf(call) };
   const { json } = await new Client(call.options).ask(path, { method: "POST", body });
   warnOfUnheard(call.terminal, json);
-  return await print(call, json);
+  return await printAcls(call, json);
 }
 
 /** Each operation on each resource. */
@@ -78,15 +79,13 @@ function resourcesOf(options: Options): readonly object[] {
   );
 }
 
-async function print({ options, terminal }: Invocation, json: unknown): Promise<number> {
+async function printAcls(call: Invocation, json: unknown): Promise<number> {
   const { items } = json as { readonly items: readonly Acl[] };
   const rows = items.map((acl) => {
     const pattern = acl.patternType === "prefixed" ? `${acl.name}*` : acl.name;
     return [acl.principal, acl.permission, acl.operation, acl.resourceType, pattern, acl.host];
   });
-  const lines = options.json
-    ? items.map((acl) => JSON.stringify(acl))
-    : tableLines([["principal", "permission", "operation", "resource", "name", "host"], ...rows]);
-  if (items.length > 0) await terminal.out(`${lines.join("\n")}\n`);
+  const head = ["principal", "permission", "operation", "resource", "name", "host"];
+  if (items.length > 0) await printEach(call, items, tableLines([head, ...rows]));
   return items.length;
 }

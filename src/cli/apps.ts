@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
+import type { LogLine } from "../jobs/job.ts";
 import { namesOf } from "../streams/runtime/changelog-format.ts";
 import { checkRunnable, isAppName, type TaskReport } from "../streams/runtime/run-options.ts";
 import { keepProcessAlive, systemWorld } from "../world.ts";
@@ -11,7 +12,7 @@ import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
-import { tell } from "./outcome.ts";
+import { print, printEach, tell } from "./outcome.ts";
 
 interface App {
   readonly name: string;
@@ -78,19 +79,14 @@ export async function showApp(call: Invocation): Promise<number> {
   return await show(call, await statusOnce(call, call.positionals[0], () => true));
 }
 
-export async function showAppLog({
-  options,
-  terminal,
-  positionals: [name],
-}: Invocation): Promise<number> {
-  const { json } = await new Client(options).ask(`${pathOf(name)}/log`);
-  for (const line of (
-    json as { items: { shard: number; time: number; level: string; message: string }[] }
-  ).items) {
-    const text = `${new Date(line.time).toISOString()} ${line.level} shard ${line.shard}: ${line.message}`;
-    await terminal.out(`${options.json ? JSON.stringify(line) : text}\n`);
-  }
-  return 0;
+export async function showAppLog(call: Invocation): Promise<number> {
+  const { json } = await new Client(call.options).ask(`${pathOf(call.positionals[0])}/log`);
+  const { items } = json as { items: (LogLine & { shard: number })[] };
+  const lines = items.map(
+    ({ time, level, shard, message }) =>
+      `${new Date(time).toISOString()} ${level} shard ${shard}: ${message}`,
+  );
+  return await printEach(call, items, lines);
 }
 
 export async function resetApp(call: Invocation): Promise<number> {
@@ -175,7 +171,7 @@ async function statusOnce(
   }
 }
 
-async function show({ options, terminal }: Invocation, status: Status): Promise<number> {
+async function show(call: Invocation, status: Status): Promise<number> {
   const counts = ["lag", "records", "late", "failed"] as const;
   const rows = status.tasks.map(({ task, state, nodeId, report }) =>
     [task, state, nodeId, ...counts.map((name) => report[name])].map((cell) => String(cell ?? "-")),
@@ -190,7 +186,7 @@ async function show({ options, terminal }: Invocation, status: Status): Promise<
     ...tableLines([["shard", "state", "node", ...counts], ...rows]),
     ...notes,
   ];
-  await terminal.out(`${options.json ? JSON.stringify(status) : lines.join("\n")}\n`);
+  await print(call, status, lines);
   return status.tasks.some(({ trace }) => trace !== null) ? 1 : 0;
 }
 

@@ -2,14 +2,13 @@
 
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
+import { print } from "./outcome.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
-export async function whoAmI({ options, terminal }: Invocation): Promise<number> {
-  const { json } = await new Client(options).ask("/v1/whoami");
+export async function whoAmI(call: Invocation): Promise<number> {
+  const { json } = await new Client(call.options).ask("/v1/whoami");
   const { principal, mechanism, auth } = json as Readonly<Record<string, string>>;
-  const text = `${principal} (credential: ${mechanism}, auth: ${auth})`;
-  await terminal.out(`${options.json ? JSON.stringify(json) : text}\n`);
-  return 0;
+  return await print(call, json, [`${principal} (credential: ${mechanism}, auth: ${auth})`]);
 }
 
 export async function setAuth({ options, positionals, terminal }: Invocation): Promise<number> {

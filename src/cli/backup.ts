@@ -15,6 +15,7 @@ import { unlessLeaving, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { byteText, plural, tableLines, timeText } from "./format.ts";
+import { printEach } from "./outcome.ts";
 
 const followMs = 600_000;
 /** With --follow, after a run that has failed. */
@@ -111,10 +112,8 @@ export async function listBackups(call: Invocation): Promise<number> {
     `${groups}`,
     byteText(bytes),
   ]);
-  const lines = call.options.json
-    ? whole.map((one) => JSON.stringify(one))
-    : tableLines([["backup", "taken", "topics", "groups", "size"], ...rows]);
-  await call.terminal.out(lines.map((line) => `${line}\n`).join(""));
+  const head = ["backup", "taken", "topics", "groups", "size"];
+  await printEach(call, whole, tableLines([head, ...rows]));
   for (const one of found) if (one instanceof Fault) say(call, one.message);
   return whole.length === found.length ? 0 : 1;
 }

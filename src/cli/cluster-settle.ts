@@ -3,6 +3,7 @@
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
+import { tell } from "./outcome.ts";
 
 export async function settleDoubt({ options, positionals, terminal }: Invocation): Promise<number> {
   const [topic, outcome, numbers] = [positionals[0], positionals[4], positionals.slice(1, 4)];
@@ -15,8 +16,6 @@ export async function settleDoubt({ options, positionals, terminal }: Invocation
   const body = { topic, partition, producerId, offset, outcome };
   await new Client(options).ask("/v1/cluster/settle", { method: "POST", body });
   const ended = outcome === "commit" ? "committed" : "aborted";
-  if (options.json) await terminal.out(`${JSON.stringify(body)}\n`);
-  else
-    terminal.say(`The transaction at offset ${offset} of ${topic}-${partition} counts as ${ended}`);
-  return 0;
+  const words = `The transaction at offset ${offset} of ${topic}-${partition} counts as ${ended}`;
+  return await tell({ options, terminal }, body, words);
 }

@@ -23,6 +23,7 @@ import type { Invocation } from "./commands.ts";
 import { levelText } from "./cluster-upgrade.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { obstacleLines, removalText } from "./maintenance.ts";
+import { tell } from "./outcome.ts";
 
 /** The node asks leaders that may be down: it answers within seconds. */
 const patienceMs = 15_000;
@@ -322,7 +323,5 @@ export async function clusterTransfer({
   const body = controller ? { controller, to } : { topic, partition, to };
   await new Client(options).ask("/v1/cluster/transfer", { method: "POST", body });
   const what = controller ? "the controller" : `${topic}-${partition}`;
-  if (options.json) await terminal.out(`${JSON.stringify({ leader: to })}\n`);
-  else terminal.say(`Node ${to} leads ${what}`);
-  return 0;
+  return await tell({ options, terminal }, { leader: to }, `Node ${to} leads ${what}`);
 }

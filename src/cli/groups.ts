@@ -5,6 +5,7 @@ import type { Invocation } from "./commands.ts";
 import { Client, isObject, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
 import { escapeCell, tableLines, timeText, waitingText } from "./format.ts";
+import { print } from "./outcome.ts";
 
 /** The members of answers that these commands print; there may be more. */
 interface ListedGroup {
@@ -52,8 +53,7 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
   const filter = options.prefix === null ? {} : { prefix: options.prefix };
   for await (const group of client.items<ListedGroup>("/v1/groups", filter)) {
     const { name, type, state } = group;
-    const line = options.json ? JSON.stringify(group) : [escapeCell(name), type, state].join("\t");
-    await terminal.out(`${line}\n`);
+    await print({ options, terminal }, group, [[escapeCell(name), type, state].join("\t")]);
     count++;
   }
   if (count === 0 && !options.json)
@@ -123,10 +123,6 @@ export async function resetGroup({ options, positionals, terminal }: Invocation)
     method: "PATCH",
     body: { topic, to: targetOf(to), dryRun, ...partitions },
   });
-  if (options.json) {
-    await terminal.out(`${JSON.stringify(json)}\n`);
-    return 0;
-  }
   const { items } = json as {
     readonly items: readonly { partition: number; old: number | null; new: number }[];
   };
@@ -135,9 +131,9 @@ export async function resetGroup({ options, positionals, terminal }: Invocation)
     one.old === null ? "-" : String(one.old),
     String(one.new),
   ]);
-  await terminal.out(`${tableLines([["partition", "old", "new"], ...rows]).join("\n")}\n`);
+  await print({ options, terminal }, json, tableLines([["partition", "old", "new"], ...rows]));
   const done = `Consumers of ${name} resume at the new offsets; an app or SQL query keeps its own, and a connector is moved by: rivulet connect offsets`;
-  terminal.say(dryRun ? "Nothing was changed" : done);
+  if (!options.json) terminal.say(dryRun ? "Nothing was changed" : done);
   return 0;
 }
 

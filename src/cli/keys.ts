@@ -6,6 +6,7 @@ import type { SigningKey } from "../security/signing-keys.ts";
 import { Client, segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { tableLines, timeText } from "./format.ts";
+import { print, printEach, tell } from "./outcome.ts";
 import { addSigningKey, revokeSubject } from "./signing-keys.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
@@ -21,7 +22,8 @@ export async function addKey(call: Invocation): Promise<number> {
   return await printMade(call, json);
 }
 
-export async function listKeys({ options, terminal }: Invocation): Promise<number> {
+export async function listKeys(call: Invocation): Promise<number> {
+  const { options, terminal } = call;
   const list = async <Key>(path: string) =>
     ((await new Client(options).ask(path)).json as { readonly items: readonly Key[] }).items;
   const items = [
@@ -35,11 +37,8 @@ export async function listKeys({ options, terminal }: Invocation): Promise<numbe
   const rows = items.map(({ id, principal, createdAt, expiresAt, description }) => {
     return [id, principal, dateText(createdAt), dateText(expiresAt), description];
   });
-  const lines = options.json
-    ? items.map((key) => JSON.stringify(key))
-    : tableLines([["id", "principal", "created", "expires", "description"], ...rows]);
-  await terminal.out(`${lines.join("\n")}\n`);
-  return 0;
+  const head = ["id", "principal", "created", "expires", "description"];
+  return await printEach(call, items, tableLines([head, ...rows]));
 }
 
 function listed(key: SigningKey): ApiKey {
@@ -53,8 +52,7 @@ export async function revokeKey(call: Invocation): Promise<number> {
   const [id] = positionals;
   const path = id.startsWith("sk-") ? `/v1/keys/${segment(id)}` : pathOf(id);
   const { json } = await new Client(options).ask(path, { method: "DELETE" });
-  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
-  else terminal.say(`Revoked the key ${idOf(positionals[0])}.`);
+  await tell(call, json, `Revoked the key ${idOf(positionals[0])}.`);
   warnOfUnheard(terminal, json);
   return 0;
 }
@@ -69,7 +67,7 @@ export async function rotateKey(call: Invocation): Promise<number> {
 async function printMade({ options, terminal }: Invocation, json: unknown): Promise<number> {
   const { id, principal, key } = json as ApiKey & { readonly key: string };
   if (!options.json) terminal.say(`Made the key ${id} for ${principal}. It is shown only now.`);
-  await terminal.out(`${options.json ? JSON.stringify(json) : key}\n`);
+  await print({ options, terminal }, json, [key]);
   warnOfUnheard(terminal, json);
   return 0;
 }

@@ -4,7 +4,7 @@ import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
-import { tell } from "./outcome.ts";
+import { print, tell } from "./outcome.ts";
 import { readSecretFile } from "./text-file.ts";
 
 interface Mirror {
@@ -66,7 +66,7 @@ export async function listMirrors({ options, terminal }: Invocation): Promise<nu
     terminal.say("There are no mirrors. See: rivulet mirror create --help");
   for (const one of items) {
     const cells = [one.name, one.from.join(), one.pattern, plural(one.problems.length, "problem")];
-    await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
+    await print({ options, terminal }, one, [cells.join("\t")]);
   }
   return 0;
 }

@@ -5,6 +5,7 @@ import { Client, segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
 import { tableLines } from "./format.ts";
+import { printEach } from "./outcome.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 const path = "/v1/oidc-providers";
@@ -39,10 +40,8 @@ export async function listProviders({ options, terminal }: Invocation): Promise<
     audience,
     claim,
   ]);
-  const lines = options.json
-    ? items.map((one) => JSON.stringify(one))
-    : tableLines([["name", "issuer", "client id", "audience", "claim"], ...rows]);
-  if (items.length > 0) await terminal.out(`${lines.join("\n")}\n`);
+  const head = ["name", "issuer", "client id", "audience", "claim"];
+  if (items.length > 0) await printEach({ options, terminal }, items, tableLines([head, ...rows]));
   else if (!options.json) terminal.say("There are no providers. See rivulet oidc add --help");
   return 0;
 }

@@ -1,14 +1,32 @@
-// How a command tells what it has done: JSON for a program, a sentence for a person.
+// How a command tells what it has done or found: JSON for a program, words for a person. All resolve to the exit code.
 
 import type { Invocation } from "./commands.ts";
 
-/** Resolves to the exit code. */
+type Output = Pick<Invocation, "options" | "terminal">;
+
+/** What was done; the words go to standard error. */
 export async function tell(
-  { options, terminal }: Pick<Invocation, "options" | "terminal">,
+  { options, terminal }: Output,
   json: unknown,
   words: string,
 ): Promise<0> {
   if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
   else terminal.say(words);
+  return 0;
+}
+
+/** What was found; the lines go to standard output. */
+export function print(call: Output, json: unknown, lines: readonly string[]): Promise<0> {
+  return printEach(call, [json], lines);
+}
+
+/** As print(), with a line of JSON for each item. */
+export async function printEach(
+  { options, terminal }: Output,
+  items: readonly unknown[],
+  lines: readonly string[],
+): Promise<0> {
+  const shown = options.json ? items.map((item) => JSON.stringify(item)) : lines;
+  if (shown.length > 0) await terminal.out(`${shown.join("\n")}\n`);
   return 0;
 }

@@ -6,6 +6,7 @@ import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { tableLines } from "./format.ts";
 import { nameValues } from "./name-value.ts";
+import { printEach } from "./outcome.ts";
 import { userNameOf } from "./users.ts";
 
 /** As Kafka's tools print it. */
@@ -24,7 +25,7 @@ export async function setQuota(call: Invocation): Promise<number> {
 
 export async function listQuotas(call: Invocation): Promise<number> {
   const quotas = await allQuotas(call);
-  if (quotas.length > 0) return await print(call, quotas);
+  if (quotas.length > 0) return await printQuotas(call, quotas);
   if (!call.options.json) call.terminal.say("There are no quotas. See: rivulet quotas set --help");
   return 0;
 }
@@ -44,7 +45,7 @@ type Rate = readonly [name: string, value: number | null];
 async function alter(call: Invocation, rates: readonly Rate[]): Promise<number> {
   const body = { ...entityOf(call), rates: Object.fromEntries(rates) };
   const { json } = await new Client(call.options).ask("/v1/quotas", { method: "PATCH", body });
-  return await print(call, [json as Quota]);
+  return await printQuotas(call, [json as Quota]);
 }
 
 async function allQuotas({ options }: Invocation): Promise<readonly Quota[]> {
@@ -60,7 +61,7 @@ function entityOf({ options: { quotaUser, quotaClient } }: Invocation): QuotaEnt
 
 const part = (name: string | null) => (name === theDefault ? null : (name ?? undefined));
 
-async function print({ options, terminal }: Invocation, quotas: readonly Quota[]): Promise<number> {
+async function printQuotas(call: Invocation, quotas: readonly Quota[]): Promise<number> {
   const rows = quotas.map(({ user = "-", clientId = "-", rates }) => [
     user ?? theDefault,
     clientId ?? theDefault,
@@ -68,9 +69,5 @@ async function print({ options, terminal }: Invocation, quotas: readonly Quota[]
       .map((rate) => rate.join("="))
       .join(" ") || "none",
   ]);
-  const lines = options.json
-    ? quotas.map((quota) => JSON.stringify(quota))
-    : tableLines([["user", "client", "rates"], ...rows]);
-  await terminal.out(`${lines.join("\n")}\n`);
-  return 0;
+  return await printEach(call, quotas, tableLines([["user", "client", "rates"], ...rows]));
 }

@@ -2,8 +2,8 @@
 
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
+import { print } from "./outcome.ts";
 import { SchemaClient, settingPath } from "./schema-client.ts";
-import { print } from "./schema.ts";
 
 /** The registry passes over a name that it does not know. */
 const settingNames = [

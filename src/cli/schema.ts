@@ -11,6 +11,7 @@ import { segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
+import { print } from "./outcome.ts";
 import { notCompatible, SchemaClient, subjectPath, versionsPath } from "./schema-client.ts";
 import { schemaBody } from "./schema-file.ts";
 
@@ -132,15 +133,4 @@ export async function printTypes(call: Invocation): Promise<number> {
   } catch (thrown) {
     throw thrown instanceof InvalidSchema ? new Failure(thrown.message) : thrown;
   }
-}
-
-/** The lines, or with --json the registry's answer. Resolves to the exit code 0. */
-export async function print(
-  { options, terminal }: Invocation,
-  json: unknown,
-  lines: readonly string[],
-): Promise<number> {
-  const text = (options.json ? [JSON.stringify(json)] : lines).map((line) => `${line}\n`).join("");
-  await terminal.out(text);
-  return 0;
 }

@@ -10,6 +10,7 @@ import { rightsFault } from "../security/rights.ts";
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
+import { print, tell } from "./outcome.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 export function makePair({ positionals: [name], terminal }: Invocation): Promise<number> {
@@ -48,7 +49,7 @@ export async function addSigningKey({
     terminal.say(
       `Added the signing key ${id}. Its tokens may do at most what the ACLs allow User:${name}. Their audience:`,
     );
-  await terminal.out(`${options.json ? JSON.stringify(json) : audience}\n`);
+  await print({ options, terminal }, json, [audience]);
   warnOfUnheard(terminal, json);
   return 0;
 }
@@ -91,11 +92,8 @@ export async function revokeSubject({
     body: { issuer, subject },
   });
   const until = new Date((json as { readonly issuedUntil: number }).issuedUntil).toISOString();
-  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
-  else
-    terminal.say(
-      `Revoked the tokens of ${subject} that ${issuer} issues until ${until}. Later ones work.`,
-    );
+  const words = `Revoked the tokens of ${subject} that ${issuer} issues until ${until}. Later ones work.`;
+  await tell({ options, terminal }, json, words);
   warnOfUnheard(terminal, json);
   return 0;
 }

@@ -3,7 +3,7 @@
 import { Client, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { escapeControls, plural, tableLines } from "./format.ts";
-import { tell } from "./outcome.ts";
+import { print, tell } from "./outcome.ts";
 
 /** The members of answers that these commands print; there may be more. */
 interface Attempt {
@@ -54,7 +54,8 @@ export const put: Run = async (call) => {
   );
 };
 
-export const list: Run = async ({ options, terminal }) => {
+export const list: Run = async (call) => {
+  const { options, terminal } = call;
   const all = await Array.fromAsync(
     new Client(options).items<Subscription>("/v1/subscriptions", { status: "true" }),
   );
@@ -63,7 +64,7 @@ export const list: Run = async ({ options, terminal }) => {
   for (const one of all) {
     const state = isFailing(one) ? "failing" : one.state;
     const cells = [one.name, state, one.topics.join(), one.url];
-    await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
+    await print(call, one, [cells.join("\t")]);
   }
   return 0;
 };
@@ -88,8 +89,7 @@ export const byVerb = {
   async attempts(call) {
     const answer = await ask<{ readonly items: readonly Attempt[] }>(call, "/attempts");
     const head = ["time", "attempt", "records", "took", "answer"];
-    await print(call, answer, tableLines([head, ...answer.items.map(cellsOf)]));
-    return 0;
+    return await print(call, answer, tableLines([head, ...answer.items.map(cellsOf)]));
   },
   async test(call) {
     const attempt = await ask<Attempt>(call, "/test", post);
@@ -101,8 +101,7 @@ export const byVerb = {
   async rotate(call) {
     const body = { keepMs: call.options.keepSecret ?? undefined };
     const answer = await ask<{ readonly secret: string }>(call, "/rotate", { ...post, body });
-    await print(call, answer, [answer.secret]);
-    return 0;
+    return await print(call, answer, [answer.secret]);
   },
   delete: async (call) => await tell(call, await ask(call, "", { method: "DELETE" }), "Deleted"),
 } satisfies Record<string, Run>;
@@ -127,8 +126,4 @@ function answerText({ status, error }: Attempt): string {
 async function ask<Answer>({ options, positionals }: Invocation, below: string, how?: Ask) {
   const path = `/v1/subscriptions/${segment(positionals[0])}${below}`;
   return (await new Client(options).ask(path, how)).json as Answer;
-}
-
-function print({ options, terminal }: Invocation, json: unknown, lines: readonly string[]) {
-  return terminal.out(`${options.json ? JSON.stringify(json) : lines.join("\n")}\n`);
 }

@@ -5,7 +5,7 @@ import { plural, tableLines } from "./format.ts";
 import { Client, isObject, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
-import { tell } from "./outcome.ts";
+import { print, tell } from "./outcome.ts";
 
 /** The members of a topic that these commands print; the answer may hold more. */
 interface Topic {
@@ -34,12 +34,12 @@ export async function listTopics({ options, terminal }: Invocation): Promise<num
   };
   for await (const topic of client.items<Topic>("/v1/topics", query)) {
     count++;
-    const line = options.json
-      ? JSON.stringify(topic)
-      : [topic.name, plural(topic.partitions, "partition"), `x${topic.replicationFactor}`].join(
-          "\t",
-        );
-    await terminal.out(`${line}\n`);
+    const cells = [
+      topic.name,
+      plural(topic.partitions, "partition"),
+      `x${topic.replicationFactor}`,
+    ];
+    await print({ options, terminal }, topic, [cells.join("\t")]);
   }
   const which = options.token === undefined ? "" : " that you may see";
   if (count === 0 && !options.json)
@@ -72,32 +72,23 @@ export async function createTopic({ options, positionals, terminal }: Invocation
   );
 }
 
-export async function describeTopic({
-  options,
-  positionals,
-  terminal,
-}: Invocation): Promise<number> {
+export async function describeTopic(call: Invocation): Promise<number> {
+  const { options, positionals } = call;
   const path = `/v1/topics/${segment(positionals[0])}`;
   // Its session would make the next requests wait for the metadata's majority, which may be what is missing.
   const topic = (await new Client(options).ask(path)).json as Topic;
   const client = new Client(options);
   const configs = itemsOf((await client.ask(`${path}/configs`, { accept: [403] })).json);
   const partitions = await Array.fromAsync(client.items<Partition>(`${path}/partitions`));
-  if (options.json) {
-    await terminal.out(
-      `${JSON.stringify({ ...topic, configList: configs, partitionList: partitions })}\n`,
-    );
-    return 0;
-  }
-  await terminal.out(`${describe(topic, partitions, configs)}\n`);
-  return 0;
+  const json = { ...topic, configList: configs, partitionList: partitions };
+  return await print(call, json, describe(topic, partitions, configs));
 }
 
 function describe(
   topic: Topic,
   partitions: readonly Partition[],
   configs: readonly Readonly<Record<string, unknown>>[],
-): string {
+): readonly string[] {
   return [
     topic.name,
     `  id           ${topic.topicId}`,
@@ -109,7 +100,7 @@ function describe(
       ["partition", "leader", "replicas", "first offset", "end"],
       ...partitions.map(partitionRow),
     ]).map((line) => `  ${line}`),
-  ].join("\n");
+  ];
 }
 
 function partitionRow(one: Partition): readonly string[] {

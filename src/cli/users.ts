@@ -3,6 +3,7 @@
 import { text } from "node:stream/consumers";
 import { Client, segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
+import { print, tell } from "./outcome.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 interface User {
@@ -33,9 +34,7 @@ export async function listUsers({ options, terminal }: Invocation): Promise<numb
     terminal.say("There are no users. Add one: rivulet users add NAME");
   for (const user of items) {
     const mechanisms = user.mechanisms.map(({ mechanism }) => mechanism).join();
-    await terminal.out(
-      options.json ? `${JSON.stringify(user)}\n` : `${user.name}\t${mechanisms}\n`,
-    );
+    await print({ options, terminal }, user, [`${user.name}\t${mechanisms}`]);
   }
   return 0;
 }
@@ -45,8 +44,7 @@ export async function removeUser({ options, positionals, terminal }: Invocation)
   const { json } = await new Client(options).ask(`/v1/users/${segment(name)}`, {
     method: "DELETE",
   });
-  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
-  else terminal.say(`Removed the password of User:${name}.`);
+  await tell({ options, terminal }, json, `Removed the password of User:${name}.`);
   warnOfUnheard(terminal, json);
   return 0;
 }
