@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
-import type { LogLine } from "../jobs/job.ts";
+import type { LogLine, TaskStatus } from "../jobs/job.ts";
 import { namesOf } from "../streams/runtime/changelog-format.ts";
 import { checkRunnable, isAppName, type TaskReport } from "../streams/runtime/run-options.ts";
 import { keepProcessAlive, systemWorld } from "../world.ts";
@@ -22,15 +22,12 @@ interface App {
   readonly principal: string;
 }
 
+interface Task extends Omit<TaskStatus, "report"> {
+  readonly report: Partial<TaskReport & Pick<App, "revision">>;
+}
+
 interface Status extends App {
-  readonly tasks: readonly {
-    readonly task: number;
-    readonly state: string;
-    readonly nodeId: number | null;
-    readonly trace: string | null;
-    readonly warnings: readonly string[];
-    readonly report: Partial<TaskReport & Pick<App, "revision">>;
-  }[];
+  readonly tasks: readonly Task[];
 }
 
 const lookMs = 100;
@@ -40,7 +37,7 @@ const looksMax = 300;
 export async function deployApp(call: Invocation): Promise<number> {
   const { name, ...body } = await packed(call.positionals[0]);
   const { json } = await new Client(call.options).ask(pathOf(name), { method: "PUT", body });
-  const isSettled = ({ state, trace, report }: Status["tasks"][number]): boolean =>
+  const isSettled = ({ state, trace, report }: Task): boolean =>
     state === "running"
       ? report.revision === (json as App).revision
       : state !== "unassigned" && trace !== null;
@@ -162,7 +159,7 @@ async function packed(file: string): Promise<{ name: string; code: string; shard
 async function statusOnce(
   call: Invocation,
   name: string,
-  isSo: (task: Status["tasks"][number]) => boolean,
+  isSo: (task: Task) => boolean,
 ): Promise<Status> {
   for (let looks = 1; ; looks++) {
     const status = (await new Client(call.options).ask(pathOf(name))).json as Status;
@@ -194,7 +191,6 @@ async function show(call: Invocation, status: Status): Promise<number> {
 const withoutOurStack = (trace: string): string =>
   trace.replace(/^Fault: (.*?)(?:\n +at [^\n]*)+$/s, "$1");
 
-const hasEnded = ({ state }: Status["tasks"][number]): boolean =>
-  state === "stopped" || state === "paused";
+const hasEnded = ({ state }: Task): boolean => state === "stopped" || state === "paused";
 
 const pathOf = (name: string): string => `/v1/apps/${segment(name)}`;

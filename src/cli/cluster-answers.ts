@@ -1,5 +1,6 @@
 // What the door tells of a cluster, as far as the commands use it; read with the patience of a person who watches.
 
+import type { GroupLag } from "../../edge/client/group-view.ts";
 import type { Maintenance } from "../cluster/commands.ts";
 import type { MaintenanceStatus } from "../cluster/membership.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
@@ -80,13 +81,7 @@ export interface PartitionsAnswer {
 }
 
 /** A consumer group and what it has left to do. */
-export interface ConsumerLag {
-  readonly name: string;
-  readonly state: string;
-  readonly members: number;
-  readonly lag: number;
-  readonly lagMs: number | null;
-}
+export type ConsumerLag = Omit<GroupLag, "topics">;
 
 /** Consumer groups that are looked at. */
 const consumersMax = 20;

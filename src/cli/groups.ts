@@ -1,5 +1,6 @@
 // rivulet groups: list, describe, reset, delete.
 
+import type { GroupView } from "../../edge/client/group-view.ts";
 import { parseIsoTime } from "../iso-time.ts";
 import type { Invocation } from "./commands.ts";
 import { Client, isObject, segment } from "./client.ts";
@@ -14,38 +15,7 @@ interface ListedGroup {
   readonly state: string;
 }
 
-interface Assigned {
-  readonly topic: string;
-  readonly partitions: readonly number[];
-}
-
-interface Member {
-  readonly id: string;
-  readonly client: string;
-  readonly host: string;
-  readonly region: string | null;
-  readonly partitions: readonly Assigned[];
-  readonly lag: number;
-  readonly lastHeardMs: number;
-}
-
-interface GroupPartition {
-  readonly topic: string;
-  readonly partition: number;
-  readonly offset: number | null;
-  readonly highWatermark: number;
-  readonly lag: number;
-  readonly lagMs: number | null;
-}
-
-interface Group extends ListedGroup {
-  readonly assignor: string;
-  readonly members: readonly Member[];
-  readonly partitions: readonly GroupPartition[];
-  readonly lag: number;
-  readonly lagMs: number | null;
-  readonly rebalance: { readonly reason: string; readonly time: number } | null;
-}
+type Group = ListedGroup & GroupView & { readonly assignor: string };
 
 export async function listGroups({ options, terminal }: Invocation): Promise<number> {
   const client = new Client(options);
@@ -90,7 +60,7 @@ function describe(group: Group): string {
 const indented = (rows: readonly (readonly string[])[]): readonly string[] =>
   tableLines(rows).map((line) => `  ${line}`);
 
-function memberRows(members: readonly Member[]): readonly (readonly string[])[] {
+function memberRows(members: Group["members"]): readonly (readonly string[])[] {
   const rows = members.map((one) => [
     one.id,
     one.client,
@@ -103,7 +73,7 @@ function memberRows(members: readonly Member[]): readonly (readonly string[])[] 
   return [["member", "client", "host", "region", "lag", "heard", "reads"], ...rows];
 }
 
-function partitionRows(partitions: readonly GroupPartition[]): readonly (readonly string[])[] {
+function partitionRows(partitions: Group["partitions"]): readonly (readonly string[])[] {
   const rows = partitions.map((one) => [
     `${one.topic}-${one.partition}`,
     one.offset === null ? "-" : String(one.offset),
