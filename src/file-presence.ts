@@ -1,7 +1,7 @@
 // Whether a file or folder is there. existsSync() says no at every error, also that of a failing device: so it must not
 // decide that something is made anew, overwritten or left unprotected.
 
-import { statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { Fault } from "./errors.ts";
 
 /** Throws Fault storage_failed where the file system does not tell. */
@@ -12,6 +12,15 @@ export function isThere(path: string): boolean {
   } catch (cause) {
     throwUnlessAbsent(`tell whether ${path} is there`, cause);
     return false;
+  }
+}
+
+/** The text of a file on which nothing depends; null also where it cannot be read. */
+export function readHint(file: string): string | null {
+  try {
+    return readFileSync(file, "utf8");
+  } catch {
+    return null;
   }
 }
 

@@ -4,8 +4,8 @@
 //
 // Promise: never taken from a flag, which other users can see; local.key goes to no node but the one that wrote it.
 
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { readHint } from "../file-presence.ts";
 import { readOrNull } from "../node/data-folder.ts";
 import { localKeyFile } from "../node/local-key.ts";
 import type { Options } from "../options/table.ts";
@@ -34,7 +34,7 @@ export function withNewLocalKey<T extends Options & { readonly token?: string | 
 }
 
 function localKeyOf(options: Options): string | undefined {
-  return holdsFolder(options) ? readIfThere(localKeyFile(options.data)) : undefined;
+  return holdsFolder(options) ? readHint(localKeyFile(options.data))?.trim() : undefined;
 }
 
 /** Whether --url is the node that runs on --data. */
@@ -45,18 +45,10 @@ export function holdsFolder({ data, url }: Options): boolean {
 
 /** Of the node that runs on the folder; "": none does. */
 export function urlOfFolder(data: string): string {
-  return /"url":"([^"]+)"/.exec(readIfThere(join(data, "lock.json")) ?? "")?.[1] ?? "";
+  return /"url":"([^"]+)"/.exec(readHint(join(data, "lock.json")) ?? "")?.[1] ?? "";
 }
 
 function originOf(url: string): string {
   const whole = url.includes("://") ? url : `http://${url}`;
   return whole.replace("://localhost:", "://127.0.0.1:").replace(/\/+$/, "");
-}
-
-function readIfThere(file: string): string | undefined {
-  try {
-    return readFileSync(file, "utf8").trim();
-  } catch {
-    return undefined;
-  }
 }

@@ -4,8 +4,8 @@
 // refused; files are read once, and nothing is listened on. Left to others: joining (node/join.ts), the port itself
 // (src/transport), its certificates (start-tls.ts).
 
-import { readFileSync } from "node:fs";
 import { isWildcard, parseAddress, type Address } from "../address.ts";
+import { readHint } from "../file-presence.ts";
 import { optionTable, peerOptionNames, type Options } from "../options/table.ts";
 import { isRegionName, placeName } from "../cluster/regions.ts";
 import type { PeerOptions } from "../node/peering.ts";
@@ -123,13 +123,7 @@ function machineIn({ machine }: Options, peer: Address): Pick<PeerOptions, "mach
 }
 
 /** null: the system tells none. */
-function bootId(): string | null {
-  try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-  } catch {
-    return null;
-  }
-}
+const bootId = (): string | null => readHint("/proc/sys/kernel/random/boot_id")?.trim() ?? null;
 
 function secretOf(call: Invocation): string | null {
   const secret = secretOption(call, "clusterSecret");

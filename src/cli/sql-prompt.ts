@@ -3,9 +3,10 @@
 // Promise: what is pasted or typed ahead is shown when its turn comes. So each answer stands below its statement, and no
 // key moves a table that is drawn in place. Ctrl-C drops all that waits.
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createInterface, type Interface } from "node:readline";
 import { Writable } from "node:stream";
+import { readHint } from "../file-presence.ts";
 
 export interface Tty {
   readonly stdin: NodeJS.ReadableStream;
@@ -99,13 +100,7 @@ export class SqlPrompt implements Disposable {
   }
 }
 
-function readHistory(file: string): string[] {
-  try {
-    return readFileSync(file, "utf8").split("\n").filter(Boolean);
-  } catch {
-    return [];
-  }
-}
+const readHistory = (file: string): string[] => (readHint(file) ?? "").split("\n").filter(Boolean);
 
 /** A connector's password is not kept. */
 function writeHistory(file: string, lines: readonly string[]): void {

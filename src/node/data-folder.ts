@@ -207,15 +207,6 @@ export function readOrNull(file: string): string | null {
   }
 }
 
-/** The text of a file that may be deleted; null also where it cannot be read. */
-export function readHint(file: string): string | null {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return null;
-  }
-}
-
 function parse(text: string): Identity | null {
   try {
     const value = JSON.parse(text) as Partial<Identity> | null;

@@ -8,7 +8,8 @@
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
 import { dirname, join } from "node:path";
-import { readHint, writeWhole } from "./data-folder.ts";
+import { readHint } from "../file-presence.ts";
+import { writeWhole } from "./data-folder.ts";
 import type { KafkaOptions } from "./kafka-options.ts";
 
 const portFile = (dir: string): string => join(dir, "kafka-port.json");

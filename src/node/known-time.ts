@@ -7,7 +7,7 @@ import { closeSync, constants, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { AgreedClockOptions } from "../consensus/liveness/agreed-clock.ts";
 import type { ClockNote } from "../consensus/liveness/clock-readings.ts";
-import { readHint } from "./data-folder.ts";
+import { readHint } from "../file-presence.ts";
 import type { Log } from "./logs.ts";
 
 const noteBytes = 256;
