@@ -82,6 +82,13 @@ export function within<T>(
   });
 }
 
+/** A signal that aborts after `ms`, unless it is disposed of before. */
+export function abortAfter(world: World, ms: number): Disposable & { signal: AbortSignal } {
+  const late = new AbortController();
+  const timer = world.setTimer(ms, () => late.abort());
+  return { signal: late.signal, [Symbol.dispose]: () => timer.cancel() };
+}
+
 /** Resolves at the end of this turn of the event loop, so that others are served. */
 export function nextTurn(world: Pick<World, "defer">): Promise<void> {
   return new Promise((resolve) => world.defer(resolve));

@@ -4,7 +4,7 @@ import type { GroupLag } from "../../edge/client/group-view.ts";
 import type { Maintenance } from "../cluster/commands.ts";
 import type { MaintenanceStatus } from "../cluster/membership.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
-import type { World } from "../world.ts";
+import { abortAfter, type World } from "../world.ts";
 import { Client, isObject, type Ask, type Target } from "./client.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 
@@ -151,16 +151,10 @@ export class ClusterClient {
   }
 
   async #ask(path: string, of: "local" | "leaders", request: Ask = {}): Promise<unknown> {
-    const controller = new AbortController();
-    const timer = this.#world.setTimer(this.#patienceMs, () => controller.abort());
+    using late = abortAfter(this.#world, this.#patienceMs);
     const headers: Record<string, string> =
       of === "local" ? { "rivulet-consistency": "local" } : {};
-    try {
-      return (await this.#client.ask(path, { ...request, headers, signal: controller.signal }))
-        .json;
-    } finally {
-      timer.cancel();
-    }
+    return (await this.#client.ask(path, { ...request, headers, signal: late.signal })).json;
   }
 }
 

@@ -2,7 +2,7 @@
 //
 // Promise: a node that does not answer costs seconds, and is told of with the reason.
 
-import { systemWorld } from "../world.ts";
+import { abortAfter, systemWorld } from "../world.ts";
 import { Client, describeProblem, isObject, parseJson, type Target } from "./client.ts";
 import { isLocalKey } from "./credential.ts";
 import { Failure } from "./failure.ts";
@@ -61,8 +61,7 @@ const isHttps = (url: string): boolean => /^https:/i.test(url);
 /** What is told is a JSON object, except at /metrics. Never rejects. */
 export async function askAt(target: Target | null, path: string): Promise<Told> {
   if (target === null) return { ok: false, why: "It advertises no URL" };
-  const late = new AbortController();
-  const timer = systemWorld.setTimer(patienceMs, () => late.abort());
+  using late = abortAfter(systemWorld, patienceMs);
   try {
     const headers = path.startsWith("/v1/cluster") ? local : {};
     const response = await new Client(target).send(path, { headers, signal: late.signal });
@@ -73,7 +72,5 @@ export async function askAt(target: Target | null, path: string): Promise<Told> 
     return { ok: false, why: describeProblem(status, json, target.url) };
   } catch (thrown) {
     return { ok: false, why: (thrown as Error).message };
-  } finally {
-    timer.cancel();
   }
 }

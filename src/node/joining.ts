@@ -14,7 +14,7 @@ import { connect, RivuletError, type Fetch } from "../../edge/client/client.ts";
 import { parseAddress } from "../address.ts";
 import { codes, Fault, messageOf } from "../errors.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
-import { sleep, type World } from "../world.ts";
+import { abortAfter, sleep, type World } from "../world.ts";
 import { readOrNull, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
 
@@ -195,9 +195,8 @@ async function askForCluster(
   url: string,
   path = "/v1/cluster",
 ): Promise<{ readonly status: number; readonly clusterId?: unknown; readonly nodes?: unknown }> {
-  const controller = new AbortController();
-  const timer = world.setTimer(askMsMax, () => controller.abort());
-  const { signal } = controller;
+  using late = abortAfter(world, askMsMax);
+  const { signal } = late;
   const headers = { accept: "application/json", "rivulet-consistency": "local" };
   try {
     const node = connect(url, fetch === undefined ? {} : { fetch });
@@ -213,8 +212,6 @@ async function askForCluster(
     const [why] = messageOf(cause).split(". For more information");
     const hint = cause instanceof RivuletError ? hintFor(url, cause) : "";
     throw new Fault("node_unreachable", `No answer from ${url} (${why})${hint}`, { cause });
-  } finally {
-    timer.cancel();
   }
 }
 

@@ -12,7 +12,7 @@ import { createHash } from "node:crypto";
 import querystring from "node:querystring";
 import { Fault } from "../../errors.ts";
 import { withPlainAnswer } from "../../plain-answers.ts";
-import type { World } from "../../world.ts";
+import { abortAfter, type World } from "../../world.ts";
 import type { Alert } from "./alert-book.ts";
 import { rules, runbookUrl } from "./rules.ts";
 
@@ -63,8 +63,7 @@ export class Webhook {
 
   async #post(body: string): Promise<string | null> {
     const { origin, host, pathname, search } = this.#url;
-    const late = new AbortController();
-    const timer = this.#world.setTimer(timeoutMs, () => late.abort());
+    using late = abortAfter(this.#world, timeoutMs);
     try {
       const init = withPlainAnswer({
         method: "POST",
@@ -82,8 +81,6 @@ export class Webhook {
       const { cause, message } = thrown as Error;
       const why = cause instanceof Error ? cause.message : message;
       return `Cannot reach ${host}: ${why.replaceAll(/https?:\/\/\S*[^\s):]/g, host)}`;
-    } finally {
-      timer.cancel();
     }
   }
 }
