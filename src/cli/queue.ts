@@ -9,7 +9,6 @@ import { plural, tableLines } from "./format.ts";
 import { configChanges } from "./topics.ts";
 
 interface Settled {
-  readonly settled: number;
   readonly failed: readonly { readonly lease: string; readonly detail: string }[];
 }
 

@@ -67,7 +67,6 @@ export interface Flow<V = unknown> {
 
 /** What a running topology lends to an operator. */
 export interface Context {
-  readonly name: string;
   readonly changes: "net" | "every";
   readonly time: TimeRule;
   /** The topic through which this node's changes go to other shards; undefined with one shard. */

@@ -212,7 +212,6 @@ export class Topology {
     const { changes = "net", time = "given", timeMax, repartitionTopic, check } = this.#options;
     const isCredible = (at: number): boolean => !(timeMax && at > timeMax());
     return {
-      name,
       changes,
       time,
       isCredible,
