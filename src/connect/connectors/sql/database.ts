@@ -2,7 +2,7 @@
 
 import type { ConnectionOptions } from "node:tls";
 import type { World } from "../../../world.ts";
-import type { Schema } from "../../data.ts";
+import { DataError, type Schema } from "../../data.ts";
 
 /** A value on its way to a database. Decimals and times are texts. */
 export type Cell = string | number | bigint | boolean | Uint8Array | null;
@@ -33,7 +33,7 @@ export interface Rows {
  *  it is only closed. */
 export interface Database {
   readonly dialect: Dialect;
-  /** The number of rows that it found. */
+  /** The number of rows that it found. Within inTransaction(): PostgreSQL has its settings only there. */
   run(sql: string, cells?: readonly Cell[]): Promise<number>;
   /** A query's result in parts of at most `rowsMax`; at least one, for its columns. */
   scan(sql: string, cells: readonly Cell[], rowsMax: number): AsyncIterable<Rows>;
@@ -107,6 +107,33 @@ export function onConflictOfPostgres(keys: readonly string[], others: readonly s
   const changes = others.map((name) => `${name} = excluded.${name}`).join(", ");
   return `ON CONFLICT (${keys.join(", ")}) DO ${changes === "" ? "NOTHING" : `UPDATE SET ${changes}`}`;
 }
+
+/** What `work` runs is committed, or rolled back if it throws. It must not scan. */
+export async function inTransaction<T>(database: Database, work: () => Promise<T>): Promise<T> {
+  const { begin, end } = database.dialect;
+  const runAll = async (statements: readonly string[]) => {
+    for (const sql of statements) await database.run(sql);
+  };
+  await runAll(begin);
+  try {
+    const result = await work();
+    await runAll(["COMMIT", ...end]);
+    return result;
+  } catch (thrown) {
+    await runAll(["ROLLBACK", ...end]).catch((failure: unknown) => {
+      // After a DataError the connection would be used again.
+      if (thrown instanceof DataError) throw failure;
+    });
+    throw thrown;
+  }
+}
+
+/** In a transaction of its own. */
+export const runAlone = (
+  database: Database,
+  sql: string,
+  cells?: readonly Cell[],
+): Promise<number> => inTransaction(database, () => database.run(sql, cells));
 
 /** A small result, whole. */
 export async function select(

@@ -5,7 +5,7 @@
 
 import type { Origin, SinkRecord } from "../../data.ts";
 import type { SinkPartition } from "../../plugin.ts";
-import { quotedTable, select, type Cell, type Database } from "./database.ts";
+import { quotedTable, runAlone, select, type Cell, type Database } from "./database.ts";
 import type { SqlSinkContext } from "./sink-settings.ts";
 import { findTable } from "./tables.ts";
 
@@ -38,7 +38,7 @@ export class Positions {
     const positions: Position[] = [];
     for (const partition of context.partitions) {
       const key = [context.name, context.rewinds, partition.topicId, partition.partition];
-      await database.run(insert, [...key, partition.topic, partition.offset]);
+      await runAlone(database, insert, [...key, partition.topic, partition.offset]);
       const { rows } = await select(
         database,
         `SELECT next_offset FROM ${table} WHERE ${equal(database, keys)}`,
@@ -90,7 +90,7 @@ async function tableOf(database: Database, path: readonly string[]): Promise<str
   const text = dialect.keyTypes?.string ?? dialect.types.string;
   const create = `CREATE TABLE IF NOT EXISTS ${table} (connector ${text}, rewinds BIGINT, topic_id ${text}, topic_partition INT, topic ${text}, next_offset BIGINT, PRIMARY KEY (${keys.join(", ")}))`;
   try {
-    await database.run(create);
+    await runAlone(database, create);
   } catch (cause) {
     // PostgreSQL refuses the second of two tasks that make it at once.
     if ((await findTable(database, path)) !== null) return table;

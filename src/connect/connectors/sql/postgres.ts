@@ -14,11 +14,10 @@ import {
 } from "./database.ts";
 import { decimalReading, readings, rowsOf, type Reading } from "./readings.ts";
 
-const dialect: Dialect = {
+const dialect: Omit<Dialect, "begin"> = {
   quote: '"',
   placeholder: (index) => `$${index}`,
   rowsMax: 1_000,
-  begin: ["BEGIN"],
   end: [],
   types: {
     boolean: "BOOLEAN",
@@ -85,7 +84,8 @@ export async function connect(server: Server): Promise<Database> {
   const close = () => void client.connection.stream.destroy();
   try {
     await inTime(client.connect(), server, close);
-    return databaseOf(client, server, await inTime(settingsOf(client, server), server, close));
+    const settings = await inTime(settingsOf(client, server), server, close);
+    return databaseOf(client, server, { settings, close });
   } catch (thrown) {
     close();
     throw thrown;
@@ -103,31 +103,20 @@ async function settingsOf(client: Client, { schema, timeoutMs }: Server): Promis
     ${schema === null ? "" : `; SELECT set_config('search_path', ${client.escapeLiteral(schema)}, true)`}`;
 }
 
-function databaseOf(client: Client, server: Server, settings: string): Database {
-  const close = () => void client.connection.stream.destroy();
+function databaseOf(
+  client: Client,
+  server: Server,
+  { settings, close }: { settings: string; close: () => void },
+): Database {
   const query = (text: string, cells: readonly Cell[] = [], more = {}) =>
     inTime(
       client.query<unknown[]>({ text, values: [...cells], rowMode: "array", ...more }),
       server,
       close,
     ).catch(explain);
-  let isInTransaction = false;
-  const run: Database["run"] = async (sql, cells) => {
-    if (isInTransaction || sql === "BEGIN") {
-      isInTransaction = sql !== "COMMIT" && sql !== "ROLLBACK";
-      return (await query(sql === "BEGIN" ? `BEGIN; ${settings}` : sql, cells)).rowCount ?? 0;
-    }
-    await run("BEGIN");
-    const count = await run(sql, cells).catch(async (thrown: unknown) => {
-      await run("ROLLBACK").catch(close);
-      throw thrown;
-    });
-    if (isInTransaction) await run("COMMIT");
-    return count;
-  };
   return {
-    dialect,
-    run,
+    dialect: { ...dialect, begin: [`BEGIN; ${settings}`] },
+    run: async (sql, cells) => (await query(sql, cells)).rowCount ?? 0,
     async *scan(sql, cells, rowsMax) {
       // A reader may be held up by the log for any time, and locks no rows.
       await query(

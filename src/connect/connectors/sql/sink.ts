@@ -10,7 +10,7 @@ import { DataError, type Origin, type SinkRecord } from "../../data.ts";
 import { defineSink, type SinkWriter } from "../../plugin.ts";
 import { changeOf, reduced, type Change } from "./changes.ts";
 import { openDatabase } from "./connection.ts";
-import type { Database } from "./database.ts";
+import { inTransaction, type Database } from "./database.ts";
 import { Positions } from "./positions.ts";
 import {
   confluentClass,
@@ -61,20 +61,13 @@ class SqlWriter implements SinkWriter {
 
   async write(records: readonly SinkRecord[]): Promise<void> {
     this.#warnOfBareEvents(records[0]);
-    const database = this.#database;
     const statements = await this.#statementsOf(records);
-    for (const sql of database.dialect.begin) await database.run(sql);
-    try {
-      const moved = await this.#positions?.advance(records);
+    const moved = await inTransaction(this.#database, async () => {
+      const advanced = await this.#positions?.advance(records);
       for (const statement of statements) await this.#run(statement);
-      await database.run("COMMIT");
-      moved?.();
-    } catch (thrown) {
-      if (thrown instanceof DataError)
-        for (const sql of ["ROLLBACK", ...database.dialect.end]) await database.run(sql);
-      throw thrown;
-    }
-    for (const sql of database.dialect.end) await database.run(sql);
+      return advanced;
+    });
+    moved?.();
   }
 
   async close(): Promise<void> {

@@ -6,7 +6,7 @@ import { DataError, type Schema } from "../../data.ts";
 import { schemaOfRows } from "../../infer.ts";
 import { typeOf } from "./cells.ts";
 import { namesOf, type Change, type Member } from "./changes.ts";
-import { quoted, quotedTable, select, type Column, type Database } from "./database.ts";
+import { quoted, quotedTable, runAlone, select, type Column, type Database } from "./database.ts";
 import type { SinkSettings } from "./sink-settings.ts";
 
 export interface Table {
@@ -79,7 +79,7 @@ export class Tables {
       throw new DataError("A table cannot be made of a record whose members are all null");
     if (key.length > 0)
       parts.push(`PRIMARY KEY (${key.map((part) => this.#newName(part.name)).join(", ")})`);
-    await this.#database.run(`CREATE TABLE IF NOT EXISTS ${name} (${parts.join(", ")})`);
+    await runAlone(this.#database, `CREATE TABLE IF NOT EXISTS ${name} (${parts.join(", ")})`);
     return name;
   }
 
@@ -92,7 +92,8 @@ export class Tables {
       );
     for (const [name, schema] of missing) {
       const type = typeOf(this.#database.dialect, schema, "value");
-      await this.#database.run(
+      await runAlone(
+        this.#database,
         `ALTER TABLE ${table.name} ADD COLUMN ${this.#newName(name)} ${type}`,
       );
     }
