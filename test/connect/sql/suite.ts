@@ -49,6 +49,7 @@ export function sqlSuite(target: Target): void {
   sourceTests(target);
   resultTests(target);
   unreadTests(target);
+  if (target.kind !== "mysql") failedSearchTest(target);
 }
 
 function typeTests(target: Target): void {
@@ -478,4 +479,22 @@ function unreadTests(target: Target): void {
       expect(warnings).toEqual(told === null ? [] : [expect.stringContaining(told)]);
     });
   }
+}
+
+function failedSearchTest({ kind, connection, query }: Target): void {
+  test("polling goes on when the search for unread rows fails or takes too long", async () => {
+    await query("CREATE TABLE costly (id INTEGER UNIQUE, v TEXT)");
+    await query("INSERT INTO costly VALUES (1, '1'), (NULL, 'no JSON')");
+    const trap = kind === "postgres" ? "pg_sleep(60)" : "json(v)";
+    const settings = {
+      ...connection,
+      mode: "incrementing",
+      query: `SELECT id FROM costly WHERE v = '1' OR ${trap} IS NULL`,
+      "topic.prefix": "q",
+      "incrementing.column.name": "id",
+      "query.timeout.ms": "5001",
+    };
+    const { warnings } = await watchSource(sqlSource, settings, { pauses: 2 });
+    expect(warnings).toEqual([expect.stringContaining("no longer looked for")]);
+  });
 }

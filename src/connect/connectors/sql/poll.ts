@@ -18,6 +18,13 @@ export interface Polled {
   readonly from: string;
 }
 
+/** The connection that a task's polls share. */
+export interface Link {
+  readonly database: Database;
+  /** After an error, which leaves the old one unfit. */
+  reopen(): Promise<void>;
+}
+
 type Row = readonly unknown[];
 
 /** Expressions for the parts of a position; null: the mode has none. */
@@ -30,7 +37,7 @@ interface Order {
   } | null;
 }
 
-/** The search for unread rows may cost as much as three polls. */
+/** The search for unread rows may read the whole table. */
 const pollsPerSearch = 20;
 /** More than clocks differ, less than time zones do. */
 const aheadSeconds = 1_800;
@@ -39,7 +46,7 @@ const tiedMax = 10_000;
 
 export class Poll {
   readonly #context: SqlSourceContext;
-  readonly #database: Database;
+  readonly #link: Link;
   readonly #polled: Polled;
   /** For messages. */
   readonly #where: string;
@@ -50,11 +57,12 @@ export class Poll {
   /** Of the last rows that this task has read: their mark, and how many had it. */
   #tied = { mark: "", count: 0 };
   #polls = 0;
+  #searches = true;
   #shape: { readonly text: string; readonly schema: Schema | undefined } | null = null;
 
-  constructor(context: SqlSourceContext, database: Database, polled: Polled) {
+  constructor(context: SqlSourceContext, link: Link, polled: Polled) {
     this.#context = context;
-    this.#database = database;
+    this.#link = link;
     this.#polled = polled;
     this.#where = polled.name?.join(".") ?? "the query";
     this.#partition =
@@ -77,16 +85,27 @@ export class Poll {
     const order = await this.#order();
     const [position, { count }] = [this.#position, this.#tied];
     yield* this.#read(this.#query(order));
-    if (this.#parts.length === 0 || this.#polls++ % pollsPerSearch !== 0) return;
-    await this.#warnOfUnreachable(order);
-    if (position !== null && count > 0) await this.#warnOfMissed(order, position, count);
+    if (this.#parts.length === 0 || !this.#searches || this.#polls++ % pollsPerSearch !== 0) return;
+    try {
+      await this.#warnOfUnreachable(order);
+      if (position !== null && count > 0) await this.#warnOfMissed(order, position, count);
+    } catch (thrown) {
+      if (this.#context.signal.aborted) throw thrown;
+      // It is only advice. A task that failed here would do so at each start, and never reach its other tables.
+      await this.#link.reopen();
+      this.#searches = false;
+      this.#warn(
+        "search",
+        `polling goes on, but unread rows are no longer looked for: ${(thrown as Error).message}`,
+      );
+    }
   }
 
   async *#read(sql: string): AsyncGenerator<SourceBatch> {
     const { config } = this.#context;
     let held: Row[] = [];
     let columns: readonly Column[] = [];
-    for await (const part of this.#database.scan(sql, [], config["batch.max.rows"])) {
+    for await (const part of this.#link.database.scan(sql, [], config["batch.max.rows"])) {
       const rows = [...held, ...part.rows];
       const last = this.#markOf(rows.at(-1) ?? []);
       const end =
@@ -104,7 +123,7 @@ export class Poll {
 
   async #order(): Promise<Order> {
     if (this.#parts.length === 0) return { id: null, time: null };
-    const { dialect } = this.#database;
+    const { dialect } = this.#link.database;
     const { config } = this.#context;
     const { columns } = await this.#select("*", "1 = 0");
     const named = ({ name }: Column) => `polled.${quoted(dialect, name)}`;
@@ -129,7 +148,7 @@ export class Poll {
 
   /** The position's parts are the last columns. It has no parameters: MySQL's driver would also fill in a ? of the user's query. */
   #query({ id, time: by }: Order): string {
-    const { dialect } = this.#database;
+    const { dialect } = this.#link.database;
     const { config } = this.#context;
     const from = `${this.#polled.from} polled`;
     if (this.#parts.length === 0) return `SELECT * FROM ${from}`;
@@ -170,7 +189,7 @@ export class Poll {
     if (time === null || time.isDate) return;
     this.#warn(
       "future",
-      (await has(`${time.compared} > ${this.#database.dialect.ago(-aheadSeconds)}`)) &&
+      (await has(`${time.compared} > ${this.#link.database.dialect.ago(-aheadSeconds)}`)) &&
         "rows have a time in the future, and are not read before it. A time without a zone is taken for UTC: convert it in a view or in query",
     );
   }
@@ -196,7 +215,7 @@ export class Poll {
 
   #select(what: string, condition: string): Promise<Rows> {
     return select(
-      this.#database,
+      this.#link.database,
       `SELECT ${what} FROM ${this.#polled.from} polled WHERE ${condition}`,
     );
   }

@@ -123,14 +123,21 @@ async function* read(context: SqlSourceContext): AsyncGenerator<SourceBatch> {
       "limit",
       "New rows are looked for in the query's result, so those beyond its LIMIT are never read. Leave it out: batch.max.rows bounds a fetch",
     );
-  const database = await openDatabase(context, "read");
-  const close = () => database.close();
+  const link = {
+    database: await openDatabase(context, "read"),
+    async reopen() {
+      close();
+      link.database = await openDatabase(context, "read");
+      signal.throwIfAborted();
+    },
+  };
+  const close = (): void => link.database.close();
   signal.addEventListener("abort", close);
   const polls = new Map<string, Poll>();
   try {
     while (!signal.aborted) {
-      for (const [name, from] of await sourcesOf(database, context)) {
-        if (!polls.has(from)) polls.set(from, new Poll(context, database, { name, from }));
+      for (const [name, from] of await sourcesOf(link.database, context)) {
+        if (!polls.has(from)) polls.set(from, new Poll(context, link, { name, from }));
         yield* polls.get(from)!.newRows();
       }
       await pause(context, config["poll.interval.ms"]);
