@@ -157,7 +157,9 @@ function make<Made>(
   warnOfOthers({ ...stepSettings, ...definition.settings }, config, place);
   const settings = parseConfig(definition.settings, config, prefix);
   try {
-    return definition.make(settings, side === "Key" ? "key" : "value");
+    return definition.make(settings, side === "Key" ? "key" : "value", (message) =>
+      place.warn?.(`${prefix}type`, `${prefix}type: ${name} ${message}`),
+    );
   } catch (thrown) {
     if (!(thrown instanceof ConfigError)) throw thrown;
     const key = prefix + Object.keys(thrown.errors)[0];

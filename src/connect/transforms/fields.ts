@@ -3,13 +3,14 @@
 // Kafka fails on a tombstone in MaskField, ValueToKey and HeaderFrom, and a stream of changes is full of them: here they pass.
 
 import { setMember } from "../../bytes/numeric-names.ts";
+import { changeEventOf } from "../change-event.ts";
 import { int, list, oneOf, text } from "../config.ts";
 import type { Typed } from "../converters/wire.ts";
 import { DataError, isStruct, kindOf, logical, memberOf, oncePerSchema } from "../data.ts";
 import { int64, structSchema, timestampSchema } from "../data.ts";
 import type { ConnectRecord, Field, Schema, SinkRecord, Struct } from "../data.ts";
 import { defaultsSetting, define, defineSided, fieldOf, membersOf, notEmpty } from "./transform.ts";
-import { partOf, refuseSetting, schemaChange, withFields } from "./transform.ts";
+import { partOf, refuseSetting, schemaChange, withFields, type Tell } from "./transform.ts";
 
 export const extractField = defineSided(
   {
@@ -111,8 +112,9 @@ export const replaceField = defineSided(
     }),
     ...defaultsSetting,
   },
-  (settings) => {
+  (settings, tell) => {
     const { exclude, include } = settings;
+    const watch = unhiddenWatch(exclude, tell);
     const renames = new Map(settings.renames.map((pair) => pair.split(":") as [string, string]));
     const isKept = (name: string) =>
       !exclude.includes(name) && (include.length === 0 || include.includes(name));
@@ -126,6 +128,7 @@ export const replaceField = defineSided(
     });
     return (part) => {
       if (part.value === null) return part;
+      watch(part);
       const value: Record<string, unknown> = {};
       for (const [name, member] of Object.entries(membersOf(part, settings)))
         if (isKept(name)) setMember(value, renamed(name), member);
@@ -140,21 +143,40 @@ export const maskField = defineSided(
     replacement: text({ doc: "For texts and numbers. Left out: 0, false, or what is empty." }),
     ...defaultsSetting,
   },
-  (settings) => (part) => {
-    if (part.value === null) return part;
-    const value = { ...membersOf(part, settings) };
-    for (const name of settings.fields) {
-      const schema = part.schema?.fields!.find((field) => field.name === name)?.schema;
-      if (part.schema !== undefined && schema === undefined) continue;
-      setMember(
-        value,
-        name,
-        masked({ schema, value: memberOf(value, name) }, settings.replacement),
-      );
-    }
-    return { schema: part.schema, value };
+  (settings, tell) => {
+    const watch = unhiddenWatch(settings.fields, tell);
+    return (part) => {
+      if (part.value === null) return part;
+      watch(part);
+      const value = { ...membersOf(part, settings) };
+      for (const name of settings.fields) {
+        const schema = part.schema?.fields!.find((field) => field.name === name)?.schema;
+        if (part.schema !== undefined && schema === undefined) continue;
+        setMember(
+          value,
+          name,
+          masked({ schema, value: memberOf(value, name) }, settings.replacement),
+        );
+      }
+      return { schema: part.schema, value };
+    };
   },
 );
+
+/** Tells once of names that must be meant for a change event's row. A refusal would, with errors.tolerance=all, drop every event. */
+function unhiddenWatch(names: readonly string[], tell: Tell): (part: Typed) => void {
+  let isTold = false;
+  return ({ value }) => {
+    const event = isTold ? null : changeEventOf({ topic: "", value });
+    if (event === null) return;
+    const missed = names.filter((name) => !Object.hasOwn(event, name));
+    isTold = missed.length > 0;
+    if (isTold)
+      tell(
+        `does not hide ${missed.join(", ")} inside change events. Put ExtractNewRecordState before it, or use the source's column.exclude.list (MongoDB: field.exclude.list)`,
+      );
+  };
+}
 
 function masked({ schema, value }: Typed, replacement: string | null): unknown {
   if (value === null) return null;

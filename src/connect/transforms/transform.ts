@@ -11,12 +11,15 @@ export type Transform = (record: ConnectRecord) => ConnectRecord | null;
 
 export type Side = "key" | "value";
 
+/** Puts a warning into the status, where it stays. */
+export type Tell = (message: string) => void;
+
 export interface Definition<Made, Table extends ConfigTable = ConfigTable> {
   readonly settings: Table;
   /** Its class is named with $Key or $Value. */
   readonly sided?: boolean;
   /** Throws ConfigError, with the settings' own names, for those that do not go together. */
-  make(settings: ConfigOf<Table>, side: Side): Made;
+  make(settings: ConfigOf<Table>, side: Side, tell: Tell): Made;
 }
 
 export function define<Table extends ConfigTable, Made = Transform>(
@@ -29,13 +32,13 @@ export function define<Table extends ConfigTable, Made = Transform>(
 /** A transform of the key or of the value alone. */
 export function defineSided<Table extends ConfigTable>(
   settings: Table,
-  make: (settings: ConfigOf<Table>) => (part: Typed, record: ConnectRecord) => Typed,
+  make: (settings: ConfigOf<Table>, tell: Tell) => (part: Typed, record: ConnectRecord) => Typed,
 ): Definition<Transform> {
   return {
     settings,
     sided: true,
-    make(given: ConfigOf<Table>, side) {
-      const change = make(given);
+    make(given: ConfigOf<Table>, side, tell) {
+      const change = make(given, tell);
       return (record) => withPart(record, side, change(partOf(record, side), record));
     },
   };

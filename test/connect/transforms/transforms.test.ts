@@ -135,3 +135,19 @@ test.each([
 ])("%s reads %s as %d ms", (pattern, text, ms) => {
   expect(timePattern(pattern).parse(text)).toBe(ms);
 });
+
+test.each([
+  ["MaskField$Value", "fields", "card", 1],
+  ["MaskField$Value", "fields", "after.card", 1],
+  ["MaskField$Key", "fields", "card", 0],
+  ["ReplaceField$Value", "exclude", "card", 1],
+  ["ReplaceField$Value", "exclude", "source", 0],
+])("%s with %s=%s warns of change events %d times", (type, setting, name, count) => {
+  const told: unknown[] = [];
+  const config = { transforms: "t", "transforms.t.type": type, [`transforms.t.${setting}`]: name };
+  const chain = chainOf(config, { warn: (_name, message) => void told.push(message) });
+  const row = { card: "1234" };
+  const event = { op: "c", source: {}, after: row };
+  for (const value of [row, event, event]) chain.apply({ topic: "t", key: row, value });
+  expect(told).toEqual(Array(count).fill(expect.stringContaining(`does not hide ${name}`)));
+});
