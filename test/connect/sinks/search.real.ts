@@ -191,3 +191,33 @@ test("a blocked index and a hanging cluster are waited for, and a dead server is
   await sink.write(batch);
   expect(await server.documents(topic)).toEqual({ a: { v: 2 } });
 });
+
+async function watched(topic: string) {
+  const warnings: Record<string, string | null> = {};
+  const sink = await openSink(searchSink, connection, {
+    partitions: [0, 1].map((partition) => partitionOf(topic, { partition, partitionCount: 2 })),
+    warn: (name, message) => void (warnings[name] = message),
+  });
+  return Object.assign(sink, { warnings });
+}
+
+test("a record that loses to another partition leaves a warning, and a replay none", async () => {
+  const topic = "shared";
+  await using sink = await watched(topic);
+  const log = placed({ topic, offset: 9 }, [set("a", 1), set("b", 1), set("a", 2), set("b", null)]);
+  for (const batch of [log, log.slice(0, 2), log.slice(2)]) await sink.write(batch);
+  expect(sink.warnings["versions"]).toBeFalsy();
+  await sink.write(placed({ topic, partition: 1 }, [set("c", 1), set("a", 3)]));
+  await sink.write(log);
+  expect(sink.warnings["versions"]).toContain("shared-1 at offset 1");
+});
+
+test("days and microseconds in fields of dates leave a warning", async () => {
+  const date = { type: "date" };
+  await server.ask("PUT /days", {
+    mappings: { properties: { day: date, created: date, changed: date } },
+  });
+  await using sink = await watched("days");
+  await sink.write(placed({ topic: "days" }, [typedRow]));
+  expect(sink.warnings["dates"]).toContain("of day, changed for ms");
+});

@@ -101,3 +101,19 @@ export function mappingOf(schema: Schema): object | undefined {
     return { type: "text", fields: { keyword: { type: "keyword", ignore_above: 256 } } };
   return schema.type === "map" ? undefined : { type: types[schema.type] };
 }
+
+export interface Mapping {
+  readonly type?: string;
+  readonly properties?: Readonly<Record<string, Mapping>>;
+}
+
+/** The paths of days, µs and ns that the index has as dates, and so takes for ms. */
+export function misreadDates(schema: Schema, mapping?: Mapping, path: string[] = []): string[] {
+  if (schema.items !== undefined) return misreadDates(schema.items, mapping, path);
+  const meaning = meaningOf(schema);
+  if (meaning?.kind === "date" || (meaning?.kind === "timestamp" && meaning.digits > 3))
+    return mapping?.type?.startsWith("date") ? [path.join(".")] : [];
+  return (schema.fields ?? []).flatMap((one) =>
+    misreadDates(one.schema, mapping?.properties?.[one.name], [...path, one.name]),
+  );
+}

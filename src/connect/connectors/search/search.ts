@@ -4,12 +4,13 @@
 // (generations.ts).
 
 import { readableJson } from "../../converters/readable.ts";
-import { DataError, isStruct, kindOf, type SinkRecord } from "../../data.ts";
+import { DataError, isStruct, kindOf, type Schema, type SinkRecord } from "../../data.ts";
 import { defineSink, RetriableError, type SinkWriter } from "../../plugin.ts";
 import { isOk, isPassing, unsupported } from "../../remote.ts";
 import { Cluster } from "./cluster.ts";
-import { idOf, mappingOf, withoutUnavailable } from "./documents.ts";
+import { idOf, mappingOf, misreadDates, withoutUnavailable, type Mapping } from "./documents.ts";
 import { Versions } from "./generations.ts";
+import { Overtaken, type Sent } from "./overtaken.ts";
 import { settings, type SearchContext } from "./settings.ts";
 
 export const searchSink = defineSink({
@@ -53,12 +54,18 @@ interface Item {
   readonly error?: { readonly type: string; readonly reason: string };
 }
 
+interface Action extends Sent {
+  /** Of a bulk request. */
+  readonly lines: string;
+}
+
 class SearchWriter implements SinkWriter {
   readonly #context: SearchContext;
   readonly #cluster: Cluster;
   readonly #versions: Versions;
   /** That are known to exist. */
   readonly #indices = new Set<string>();
+  readonly #overtaken = new Overtaken();
 
   constructor(context: SearchContext, cluster: Cluster, versions: Versions) {
     this.#context = context;
@@ -70,25 +77,27 @@ class SearchWriter implements SinkWriter {
     const { config } = this.#context;
     for (const topic of new Set(records.map(({ first, origin }) => (first ?? origin).topic)))
       await this.#versions.learn(topic);
-    let [body, count] = ["", 0];
+    const actions: Action[] = [];
+    let size = 0;
     for (const record of records) {
       const action = this.#actionOf(record);
       if (action === null) continue;
       if (!this.#indices.has(indexOf(record)) && record.value !== null) await this.#create(record);
-      body += action;
-      if (++count < config["batch.size"] && body.length < config["bulk.size.bytes"]) continue;
-      await this.#bulk(body);
-      [body, count] = ["", 0];
+      size += action.lines.length;
+      if (actions.push(action) < config["batch.size"] && size < config["bulk.size.bytes"]) continue;
+      await this.#bulk(actions.splice(0));
+      size = 0;
     }
-    if (count > 0) await this.#bulk(body);
+    if (actions.length > 0) await this.#bulk(actions);
+    this.#overtaken.tell(this.#context);
   }
 
   async close(): Promise<void> {
     this.#cluster.close();
   }
 
-  /** Its lines of a bulk request; null: it is passed over. */
-  #actionOf(record: SinkRecord): string | null {
+  /** null: it is passed over. */
+  #actionOf(record: SinkRecord): Action | null {
     const { config } = this.#context;
     // A dead letter that is tried again has the version of its first place, so that it does not replace a later record.
     const { first: origin = record.origin, value, key = null } = record;
@@ -105,7 +114,9 @@ class SearchWriter implements SinkWriter {
       const behavior = config["behavior.on.null.values"];
       if (behavior === "fail")
         throw new DataError("The record is a tombstone, and behavior.on.null.values is fail");
-      return behavior === "delete" && isKeyed ? `{"delete":{${place}${version}}}\n` : null;
+      return behavior === "delete" && isKeyed
+        ? { record, place, lines: `{"delete":{${place}${version}}}\n` }
+        : null;
     }
     if (!isStruct(value))
       throw new DataError(
@@ -114,9 +125,10 @@ class SearchWriter implements SinkWriter {
     const document = readableJson(
       isKeyed ? withoutUnavailable(record, config["write.method"]) : record,
     );
-    return isMerged
+    const lines = isMerged
       ? `{"update":{${place},"retry_on_conflict":5}}\n{"doc":${document},"doc_as_upsert":true}\n`
       : `{"index":{${place}${version}}}\n${document}\n`;
+    return { record, place, lines };
   }
 
   async #create(record: SinkRecord): Promise<void> {
@@ -137,10 +149,26 @@ class SearchWriter implements SinkWriter {
       // Another task may have been first; if anything else is wrong, the bulk request says it.
       await this.#cluster.send(path, { method: "PUT", body, expected: [400] });
     }
+    // Only advice: the user may lack the right to ask.
+    if (valueSchema) await this.#warnOfDates(path, valueSchema).catch(() => {});
     this.#indices.add(indexOf(record));
   }
 
-  async #bulk(body: string): Promise<void> {
+  async #warnOfDates(path: string, schema: Schema): Promise<void> {
+    const { text } = await this.#cluster.send(`${path}/_mapping`, { method: "GET" });
+    const indices = JSON.parse(text) as Record<string, { mappings: Mapping }>;
+    for (const [index, { mappings }] of Object.entries(indices)) {
+      const fields = misreadDates(schema, mappings).join(", ");
+      if (fields === "") continue;
+      this.#context.warn(
+        "dates",
+        `The index ${index} takes the days, µs or ns of ${fields} for ms: make them texts by TimestampConverter, or map them as numbers`,
+      );
+    }
+  }
+
+  async #bulk(actions: readonly Action[]): Promise<void> {
+    const body = actions.map(({ lines }) => lines).join("");
     const path = "/_bulk?filter_path=errors,items.*.status,items.*.error.type,items.*.error.reason";
     const answer = await this.#cluster.send(path, { method: "POST", body, expected: [413] });
     if (answer.status === 413)
@@ -153,14 +181,17 @@ class SearchWriter implements SinkWriter {
     };
     if (errors === undefined)
       throw new Error("The answer is not a search cluster's. See to connection.url");
-    if (errors) for (const entry of items) this.#check(...Object.entries(entry)[0]);
+    for (const [at, entry] of items.entries()) {
+      const [[action, item]] = Object.entries(entry);
+      const isOvertaken = item.status === 409 && action !== "update";
+      if (!isOvertaken) this.#check(action, item);
+      this.#overtaken.note(actions[at], isOvertaken ? "overtaken" : "other");
+    }
   }
 
   #check(action: string, item: Item): void {
     const { status, error } = item;
-    // The index has a later version.
-    const isOvertaken = status === 409 && action !== "update";
-    if (isOk(item) || isOvertaken || (status === 404 && action === "delete")) return;
+    if (isOk(item) || (status === 404 && action === "delete")) return;
     const told = `${status} ${error?.type}: ${error?.reason.slice(0, 300)}`;
     const isPassingFault =
       isPassing(status) ||
