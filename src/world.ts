@@ -70,16 +70,44 @@ export function pause(
   });
 }
 
-/** As the promise, or undefined once `ms` have passed. Its work goes on then; no timer is left behind. */
+/** As the promise, or undefined once `ms` have passed. Its work goes on then; nothing of the wait is left behind. */
 export function within<T>(
   world: Pick<World, "setTimer">,
   ms: number,
   promise: Promise<T>,
 ): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
-    const timer = world.setTimer(ms, () => resolve(undefined));
-    void promise.then(resolve, reject).then(() => timer.cancel());
+    const waits = openWaits.get(promise) ?? listenTo(promise);
+    const timer = world.setTimer(ms, () => {
+      waits.delete(wait);
+      resolve(undefined);
+    });
+    const wait: Wait = { resolve, reject, timer };
+    waits.add(wait);
   });
+}
+
+interface Wait {
+  resolve(value: unknown): void;
+  reject(reason: unknown): void;
+  readonly timer: Timer;
+}
+
+/** A promise keeps each then() until it settles: a silent push query, awaited anew every 4 s, took 14 MB a day. */
+const openWaits = new WeakMap<Promise<unknown>, Set<Wait>>();
+
+function listenTo(promise: Promise<unknown>): Set<Wait> {
+  const waits = new Set<Wait>();
+  const settle = (how: "resolve" | "reject") => (outcome: unknown) => {
+    openWaits.delete(promise);
+    for (const wait of waits) {
+      wait.timer.cancel();
+      wait[how](outcome);
+    }
+  };
+  openWaits.set(promise, waits);
+  promise.then(settle("resolve"), settle("reject"));
+  return waits;
 }
 
 /** A signal that aborts after `ms`, unless it is disposed of before. */
